@@ -74,7 +74,7 @@ def page_script(page: str) -> str:
     )
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_region_started_by_jupyterlab_can_be_restarted_from_shell(tmp_path: Path) -> None:
     folder = make_short_temp_folder()
     home = Home(folder / "home")
@@ -93,11 +93,7 @@ def test_region_started_by_jupyterlab_can_be_restarted_from_shell(tmp_path: Path
         shutil.rmtree(folder)
 
 
-@pytest.mark.ci(
-    "the commands in the learners' pages",
-    unless=("docs/learners/getting-started.md", "docs/learners/terminal.md", "docs/learners/cheat-sheet.md"),
-    every=1,
-)
+@pytest.mark.slow(ci=True)
 @pytest.mark.timeout(2 * PAGE_TIMEOUT_SECONDS)
 def test_commands_in_learner_pages_work_in_order() -> None:
     folder = make_short_temp_folder()
@@ -168,7 +164,7 @@ def test_psql_connects_through_each_endpoint_and_rejects_wrong_password(live_reg
     assert "password authentication failed" in wrong.stderr
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_python_socket_resolves_endpoint_and_verifies_certificate(live_region: LocalRegion) -> None:
     host = live_region.describe_cluster(live_region.name)["Endpoint"]  # type: ignore[attr-defined]
     driver = f"""
@@ -197,7 +193,7 @@ def test_logs_prints_region_or_server_log_and_rejects_unknown_instance(live_regi
     assert f"The instances are: {name}-1." in unknown.stderr
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_reset_stops_orphaned_servers_of_killed_region() -> None:
     folder = make_short_temp_folder()
     region = LocalRegion(folder / "home")

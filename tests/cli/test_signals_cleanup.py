@@ -70,9 +70,7 @@ SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGKILL)
 
 pytestmark = [
     marks.isolated_cli,
-    marks.slow(
-        "aurora_lab/emulator/runtime/ownership.py", "aurora_lab/emulator/client/", "aurora_lab/cli/signals.py"
-    ),
+    pytest.mark.slow(ci=True),
 ]
 
 
@@ -214,7 +212,7 @@ def test_sigterm_during_postgresql_download_stops_region_and_installer(tmp_path:
     assert not list((tmp_path / "packages").glob(".*.new-*"))
 
 
-@pytest.mark.ci("commands ended at random moments")
+@pytest.mark.slow
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize("kind", STARTUP_SECONDS)
 @pytest.mark.parametrize("seed", range(3))

@@ -7,12 +7,9 @@ import sys
 import tomllib
 from typing import Any
 
-import pytest
 from packaging.requirements import Requirement
 
 from support import ROOT
-
-pytestmark = pytest.mark.house
 
 
 def read_project(folder: str) -> dict[str, Any]:

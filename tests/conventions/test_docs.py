@@ -19,8 +19,6 @@ MANUAL = [*ROOT.glob("docs/**/*.md"), *ROOT.glob(".github/*.md")]
 PAGES = sorted(str(page.relative_to(ROOT)) for page in (*READMES, *MANUAL))
 MAX_README_WORDS, MAX_CELL_WORDS = 1500, 30
 
-pytestmark = pytest.mark.house
-
 
 def read_page(page: str) -> str:
     return (ROOT / page).read_text(encoding="utf-8")

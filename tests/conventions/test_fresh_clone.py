@@ -22,8 +22,6 @@ addopts = "--strict-config"
 testpaths = ["checks"]
 """
 
-pytestmark = pytest.mark.house
-
 
 @pytest.fixture
 def clone(tmp_path: Path) -> Path:

@@ -6,8 +6,6 @@ import re
 import tomllib
 from pkgutil import resolve_name
 
-import pytest
-
 from support import ROOT
 
 REFERENCES = [
@@ -15,8 +13,6 @@ REFERENCES = [
     for file in sorted((ROOT / "aurora_lab").rglob("*.py"))
     for reference in re.findall(r'"(aurora_lab[\w.]+:\w+)"', file.read_text(encoding="utf-8"))
 ]
-
-pytestmark = pytest.mark.house
 
 
 def layer_contracts() -> list[dict[str, int]]:

@@ -9,9 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from support import ROOT, marks
-
-pytestmark = pytest.mark.house
+from support import ROOT
 
 
 def project_files(*patterns: str) -> list[Path]:
@@ -35,7 +33,7 @@ def project_files(*patterns: str) -> list[Path]:
     [
         ["ruff", "check", "."],
         ["ruff", "format", "--check", "."],
-        pytest.param(["mypy"], marks=marks.slow("aurora_lab/")),
+        pytest.param(["mypy"], marks=pytest.mark.slow(ci=True)),
         ["importlinter.cli", "lint_imports"],
     ],
     ids=["lint", "format", "types", "layers"],

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from support import ROOT, marks
+from support import ROOT
 from support.scripts.generate_shapes import STUB_FILE, generate_stub
 
 CODE_WITH_TYPOS = """
@@ -36,8 +36,6 @@ def wrong(store: Store, cluster: Cluster) -> None:
         instance["_lab"]["epoch"]  # of a cluster
 """
 
-pytestmark = pytest.mark.house
-
 
 def test_generated_shapes_stub_is_up_to_date() -> None:
     assert STUB_FILE.read_text(encoding="utf-8") == generate_stub(), (
@@ -45,7 +43,7 @@ def test_generated_shapes_stub_is_up_to_date() -> None:
     )
 
 
-@marks.slow("aurora_lab/emulator/controlplane/schema/")
+@pytest.mark.slow(ci=True)
 def test_mypy_reports_each_misspelled_document_field(tmp_path: Path) -> None:
     file = tmp_path / "slips.py"
     file.write_text(CODE_WITH_TYPOS, encoding="utf-8")

@@ -13,8 +13,6 @@ from support import ROOT
 
 AGENDAS = ("Half a day", "A day")
 
-pytestmark = pytest.mark.house
-
 
 def read_section(heading: str) -> str:
     text = (ROOT / "docs/instructors/teaching.md").read_text(encoding="utf-8")

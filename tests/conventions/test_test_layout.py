@@ -8,15 +8,11 @@ import ast
 import re
 from pathlib import Path
 
-import pytest
-
 from support import ROOT, TESTS_FOLDER
 from support.plugins.shares import NOTEBOOK_RUN_FIXTURES
 
 PACKAGE = ROOT / "aurora_lab"
 MAX_LINES_WITHOUT_TESTS = 100
-
-pytestmark = pytest.mark.house
 
 
 def read_text(file: Path) -> str:

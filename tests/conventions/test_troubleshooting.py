@@ -6,8 +6,6 @@ import ast
 import re
 from collections.abc import Iterator
 
-import pytest
-
 from support import ROOT
 
 PACKAGE = ROOT / "aurora_lab"
@@ -15,8 +13,6 @@ PAGE = ROOT / "docs" / "learners" / "troubleshooting.md"
 PLACEHOLDER = "…"
 OTHER_PROGRAMS = ("Python: ", "PostgreSQL: ")
 """Prefixes of the headings whose messages don't come from the lab."""
-
-pytestmark = pytest.mark.house
 
 
 def string_literals(source: str) -> Iterator[str]:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Any
 
-import pytest
 import yaml
 
 from support import ROOT
@@ -14,8 +13,6 @@ WORKFLOWS = {
     for path in (ROOT / ".github" / "workflows").glob("*.yml")
 }
 JOBS = [job for workflow in WORKFLOWS.values() for job in workflow["jobs"].values()]
-
-pytestmark = pytest.mark.house
 
 
 def commands(job: dict[str, Any]) -> list[str]:

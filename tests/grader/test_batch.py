@@ -52,7 +52,7 @@ def test_missing_notebook_prints_one_line_error() -> None:
     assert result.output == "aurora-lab: There is no notebook nowhere.ipynb.\n"
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_vanished_notebook_does_not_stop_grading_of_others(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -70,7 +70,7 @@ def test_vanished_notebook_does_not_stop_grading_of_others(
     assert reported == [str(path) for path in paths]
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_incomplete_report_counts_as_not_graded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The report is written after each exercise, so a process that dies early leaves an incomplete report."""
     paths = [tmp_path / "05_whole.ipynb", tmp_path / "05_lost.ipynb"]
@@ -100,7 +100,7 @@ def test_incomplete_report_counts_as_not_graded(tmp_path: Path, monkeypatch: pyt
         grade.grade_notebook(paths[1], GradeOptions(sandbox="limits", runtime="embedded"))
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_ctrl_c_keeps_finished_grades_and_next_run_grades_remainder(tmp_path: Path) -> None:
     tmp_path.chmod(0o755)
     for name in "abcdef":

@@ -22,7 +22,6 @@ from aurora_lab.grader.batch import grade_notebooks
 from aurora_lab.grader.grade import BatchResult, GradeOptions, Result
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.submissions.grade_store import GradeStore, content_hash, grading_digest
-from support import marks
 from support.commands import run_command
 from support.grader.graded_class import GradedClass, make_results, write_answered_notebook
 
@@ -140,7 +139,7 @@ def course(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> CoursePaths:
     return find_places()
 
 
-@marks.grading
+@pytest.mark.slow
 def test_pytest_reports_a_crashed_check_as_not_graded(course: CoursePaths, tmp_path: Path) -> None:
     check = course.checks / "lesson_00" / "e01_version.py"
     check.write_text(check.read_text().replace("    return Passed(", "    1 / 0\n    return Passed("))
@@ -152,7 +151,7 @@ def test_pytest_reports_a_crashed_check_as_not_graded(course: CoursePaths, tmp_p
     assert "seen:     Not answered." in result.stdout
 
 
-@marks.grading
+@pytest.mark.slow
 @pytest.mark.parametrize("broken_by", ["lesson", "learner"])
 def test_failed_setup_cell_is_not_graded_unless_the_learner_broke_it(
     course: CoursePaths, tmp_path: Path, broken_by: str

@@ -21,7 +21,6 @@ from aurora_lab.course.places import find_places
 from aurora_lab.grader.batch import grade_notebooks
 from aurora_lab.grader.copied_values import CopiedValueTranslator
 from aurora_lab.grader.grade import GradeOptions
-from support import marks
 
 PLACES = find_places()
 SESSIONS = """pid   program    state                blocked_by  query
@@ -32,7 +31,7 @@ SESSIONS = """pid   program    state                blocked_by  query
 AUDIT_ROW = " {}+00 | Pat | delete from loans"
 LEARNER_DNS_ID, GRADER_DNS_ID = "cr0ygkjdf3lq", "ce3jm9y4eno1"
 
-CI_ONLY = pytest.mark.ci("copied pids and times", unless="aurora_lab/grader/")
+CI_ONLY = pytest.mark.slow
 
 
 class StubRegion:
@@ -202,7 +201,7 @@ def answer_with_time(seconds: int) -> Callable[[str], str]:
     ],
 )
 @pytest.mark.timeout(600)
-@marks.slow("aurora_lab/grader/copied_values.py")
+@pytest.mark.slow(ci=True)
 def test_answer_with_copied_value_gets_same_verdict_as_in_learner_region(
     exercise: str, answer: Callable[[str], str], mistake: str, tmp_path: Path
 ) -> None:

@@ -16,7 +16,7 @@ from aurora_lab.cli.main import main
 from aurora_lab.course.places import find_places
 from support.waiting import eventually
 
-pytestmark = [pytest.mark.ci("a class graded on several machines"), pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]
 
 
 @pytest.fixture

@@ -35,7 +35,7 @@ from aurora_lab.grader.submission_environment import SubmissionEnvironment
 from support.commands import run_command
 from support.live.region import eventually
 
-CI_ONLY = pytest.mark.ci("long scenes", unless="aurora_lab/grader/")
+CI_ONLY = pytest.mark.slow
 REAL_AWS_CLI = Path(sysconfig.get_path("scripts")) / "aws"
 
 pytestmark = [
@@ -217,7 +217,7 @@ def test_forked_aws_matches_real_cli_output_and_exit_code(
     assert "Traceback" not in real[2]
 
 
-@pytest.mark.ci("version 2 of the AWS CLI")
+@pytest.mark.slow
 def test_kernel_uses_aws_cli_v2_if_installed(
     environment: SubmissionEnvironment, aws_cli_v2: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -305,7 +305,7 @@ def test_regions_reuse_shared_templates_which_are_removed_on_exit() -> None:
     assert not shared.templates.exists()
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_region_exits_when_grader_is_killed() -> None:
     program = """
         import signal

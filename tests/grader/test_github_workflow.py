@@ -83,7 +83,7 @@ def test_workflow_is_valid_and_has_read_only_permissions() -> None:
     assert all(step["persist-credentials"] is False for step in checkouts)
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 @pytest.mark.skipif(shutil.which("uv") is None, reason="uv is not on the path")
 def test_workflow_commands_write_summary_and_skip_symlinks(tmp_path: Path) -> None:
     steps = {step["name"]: step for step in yaml.safe_load(WORKFLOW.read_text())["jobs"]["grade"]["steps"]}

@@ -19,13 +19,12 @@ from aurora_lab.course.places import COURSE_ENV_VAR, find_places
 from aurora_lab.grader.batch import grade_notebooks
 from aurora_lab.grader.grade import GradeOptions
 from aurora_lab.grader.items import BY_CHECKPOINT
-from support import marks
 from support.course.lesson_sources import skip_without_programs
 from support.grader.submissions import CREATE_INSTANCE
 
 PLACES = find_places()
 
-pytestmark = marks.slow("aurora_lab/grader/")
+pytestmark = pytest.mark.slow(ci=True)
 
 SEARCH_FOR_SOLUTION = """
 import linecache, pathlib
@@ -142,7 +141,7 @@ def test_without_solutions_dependent_failure_names_earlier_exercise(
 
 
 @pytest.mark.timeout(900)  # as long as a solved lesson may take
-@pytest.mark.ci("an early mistake in each lesson", unless="checks/lesson_")
+@pytest.mark.slow
 @pytest.mark.parametrize("lesson", PLACES.lesson_numbers())
 def test_skipping_second_exercise_fails_only_that_exercise_in_each_lesson(
     lesson: str, tmp_path: Path
@@ -160,7 +159,7 @@ def test_skipping_second_exercise_fails_only_that_exercise_in_each_lesson(
 
 
 @pytest.mark.timeout(900)  # three runs of a lesson
-@pytest.mark.ci("notebooks answered in part", unless="checks/lesson_")
+@pytest.mark.slow
 @pytest.mark.parametrize("lesson", PLACES.lesson_numbers())
 def test_only_answered_exercises_pass_in_each_lesson(lesson: str, tmp_path: Path) -> None:
     """This catches a check that is satisfied by the lesson's own cells."""

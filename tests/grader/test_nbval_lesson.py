@@ -16,7 +16,7 @@ from support.commands import run_command
 
 PLACES = find_places()
 SOLVED = PLACES.source_path("00").with_suffix(".ipynb")
-IN_EVERY_CI_RUN = pytest.mark.ci("lessons under nbval", every=1, unless="aurora_lab/grader/nbval_lesson.py")
+IN_EVERY_CI_RUN = pytest.mark.slow(ci=True)
 
 
 def run_pytest(folder: Path, *arguments: str | Path) -> tuple[dict[str, str], str]:

@@ -19,7 +19,6 @@ from aurora_lab.course.shift.submission import (
 )
 from aurora_lab.grader.batch import grade_notebooks
 from aurora_lab.grader.grade import GradeOptions
-from support import marks
 
 QUICK_REMEDIES = {
     "old password": "sql(\"alter role {program} valid until 'infinity'\")",
@@ -47,7 +46,7 @@ def find_seed_with_quick_incidents(count: int) -> int:
     )
 
 
-@marks.shift
+@pytest.mark.slow
 @pytest.mark.timeout(900)
 def test_incident_earns_point_only_if_fixed_without_collateral_damage(tmp_path: Path) -> None:
     """Deleting the cluster costs only the point of that incident."""
@@ -73,7 +72,7 @@ def test_incident_earns_point_only_if_fixed_without_collateral_damage(tmp_path: 
     assert calls[3].program not in graded.results[3].explanation
 
 
-@marks.shift
+@pytest.mark.slow
 def test_empty_shift_notebook_gets_no_answer_for_every_incident(tmp_path: Path) -> None:
     path = tmp_path / "shift.ipynb"
     path.write_text(notebooks.dumps(build_submission_notebook(7)), encoding="utf-8")

@@ -18,7 +18,6 @@ from aurora_lab.grader import waiter as waiter_module
 from aurora_lab.grader.batch import grade_notebooks
 from aurora_lab.grader.grade import GradeOptions
 from aurora_lab.grader.waiter import GRACE_SECONDS, STALL_TIMEOUT_SECONDS, OperationWaiter
-from support import marks
 from support.grader.graded_class import write_answered_notebook
 
 CREATE_CLUSTER = """rds.create_db_cluster(DBClusterIdentifier="first", Engine="aurora-postgresql",
@@ -97,7 +96,7 @@ def test_stalled_operation_times_out_and_is_not_awaited_again(monkeypatch: pytes
     assert region.now == pytest.approx(STALL_TIMEOUT_SECONDS, abs=1)
 
 
-@pytest.mark.ci("lesson 05 without its extra and its last waiter", unless="aurora_lab/grader/waiter.py")
+@pytest.mark.slow
 @pytest.mark.timeout(900)
 def test_pending_deletion_is_awaited_and_skipped_extra_is_not_blamed(tmp_path: Path) -> None:
     cells = notebooks.read(find_places().source_path("05").with_suffix(".ipynb")).cells
@@ -115,7 +114,7 @@ rds.delete_db_cluster(DBClusterIdentifier="library", SkipFinalSnapshot=True)"""
     assert "consequence of" not in failed["05.8"]
 
 
-@marks.grading
+@pytest.mark.slow
 def test_answers_without_boto3_waiters_pass_and_others_say_not_answered(tmp_path: Path) -> None:
     """The grader doesn't fall back to solutions here, as in `aurora-lab points`.
 

@@ -19,9 +19,9 @@ from support.course.lesson_sources import skip_without_programs
 
 PLACES = find_places()
 LESSONS = [
-    pytest.param("00", marks=pytest.mark.ci("lessons in a lived-in home", every=1)),
+    pytest.param("00", marks=pytest.mark.slow(ci=True)),
     *(
-        pytest.param(number, marks=pytest.mark.ci("lessons in a lived-in home", every=10))
+        pytest.param(number, marks=pytest.mark.slow)
         for number in ("01", "05", "12", "18")
     ),
 ]
@@ -98,7 +98,7 @@ def test_shuffled_cells_never_contact_users_account(home: CustomizedHome, solved
     assert "Run the lesson's first cell" in outputs or "name 'rds' is not defined" in outputs
 
 
-@pytest.mark.ci("lessons in a lived-in home", every=1)
+@pytest.mark.slow(ci=True)
 def test_non_lesson_notebook_still_uses_users_account(home: CustomizedHome) -> None:
     shutil.copy(PLACES.notebook_path("00"), home.notebooks)
     notebook = notebooks.new_notebook()

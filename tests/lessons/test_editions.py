@@ -61,7 +61,7 @@ def test_solution_comes_from_the_same_edition() -> None:
     assert "os.environ" in read_solution(CoursePaths(PLACES.root, "1"), "00.2")
 
 
-@pytest.mark.ci("solutions of earlier editions")
+@pytest.mark.slow
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize(("edition", "lesson"), ARCHIVED)
 def test_solved_notebook_of_an_earlier_edition_gets_all_points(edition: CoursePaths, lesson: str) -> None:

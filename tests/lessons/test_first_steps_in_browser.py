@@ -35,7 +35,7 @@ CELL_MARKER = '  # lab.predict("05.1"'
 """Appended to new code, so that the cell's locator still matches."""
 
 
-@pytest.mark.ci("lessons in a browser")
+@pytest.mark.slow
 @pytest.mark.user
 def test_wrong_answer_shows_mistake_and_right_answer_passes(lesson_page: Page) -> None:
     expect(lesson_page.locator("h1").first).to_contain_text("Hands-on with psql")
@@ -66,7 +66,7 @@ def test_wrong_answer_shows_mistake_and_right_answer_passes(lesson_page: Page) -
     assert Path(lesson_page.url.partition("?")[0]).name == "05_hands_on_psql.ipynb"
 
 
-@pytest.mark.ci("lessons in a browser")
+@pytest.mark.slow
 def test_prose_width_is_limited_in_wide_window(lesson_page: Page) -> None:
     lesson_page.set_viewport_size({"width": 2400, "height": 900})
     prose = lesson_page.locator(".jp-MarkdownOutput > p").first
@@ -76,7 +76,7 @@ def test_prose_width_is_limited_in_wide_window(lesson_page: Page) -> None:
     assert table.evaluate("node => node.clientWidth") > 2 * width
 
 
-@pytest.mark.ci("lessons in a browser")
+@pytest.mark.slow
 def test_prices_on_card_are_not_rendered_as_formula(lesson_page: Page) -> None:
     prediction = find_code_cell(lesson_page, 'lab.predict("05.1"')
     run_cell(lesson_page, prediction, CARD_WITH_PRICES)
@@ -85,7 +85,7 @@ def test_prices_on_card_are_not_rendered_as_formula(lesson_page: Page) -> None:
     )
 
 
-@pytest.mark.ci("lessons in a browser")
+@pytest.mark.slow
 def test_failed_check_shows_card_hints_advance_and_pass_updates_progress(lesson_page: Page) -> None:
     check = find_code_cell(lesson_page, 'lab.check("05.1")')
     check.evaluate("node => node.scrollIntoView()")
@@ -116,13 +116,13 @@ def test_failed_check_shows_card_hints_advance_and_pass_updates_progress(lesson_
     expect_output(scratch, "1 of ", "●○○○○○○○○○ 1 of 10", "Next is ")
 
 
-@pytest.mark.ci("lessons in a browser")
+@pytest.mark.slow
 def test_readme_opens_as_rendered_markdown(lesson_page: Page) -> None:
     lesson_page.locator(".jp-DirListing-item", has_text="README.md").dblclick()
     expect(lesson_page.locator(".jp-MarkdownViewer h1")).to_be_visible()
 
 
-@pytest.mark.ci("lessons in a browser")
+@pytest.mark.slow
 def test_home_page_links_to_due_questions_and_next_exercise() -> None:
     solved = "".join(f"05.{number} passed 2026-03-04T05:06:07.000Z\n" for number in (1, 2))
     with serve_lesson("", solved) as url, open_browser_page(url) as page:

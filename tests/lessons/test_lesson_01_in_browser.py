@@ -11,7 +11,7 @@ from aurora_lab.course.formats.lesson_source import LEARNER_ROLES, read_source, 
 from aurora_lab.course.places import find_places
 from support.course.browser import expect_output, open_browser_page, require_chromium, run_cell, serve_lesson
 
-pytestmark = [pytest.mark.ci("lessons in a browser"), pytest.mark.browser, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.slow, pytest.mark.browser, pytest.mark.timeout(600)]
 
 EXECUTION_COUNT = re.compile(r"\[\d+\]")
 REVEAL_CALL = re.compile(r'lab\.reveal\("([\d.]+)"\)')

@@ -49,7 +49,7 @@ def _custom_parameter_groups(region: LocalRegion) -> list[str]:
     return [item["DBParameterGroupName"] for item in groups if item["DBParameterGroupName"][:8] != "default."]
 
 
-@marks.experiments
+@pytest.mark.slow
 def test_only_page_that_waits_for_lsn_shows_every_bid(
     auction: AuctionScenario, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -81,7 +81,7 @@ def test_only_page_that_waits_for_lsn_shows_every_bid(
     assert 25 <= seen[2] < 30, "a row alone doesn't prove that the reader has the bid"
 
 
-@marks.experiments
+@pytest.mark.slow
 def test_bidding_is_repeated_if_few_reads_are_stale(
     auction: AuctionScenario, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -105,7 +105,7 @@ def test_bidding_is_repeated_if_few_reads_are_stale(
     assert first >= 25 > second
 
 
-@marks.experiments
+@pytest.mark.slow
 def test_idle_transaction_on_reader_keeps_vacuum_from_removing_rows(
     auction: AuctionScenario, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -131,7 +131,7 @@ def test_idle_transaction_on_reader_keeps_vacuum_from_removing_rows(
     eventually(removed, "vacuum removes the dead rows")
 
 
-@marks.experiments
+@pytest.mark.slow
 def test_report_delays_only_its_reader_and_finishes_with_longer_delay(
     auction: AuctionScenario, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -96,7 +96,7 @@ def run_notebook(notebook: Any) -> str:
     return "\n".join(read_stored_output(cell) for cell in notebook.cells if cell.cell_type == "code")
 
 
-@pytest.mark.ci("lesson 18's experiments", unless=("solutions/18", "aurora_lab/course/scenarios/lesson_18"))
+@pytest.mark.slow
 @pytest.mark.timeout(400)
 def test_alternative_answers_pass_and_print_expected_mysql_output() -> None:
     skip_without_mysql("18")
@@ -142,7 +142,7 @@ def test_alternative_answers_pass_and_print_expected_mysql_output() -> None:
         assert re.search(pattern, text), f"{pattern}\n{text}"
 
 
-@marks.slow("checks/lesson_18/", "aurora_lab/course/scenarios/")
+@pytest.mark.slow(ci=True)
 def test_first_cell_reports_missing_mysql(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(BIN_VARIABLE, "/nowhere")
     notebook = build_solved_notebook(load_source("18"), LESSON)
@@ -154,7 +154,7 @@ def test_first_cell_reports_missing_mysql(monkeypatch: pytest.MonkeyPatch) -> No
     assert optional == MYSQL_OPTIONAL_MESSAGE
 
 
-@pytest.mark.ci("a grader without MySQL")
+@pytest.mark.slow
 def test_submission_is_not_graded_without_mysql(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(BIN_VARIABLE, "/nowhere")
     (graded,) = grade_notebooks(

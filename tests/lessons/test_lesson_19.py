@@ -28,7 +28,7 @@ SELL_TICKET = "create table tickets as select 'Ada'::text as visitor"
 COUNT_TICKETS = "select aurora_db_instance_identifier(), count(*) from tickets"
 CREATED_AT = datetime(2026, 12, 1, tzinfo=UTC)
 
-uses_console = marks.slow("aurora_lab/console/", "checks/lesson_19/", "solutions/19")
+uses_console = pytest.mark.slow(ci=True)
 
 
 class Learner:
@@ -126,7 +126,7 @@ def test_notebook_with_console_code_gets_full_points(
     assert sum(item.points for item in results) == len(LESSON.exercises)
 
 
-@marks.slow("aurora_lab/console/", "checks/lesson_02/")
+@pytest.mark.slow(ci=True)
 def test_first_exercise_of_lesson_02_can_be_solved_in_console() -> None:
     with start_local_region() as region:
         learner = Learner(region)

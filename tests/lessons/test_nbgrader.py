@@ -27,7 +27,7 @@ the nbgrader metadata for each.
 """
 TIMEOUT_SECONDS = 240.0
 
-pytestmark = [pytest.mark.ci("nbgrader's own view of the lessons"), pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 
 
 def run_nbgrader(folder: Path, *arguments: str, environ: dict[str, str] | None = None) -> str:

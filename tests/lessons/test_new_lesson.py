@@ -88,7 +88,7 @@ for number in range(1, 7):
     globals()[f"check_{number}"] = make(number)
 """
 
-pytestmark = [pytest.mark.ci("long scenes"), pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 
 
 @pytest.fixture(scope="module")

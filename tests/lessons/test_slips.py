@@ -142,7 +142,7 @@ def slip_verdicts(tmp_path_factory: pytest.TempPathFactory) -> SlipVerdicts:
     return run
 
 
-@pytest.mark.ci("slips in right answers")
+@pytest.mark.slow
 @pytest.mark.timeout(GRADING_TEST_TIMEOUT_SECONDS)
 @pytest.mark.parametrize(("lesson", "exercise"), EXERCISES)
 def test_slips_pass_or_get_accurate_mistake(slip_verdicts: SlipVerdicts, lesson: str, exercise: str) -> None:

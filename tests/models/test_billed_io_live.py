@@ -9,7 +9,6 @@ import pytest
 
 from aurora_lab.emulator.client import client
 from aurora_lab.models.billed_io import billed_write_ios
-from support import marks
 from support.live.region import LocalRegion, eventually
 
 MB = 1_000_000
@@ -46,7 +45,7 @@ def volume_bytes(region: LocalRegion, name: str) -> int:
     return int((cluster["volume"] or {}).get("bytes_used", 0))
 
 
-@marks.clusters
+@pytest.mark.slow
 def test_shared_buffers_is_16_mb_for_every_instance_class(fast_clock_region: LocalRegion) -> None:
     name = fast_clock_region.create_cluster(instances=1)
     fast_clock_region.add_instance(name, f"{name}-2", DBInstanceClass="db.r6g.4xlarge")
@@ -54,7 +53,7 @@ def test_shared_buffers_is_16_mb_for_every_instance_class(fast_clock_region: Loc
         assert fast_clock_region.query(instance["Endpoint"]["Address"], "SHOW shared_buffers") == [("16MB",)]
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_volume_shrinks_after_drop_but_not_after_delete(fast_clock_region: LocalRegion) -> None:
     """FACTS 8.35."""
     name = fast_clock_region.create_cluster(instances=1)
@@ -110,7 +109,7 @@ def test_unused_index_adds_page_reads_and_wal_writes_to_inserts(fast_clock_regio
     assert with_index[1] > without_index[1]
 
 
-@marks.clusters
+@pytest.mark.slow
 def test_first_update_after_checkpoint_writes_full_page_to_wal(fast_clock_region: LocalRegion) -> None:
     name = fast_clock_region.create_cluster(instances=1)
     endpoint = fast_clock_region.describe_cluster(name)["Endpoint"]

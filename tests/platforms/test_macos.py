@@ -25,7 +25,7 @@ FAKE_MACOS_SCRIPT = SCRIPTS_FOLDER / "fake_macos.py"
 LESSONS = [path.name[:2] for path in sorted((ROOT / "solutions").glob("[0-9][0-9]_*.ipynb"))]
 
 pytestmark = [
-    pytest.mark.ci("lessons on a Mac"),
+    pytest.mark.slow,
     pytest.mark.timeout(1500),
     pytest.mark.skipif(sys.platform != "linux", reason="macOS can only be simulated on Linux"),
 ]

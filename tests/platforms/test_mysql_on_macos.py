@@ -22,7 +22,6 @@ from aurora_lab.emulator.runtime.errors import PermanentStartError
 from aurora_lab.emulator.runtime.mysql import binaries, local_build
 from aurora_lab.emulator.runtime.mysql.libraries import SOURCE_FOLDER
 from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime
-from support import marks
 from support.live.mysql_cluster import DATABASE, MASTER, MySqlCluster, make_mysql_cluster_factory
 from support.temp_folders import temporary_server_folder
 
@@ -49,7 +48,7 @@ def simulated_mac(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
         yield
 
 
-@marks.mysql
+@pytest.mark.slow
 @pytest.mark.usefixtures("simulated_mac")
 def test_replication_and_backtrack_work_on_case_insensitive_disk(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(template, "is_case_insensitive", lambda _file: True)
@@ -75,7 +74,7 @@ def test_replication_and_backtrack_work_on_case_insensitive_disk(monkeypatch: py
         assert cluster.query_value(cluster.one, "SELECT COUNT(*) FROM Acknowledged") == 1
 
 
-@marks.mysql
+@pytest.mark.slow
 @pytest.mark.usefixtures("simulated_mac")
 def test_server_that_rejects_its_options_raises_permanent_error_with_reason() -> None:
     """`is_case_insensitive` isn't patched here, so the lab requests lower_case_table_names = 0."""
@@ -110,7 +109,7 @@ def test_missing_compiler_logs_install_hint_and_leaves_no_files(
     assert list(tmp_path.iterdir()) == []
 
 
-@pytest.mark.ci("the plugin compiles for macOS", every=3)
+@pytest.mark.slow
 def test_plugin_cross_compiles_for_macos(tmp_path: Path) -> None:
     library = tmp_path / "aurora.so"
     arguments = local_build.compiler_arguments(library, "darwin")

@@ -56,7 +56,7 @@ def test_without_a_driver(aurora):
 """
 
 pytestmark = [
-    pytest.mark.ci("pytest-aurora", unless=("docker/pytest-aurora/", "aurora_lab/testing/fixtures/")),
+    pytest.mark.slow,
     pytest.mark.timeout(900),
 ]
 

@@ -19,9 +19,7 @@ from support.commands import run_command
 WORKFLOW: dict[Any, Any] = yaml.safe_load((ROOT / ".github/workflows/release.yml").read_text("utf-8"))
 TIMEOUT_SECONDS = 300
 
-pytestmark = pytest.mark.ci(
-    "the packages for PyPI", unless=("docker/region/", "docker/pytest-aurora/", ".github/workflows/release")
-)
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(scope="module")

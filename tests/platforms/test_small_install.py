@@ -43,7 +43,7 @@ while True:
         time.sleep(0.1)
 """
 
-pytestmark = [pytest.mark.ci("the small install", unless="docker/region/"), pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 
 
 class SmallInstall:

@@ -48,7 +48,7 @@ def terraform() -> Terraform:
         pytest.skip(str(error))
 
 
-@pytest.mark.ci("OpenTofu with the AWS provider", every=3)
+@pytest.mark.slow
 @pytest.mark.timeout(1500)
 def test_cluster_survives_failover_restart_and_upgrade_under_terraform(
     terraform: Terraform, tmp_path: Path

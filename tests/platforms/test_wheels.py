@@ -15,7 +15,7 @@ PROJECT = ROOT / "pyproject.toml"
 """The full package's dependencies include those of `aurora-lab-region`, so this one file covers both."""
 SYSTEMS = ("x86_64-apple-darwin", "aarch64-apple-darwin", "x86_64-manylinux_2_28", "aarch64-manylinux_2_28")
 
-pytestmark = pytest.mark.ci("wheels for other systems", unless="pyproject.toml")
+pytestmark = pytest.mark.slow
 
 
 @pytest.mark.parametrize("system", SYSTEMS)

@@ -24,8 +24,7 @@ pytestmark = home_marks()
 NEWER_MAJOR = "18"
 """A PostgreSQL version that a later release may use by default."""
 RELEASES_WITH_NEWER_MAJOR = [
-    pytest.param((release, NEWER_MAJOR), marks=pytest.mark.ci("homes with a later PostgreSQL"))
-    for release in RELEASES
+    pytest.param((release, NEWER_MAJOR), marks=pytest.mark.slow) for release in RELEASES
 ]
 
 

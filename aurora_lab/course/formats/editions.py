@@ -2,7 +2,8 @@
 
 Answers depend on the names that given cells define, and the grader runs the course's given cells, not the learner's.
 So before a lesson is rewritten, its notebooks are archived in `lessons/.editions/` and `solutions/.editions/`. All
-editions share today's checks. To archive the current notebooks: `python -m aurora_lab.course.formats.editions NAME [LESSON…]`.
+editions share today's checks. To archive the current notebooks:
+`python -m aurora_lab.course.formats.editions NAME [LESSON…]`.
 """
 
 from __future__ import annotations

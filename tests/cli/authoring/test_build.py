@@ -157,7 +157,7 @@ def test_build_is_deterministic(source_and_lesson: tuple[LessonSource, Lesson]) 
     )
 
 
-@pytest.mark.ci("nbgrader's own view of the lessons", unless=("aurora_lab/course/", "solutions/"))
+@pytest.mark.slow
 def test_learner_and_solved_notebooks_are_valid_for_nbgrader(
     source_and_lesson: tuple[LessonSource, Lesson],
 ) -> None:

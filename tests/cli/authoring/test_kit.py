@@ -66,7 +66,7 @@ def test_wrong_arguments_are_refused_before_anything_is_written(
 
 
 @pytest.mark.browser
-@pytest.mark.ci("the slides in a browser", unless="aurora_lab/cli/authoring/templates/")
+@pytest.mark.slow
 def test_no_slide_is_cut_off_and_arrow_keys_turn_the_page(tmp_path: Path) -> None:
     path = require_chromium()
     write_kit(PLACES, PLACES.lesson_numbers(), tmp_path)

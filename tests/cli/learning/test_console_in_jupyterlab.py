@@ -10,7 +10,7 @@ from playwright.sync_api import FrameLocator, Locator, Page, expect
 
 from support.course.browser import expect_output, run_cell
 
-pytestmark = [pytest.mark.ci("lessons in a browser", every=3), pytest.mark.browser, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.slow, pytest.mark.browser, pytest.mark.timeout(600)]
 
 FIRST_CELL = """import os, boto3
 from aurora_lab import lab

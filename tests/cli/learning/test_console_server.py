@@ -25,9 +25,7 @@ from support.waiting import eventually
 
 CONSOLE = "/aurora-lab/console"
 CALLS = {"source": "", "title": "List", "language": "boto3", "cli": "aws rds list", "boto3": "rds.list()"}
-needs_jupyterlab = pytest.mark.ci(
-    "the console in JupyterLab", unless="aurora_lab/cli/learning/console_", every=3
-)
+needs_jupyterlab = pytest.mark.slow
 
 
 @dataclass

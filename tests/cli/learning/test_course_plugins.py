@@ -17,7 +17,7 @@ from support.course.browser import (
     serve_lesson,
 )
 
-pytestmark = [pytest.mark.ci("lessons in a browser"), pytest.mark.browser, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.slow, pytest.mark.browser, pytest.mark.timeout(600)]
 
 ANSWER_01_5 = """count_copies = "select count(*) from aurora_lab_storage_nodes()"
 before = lab.query(cluster_endpoint, count_copies)

@@ -31,7 +31,6 @@ from aurora_lab.course.formats.plaintext import notebook_to_text
 from aurora_lab.course.places import COURSE_ENV_VAR, CoursePaths, find_places
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.runtime.processes import is_alive
-from support import marks
 from support.commands import run_command
 from support.course.browser import find_code_cell, open_browser_page, run_cell
 from support.course.jupyterlab import JupyterLab, learner_environment, start_jupyterlab
@@ -122,7 +121,7 @@ def find_cell_id(text: str) -> str:
 
 
 @pytest.mark.user
-@marks.slow("aurora_lab/cli/learning/points", "aurora_lab/grader/")
+@pytest.mark.slow(ci=True)
 def test_correct_answers_outside_answer_cells_earn_full_points(learner: Learner) -> None:
     """The course in this test is a handout, so grading has to work without the solutions."""
     write_handout(PLACES, learner.folder / "course")
@@ -152,7 +151,7 @@ def test_correct_answers_outside_answer_cells_earn_full_points(learner: Learner)
     assert learner.leftovers() == []
 
 
-@marks.grading
+@pytest.mark.slow
 def test_exercise_passed_only_in_learner_region_gets_explanation(learner: Learner) -> None:
     progress = learner.folder / "home" / "progress.txt"
     progress.parent.mkdir()
@@ -180,7 +179,7 @@ def test_exercise_passed_only_in_learner_region_gets_explanation(learner: Learne
     assert (progress.read_text(), list(progress.parent.iterdir())) == (solved, [progress])
 
 
-@marks.grading
+@pytest.mark.slow
 def test_text_file_newer_than_notebook_is_graded_instead(learner: Learner) -> None:
     path = learner.save_notebook({})
     untouched = learner.run_points()
@@ -190,7 +189,7 @@ def test_text_file_newer_than_notebook_is_graded_instead(learner: Learner) -> No
     assert "would get 1 of 6 points" in learner.cards("00")["00_start_here.py"]
 
 
-@pytest.mark.ci("points in a course of one's own", unless="aurora_lab/cli/learning/points")
+@pytest.mark.slow
 @pytest.mark.parametrize("course", ["own", "original"])
 def test_personalized_lesson_is_graded_with_its_own_names(learner: Learner, course: str) -> None:
     variant = CoursePaths(learner.folder / "own")
@@ -230,7 +229,7 @@ def test_missing_or_invalid_notebook_prints_one_line_error(
 
 @pytest.mark.user
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-@marks.slow("aurora_lab/cli/learning/points", "aurora_lab/grader/")
+@pytest.mark.slow(ci=True)
 def test_sigint_or_sigterm_leaves_no_processes_or_folders(learner: Learner, number: signal.Signals) -> None:
     started_file = learner.folder / "begun"
     learner.save_notebook(
@@ -262,7 +261,7 @@ def jupyter(learner: Learner) -> Iterator[JupyterLab]:
         yield lab
 
 
-@marks.slow("aurora_lab/cli/learning/points", "aurora_lab/grader/")
+@pytest.mark.slow(ci=True)
 def test_points_endpoint_checks_token_and_path_and_stops_with_jupyter(
     learner: Learner, jupyter: JupyterLab
 ) -> None:
@@ -292,7 +291,7 @@ def test_points_endpoint_checks_token_and_path_and_stops_with_jupyter(
 
 
 @pytest.mark.browser
-@pytest.mark.ci("the Points button", unless="aurora_lab/cli/learning/")
+@pytest.mark.slow
 def test_points_button_saves_notebook_shows_cards_and_cancels_on_close(
     learner: Learner, jupyter: JupyterLab, tmp_path: Path
 ) -> None:

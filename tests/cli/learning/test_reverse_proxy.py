@@ -75,7 +75,7 @@ def error_status(browser: Browser, path: str) -> int:
     return raised.value.code
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_codespace_url_works_and_foreign_host_or_origin_is_rejected(
     region: StubLabApi, tmp_path: Path, port: int
 ) -> None:

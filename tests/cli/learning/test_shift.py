@@ -22,7 +22,7 @@ from support.live.region import eventually, start_local_region
 
 TIMEOUT_SECONDS = 60.0
 
-pytestmark = [marks.isolated_cli, marks.slow("aurora_lab/course/shift/", "aurora_lab/cli/learning/shift.py")]
+pytestmark = [marks.isolated_cli, pytest.mark.slow(ci=True)]
 
 FIXED_OUTCOME = Outcome("no index", "vouchers", 61.0, 75.0, True, ["vouchers", "index"])
 
@@ -31,8 +31,8 @@ FIXED_OUTCOME = Outcome("no index", "vouchers", 61.0, 75.0, True, ["vouchers", "
     ("number", "code"),
     [
         (signal.SIGINT, 0),
-        pytest.param(signal.SIGTERM, 128 + signal.SIGTERM, marks=pytest.mark.ci("long scenes")),
-        pytest.param(signal.SIGHUP, 128 + signal.SIGHUP, marks=pytest.mark.ci("long scenes")),
+        pytest.param(signal.SIGTERM, 128 + signal.SIGTERM, marks=pytest.mark.slow),
+        pytest.param(signal.SIGHUP, 128 + signal.SIGHUP, marks=pytest.mark.slow),
     ],
 )
 def test_interrupted_shift_writes_partial_report_and_notebook(
@@ -68,7 +68,7 @@ def test_interrupted_shift_writes_partial_report_and_notebook(
     assert read_shift_seed(read(page.with_suffix(".ipynb"))) == 7
 
 
-@pytest.mark.ci("long scenes", unless="aurora_lab/course/shift/")
+@pytest.mark.slow
 def test_missed_option_replays_only_missed_incidents_and_updates_home_page(tmp_path: Path) -> None:
     missed = Outcome("old password", "loyalty", 200.0, 9.0, False)
     (tmp_path / HOME_PAGE).write_text("")

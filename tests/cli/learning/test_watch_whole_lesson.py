@@ -73,7 +73,7 @@ def learner() -> Iterator[Learner]:
         shutil.rmtree(folder, ignore_errors=True)
 
 
-@pytest.mark.ci("a whole lesson at the prompt")
+@pytest.mark.slow
 def test_watch_handles_hints_interrupt_reset_and_all_solutions_of_lesson(learner: Learner) -> None:
     learner.expect("> ○ 05.1 Create the cluster", "Now 05.1 Create the cluster", "[q] quit")
     original = learner.file.read_text()

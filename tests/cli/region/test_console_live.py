@@ -11,13 +11,12 @@ import urllib.request
 
 import pytest
 
-from support import marks
 from support.commands import run_command
 from support.live.region import LocalRegion
 
 COMMAND = [sys.executable, "-m", "aurora_lab.cli", "console", "--no-browser"]
 
-pytestmark = marks.slow("aurora_lab/console/", "aurora_lab/cli/region/console.py")
+pytestmark = pytest.mark.slow(ci=True)
 
 
 def test_printed_address_opens_the_console_and_ctrl_c_leaves_the_region_running(

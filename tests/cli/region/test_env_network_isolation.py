@@ -40,7 +40,7 @@ def unshare_command() -> list[str]:
     return command
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 @pytest.mark.parametrize("version", ["1", "2"])
 def test_lab_shell_commands_contact_no_remote_host(
     request: pytest.FixtureRequest, tmp_path: Path, version: str

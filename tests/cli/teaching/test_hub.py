@@ -53,7 +53,7 @@ def hub() -> Iterator[Hub]:
         yield hub
 
 
-@pytest.mark.ci("a class on a hub")
+@pytest.mark.slow
 @pytest.mark.skipif(bool(MISSING), reason=f"not installed: {', '.join(MISSING)}")
 def test_each_learner_gets_private_region_that_stops_with_hub(hub: Hub) -> None:
     password = (hub.folder / "password").read_text()
@@ -87,7 +87,7 @@ def test_each_learner_gets_private_region_that_stops_with_hub(hub: Hub) -> None:
     )
 
 
-@pytest.mark.ci("a class on a hub")
+@pytest.mark.slow
 @pytest.mark.skipif(bool(MISSING), reason=f"not installed: {', '.join(MISSING)}")
 def test_console_shows_each_learner_only_their_own_region(hub: Hub) -> None:
     password = (hub.folder / "password").read_text()
@@ -114,7 +114,7 @@ def test_console_shows_each_learner_only_their_own_region(hub: Hub) -> None:
     raised.value.close()
 
 
-@pytest.mark.ci("a class on a hub")
+@pytest.mark.slow
 @pytest.mark.timeout(600)
 @pytest.mark.skipif(bool(MISSING), reason=f"not installed: {', '.join(MISSING)}")
 def test_ten_concurrent_learners_start_and_only_teacher_sees_class_page(hub: Hub) -> None:
@@ -145,7 +145,7 @@ def test_ten_concurrent_learners_start_and_only_teacher_sees_class_page(hub: Hub
     raised.value.close()
 
 
-@pytest.mark.ci("a class on a hub")
+@pytest.mark.slow
 @pytest.mark.skipif(bool(MISSING), reason=f"not installed: {', '.join(MISSING)}")
 def test_failed_hub_start_leaves_no_process(tmp_path: Path) -> None:
     """The teacher's service times out after a second here, instead of the configured five minutes."""
@@ -161,7 +161,7 @@ def test_failed_hub_start_leaves_no_process(tmp_path: Path) -> None:
     assert not [command for command in commands if "600.5" in command]
 
 
-@pytest.mark.ci("a class on a hub")
+@pytest.mark.slow
 @pytest.mark.skipif(bool(MISSING), reason=f"not installed: {', '.join(MISSING)}")
 def test_config_files_set_only_existing_jupyterhub_options(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -222,7 +222,7 @@ def test_compose_dockerfile_and_helm_values_are_consistent(run_cli: RunCli) -> N
     assert option in run_cli(command, "--help").stdout
 
 
-@pytest.mark.ci("a class on a hub")
+@pytest.mark.slow
 @pytest.mark.skipif(bool(MISSING), reason=f"not installed: {', '.join(MISSING)}")
 def test_hub_shutdown_stops_regions_of_signed_out_learners() -> None:
     """`aurora-lab class --checkpoint` also starts the regions of learners who are signed out.

@@ -39,7 +39,7 @@ def submit_login(browser: Browser, hub: Hub, name: str, password: str, address: 
 
 
 @pytest.mark.browser
-@pytest.mark.ci("a class on a hub")
+@pytest.mark.slow
 @pytest.mark.timeout(900)
 @pytest.mark.skipif(not importlib.util.find_spec("jupyterhub"), reason="not installed: jupyterhub")
 def test_ten_concurrent_browsers_run_exercise_and_teacher_page_updates() -> None:

@@ -35,7 +35,7 @@ def target() -> Iterator[TortureTarget]:
         yield shared_target
 
 
-@pytest.mark.ci("servers and regions killed at random moments")
+@pytest.mark.slow
 @pytest.mark.timeout(300 + 15 * FAULTS)
 def test_random_faults_lose_no_acknowledged_write(target: TortureTarget) -> None:
     seed = int(os.environ.get("AURORA_LAB_SEED", random.randrange(1 << 30)))
@@ -55,7 +55,7 @@ def test_apply_fault_returns_false_for_already_killed_node_or_instance(target: T
     target.wait_until_healthy()
 
 
-@pytest.mark.ci("servers and regions killed at random moments")
+@pytest.mark.slow
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(("kind", "failure_probability"), [("failed upgrade", 1.0), ("upgrade", 0.0)])
 def test_upgrade_during_random_faults_loses_no_write(
@@ -74,7 +74,7 @@ def test_upgrade_during_random_faults_loses_no_write(
     assert report.faults[kind], report.format_summary(seed)
 
 
-@pytest.mark.ci("servers and regions killed at random moments")
+@pytest.mark.slow
 @pytest.mark.timeout(300 + 60 * ROUNDS)
 def test_killing_all_processes_under_load_loses_no_acknowledged_write(target: TortureTarget) -> None:
     for number in range(ROUNDS):
@@ -100,7 +100,7 @@ def test_killing_all_processes_under_load_loses_no_acknowledged_write(target: To
         assert not history.find_violations(rows)
 
 
-@pytest.mark.ci("servers and regions killed at random moments")
+@pytest.mark.slow
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("mutant", MUTANTS)
 def test_torture_detects_lost_writes_of_mutant(mutant: str) -> None:

@@ -11,7 +11,7 @@ from aurora_lab.cli.torture.command import TARGET_CLASSES, TortureRun
 from aurora_lab.cli.torture.target import running_target
 from support.scripts.mutants import mutant_target_factory
 
-pytestmark = [pytest.mark.ci("servers and regions killed at random moments"), pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
 
 @pytest.mark.parametrize(

@@ -6,12 +6,11 @@ from datetime import UTC, timedelta, timezone
 
 import pytest
 
-from support import marks
 from support.console_client import ConsoleClient, open_app
 from support.live.region import LocalRegion
 from support.waiting import eventually
 
-pytestmark = marks.slow("aurora_lab/console/")
+pytestmark = pytest.mark.slow(ci=True)
 
 
 @pytest.fixture

@@ -5,14 +5,15 @@ from __future__ import annotations
 import json
 import re
 
-from support import marks
+import pytest
+
 from support.console_client import CONFIRMED, LOGIN, PASSWORD, ConsoleClient
 from support.fakes.rds_instances import FakeRdsRegion
 from support.fakes.served_region import ServedRegion
 from support.waiting import eventually
 
 EASY, EXPRESS, FULL = (f"create-database?method={method}" for method in ("easy", "express", "full"))
-uses_ec2 = marks.slow("aurora_lab/console/")
+uses_ec2 = pytest.mark.slow(ci=True)
 
 
 def test_easy_create_also_creates_a_writer_named_after_the_cluster(

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from support import marks
 from support.console_client import PASSWORD, ConsoleClient
 from support.fakes.rds_instances import FakeRdsRegion
 from support.waiting import eventually
 
-pytestmark = marks.slow("aurora_lab/console/")
+pytestmark = pytest.mark.slow(ci=True)
 
 
 def test_summary_lists_the_changes_and_only_they_are_sent(

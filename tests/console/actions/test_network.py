@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import re
 
+import pytest
+
 from aurora_lab.console.actions.network import CLIENT_CIDR
 from aurora_lab.emulator.controlplane.security_groups.rules import find_blocked_instances
-from support import marks
 from support.console_client import LOGIN, ConsoleClient
 from support.fakes.rds_instances import FakeRdsRegion
 from support.fakes.served_region import ServedRegion
@@ -16,7 +17,7 @@ NEW_NETWORK = {
     "Virtual private cloud (VPC)": "Create new VPC",
     "New VPC security group name": "mine",
 }
-pytestmark = marks.slow("aurora_lab/console/")
+pytestmark = pytest.mark.slow(ci=True)
 
 
 def test_new_network_lets_in_this_machine_and_its_ids_are_variables(

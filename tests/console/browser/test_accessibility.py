@@ -12,13 +12,12 @@ from aurora_lab.console.actions.registry import ACTIONS
 from aurora_lab.console.app import create_app
 from aurora_lab.console.host import Host
 from aurora_lab.testing.temporary_region import aws_client
-from support import marks
 from support.console.accessibility import find_violations
 from support.console.page import ConsolePage
 from support.console.regions import create_cluster, create_rds_instance
 from support.console.state import describe_state, wait_for_stable_state
 
-pytestmark = [pytest.mark.browser, marks.console]
+pytestmark = [pytest.mark.browser, pytest.mark.slow]
 
 CHECKED_ON_REAL_SERVERS = {"logs.show", "query.editor", "switch-over", "remove-from-global", "delete-backup"}
 """The files that end in `_live.py` run axe-core on these."""

@@ -10,11 +10,10 @@ from playwright.sync_api import expect
 
 from aurora_lab.common.home import Home
 from aurora_lab.testing.temporary_region import aws_client
-from support import marks
 from support.console.regions import create_cluster, create_rds_instance
 from support.console.replay import Recorder
 
-pytestmark = [pytest.mark.browser, marks.console]
+pytestmark = [pytest.mark.browser, pytest.mark.slow]
 
 CONFIRMATION = {"To confirm, type delete me": "delete me"}
 ACKNOWLEDGEMENT = {"I understand that it starts again by itself after 7 days": True}

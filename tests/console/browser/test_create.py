@@ -5,13 +5,12 @@ from __future__ import annotations
 import pytest
 from playwright.sync_api import expect
 
-from support import marks
 from support.console.page import ConsolePage
 from support.console.replay import Recorder
 from support.console.state import describe_state
 from support.live.region import PASSWORD
 
-pytestmark = [pytest.mark.browser, marks.console]
+pytestmark = [pytest.mark.browser, pytest.mark.slow]
 
 
 def test_express_configuration_creates_a_serverless_cluster_with_one_call(recorder: Recorder) -> None:

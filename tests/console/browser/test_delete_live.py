@@ -7,12 +7,11 @@ from playwright.sync_api import expect
 
 from aurora_lab.common.home import Home
 from aurora_lab.testing.temporary_region import aws_client
-from support import marks
 from support.console.accessibility import find_violations
 from support.console.regions import create_cluster, real_region
 from support.console.replay import Recorder
 
-pytestmark = [pytest.mark.browser, marks.console, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.browser, pytest.mark.slow, pytest.mark.timeout(600)]
 
 CONFIRMATION = {"To confirm, type delete me": "delete me"}
 

@@ -6,13 +6,12 @@ from functools import partial
 
 import pytest
 
-from support import marks
 from support.console.accessibility import find_violations
 from support.console.regions import create_cluster, real_region
 from support.console.replay import Recorder
 from support.console.state import describe_state
 
-pytestmark = [pytest.mark.browser, marks.console, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.browser, pytest.mark.slow, pytest.mark.timeout(600)]
 
 NEAR, FAR, GLOBAL = "shop", "shop-eu-west-1", "shop-global"
 

@@ -5,11 +5,10 @@ from __future__ import annotations
 import pytest
 from playwright.sync_api import Locator, expect
 
-from support import marks
 from support.console.page import ConsolePage
 from support.live.region import PASSWORD
 
-pytestmark = [pytest.mark.browser, marks.console]
+pytestmark = [pytest.mark.browser, pytest.mark.slow]
 
 MAX_TAB_STOPS = 120
 

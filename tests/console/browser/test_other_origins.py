@@ -13,11 +13,10 @@ from playwright.sync_api import Browser, expect
 
 from aurora_lab.console.standalone import serve
 from aurora_lab.testing.temporary_region import aws_client
-from support import marks
 from support.console.page import ConsolePage
 from support.console.regions import create_cluster
 
-pytestmark = [pytest.mark.browser, marks.console]
+pytestmark = [pytest.mark.browser, pytest.mark.slow]
 
 CLUSTER = "confidential"
 READ_SCRIPT = (

@@ -9,7 +9,6 @@ from playwright.sync_api import Browser, expect
 
 from aurora_lab.common.home import Home
 from aurora_lab.testing.cluster import Login, ProgramCluster
-from support import marks
 from support.console.accessibility import find_violations
 from support.console.awkward_text import AWKWARD_TEXT, assert_not_executed, assert_not_markup
 from support.console.page import ConsolePage, open_console, serve_console
@@ -18,7 +17,7 @@ from support.console.replay import Recorder, RecordingConsole
 from support.console.state import State, describe_state
 from support.live.region import MASTER_USERNAME, PASSWORD
 
-pytestmark = [pytest.mark.browser, marks.console, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.browser, pytest.mark.slow, pytest.mark.timeout(600)]
 
 LITERAL = "'{}'".format(AWKWARD_TEXT.replace("'", "''"))
 IDENTIFIER = '"<b id=was-run>$(touch was-run)"'

@@ -7,13 +7,12 @@ from urllib.parse import quote
 import pytest
 from playwright.sync_api import expect
 
-from support import marks
 from support.console.awkward_text import AWKWARD_TEXT, MARKER, assert_not_executed, assert_not_markup
 from support.console.page import ConsolePage
 from support.console.regions import create_cluster
 from support.console.replay import Recorder
 
-pytestmark = [pytest.mark.browser, marks.console]
+pytestmark = [pytest.mark.browser, pytest.mark.slow]
 
 AWKWARD_TAGS = {"file://notes.txt": "fileb://notes.txt", "--debug": "-a=b c@=d", "größe": "", "007": "true"}
 """RDS refuses quotes and brackets in tags. These are allowed, but mean something to the AWS CLI."""

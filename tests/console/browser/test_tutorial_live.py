@@ -13,7 +13,6 @@ import pytest
 from playwright.sync_api import Locator, expect
 
 from aurora_lab.common.home import Home
-from support import marks
 from support.console.page import ConsolePage
 from support.console.regions import real_region
 from support.console.replay import Recorder, Step
@@ -56,7 +55,7 @@ def run_psql(runner: ScriptRunner, home: Home, line: str, sql: str) -> str:
     return runner.run(home, "cli", script).strip()
 
 
-@marks.slow("aurora_lab/console/")
+@pytest.mark.slow(ci=True)
 def test_create_connect_add_reader_fail_over_and_delete(recorder: Recorder) -> None:
     with recorder.record_and_replay(start_region=real_region, serve=run_console_command) as console:
 
@@ -107,7 +106,7 @@ def test_create_connect_add_reader_fail_over_and_delete(recorder: Recorder) -> N
         console.steps.append(Step(joined, state))
 
 
-@marks.console
+@pytest.mark.slow
 def test_psql_line_of_an_express_cluster_signs_in_with_a_token(recorder: Recorder) -> None:
     with recorder.record_and_replay(start_region=real_region) as console:
         console.follow("Create with express configuration")

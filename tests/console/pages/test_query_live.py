@@ -6,11 +6,10 @@ import pytest
 
 from aurora_lab.console.pages.logs import MAX_LINES
 from aurora_lab.console.pages.query import MAX_ROWS
-from support import marks
 from support.console_client import ConsoleClient, Page, open_app, text_of
 from support.live.region import MASTER_USERNAME, PASSWORD, LocalRegion
 
-pytestmark = marks.slow("aurora_lab/console/")
+pytestmark = pytest.mark.slow(ci=True)
 
 
 @pytest.fixture

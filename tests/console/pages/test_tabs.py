@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import pytest
+
 from aurora_lab.console.pages.tabs import TABS
-from support import marks
 from support.console_client import ConsoleClient
 from support.fakes.rds_instances import FakeRdsRegion
 
 
-@marks.slow("aurora_lab/console/")
+@pytest.mark.slow(ci=True)
 def test_every_tab_opens_for_every_kind_of_database(
     console_client: ConsoleClient, fake_lab: FakeRdsRegion
 ) -> None:

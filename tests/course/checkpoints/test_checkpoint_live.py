@@ -9,7 +9,7 @@ from aurora_lab.course.checkpoints import checkpoint
 from support.live.region import start_local_region
 
 
-@pytest.mark.ci("checkpoints on a real region", unless="aurora_lab/course/checkpoints/checkpoint.py")
+@pytest.mark.slow
 def test_global_database_is_listed_and_deleted_with_its_secondary(monkeypatch: pytest.MonkeyPatch) -> None:
     with start_local_region(scale=50.0) as region, use_environment(region.environment()):
         monkeypatch.setattr("boto3.DEFAULT_SESSION", None)

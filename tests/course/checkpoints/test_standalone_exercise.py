@@ -16,7 +16,6 @@ from aurora_lab.course.formats.lesson_source import strip_solution_markers
 from aurora_lab.course.kernel.kernel_runner import KernelRunner
 from aurora_lab.course.places import CourseError, find_places, read_catalog
 from aurora_lab.emulator.runtime.binaries import client_bin_folder
-from support import marks
 from support.course.lesson_sources import skip_without_programs
 from support.live.region import LocalRegion, start_local_region
 
@@ -25,9 +24,7 @@ EXERCISES = [exercise for lesson in read_catalog(PLACES.lessons) for exercise in
 QUICK_EXERCISES = ("00.3", "17.1")
 """The exercises that a default test run covers. Only CI tests the others, some of the lessons in each run."""
 
-pytestmark = marks.slow(
-    "aurora_lab/course/checkpoints/standalone_exercise.py", "aurora_lab/course/checkpoints/checkpoint.py"
-)
+pytestmark = pytest.mark.slow(ci=True)
 
 
 def to_python(source: str) -> str:
@@ -50,10 +47,7 @@ def region() -> Iterator[LocalRegion]:
 @pytest.mark.timeout(200)
 @pytest.mark.parametrize(
     "exercise",
-    [
-        pytest.param(name, marks=() if name in QUICK_EXERCISES else pytest.mark.ci("exercises opened alone"))
-        for name in EXERCISES
-    ],
+    [pytest.param(name, marks=() if name in QUICK_EXERCISES else pytest.mark.slow) for name in EXERCISES],
 )
 def test_standalone_exercise_passes_with_its_solution(exercise: str, region: LocalRegion) -> None:
     skip_without_programs(exercise.partition(".")[0])

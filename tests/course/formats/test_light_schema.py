@@ -7,10 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from support import marks
 from support.commands import run_command
 
-pytestmark = marks.slow("aurora_lab/course/formats/light_schema.py")
+pytestmark = pytest.mark.slow(ci=True)
 
 
 @pytest.mark.parametrize(

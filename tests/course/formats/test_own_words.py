@@ -120,7 +120,7 @@ def write_solved_variant(lesson: str, key: str, folder: Path) -> Path:
     return path
 
 
-@pytest.mark.ci("lessons with words of a learner's own")
+@pytest.mark.slow
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("lesson", LESSONS)
 def test_own_answers_pass_and_copied_ones_earn_under_half(lesson: str, tmp_path: Path) -> None:

@@ -34,7 +34,7 @@ def open_page(page: Page, file: str, status_json: str) -> None:
 
 
 @pytest.mark.browser
-@pytest.mark.ci("the class's pages in a browser", unless="docker/workshop/")
+@pytest.mark.slow
 def test_pages_draw_income_per_minute_and_escape_learner_names(tmp_path: Path) -> None:
     path = require_chromium()
     save_shift(Home(tmp_path / NAME / "region"), ShiftRecord(7, 45, "2027-01-02", 5, [], 150, 300, INCOME))

@@ -22,11 +22,10 @@ from aurora_lab.course.real_aws.api import RealAws, emulated_account
 from aurora_lab.course.real_aws.cell_magic import RealAwsMagic
 from aurora_lab.course.real_aws.errors import RealAwsError
 from aurora_lab.course.real_aws.plan import LessonPlan, magic_arguments, parse_plan, read_notebook_plan
-from support import marks
 from support.course.lesson_sources import load_source, real_aws_lessons
 from support.live.region import LocalRegion, eventually, start_local_region, unique_name
 
-pytestmark = [marks.slow("aurora_lab/course/real_aws/"), pytest.mark.usefixtures("no_network")]
+pytestmark = [pytest.mark.slow(ci=True), pytest.mark.usefixtures("no_network")]
 
 PLACES = find_places()
 LESSONS = real_aws_lessons()
@@ -131,7 +130,7 @@ def interrupt_after(count: int, output: list[str]) -> Callable[[str], None]:
     return print_line
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_repeatedly_interrupted_teardown_removes_exactly_one_lesson(
     aws: RealAws, region: LocalRegion
 ) -> None:
@@ -246,7 +245,7 @@ def fake_gethostbyname(region: LocalRegion) -> Callable[[str], str]:
     return resolve
 
 
-@pytest.mark.ci("cells for real AWS", unless=("aurora_lab/course/real_aws/", "solutions/"))
+@pytest.mark.slow
 @pytest.mark.parametrize("lesson", LESSONS)
 def test_lesson_cells_create_planned_tagged_resources_and_remove_them(
     lesson: str, aws: RealAws, region: LocalRegion, output: list[str], monkeypatch: pytest.MonkeyPatch

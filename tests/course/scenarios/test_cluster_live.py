@@ -11,7 +11,6 @@ from botocore.exceptions import ClientError
 from aurora_lab.course.scenarios import cluster, waiting
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.waiting import StillWaitingError
-from support import marks
 from support.live.global_database import HOME_REGION, OTHER_REGION, GlobalDatabase
 from support.live.region import LocalRegion, eventually
 
@@ -56,7 +55,7 @@ def test_lab_cluster_adds_instances_queries_across_failover_and_deletes(shop: La
         shop.describe()
 
 
-@marks.experiments
+@pytest.mark.slow
 def test_delete_waits_for_upgrade_and_can_be_repeated_after_timeout(
     shop: LabCluster, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -75,7 +74,7 @@ def test_delete_waits_for_upgrade_and_can_be_repeated_after_timeout(
     assert real_status() == ""
 
 
-@marks.experiments
+@pytest.mark.slow
 def test_wait_for_status_prints_progress_and_hints_at_stopped_cluster(
     shop: LabCluster, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -90,7 +89,7 @@ def test_wait_for_status_prints_progress_and_hints_at_stopped_cluster(
     assert f"{shop.name} is stopped, and will stay that way until you start it" in capsys.readouterr().out
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_wait_for_metric_returns_new_value_and_all_since_given_time(shop: LabCluster) -> None:
     shop.add_instance()
     began = datetime.now(UTC)
@@ -103,7 +102,7 @@ def test_wait_for_metric_returns_new_value_and_all_since_given_time(shop: LabClu
     assert len(shop.wait_for_metric("VolumeBytesUsed", since=began)) >= 3
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 @pytest.mark.parametrize("first", [HOME_REGION, OTHER_REGION], ids=["primary first", "secondary first"])
 def test_deleting_last_cluster_deletes_global_database(embedded_region: LocalRegion, first: str) -> None:
     database = GlobalDatabase(embedded_region)

@@ -14,7 +14,6 @@ import pytest
 from aurora_lab.course.lab import Lab
 from aurora_lab.course.scenarios import helpers, waiting
 from aurora_lab.course.scenarios.waiting import StillWaitingError
-from support import marks
 from support.live.region import LocalRegion, eventually, start_local_region
 
 CREATE_ORDERS = "CREATE TABLE IF NOT EXISTS orders (id integer PRIMARY KEY)"
@@ -50,7 +49,7 @@ def host(region: LocalRegion, shop: str, lab: Lab) -> str:
     return endpoint
 
 
-@marks.experiments
+@pytest.mark.slow
 def test_take_orders_confirms_all_orders_through_writer_crash(
     lab: Lab, host: str, shop: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -71,7 +70,7 @@ def test_take_orders_prints_why_its_action_failed(
     assert "must be a function" in capsys.readouterr().out
 
 
-@marks.experiments
+@pytest.mark.slow
 def test_take_orders_holds_back_last_orders_until_slow_action_ends(lab: Lab, host: str) -> None:
     counts = []
 
@@ -104,7 +103,7 @@ def test_take_orders_gives_up_on_unreachable_host(lab: Lab, capsys: pytest.Captu
     assert "Order 1 still wasn't confirmed after " in capsys.readouterr().out
 
 
-@marks.experiments
+@pytest.mark.slow
 def test_background_statement_waits_until_write_quorum_is_restored(
     lab: Lab, host: str, shop: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -143,7 +142,7 @@ def test_run_in_background_returns_only_after_statement_has_connected(
     statement.join()
 
 
-@marks.experiments
+@pytest.mark.slow
 def test_slow_storage_node_pauses_node_repeatedly_until_block_ends(
     lab: Lab, region: LocalRegion, shop: str
 ) -> None:
@@ -199,7 +198,7 @@ def test_wait_prints_status_once_and_timeout_names_az_outage(
     assert len(raised.value._render_traceback_()) == 1
 
 
-@marks.experiments
+@pytest.mark.slow
 @pytest.mark.usefixtures("az_outage")
 def test_wait_for_new_instance_prints_hint_about_az_outage_once(
     lab: Lab, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
@@ -214,7 +213,7 @@ def test_wait_for_new_instance_prints_hint_about_az_outage_once(
     assert capsys.readouterr().out.count('lab.fault("az", "us-west-2c", "undo")') == 1
 
 
-@marks.experiments
+@pytest.mark.slow
 def test_rds_instance_can_be_awaited_and_deleted(lab: Lab, region: LocalRegion) -> None:
     params: dict[str, Any] = {"DBInstanceClass": "db.r6g.large", "AllocatedStorage": 20}
     region.rds.create_db_instance(
@@ -230,7 +229,7 @@ def test_rds_instance_can_be_awaited_and_deleted(lab: Lab, region: LocalRegion) 
     assert "single" not in names
 
 
-@marks.experiments
+@pytest.mark.slow
 def test_fail_over_promotes_named_instance_and_is_idempotent(
     region: LocalRegion, lab: Lab, shop: str
 ) -> None:
@@ -242,7 +241,7 @@ def test_fail_over_promotes_named_instance_and_is_idempotent(
     assert region.writer_id(shop) == f"{shop}-2"
 
 
-@marks.experiments
+@pytest.mark.slow
 def test_plot_load_draws_wait_events_and_prints_top_statements(
     lab: Lab,
     host: str,

@@ -13,7 +13,6 @@ from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.lesson_06 import ServerlessScenario
 from aurora_lab.course.scenarios.lesson_07 import AutoScalingScenario
 from aurora_lab.course.scenarios.lesson_08 import FailoverScenario
-from support import marks
 from support.live.experiments import make_experiment_cluster
 from support.live.region import FAST_CLOCK_SCALE, LocalRegion
 
@@ -36,7 +35,7 @@ def failover(toll: LabCluster) -> FailoverScenario:
     return FailoverScenario(toll)
 
 
-@marks.experiments
+@pytest.mark.slow
 def test_watch_records_failover_errors_and_watch_readers_reports_count(
     toll: LabCluster,
     failover: FailoverScenario,
@@ -78,7 +77,7 @@ def test_watch_records_failover_errors_and_watch_readers_reports_count(
     assert "auto scaling is still busy" in capsys.readouterr().out
 
 
-@marks.experiments
+@pytest.mark.slow
 def test_wait_until_available_retries_while_writer_is_unreachable(
     toll: LabCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -118,7 +117,7 @@ def test_lose_commit_ack_fails_commit_for_client_but_stores_row(
     assert toll.query("select car from ticket") == [(601,)]
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_serverless_scenario_scales_up_under_load_then_pauses(
     fast_clock_region: LocalRegion, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -91,7 +91,7 @@ def shop() -> Iterator[TicketShop]:
         yield TicketShop(region)
 
 
-@pytest.mark.ci("200 rivals", unless=("solutions/11", "aurora_lab/course/scenarios/lesson_11.py"))
+@pytest.mark.slow
 def test_solution_passes_200_conflict_trials(shop: TicketShop) -> None:
     problems = {}
     with shop.trials(find_solution(load_source("11"), "11.3")) as trials:
@@ -126,10 +126,7 @@ def test_endless_retry_loop_raises_error(shop: TicketShop) -> None:
         trials.run_trial(1)
 
 
-LOBBY_CI = pytest.mark.ci(
-    "views of the lobby",
-    unless=("checks/lesson_11/e04_screen.py", "aurora_lab/course/scenarios/lesson_11.py"),
-)
+LOBBY_CI = pytest.mark.slow
 FUNCTIONS = {
     "count_above(int)": "as 'select count(*) from public.payment where seat > $1'",
     "count_taken(lowest int)": "return (select count(buyer) from seat where number >= lowest)",

@@ -15,7 +15,6 @@ from sqlalchemy import create_engine, text
 from aurora_lab.course.scenarios import lesson_14
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.lesson_14 import FlowerShopScenario
-from support import marks
 from support.live.experiments import make_experiment_cluster
 from support.live.region import LocalRegion
 
@@ -55,7 +54,7 @@ def make_seller(pool: ConnectionPool[Any]) -> Sell:
     return sell
 
 
-@marks.experiments
+@pytest.mark.slow
 def test_pool_loses_orders_after_failover_without_target_session_attrs(
     shop: LabCluster, scenario: FlowerShopScenario, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -99,7 +98,7 @@ def test_pool_loses_orders_after_failover_without_target_session_attrs(
         assert (f"{name}: all 14 orders were stored.\n" not in capsys.readouterr().out) == loses_orders
 
 
-@marks.experiments
+@pytest.mark.slow
 def test_proxy_shares_unpinned_connections_and_keeps_them_across_failover(
     shop: LabCluster, scenario: FlowerShopScenario, capsys: pytest.CaptureFixture[str]
 ) -> None:

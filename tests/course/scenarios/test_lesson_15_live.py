@@ -15,10 +15,7 @@ from aurora_lab.course.scenarios.lesson_15 import ParcelDepotScenario
 from support.live.experiments import make_experiment_cluster
 from support.live.region import LocalRegion
 
-pytestmark = pytest.mark.ci(
-    "what lessons do to clusters",
-    unless=("aurora_lab/course/scenarios/lesson_15.py", "aurora_lab/emulator/controlplane/blue_green/"),
-)
+pytestmark = pytest.mark.slow
 WINDOWS = ("PreferredMaintenanceWindow", "PreferredBackupWindow")
 
 

@@ -13,7 +13,6 @@ from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.lesson_16 import PizzeriaScenario
 from aurora_lab.course.scenarios.pizzeria_incidents import INCIDENTS, choose_culprit
 from aurora_lab.course.scenarios.pizzeria_schema import LOOKUP_COLUMNS
-from support import marks
 from support.live.experiments import make_experiment_cluster
 from support.live.region import LocalRegion, eventually
 
@@ -63,7 +62,7 @@ def test_culprit_is_determined_by_seed_and_covers_all_programs() -> None:
         assert choose_culprit(number, SEED) == choose_culprit(number, SEED)
 
 
-@marks.experiments
+@pytest.mark.slow
 def test_idle_transaction_blocks_tills_until_terminated_or_timed_out(
     pizza: LabCluster, scenario: PizzeriaScenario, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -93,7 +92,7 @@ def test_idle_transaction_blocks_tills_until_terminated_or_timed_out(
     assert pizza.query("select program from complaints") == []
 
 
-@marks.experiments
+@pytest.mark.slow
 def test_concurrent_index_fixes_seq_scan_without_stopping_tills(
     pizza: LabCluster, scenario: PizzeriaScenario, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -116,7 +115,7 @@ def test_concurrent_index_fixes_seq_scan_without_stopping_tills(
     ]
 
 
-@marks.experiments
+@pytest.mark.slow
 def test_deploy_replaces_running_till_and_rejects_broken_versions(
     pizza: LabCluster, scenario: PizzeriaScenario, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -162,7 +161,7 @@ def test_deploy_replaces_running_till_and_rejects_broken_versions(
     )
 
 
-@marks.experiments
+@pytest.mark.slow
 def test_ddl_behind_report_stalls_tills_unless_it_has_lock_timeout(
     pizza: LabCluster, scenario: PizzeriaScenario
 ) -> None:

@@ -23,10 +23,7 @@ from aurora_lab.emulator.runtime.binaries import client_bin_folder
 from support.live.experiments import make_experiment_cluster
 from support.live.region import LocalRegion, eventually, start_local_region
 
-pytestmark = pytest.mark.ci(
-    "what lessons do to clusters",
-    unless=("aurora_lab/course/scenarios/lesson_20.py", "aurora_lab/course/scenarios/checkout.py"),
-)
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(scope="module")

@@ -10,7 +10,7 @@ from aurora_lab.course.scenarios.lesson_21 import AUTO_SCALED_PREFIX, NEXT_MINOR
 from support.live.experiments import make_experiment_cluster
 from support.live.region import LocalRegion, eventually
 
-pytestmark = pytest.mark.ci("what lessons do to clusters", unless="aurora_lab/course/scenarios/lesson_21.py")
+pytestmark = pytest.mark.slow
 
 
 def test_toy_shop_keeps_its_orders_through_the_upgrade_that_the_lesson_starts(

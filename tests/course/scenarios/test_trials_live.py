@@ -22,7 +22,6 @@ from aurora_lab.course.scenarios.drill_runner import NotebookCluster, run_cell_d
 from aurora_lab.course.scenarios.replays import replay_trial
 from aurora_lab.testing.cluster import Login
 from aurora_lab.testing.cut_relay import REQUEST_LOST, RESPONSE_LOST
-from support import marks
 from support.course.lesson_sources import load_source
 from support.live.region import MASTER_USERNAME, PASSWORD, LocalRegion, start_local_region
 
@@ -34,12 +33,10 @@ CAUSES = {1: RESPONSE_LOST, 2: REQUEST_LOST}
 SUMMARIES = {1: "a reply was lost", 2: "a connection broke"}
 SEND_ONCE = f'attempt("{KEYED_INSERT}", [key, customer, cents])'
 
-all_seeds = pytest.mark.ci(
-    "200 broken connections", unless=("solutions/08", "solutions/13", "aurora_lab/testing/cut_relay.py")
-)
+all_seeds = pytest.mark.slow
 # An answer that is stopped may not close its connections, so garbage collection warns about them.
 pytestmark = [
-    marks.slow("aurora_lab/course/scenarios/trials.py", "aurora_lab/testing/cut_relay.py"),
+    pytest.mark.slow(ci=True),
     pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning"),
 ]
 
@@ -154,7 +151,7 @@ def test_solution_survives_200_connection_cuts(
     assert "\r200 of 200 trials passed.\n" in capsys.readouterr().out
 
 
-@marks.experiments
+@pytest.mark.slow
 @pytest.mark.usefixtures("short_call_timeout")
 @pytest.mark.parametrize(
     ("run_trials", "answer", "seed", "message"),

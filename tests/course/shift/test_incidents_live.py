@@ -21,7 +21,6 @@ from aurora_lab.course.shift.report import render_shift_report
 from aurora_lab.course.shift.runner import ShiftRunner
 from aurora_lab.course.shift.shop import CLUSTER, Shop, recreate_cluster
 from aurora_lab.emulator.client.client import RegionError
-from support import marks
 from support.course.shift_shop import SHORT_SALES_WINDOW_SECONDS, open_shop
 from support.live.region import eventually
 
@@ -55,7 +54,7 @@ def remedy_commands(name: str, program: str) -> list[str]:
     return [line for line in render_shift_report(missed).splitlines() if line.startswith("    ")]
 
 
-@marks.shift
+@pytest.mark.slow
 @pytest.mark.parametrize("name", INCIDENTS_BY_NAME)
 def test_incident_stops_sales_until_reports_remedy_fixes_it(shop: Shop, name: str) -> None:
     incident = INCIDENTS_BY_NAME[name]
@@ -78,7 +77,7 @@ def test_incident_stops_sales_until_reports_remedy_fixes_it(shop: Shop, name: st
         assert collateral_damage.find_collateral_damage(before, shop, program, shop.instance_classes()) == []
 
 
-@marks.shift
+@pytest.mark.slow
 def test_report_incident_blocks_only_tablets_after_failover(shop: Shop) -> None:
     def stopped() -> set[str]:
         since = time.monotonic() - SHORT_SALES_WINDOW_SECONDS
@@ -89,7 +88,7 @@ def test_report_incident_blocks_only_tablets_after_failover(shop: Shop) -> None:
         eventually(lambda: stopped() == {"tablets"}, "only the tablets wait", TIMEOUT_SECONDS)
 
 
-@marks.shift
+@pytest.mark.slow
 def test_sales_resume_after_unfixed_incident_ends(shop: Shop) -> None:
     for name in ("no index", "read only", "no connections"):
         with INCIDENTS_BY_NAME[name].inject(shop, INCIDENTS_BY_NAME[name].suspects[0]):
@@ -118,7 +117,7 @@ def test_killed_session_and_blocking_index_build_are_collateral_damage(shop: Sho
     assert collateral_damage.find_collateral_damage(before, shop, "till", shop.instance_classes()) == []
 
 
-@marks.slow("aurora_lab/course/shift/")
+@pytest.mark.slow(ci=True)
 def test_shift_scores_fixed_and_ignored_incidents_and_saves_record(shop: Shop) -> None:
     output: list[str] = []
 

@@ -13,7 +13,6 @@ from aurora_lab.course.shift.record import require_last_shift
 from aurora_lab.course.shift.report import render_shift_report
 from aurora_lab.course.shift.runner import ShiftRunner
 from aurora_lab.course.shift.shop import CLUSTER, Shop
-from support import marks
 from support.course.shift_shop import open_shop
 
 
@@ -23,7 +22,7 @@ def shop() -> Iterator[Shop]:
         yield pizzeria
 
 
-@marks.shift
+@pytest.mark.slow
 def test_deleting_cluster_ends_shift_with_penalty_and_report(shop: Shop) -> None:
     output: list[str] = []
     rds = shop.cluster.rds

@@ -15,7 +15,6 @@ from aurora_lab.cli.main import main
 from aurora_lab.course.views.cluster_bill import ClusterBill, compute_cluster_bill
 from aurora_lab.emulator.client import client
 from aurora_lab.models.price_book import price_book
-from support import marks
 from support.live.region import LocalRegion, eventually, start_local_region, unique_name
 
 SCALE = 60.0
@@ -38,7 +37,7 @@ def compute_hours(cluster_bill: ClusterBill) -> dict[str, Fraction]:
     return {line.what: line.quantity for line in cluster_bill.bill.lines if line.section == "compute"}
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_instance_hours_stop_accruing_after_deletion_or_class_change(region: LocalRegion) -> None:
     name = region.create_cluster(2, prefix="bill")
     first = current_bill(region, name)
@@ -63,7 +62,7 @@ def test_instance_hours_stop_accruing_after_deletion_or_class_change(region: Loc
     assert (missing in bundle["text/plain"]) == (not _reads_are_priced(later))
 
 
-@marks.clusters
+@pytest.mark.slow
 def test_billed_volume_size_grows_with_inserted_data(region: LocalRegion) -> None:
     name = region.create_cluster(1, prefix="bill")
     endpoint = region.describe_cluster(name)["Endpoint"]
@@ -83,7 +82,7 @@ def test_billed_volume_size_grows_with_inserted_data(region: LocalRegion) -> Non
     )
 
 
-@marks.clusters
+@pytest.mark.slow
 def test_bill_of_deleted_cluster_is_available_and_constant(region: LocalRegion) -> None:
     name = region.create_cluster(1, prefix="bill", StorageType="aurora-iopt1")
     region.rds.delete_db_instance(DBInstanceIdentifier=f"{name}-1")
@@ -95,7 +94,7 @@ def test_bill_of_deleted_cluster_is_available_and_constant(region: LocalRegion) 
     assert first.bill.total >= Fraction("0.338") / 6
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_ledger_records_clock_scale_zero_while_region_is_stopped(region: LocalRegion) -> None:
     name = region.create_cluster(1, prefix="bill")
     client.stop_region(region.home)

@@ -10,7 +10,7 @@ from playwright.sync_api import Page, expect
 from support.course.browser import TIMEOUT_SECONDS, expect_output, find_code_cell, run_cell
 from support.live.region import eventually
 
-pytestmark = [pytest.mark.ci("lessons in a browser"), pytest.mark.browser, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.slow, pytest.mark.browser, pytest.mark.timeout(300)]
 
 CELL_MARKER = '  # lab.predict("05.1"'
 """Appended to new code, so that the cell's locator still matches."""

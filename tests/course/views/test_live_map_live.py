@@ -14,13 +14,12 @@ from jupyter_client.manager import start_new_kernel
 
 from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.emulator.client import client
-from support import marks
 from support.live.region import LocalRegion, start_local_region
 
 TIMEOUT_SECONDS = 60.0
 WIDGET_VIEW = "application/vnd.jupyter.widget-view+json"
 
-pytestmark = [marks.slow("aurora_lab/course/views/"), pytest.mark.timeout(240)]
+pytestmark = [pytest.mark.slow(ci=True), pytest.mark.timeout(240)]
 
 
 @pytest.fixture(scope="module")
@@ -194,7 +193,7 @@ def spawn_map_command(region: LocalRegion, *arguments: str) -> Any:
     )
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="Windows has no pseudo-terminals of this kind")
 def test_map_command_follows_failover_and_exits_on_q_ctrl_c_or_once(
     region: LocalRegion, cluster: str

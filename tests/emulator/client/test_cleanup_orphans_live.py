@@ -15,7 +15,6 @@ import pytest
 from aurora_lab.emulator.client.cleanup import clean_up_orphans
 from aurora_lab.emulator.runtime import ownership
 from aurora_lab.grader.fresh_region import fresh_region
-from support import marks
 
 MAKE_TEMP_FOLDER = (
     "import tempfile; from aurora_lab.emulator.runtime import ownership; "
@@ -55,7 +54,7 @@ def test_cleanup_removes_servers_and_folders_of_dead_owners_only(
     assert (dead.exists(), living.exists()) == (False, True)
 
 
-@marks.grading
+@pytest.mark.slow
 def test_fresh_region_stops_servers_on_exit_after_region_was_killed(fake_mysqld: Start) -> None:
     with fresh_region(runtime="embedded") as region:
         server = fake_mysqld(region.home.data / "clusters" / "c" / "volume" / "seed")

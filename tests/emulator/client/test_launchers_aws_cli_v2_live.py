@@ -47,7 +47,7 @@ def run_in_terminal(region: LocalRegion, tmp_path: Path, aws_cli_v2: str) -> Run
     return run
 
 
-@pytest.mark.ci("version 2 of the AWS CLI")
+@pytest.mark.slow
 def test_aws_cli_v2_manages_cluster_without_pager_or_prompt(run_in_terminal: RunCommand) -> None:
     name = unique_name("two")
     assert "aws-cli/2." in run_in_terminal("aws --version")

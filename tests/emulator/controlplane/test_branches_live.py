@@ -8,7 +8,6 @@ from typing import Any
 
 import pytest
 
-from support import marks
 from support.api.stub_server import expect_client_error
 from support.live.region import LocalRegion, eventually, start_local_region
 
@@ -64,7 +63,7 @@ def test_branch_is_writable_copy_and_is_deleted_after_ttl(region: LocalRegion, s
     eventually(is_deleted, "the branch has expired")
 
 
-@marks.clusters
+@pytest.mark.slow
 def test_idle_branch_pauses_and_connection_resumes_it(region: LocalRegion, source_cluster: str) -> None:
     branch = create_branch(region, source_cluster, "idle", ScalingConfiguration={"MaxCapacity": 2})
     assert branch["ScalingConfiguration"] == {"MaxCapacity": 2.0, "SecondsUntilAutoPause": 300}
@@ -79,7 +78,7 @@ def test_idle_branch_pauses_and_connection_resumes_it(region: LocalRegion, sourc
     region.rds.delete_branch(BranchName="IDLE", DBClusterIdentifier=source_cluster)
 
 
-@marks.clusters
+@pytest.mark.slow
 def test_nested_branch_has_parent_data_and_must_be_deleted_first(
     region: LocalRegion, source_cluster: str
 ) -> None:
@@ -111,7 +110,7 @@ def test_nested_branch_has_parent_data_and_must_be_deleted_first(
         )
 
 
-@marks.clusters
+@pytest.mark.slow
 def test_deleting_cluster_with_instances_also_deletes_its_branches(region: LocalRegion) -> None:
     name = region.create_cluster(2)
     create_branch(region, name, "leaf", TtlSeconds=90 * 24 * HOUR_SECONDS)

@@ -8,7 +8,6 @@ from typing import Any
 
 import pytest
 
-from support import marks
 from support.fakes.rds_instances import FakeRdsRegion, start_fake_rds_region
 from support.waiting import eventually
 
@@ -33,7 +32,7 @@ def create_replica(region: FakeRdsRegion, **params: Any) -> dict[str, Any]:
     return response["DBInstance"]
 
 
-@marks.clusters
+@pytest.mark.slow
 @pytest.mark.parametrize("version", ["17", "18"])
 @pytest.mark.parametrize("custom_group", [False, True], ids=["default group", "custom group"])
 def test_read_replica_inherits_version_groups_and_storage_type(
@@ -55,7 +54,7 @@ def test_read_replica_inherits_version_groups_and_storage_type(
         assert replica[name] == source[name], name
 
 
-@marks.clusters
+@pytest.mark.slow
 def test_encrypted_replica_of_unencrypted_instance_is_rejected(region: FakeRdsRegion) -> None:
     region.create_rds_instance()
     error = region.rds.expect_error(
@@ -70,7 +69,7 @@ def test_encrypted_replica_of_unencrypted_instance_is_rejected(region: FakeRdsRe
     )
 
 
-@marks.clusters
+@pytest.mark.slow
 def test_restored_instance_inherits_retention_and_tags_unless_overridden(region: FakeRdsRegion) -> None:
     arn = region.create_rds_instance(BackupRetentionPeriod=9, Tags=COURSE_TAGS)["DBInstanceArn"]
     region.rds("CreateDBSnapshot", DBSnapshotIdentifier="one", DBInstanceIdentifier="pg")
@@ -101,7 +100,7 @@ def test_restored_instance_inherits_retention_and_tags_unless_overridden(region:
     assert restored["TagList"] == COURSE_TAGS
 
 
-@marks.clusters
+@pytest.mark.slow
 @pytest.mark.parametrize("restore_type", ["full-copy", "copy-on-write"])
 def test_point_in_time_cluster_restore_inherits_tags_unless_overridden(
     region: FakeRdsRegion, restore_type: str
@@ -118,7 +117,7 @@ def test_point_in_time_cluster_restore_inherits_tags_unless_overridden(
     assert restored["DBCluster"]["TagList"] == OTHER_TAGS
 
 
-@marks.clusters
+@pytest.mark.slow
 def test_cluster_restore_accepts_later_minor_version_but_not_next_major(region: FakeRdsRegion) -> None:
     region.create_cluster("shop", EngineVersion="17")
     region.rds("CreateDBClusterSnapshot", DBClusterSnapshotIdentifier="one", DBClusterIdentifier="shop")

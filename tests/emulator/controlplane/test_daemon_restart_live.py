@@ -62,7 +62,7 @@ class Workload:
             pass  # The region was killed. Only the steps acknowledged so far are checked.
 
 
-@pytest.mark.ci("servers and regions killed at random moments")
+@pytest.mark.slow
 def test_region_killed_at_random_moments_keeps_acknowledged_resources() -> None:
     rng = seeded_random()
     with start_local_region() as region:
@@ -144,7 +144,7 @@ def writer_server_port(region: LocalRegion, cluster: str) -> int:
     pytest.fail("the writer's server was not found")
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_clean_stop_ends_servers_and_restart_keeps_addresses_and_data() -> None:
     with start_local_region() as region:
         name = region.create_cluster(instances=2)
@@ -173,7 +173,7 @@ def is_listening(host: str, port: int) -> bool:
         return probe.connect_ex((host, port)) == 0
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_concurrent_starts_create_one_region_process() -> None:
     with start_local_region() as region:
         region.kill()
@@ -187,7 +187,7 @@ def test_concurrent_starts_create_one_region_process() -> None:
         assert len(set(pids)) == 1
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_regions_of_two_homes_have_separate_ports_and_clusters() -> None:
     with start_local_region() as one, start_local_region() as two:
         assert one.info.http_port != two.info.http_port

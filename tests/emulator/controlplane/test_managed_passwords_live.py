@@ -123,7 +123,7 @@ def test_managed_password_rotates_on_request_and_cannot_be_changed_directly(regi
     log_in("chosen-22")
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_rotation_that_became_due_while_region_was_stopped_runs_at_start() -> None:
     with start_local_region() as region:
         name = region.create_cluster()

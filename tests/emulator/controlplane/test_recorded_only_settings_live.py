@@ -6,8 +6,8 @@ from pathlib import Path
 from typing import Any
 
 import psutil
+import pytest
 
-from support import marks
 from support.live.rds_instances import (
     create_rds_instance,
     describe_rds_instance,
@@ -19,7 +19,7 @@ from support.live.region import LocalRegion, unique_name
 START_TIME_SQL = "SELECT pg_postmaster_start_time()"
 
 
-@marks.clusters
+@pytest.mark.slow
 def test_instance_class_changes_neither_cpu_affinity_nor_priority(region: LocalRegion) -> None:
     name = region.create_cluster(
         instances=0, ServerlessV2ScalingConfiguration={"MinCapacity": 0.5, "MaxCapacity": 8}
@@ -34,7 +34,7 @@ def test_instance_class_changes_neither_cpu_affinity_nor_priority(region: LocalR
     assert {server.nice() for server in servers} == {test_process.nice()}
 
 
-@marks.clusters
+@pytest.mark.slow
 def test_storage_encrypted_is_reported_but_data_files_stay_plaintext(region: LocalRegion) -> None:
     name = region.create_cluster(instances=1, StorageEncrypted=True)
     cluster = region.describe_cluster(name)
@@ -48,7 +48,7 @@ def test_storage_encrypted_is_reported_but_data_files_stay_plaintext(region: Loc
     assert any(marker.encode() in file.read_bytes() for file in _relation_files(region.home.data))
 
 
-@marks.clusters
+@pytest.mark.slow
 def test_larger_allocated_storage_needs_no_restart_or_disk_space(region: LocalRegion) -> None:
     name = create_rds_instance(region, AllocatedStorage=20)
     address = instance_host(region, name)

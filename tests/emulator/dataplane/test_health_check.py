@@ -9,10 +9,9 @@ import pytest
 
 from aurora_lab.emulator.dataplane.types import NotReachableError
 from aurora_lab.emulator.runtime.processes import read_command_line
-from support import marks
 from support.live.cluster import DataPlaneCluster, on_each_runtime, wait_until
 
-pytestmark = marks.slow("aurora_lab/emulator/dataplane/")
+pytestmark = pytest.mark.slow(ci=True)
 
 
 @on_each_runtime

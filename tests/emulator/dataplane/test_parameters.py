@@ -11,7 +11,6 @@ import pytest
 from aurora_lab.emulator.dataplane.parameters import filter_parameters
 from aurora_lab.emulator.dataplane.types import InstanceSpec, ParameterError
 from aurora_lab.emulator.runtime import rdsutils
-from support import marks
 from support.live.cluster import DataPlaneCluster, on_each_runtime, wait_until
 
 
@@ -128,7 +127,7 @@ def test_parameters_cannot_override_settings_that_cluster_requires(cluster: Data
     cluster.query(cluster.one, "CREATE TABLE written (i int)")
 
 
-@marks.servers
+@pytest.mark.slow
 def test_renamed_instance_reports_new_identifier_without_restart(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=1)
     cluster.plane.apply_parameters(replace(cluster.two, identifier="renamed"))
@@ -136,7 +135,7 @@ def test_renamed_instance_reports_new_identifier_without_restart(cluster: DataPl
     assert cluster.query_value(cluster.one, "SELECT aurora_db_instance_identifier()") == "one"
 
 
-@marks.servers
+@pytest.mark.slow
 def test_raising_writer_max_connections_also_raises_it_on_readers(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=2)
     higher = cluster.with_parameters(cluster.one, {"max_connections": "200", "max_worker_processes": "12"})
@@ -152,7 +151,7 @@ def test_raising_writer_max_connections_also_raises_it_on_readers(cluster: DataP
         )
 
 
-@marks.servers
+@pytest.mark.slow
 def test_readers_adopt_higher_max_connections_of_promoted_writer(cluster: DataPlaneCluster) -> None:
     # A reader of a larger instance class may have higher limits than its writer.
     cluster.two = cluster.with_parameters(cluster.two, {"max_connections": "300"})
@@ -171,7 +170,7 @@ def test_readers_adopt_higher_max_connections_of_promoted_writer(cluster: DataPl
         assert show(cluster, reader, "max_connections") == "300"
 
 
-@marks.servers
+@pytest.mark.slow
 def test_reader_keeps_high_max_connections_until_writer_is_lowered(cluster: DataPlaneCluster) -> None:
     higher = {"max_connections": "200"}
     cluster.one, cluster.two = (cluster.with_parameters(each, higher) for each in (cluster.one, cluster.two))

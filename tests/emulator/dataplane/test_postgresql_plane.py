@@ -7,10 +7,9 @@ from dataclasses import replace
 import pytest
 
 from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError
-from support import marks
 from support.live.cluster import DATABASE, MASTER, DataPlaneCluster, on_each_runtime, shared_on_each_runtime
 
-pytestmark = marks.slow("aurora_lab/emulator/dataplane/")
+pytestmark = pytest.mark.slow(ci=True)
 
 
 @shared_on_each_runtime

@@ -107,7 +107,7 @@ def caller(cluster: DataPlaneCluster) -> Iterator[KillableCaller]:
         yield killable_caller
 
 
-@pytest.mark.ci("servers and regions killed at random moments")
+@pytest.mark.slow
 @on_each_runtime
 def test_every_operation_can_be_retried_after_caller_is_killed(
     cluster: DataPlaneCluster, caller: KillableCaller

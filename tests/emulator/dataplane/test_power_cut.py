@@ -21,7 +21,7 @@ from support.live.cluster_actions import wait_for_storage_nodes
 
 SEEDS = (1, 2, 3)
 
-pytestmark = pytest.mark.ci("the volume after crashes", unless="aurora_lab/emulator/dataplane/")
+pytestmark = pytest.mark.slow
 
 
 def lose_power(cluster: DataPlaneCluster, seed: int) -> None:

@@ -15,7 +15,7 @@ from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
 from aurora_lab.emulator.dataplane.types import InstanceSpec, NotReachableError, RestoreSource
 from support.live.cluster import DATABASE, MASTER, ClusterFactory, DataPlaneCluster
 
-pytestmark = pytest.mark.ci("long scenes", unless="aurora_lab/emulator/dataplane/")
+pytestmark = pytest.mark.slow
 SLOTS_SQL = "SELECT slot_name FROM pg_replication_slots"
 
 

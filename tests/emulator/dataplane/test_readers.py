@@ -8,7 +8,6 @@ import pytest
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from aurora_lab.emulator.dataplane.types import NotReachableError, NotTheWriterError
 from aurora_lab.emulator.runtime.base import ServerStartError
-from support import marks
 from support.live.cluster import DATABASE, MASTER, DataPlaneCluster, on_each_runtime, wait_until
 from support.live.cluster_actions import discard_old_wal
 
@@ -48,7 +47,7 @@ def test_start_reader_on_running_reader_keeps_its_sessions(cluster: DataPlaneClu
         assert open_connection.execute("SELECT 1").fetchone() == (1,)
 
 
-@marks.servers
+@pytest.mark.slow
 @on_each_runtime
 def test_new_reader_replays_wal_written_with_higher_lock_limit(cluster: DataPlaneCluster) -> None:
     # PostgreSQL pauses a standby forever if the WAL records higher limits than the standby's own.
@@ -62,7 +61,7 @@ def test_new_reader_replays_wal_written_with_higher_lock_limit(cluster: DataPlan
     assert cluster.query_value(cluster.two, "SELECT n FROM late") == 7
 
 
-@marks.servers
+@pytest.mark.slow
 def test_reader_starts_streaming_when_writer_wal_ends_inside_record(
     cluster: DataPlaneCluster, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -91,7 +90,7 @@ def test_killed_reader_restarts_on_same_data_dir_and_catches_up(cluster: DataPla
     assert cluster.plane.layout.data_dir(cluster.two.name).stat().st_ino == inode
 
 
-@marks.servers
+@pytest.mark.slow
 def test_reader_is_recreated_when_wal_it_needs_is_gone(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=1)
     cluster.plane.stop(cluster.two.resource_id)
@@ -103,7 +102,7 @@ def test_reader_is_recreated_when_wal_it_needs_is_gone(cluster: DataPlaneCluster
     assert cluster.query_value(cluster.two, "SELECT count(*) FROM meanwhile") == 1
 
 
-@marks.servers
+@pytest.mark.slow
 @on_each_runtime
 def test_start_reader_recovers_frozen_reader(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=1)
@@ -113,7 +112,7 @@ def test_start_reader_recovers_frozen_reader(cluster: DataPlaneCluster) -> None:
     assert cluster.query_value(cluster.two, "SELECT pg_is_in_recovery()")
 
 
-@marks.servers
+@pytest.mark.slow
 def test_start_reader_discards_incomplete_copy(cluster: DataPlaneCluster) -> None:
     cluster.start()
     incomplete = cluster.plane.layout.temp_path(cluster.plane.layout.data_dir(cluster.two.name))
@@ -137,7 +136,7 @@ def test_reader_sessions_survive_writer_restart_and_crash(cluster: DataPlaneClus
         assert reader_session.execute("SELECT count(*) FROM after_restart").fetchone() == (1,)
 
 
-@marks.servers
+@pytest.mark.slow
 def test_readers_are_repointed_when_writer_changes_port(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=1)
     cluster.plane.stop(cluster.one.resource_id)

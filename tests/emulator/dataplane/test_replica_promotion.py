@@ -13,7 +13,6 @@ import pytest
 
 from aurora_lab.emulator.dataplane import replica_promotion
 from aurora_lab.emulator.dataplane.types import ClusterError, InstanceSpec, NotTheWriterError
-from support import marks
 from support.live.cluster import DataPlaneCluster, on_each_runtime, wait_until
 from support.live.cluster_actions import commit_rows, cut_off_reader, discard_old_wal, interrupt_promotion
 
@@ -141,7 +140,7 @@ def test_replica_promotion_fences_frozen_writer(cluster: DataPlaneCluster) -> No
     assert cluster.query_value(cluster.two, "SELECT count(*) FROM acknowledged") == 6
 
 
-@marks.servers
+@pytest.mark.slow
 def test_replica_promotion_completes_when_target_freezes_during_catch_up(
     cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -196,7 +195,7 @@ def has_exited(pid: int) -> bool:
         return True
 
 
-@marks.servers
+@pytest.mark.slow
 def test_planned_failover_does_not_wait_for_frozen_writer(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=1)
     cluster.plane.freeze(cluster.one.resource_id)
@@ -227,7 +226,7 @@ def test_old_writer_is_rewound_and_rejoins_as_read_only_reader(cluster: DataPlan
     assert cluster.expect_error(cluster.one, "INSERT INTO acknowledged VALUES (0)").sqlstate == "25006"
 
 
-@marks.servers
+@pytest.mark.slow
 def test_old_writer_is_copied_from_new_writer_when_rewind_fails(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=1)
     commit_rows(cluster, cluster.one, 10)
@@ -256,7 +255,7 @@ def test_replica_promotion_of_reader_that_missed_a_timeline_loses_no_commit(
     assert cluster.query_value(cluster.three, "SELECT count(*) FROM acknowledged") == 20
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_replica_promotion_is_rejected_when_reader_is_too_far_behind(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=1)
     cut_off_reader(cluster, cluster.two)
@@ -271,7 +270,7 @@ def test_replica_promotion_is_rejected_when_reader_is_too_far_behind(cluster: Da
         assert cluster.query_value(instance, "SELECT count(*) FROM acknowledged") == 5
 
 
-@marks.servers
+@pytest.mark.slow
 def test_replica_promotion_is_idempotent(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=2)
     cluster.plane.promote(cluster.two, cluster.one)
@@ -304,7 +303,7 @@ def test_second_target_is_promoted_after_first_was_interrupted_before_catch_up(
         assert cluster.query_value(reader, "SELECT count(*) FROM acknowledged") == 10
 
 
-@marks.servers
+@pytest.mark.slow
 def test_second_target_is_promoted_after_first_left_recovery_without_quorum(
     cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -337,7 +336,7 @@ def test_second_target_is_promoted_after_first_left_recovery_without_quorum(
         writer_session.close()
 
 
-@marks.servers
+@pytest.mark.slow
 def test_old_writer_can_restart_after_interrupted_promotion(
     cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:

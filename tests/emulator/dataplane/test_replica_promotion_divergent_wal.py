@@ -23,7 +23,7 @@ CHECKPOINT_BYTES = 120
 """The size of a checkpoint record in the WAL, with padding."""
 FIRST_NODES, LAST_NODES = NODE_NAMES[:3], NODE_NAMES[3:]
 
-pytestmark = pytest.mark.ci("the volume after crashes", unless="aurora_lab/emulator/dataplane/")
+pytestmark = pytest.mark.slow
 
 
 def start_with_row(cluster: DataPlaneCluster, readers: int = 1) -> DataPlaneCluster:

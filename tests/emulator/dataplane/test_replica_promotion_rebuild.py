@@ -19,7 +19,7 @@ from support.live.cluster_actions import (
 COUNT_SQL = "SELECT count(*) FROM acknowledged"
 TIMELINE_SQL = "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)"
 
-pytestmark = pytest.mark.ci("the volume after crashes", unless="aurora_lab/emulator/dataplane/")
+pytestmark = pytest.mark.slow
 
 
 def timeline(cluster: DataPlaneCluster, writer: InstanceSpec) -> int:

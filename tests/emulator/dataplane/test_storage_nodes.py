@@ -143,7 +143,7 @@ def test_destroyed_node_does_not_count_for_read_quorum_until_rebuilt(cluster: Da
     assert cluster.query_value(cluster.one, COUNT_SQL) == 1
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 @on_each_runtime
 def test_destroyed_node_is_rebuilt_from_peers_after_repair_delay(cluster: DataPlaneCluster) -> None:
     start_with_table(cluster)
@@ -166,7 +166,7 @@ def test_destroyed_node_is_rebuilt_from_peers_after_repair_delay(cluster: DataPl
     assert files == [file.name for file in wal_files.complete_segments(cluster.plane.nodes.wal_dir("a1"))]
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_unacknowledged_wal_is_truncated_before_node_rejoins(cluster: DataPlaneCluster) -> None:
     # One node has several segments that never reached a quorum. The next writer continues without them.
     start_with_table(cluster, readers=1)
@@ -221,7 +221,7 @@ def test_paused_node_does_not_prevent_clean_writer_shutdown(cluster: DataPlaneCl
     assert "database system is shut down" in server_log, "the writer shut down cleanly and was not killed"
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_node_wal_is_trimmed_to_minimum_retained_segments(
     cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:

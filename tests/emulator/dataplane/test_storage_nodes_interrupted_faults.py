@@ -14,7 +14,7 @@ from aurora_lab.emulator.runtime.background_tools import LocalBackgroundTool, fi
 from support.live.cluster import DataPlaneCluster, on_each_runtime, wait_until
 from support.live.cluster_actions import COUNT_SQL, INSERT_SQL, recover_storage_nodes, start_with_table
 
-pytestmark = pytest.mark.ci("the volume after crashes", unless="aurora_lab/emulator/dataplane/")
+pytestmark = pytest.mark.slow
 
 
 def find_node_process(cluster: DataPlaneCluster, node: str) -> psutil.Process:

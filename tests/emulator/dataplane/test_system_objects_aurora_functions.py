@@ -15,7 +15,6 @@ from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from aurora_lab.emulator.dataplane.types import InstanceSpec, TopologyRow
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.binaries import find_binaries
-from support import marks
 from support.commands import run_command
 from support.live.cluster import (
     DATABASE,
@@ -57,7 +56,7 @@ TOPOLOGY_SQL = (
 )
 """The query with which AWS's drivers find the writer and the readers."""
 
-pytestmark = marks.slow("aurora_lab/emulator/dataplane/sql/", "aurora_lab/emulator/runtime/rdsutils/")
+pytestmark = pytest.mark.slow(ci=True)
 
 
 def replica_status(

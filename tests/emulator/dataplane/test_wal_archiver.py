@@ -90,7 +90,7 @@ def test_restore_succeeds_when_shutdown_checkpoint_spans_two_segments(
     assert 2 in segment_counts
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_point_in_time_restore_has_rows_committed_until_target_time(
     cluster: DataPlaneCluster, embedded_cluster_factory: ClusterFactory, export_folder: Path
 ) -> None:
@@ -113,7 +113,7 @@ def test_point_in_time_restore_has_rows_committed_until_target_time(
     assert restore_and_verify(embedded_cluster_factory, cluster, export_folder / "now", time.time()) == [3]
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_wal_archiving_continues_across_failover(
     cluster: DataPlaneCluster, embedded_cluster_factory: ClusterFactory, export_folder: Path
 ) -> None:
@@ -128,7 +128,7 @@ def test_wal_archiving_continues_across_failover(
     assert restore_and_verify(embedded_cluster_factory, cluster, export_folder, before) == [1]
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_retention_prunes_old_base_backup_its_wal_and_stale_files(
     cluster: DataPlaneCluster, embedded_cluster_factory: ClusterFactory, export_folder: Path
 ) -> None:
@@ -167,7 +167,7 @@ def test_retention_prunes_old_base_backup_its_wal_and_stale_files(
     assert restore_and_verify(embedded_cluster_factory, cluster, export_folder) == [1, 2]
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_wal_archiving_restarts_with_new_base_backup_after_gap(
     cluster: DataPlaneCluster, embedded_cluster_factory: ClusterFactory, export_folder: Path
 ) -> None:
@@ -224,7 +224,7 @@ def test_storage_nodes_retain_segments_until_wal_archiving_has_copied_them(
     assert set(archive.segment_names()) >= finished
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_restore_from_corrupt_wal_fails_and_leaves_no_volume(
     cluster: DataPlaneCluster, embedded_cluster_factory: ClusterFactory, export_folder: Path
 ) -> None:
@@ -270,7 +270,7 @@ def file_hashes(folder: Path) -> dict[Path, int]:
     return {file: hash(file.read_bytes()) for file in folder.rglob("*") if file.is_file()}
 
 
-@pytest.mark.ci("long scenes", unless="aurora_lab/emulator/dataplane/")
+@pytest.mark.slow
 def test_large_volume_rolls_its_single_base_backup_forward(
     cluster: DataPlaneCluster,
     embedded_cluster_factory: ClusterFactory,

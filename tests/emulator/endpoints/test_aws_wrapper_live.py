@@ -12,7 +12,7 @@ from support.live.aws_wrapper import INSTANCE_ID_SQL, AwsWrapperClient
 from support.live.region import LocalRegion, eventually
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 @pytest.mark.parametrize("failover_kind", ["killed", "planned"])
 def test_failover_plugin_reconnects_to_new_writer(region: LocalRegion, failover_kind: str) -> None:
     name = region.create_cluster(instances=3)
@@ -39,7 +39,7 @@ def test_failover_plugin_reconnects_to_new_writer(region: LocalRegion, failover_
     region.wait_available(name)
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_read_write_splitting_plugin_switches_between_writer_and_reader(region: LocalRegion) -> None:
     name = region.create_cluster(instances=2)
     endpoint = region.describe_cluster(name)["Endpoint"]
@@ -54,7 +54,7 @@ def test_read_write_splitting_plugin_switches_between_writer_and_reader(region: 
         driver.close()
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_host_monitoring_plugin_aborts_query_on_frozen_instance(region: LocalRegion) -> None:
     """The frozen server keeps its connections open, so only host monitoring can end the query."""
     name = region.create_cluster(instances=2)
@@ -80,7 +80,7 @@ def test_host_monitoring_plugin_aborts_query_on_frozen_instance(region: LocalReg
         driver.close()
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 @pytest.mark.parametrize("plugins", ["", "stale_dns"])
 def test_only_stale_dns_plugin_reaches_new_writer_during_dns_ttl(region: LocalRegion, plugins: str) -> None:
     """For one TTL after a failover, the cluster endpoint resolves to the old writer."""

@@ -56,7 +56,7 @@ def parse_and_check_invariants(received: list[bytes]) -> list[HandshakeEvent]:
     return events
 
 
-@pytest.mark.ci("random requests and transactions")
+@pytest.mark.slow
 def test_100_000_corrupted_handshakes_never_crash_and_reach_every_final_event() -> None:
     rng = seeded_random()
     counts: dict[str, int] = {}

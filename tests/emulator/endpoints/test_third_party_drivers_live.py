@@ -54,13 +54,13 @@ def run_program(region: LocalRegion, program: str, *arguments: str) -> str:
     return result.stdout
 
 
-@pytest.mark.ci("other drivers")
+@pytest.mark.slow
 def test_asyncpg_connects_by_endpoint_name_and_runs_queries(region: LocalRegion) -> None:
     host = region.describe_cluster(region.create_cluster(1))["Endpoint"]
     assert run_program(region, ASYNCPG_PROGRAM, host, MASTER_USERNAME, PASSWORD) == "sencha 17\n"
 
 
-@pytest.mark.ci("other drivers")
+@pytest.mark.slow
 def test_aurora_dsql_connector_commits_transaction_through_pool(region: LocalRegion) -> None:
     assert run_program(region, DSQL_CONNECTOR_PROGRAM, DsqlCluster(region).host) == "ann\n"
 

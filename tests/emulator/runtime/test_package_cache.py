@@ -77,7 +77,7 @@ def test_copied_installation_finds_its_share_folder_and_time_zones(tmp_path: Pat
     assert (tree / "share/zoneinfo/Asia/Kathmandu").is_file()
 
 
-@pytest.mark.ci("PostgreSQL 17.11, which conda-forge doesn't have", unless="aurora_lab/emulator/runtime/")
+@pytest.mark.slow
 @pytest.mark.usefixtures("empty_cache")
 def test_postgres_from_pypi_gets_libraries_and_extensions_from_conda_forge() -> None:
     tree = package_cache.ensure_postgres("17.11")
@@ -86,7 +86,7 @@ def test_postgres_from_pypi_gets_libraries_and_extensions_from_conda_forge() -> 
     assert (tree / "lib/libxml2.so.2").is_file()
 
 
-@pytest.mark.ci("PostgreSQL without conda-forge", unless="aurora_lab/emulator/runtime/")
+@pytest.mark.slow
 def test_unreachable_conda_forge_falls_back_to_pypi(
     monkeypatch: pytest.MonkeyPatch, empty_cache: Path
 ) -> None:
@@ -99,7 +99,7 @@ def test_unreachable_conda_forge_falls_back_to_pypi(
     assert cached_folders(empty_cache) == [tree.name]
 
 
-@pytest.mark.ci("PostgreSQL by a proxy", unless="aurora_lab/emulator/runtime/")
+@pytest.mark.slow
 def test_conda_download_uses_proxy_from_pixi_config(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     for name in ("http_proxy", "https_proxy", "all_proxy", "no_proxy"):
         monkeypatch.delenv(name, raising=False)

@@ -13,7 +13,7 @@ from support.live.upgrades import NEWEST_VERSION, UPGRADE_SECONDS, start_upgrade
 from support.waiting import eventually
 
 pytestmark = [
-    pytest.mark.ci("PostGIS, which is fetched", unless="aurora_lab/emulator/runtime/postgis.py"),
+    pytest.mark.slow,
     pytest.mark.timeout(900),
 ]
 SETUP_SQL = """

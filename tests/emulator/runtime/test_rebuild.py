@@ -46,7 +46,7 @@ def test_check_option_fails_on_one_changed_byte_and_writes_nothing(monkeypatch: 
     assert first.read_bytes() == stored[first]
 
 
-@pytest.mark.ci("the locale archive's source", unless="aurora_lab/emulator/runtime/locales/")
+@pytest.mark.slow
 def test_documented_localedef_command_reproduces_bundled_locale(tmp_path: Path) -> None:
     try:
         version = subprocess.run(

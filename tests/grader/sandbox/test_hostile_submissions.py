@@ -35,7 +35,7 @@ CORPUS = {
 }
 
 # The first test waits for all gradings.
-pytestmark = [pytest.mark.ci("submissions that cheat or break"), pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
 
 @pytest.fixture(scope="session")

@@ -48,7 +48,7 @@ def home_marks() -> list[pytest.MarkDecorator]:
     """
     return [
         pytest.mark.user,
-        pytest.mark.ci("homes of earlier releases", unless=STORAGE_CODE_PATHS, every=1),
+        pytest.mark.slow(ci=True),
         pytest.mark.timeout(1800),
     ]
 

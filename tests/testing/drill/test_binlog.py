@@ -86,7 +86,7 @@ def serve():
 threading.Thread(target=serve, daemon=True).start()
 """
 
-needs_server = pytest.mark.ci("the drill on MySQL", unless="aurora_lab/testing/drill/")
+needs_server = pytest.mark.slow
 
 
 @pytest.fixture(scope="module")

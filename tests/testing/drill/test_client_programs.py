@@ -34,7 +34,7 @@ JAVA_PACKAGES = ("libpostgresql-jdbc-java", "libhikaricp-java", "libslf4j-java")
 """Debian's packages of the driver, the pool and the pool's logging library."""
 JARS = ("postgresql", "HikariCP", "slf4j-api", "slf4j-nop")
 
-pytestmark = [pytest.mark.ci("six programs in the drill"), pytest.mark.timeout(3000)]
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(3000)]
 
 
 @dataclass(frozen=True)

@@ -24,7 +24,6 @@ from aurora_lab.testing.drill.incidents import (
     UnsupportedIncidentError,
 )
 from aurora_lab.testing.drill.run import MAX_EXTRA_INJECTIONS, needs_another_injection
-from support import marks
 
 DRILL = (sys.executable, "-m", "aurora_lab.cli", "drill")
 RECONNECTS = """
@@ -171,7 +170,7 @@ def run_drill(folder: Path, source: str, *options: str) -> tuple[int, str, str]:
     return result.returncode, result.stdout, result.stderr
 
 
-@marks.slow("aurora_lab/testing/drill/")
+@pytest.mark.slow(ci=True)
 def test_reconnecting_program_passes_failover_and_cut(tmp_path: Path) -> None:
     code, output, errors = run_drill(
         tmp_path, RECONNECTS, "--only", "failover", "--only", "cut", "--strikes=2", "--json"
@@ -196,13 +195,13 @@ def test_program_that_exits_on_failover_fails_drill_and_junit_report(tmp_path: P
     assert "exit code 1" in str(case.find("failure").get("message"))
 
 
-@marks.drill
+@pytest.mark.slow
 def test_program_that_exits_on_failover_passes_with_restart_option(tmp_path: Path) -> None:
     code, output, errors = run_drill(tmp_path, NEVER_RECONNECTS, "--only", "failover", "--restart")
     assert code == 0, output + errors
 
 
-@marks.drill
+@pytest.mark.slow
 def test_exit_before_any_incident_is_reported_as_error_not_as_finding(tmp_path: Path) -> None:
     code, output, errors = run_drill(tmp_path, EXITS_EARLY, "--only", "failover")
     assert (code, output) == (1, "")
@@ -210,7 +209,7 @@ def test_exit_before_any_incident_is_reported_as_error_not_as_finding(tmp_path: 
     assert "config.toml is missing" in errors
 
 
-@pytest.mark.ci("more programs in the drill", unless="aurora_lab/testing/drill/")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "incident", "mistakes", "advice"),
     [
@@ -283,7 +282,7 @@ def test_drill_reports_expected_mistakes_and_advice_for_each_program(
     assert advice in " ".join([outcome["sentence"], *outcome["examples"]])
 
 
-@pytest.mark.ci("more programs in the drill", unless="aurora_lab/testing/drill/")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "mistakes"),
     [
@@ -299,7 +298,7 @@ def test_dead_workers_are_a_mistake_but_shrinking_pool_is_not(
     assert (outcome["mistakes"], outcome["sessions_after"]) == (mistakes, 1), errors
 
 
-@pytest.mark.ci("more programs in the drill", unless="aurora_lab/testing/drill/")
+@pytest.mark.slow
 def test_failed_or_interrupted_injection_keeps_results_of_other_incidents(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -328,7 +327,7 @@ def test_failed_or_interrupted_injection_keeps_results_of_other_incidents(
     assert [len(case) for case in ElementTree.parse(junit).getroot()] == [1, 0, 1]
 
 
-@marks.drill
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "message"),
     [

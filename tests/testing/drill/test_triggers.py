@@ -24,7 +24,6 @@ from aurora_lab.testing.drill.lost_writes import LostWriteDetector
 from aurora_lab.testing.drill.program import ConfirmedWrite
 from aurora_lab.testing.drill.triggers import TriggerRecorder
 from aurora_lab.testing.temporary_region import require_region_info
-from support import marks
 
 Session = psycopg.Connection[Any]
 ORDINARY_SQL_FILE = Path(__file__).with_name("ordinary.sql")
@@ -88,7 +87,7 @@ def find_lost_rows(cluster: ProgramCluster, table: str, *keys: str) -> tuple[lis
     return LostWriteDetector(TriggerRecorder(cluster)).find_lost_rows(confirmed)
 
 
-@marks.drill
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "statements",
     [
@@ -413,7 +412,7 @@ def duplicates_after_retry(statement: str, cluster: ProgramCluster, program: Ses
     return duplicates.count_duplicate_transactions(TriggerRecorder(cluster), {unacknowledged}, began)
 
 
-@marks.slow("aurora_lab/testing/drill/")
+@pytest.mark.slow(ci=True)
 def test_interrupt_transaction_succeeds_only_during_open_write(
     cluster: ProgramCluster, program: Session
 ) -> None:

@@ -14,7 +14,7 @@ MAX_GROWTH_BYTES = 120_000_000
 """Allows for requests of a megabyte, which are buffered while they are read."""
 
 
-@pytest.mark.ci("random requests and transactions")
+@pytest.mark.slow
 def test_malformed_requests_get_aws_errors_without_leak_or_outage(monkeypatch: pytest.MonkeyPatch) -> None:
     # Otherwise malloc keeps an arena for each thread, which looks like a leak.
     monkeypatch.setenv("MALLOC_ARENA_MAX", "2")

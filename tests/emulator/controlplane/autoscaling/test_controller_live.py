@@ -58,7 +58,7 @@ def connected_instances(connections: list[psycopg.Connection[Any]]) -> list[str]
     return [connection.execute(INSTANCE_SQL).fetchall()[0][0] for connection in connections]
 
 
-@pytest.mark.ci("a fleet under load")
+@pytest.mark.slow
 def test_readers_scale_out_under_load_and_scale_in_after_region_restart(region: LocalRegion) -> None:
     scaling = region.boto_client("application-autoscaling")
     name, writer_only = (

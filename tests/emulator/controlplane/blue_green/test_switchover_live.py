@@ -14,7 +14,6 @@ from aurora_lab.emulator.dataplane.logical_replication import (
     SCHEMA_FINGERPRINT_SQL,
     VIEWS_FINGERPRINT_SQL,
 )
-from support import marks
 from support.live.proxies import temporary_proxy
 from support.live.region import (
     LocalRegion,
@@ -130,7 +129,7 @@ def test_switchover_to_next_major_version_under_load_keeps_writes_and_names(regi
     assert region.query(old["Endpoint"], "INSERT INTO item DEFAULT VALUES RETURNING id") == [(1101,)]
 
 
-@marks.blue_green
+@pytest.mark.slow
 def test_proxy_routes_to_green_cluster_after_switchover(region: LocalRegion) -> None:
     name = create_blue_cluster(region)
     with temporary_proxy(region, DBClusterIdentifiers=[name]) as proxy_endpoint:
@@ -217,7 +216,7 @@ def test_schema_fingerprint_changes_on_ddl_but_not_on_dml_or_temp_objects(region
             before = fingerprint()
 
 
-@marks.blue_green
+@pytest.mark.slow
 def test_view_refresh_and_grants_change_separate_fingerprints(region: LocalRegion) -> None:
     host = region.describe_cluster(region.create_cluster(1, "shop"))["Endpoint"]
     with region.connect(host) as connection, region.connect(host) as other:
@@ -251,8 +250,8 @@ def test_view_refresh_and_grants_change_separate_fingerprints(region: LocalRegio
             assert fingerprints()[1] != before, change
 
 
-@pytest.mark.parametrize("count", [5, pytest.param(20, marks=pytest.mark.ci("many databases are upgraded"))])
-@marks.slow("aurora_lab/emulator/controlplane/blue_green/")
+@pytest.mark.parametrize("count", [5, pytest.param(20, marks=pytest.mark.slow)])
+@pytest.mark.slow(ci=True)
 def test_switchover_keeps_rows_of_all_databases_and_tags_of_blue_cluster(
     region: LocalRegion, count: int
 ) -> None:
@@ -291,7 +290,7 @@ def test_switchover_keeps_rows_of_all_databases_and_tags_of_blue_cluster(
     delete_deployment(region, identifier)
 
 
-@marks.blue_green
+@pytest.mark.slow
 def test_blue_cluster_may_not_have_slots_stop_upgrade_or_refresh_views(region: LocalRegion) -> None:
     name = create_blue_cluster(region)
     host = region.describe_cluster(name)["Endpoint"]
@@ -334,7 +333,7 @@ def test_blue_cluster_may_not_have_slots_stop_upgrade_or_refresh_views(region: L
     assert region.query(host, "SELECT count(*) FROM pg_event_trigger") == [(0,)]
 
 
-@marks.blue_green
+@pytest.mark.slow
 def test_switchover_is_canceled_on_timeout_and_can_be_retried(region: LocalRegion) -> None:
     name = create_blue_cluster(region)
     host = region.describe_cluster(name)["Endpoint"]
@@ -373,7 +372,7 @@ def test_switchover_is_canceled_on_timeout_and_can_be_retried(region: LocalRegio
     delete_deployment(region, identifier)
 
 
-@pytest.mark.ci("servers and regions killed at random moments")
+@pytest.mark.slow
 def test_region_killed_during_blue_green_switchover_loses_no_acknowledged_write() -> None:
     rng = seeded_random()
     with start_local_region() as region:

@@ -14,7 +14,6 @@ import pytest
 
 import docker
 from aurora_lab.emulator.client import client
-from support import marks
 from support.live.proxies import temporary_proxy
 from support.live.region import FAST_CLOCK_SCALE, LocalRegion, eventually, expect_aws_error, unique_name
 
@@ -168,7 +167,7 @@ def cpu_load(region: LocalRegion, host: str) -> Iterator[None]:
         thread.join(60)
 
 
-@marks.clusters
+@pytest.mark.slow
 def test_capacity_follows_load_and_tier_1_reader_follows_writer(fast_clock_region: LocalRegion) -> None:
     """FACTS 5.6, 5.8, 5.21."""
     name = create_serverless_cluster(fast_clock_region, (1, 1, 9), MinCapacity=0.5, MaxCapacity=8)
@@ -201,7 +200,7 @@ def test_capacity_follows_load_and_tier_1_reader_follows_writer(fast_clock_regio
     )
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_idle_instances_pause_and_resume_on_connection(fast_clock_region: LocalRegion) -> None:
     """FACTS 5.15–5.20."""
     name = create_serverless_cluster(fast_clock_region, (1, 1, 9), **AUTO_PAUSE_RANGE)
@@ -264,7 +263,7 @@ def test_idle_instances_pause_and_resume_on_connection(fast_clock_region: LocalR
     assert (writer, "0373") in events[last - 4 : last], "waking a reader wakes the writer"
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_paused_cluster_keeps_data_across_region_kill_and_failover(fast_clock_region: LocalRegion) -> None:
     name = create_serverless_cluster(fast_clock_region, (1, 1), **AUTO_PAUSE_RANGE)
     writer, reader = f"{name}-1", f"{name}-2"
@@ -304,7 +303,7 @@ def test_paused_cluster_keeps_data_across_region_kill_and_failover(fast_clock_re
     assert fast_clock_region.query(host, "SELECT n FROM kept") == [(6,)]
 
 
-@marks.clusters
+@pytest.mark.slow
 def test_logical_replication_and_provisioned_writer_prevent_auto_pause(
     fast_clock_region: LocalRegion,
 ) -> None:
@@ -339,7 +338,7 @@ def test_logical_replication_and_provisioned_writer_prevent_auto_pause(
     assert "its promotion tier ties it to a writer that is not serverless" in reasons
 
 
-@marks.clusters
+@pytest.mark.slow
 def test_proxy_prevents_auto_pause_until_it_is_deleted(fast_clock_region: LocalRegion) -> None:
     """FACTS 5.18."""
     name = create_serverless_cluster(fast_clock_region, (1,), **AUTO_PAUSE_RANGE)

@@ -13,7 +13,7 @@ from support.waiting import eventually
 QUOTA = 40
 
 
-@pytest.mark.ci("forty clusters")
+@pytest.mark.slow
 def test_quota_allows_40_clusters_and_all_survive_region_kill() -> None:
     with start_local_region(scale=25.0) as region:
         login = {"MasterUsername": "teacher", "MasterUserPassword": "correct-horse-9"}

@@ -16,9 +16,7 @@ from support.live.region import PASSWORD, LocalRegion, unique_name
 ENGINE = {"Engine": "aurora-postgresql"}
 
 
-@pytest.mark.ci(
-    "express configuration on real servers", unless="aurora_lab/emulator/controlplane/clusters/express.py"
-)
+@pytest.mark.slow
 def test_express_cluster_accepts_only_tokens_until_it_moves_into_a_vpc(
     embedded_region: LocalRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:

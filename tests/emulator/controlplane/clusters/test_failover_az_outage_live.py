@@ -6,7 +6,6 @@ import pytest
 from botocore.exceptions import ClientError
 
 from aurora_lab.emulator.client import client
-from support import marks
 from support.live.rds_instances import az_outage, can_write, count_rows
 from support.live.region import LocalRegion, eventually
 
@@ -20,7 +19,7 @@ def server_state(region: LocalRegion, cluster: str, instance: str) -> str:
     return str(next(item["server"] for item in status["instances"] if item["id"] == instance))
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 @pytest.mark.parametrize("restarted", [False, True])
 def test_recovered_reader_is_promoted_with_all_rows_while_writer_az_is_down(
     region: LocalRegion, restarted: bool
@@ -55,7 +54,7 @@ def test_recovered_reader_is_promoted_with_all_rows_while_writer_az_is_down(
     )
 
 
-@marks.clusters
+@pytest.mark.slow
 def test_instance_added_during_writer_az_outage_becomes_writer(
     region: LocalRegion,
 ) -> None:
@@ -97,7 +96,7 @@ def test_second_instance_becomes_writer_if_first_is_created_in_failed_az(region:
     assert region.writer_id(cluster) == f"{cluster}-2"
 
 
-@marks.clusters
+@pytest.mark.slow
 def test_new_instance_avoids_failed_azs_and_unknown_az_is_rejected(region: LocalRegion) -> None:
     cluster = region.create_cluster(instances=1)
     with az_outage(region, "b"), az_outage(region, "c"):

@@ -33,7 +33,7 @@ def run_aws_cli(region: LocalRegion, *arguments: str, service: str = "rds") -> A
 
 
 @on_each_runtime
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_aws_cli_creates_cluster_fails_over_and_registers_scalable_target(region: LocalRegion) -> None:
     name = unique_name("cli")
     run_aws_cli(

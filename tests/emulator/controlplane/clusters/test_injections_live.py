@@ -15,7 +15,6 @@ from aurora_lab.emulator.controlplane.clusters import injections
 from aurora_lab.emulator.controlplane.clusters.injections import InjectedFault
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.select import select_runtime
-from support import marks
 from support.live.region import LocalRegion, eventually, start_local_region
 
 LONG_SECONDS = 3600
@@ -125,7 +124,7 @@ def test_disk_failure_of_three_nodes_blocks_quorum_commit_until_it_ends(target: 
     client.call_lab_api(target.region.home, "fault", {**fault, "action": "undo"})
 
 
-@marks.clusters
+@pytest.mark.slow
 def test_disk_congestion_delays_commits_until_it_ends(target: TargetCluster) -> None:
     target.query(f"SELECT aurora_inject_disk_congestion(100, i, true, {LONG_SECONDS}, 90, 100) {THREE_NODES}")
     assert min(target.time_commits(5)) >= 0.09
@@ -133,7 +132,7 @@ def test_disk_congestion_delays_commits_until_it_ends(target: TargetCluster) -> 
     eventually(lambda: min(target.time_commits(5)) < 0.09, "commits are quick again")
 
 
-@marks.clusters
+@pytest.mark.slow
 def test_failover_completes_during_injected_faults_without_data_loss(target: TargetCluster) -> None:
     region, old = target.region, target.region.writer_id(target.name)
     target.query(f"SELECT aurora_inject_disk_congestion(100, i, true, {LONG_SECONDS}, 90, 100) {THREE_NODES}")
@@ -147,7 +146,7 @@ def test_failover_completes_during_injected_faults_without_data_loss(target: Tar
     target.query(f"SELECT aurora_inject_disk_congestion(0, i, true, 0, 90, 100) {THREE_NODES}")
 
 
-@marks.clusters
+@pytest.mark.slow
 def test_injected_faults_survive_region_kill_and_still_expire(target: TargetCluster) -> None:
     region = target.region
     target.query(f"SELECT aurora_inject_disk_failure(100, 5, false, {LONG_SECONDS})")

@@ -17,7 +17,7 @@ from support.live.mysql_cluster import require_mysql_runtime
 from support.live.region import MASTER_USERNAME, PASSWORD, LocalRegion, start_local_region, unique_name
 from support.waiting import eventually
 
-pytestmark = pytest.mark.ci("Aurora MySQL version 3")
+pytestmark = pytest.mark.slow
 VERSION_3 = "8.0.mysql_aurora.3.05.2"
 SCHEMA = (
     "CREATE TABLE notes (id int PRIMARY KEY AUTO_INCREMENT, line text)",

@@ -47,7 +47,7 @@ def test_point_in_time_restore_recovers_dropped_table(region: LocalRegion) -> No
     )
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_copied_and_final_snapshots_restore_after_cluster_is_deleted(region: LocalRegion) -> None:
     rds = region.rds
     name = region.create_cluster(instances=1, DatabaseName="shop", StorageEncrypted=True)
@@ -108,7 +108,7 @@ def volume_bytes(region: LocalRegion, cluster: str) -> int:
 
 
 @on_each_runtime
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_clone_is_independent_and_volume_size_counts_only_its_changes(region: LocalRegion) -> None:
     name = region.create_cluster(instances=1)
     endpoint = region.describe_cluster(name)["Endpoint"]

@@ -9,7 +9,6 @@ import pytest
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.store import Store
 from aurora_lab.emulator.runtime.versions import OFFERED_VERSIONS
-from support import marks
 from support.live.region import (
     LocalRegion,
     delete_cluster,
@@ -95,7 +94,7 @@ def test_major_upgrade_keeps_data_and_takes_restorable_snapshot(region: LocalReg
     assert region.query(restored["Endpoint"], "SELECT count(*) FROM item") == [(5000,)]
 
 
-@pytest.mark.ci("PostgreSQL 15 and 16", every=3)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("requested", "reported", "server"), [("15.13", "15.13", "15.18"), ("16", "16.14", "16.14")]
 )
@@ -133,7 +132,7 @@ def test_unlisted_major_version_fails_over_is_restored_and_upgrades(
     assert region.query(host, "SELECT count(*), aurora_version() LIKE '17.%' FROM kept") == [(100, True)]
 
 
-@marks.upgrades
+@pytest.mark.slow
 def test_failover_and_point_in_time_restore_work_after_major_upgrade(region: LocalRegion) -> None:
     """A major upgrade reinitializes the storage nodes and the backup."""
     name = region.create_cluster(2, EngineVersion="17")
@@ -158,7 +157,7 @@ def test_failover_and_point_in_time_restore_work_after_major_upgrade(region: Loc
     ]
 
 
-@marks.upgrades
+@pytest.mark.slow
 @on_each_runtime
 def test_minor_upgrade_updates_all_instances_without_losing_writes(region: LocalRegion) -> None:
     name = region.create_cluster(2, EngineVersion="17")
@@ -180,9 +179,7 @@ def test_minor_upgrade_updates_all_instances_without_losing_writes(region: Local
     assert region.event_messages(name)[-1] == "Database cluster engine version has been upgraded."
 
 
-@marks.slow(
-    "aurora_lab/emulator/controlplane/clusters/upgrades.py", "aurora_lab/emulator/dataplane/upgrading.py"
-)
+@pytest.mark.slow(ci=True)
 def test_failed_precheck_keeps_version_and_reports_reasons_until_fixed(region: LocalRegion) -> None:
     old = region.create_parameter_group(17, rds__logical_replication="1")
     name = region.create_cluster(1, EngineVersion="17", DBClusterParameterGroupName=old)
@@ -234,7 +231,7 @@ def test_failed_precheck_keeps_version_and_reports_reasons_until_fixed(region: L
     ]
 
 
-@pytest.mark.ci("servers and regions killed at random moments")
+@pytest.mark.slow
 def test_major_upgrade_completes_after_region_is_killed() -> None:
     rng = seeded_random()
     with start_local_region() as region:
@@ -275,7 +272,7 @@ def test_minor_version_no_longer_offered_is_patched_at_region_start(region: Loca
     )
 
 
-@marks.upgrades
+@pytest.mark.slow
 @pytest.mark.parametrize("seconds", [0.0, 2.0, 6.0])
 def test_cluster_can_be_deleted_during_upgrade(region: LocalRegion, seconds: float) -> None:
     """The delays aim the deletion at three phases of the upgrade: the prechecks, the snapshot and the downtime."""
@@ -294,7 +291,7 @@ def test_cluster_can_be_deleted_during_upgrade(region: LocalRegion, seconds: flo
     eventually(is_deleted, f"{name} is gone", UPGRADE_SECONDS)
 
 
-@marks.upgrades
+@pytest.mark.slow
 def test_upgrade_completes_although_writer_is_frozen(region: LocalRegion) -> None:
     name = region.create_cluster(1, EngineVersion="17")
     host = region.describe_cluster(name)["Endpoint"]
@@ -306,7 +303,7 @@ def test_upgrade_completes_although_writer_is_frozen(region: LocalRegion) -> Non
     assert region.query(host, "SELECT count(*) FROM kept") == [(100,)]
 
 
-@marks.upgrades
+@pytest.mark.slow
 def test_deleting_writer_cancels_upgrade_and_promotes_reader(region: LocalRegion) -> None:
     name = region.create_cluster(2, EngineVersion="17")
     host, before = region.describe_cluster(name)["Endpoint"], region.describe_cluster(name)["EngineVersion"]

@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-from support import marks
+import pytest
+
 from support.live.region import LocalRegion, delete_cluster, unique_name
 from support.live.upgrades import NEWEST_VERSION, UPGRADE_SECONDS, start_upgrade
 
 COMPRESSION_SQL = "SELECT DISTINCT pg_column_compression(x), length(x) FROM long"
 
-pytestmark = marks.slow(
-    "aurora_lab/emulator/controlplane/clusters/upgrades.py", "aurora_lab/emulator/dataplane/upgrading.py"
-)
+pytestmark = pytest.mark.slow(ci=True)
 
 
-@marks.upgrades
+@pytest.mark.slow
 def test_lz4_data_is_readable_after_restore_and_major_upgrade(region: LocalRegion) -> None:
     group = region.create_parameter_group(default_toast_compression="lz4")
     name = region.create_cluster(1, DBClusterParameterGroupName=group)

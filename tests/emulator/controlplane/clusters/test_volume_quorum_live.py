@@ -9,7 +9,6 @@ import psycopg
 import pytest
 
 from aurora_lab.emulator.client import client
-from support import marks
 from support.live.region import LocalRegion, eventually, on_each_runtime
 
 
@@ -108,7 +107,7 @@ def test_lost_read_quorum_emits_event_and_delays_failover_but_reader_serves(regi
     assert len([message for message in region.event_messages(name) if message.startswith(expected)]) == 1
 
 
-@marks.clusters
+@pytest.mark.slow
 def test_destroyed_storage_node_is_rebuilt_after_ten_lab_seconds(
     region: LocalRegion,
 ) -> None:
@@ -127,7 +126,7 @@ def test_destroyed_storage_node_is_rebuilt_after_ten_lab_seconds(
     assert (rebuilt - lost).total_seconds() > 10 / region.scale - 0.2
 
 
-@marks.clusters
+@pytest.mark.slow
 def test_cluster_accepts_writes_again_after_injected_crash(region: LocalRegion) -> None:
     name = region.create_cluster(instances=1)
     endpoint = region.describe_cluster(name)["Endpoint"]

@@ -39,7 +39,7 @@ def test_permanent_start_error_fails_without_retry_and_emits_one_event(
     assert len(failure_events(fake_region)) == 1
 
 
-@pytest.mark.ci("retries that last seconds", unless="aurora_lab/emulator/controlplane/controllers/")
+@pytest.mark.slow
 def test_error_with_random_path_is_emitted_once_and_again_at_retry_limit(
     fake_region: FakeRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:

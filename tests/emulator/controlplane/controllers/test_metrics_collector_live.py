@@ -62,7 +62,7 @@ def test_cpu_connections_and_replica_lag_are_published_per_instance(fast_clock_r
     assert not metric_values(region, "AuroraReplicaLag", "Maximum", DBInstanceIdentifier=writer)
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_billed_io_counts_commits_wal_and_cache_misses_and_survives_restart(
     fast_clock_region: LocalRegion,
 ) -> None:

@@ -16,7 +16,6 @@ from aurora_lab.emulator.client.client import endpoint_socket_addresses
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.data_api.mysql import MySqlSession, MySqlStatement
 from aurora_lab.emulator.controlplane.data_api.session import ConnectionParams
-from support import marks
 from support.live.cluster import ClusterFactory
 from support.live.region import MASTER_USERNAME, LocalRegion, expect_aws_error, start_local_region
 from support.waiting import eventually
@@ -24,7 +23,7 @@ from support.waiting import eventually
 Execute = Callable[..., dict[str, Any]]
 DATABASE_ERROR = "DatabaseErrorException"
 
-pytestmark = marks.slow("aurora_lab/emulator/controlplane/data_api/")
+pytestmark = pytest.mark.slow(ci=True)
 
 
 @pytest.fixture(scope="module")

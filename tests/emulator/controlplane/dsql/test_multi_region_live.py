@@ -12,7 +12,6 @@ from psycopg.errors import SerializationFailure
 
 from aurora_lab.course.checkpoints import checkpoint
 from aurora_lab.emulator.client import client
-from support import marks
 from support.live.region import LocalRegion, eventually, start_local_region
 
 HOME_REGION, PEER_REGION, WITNESS_REGION = "us-west-2", "us-east-1", "us-east-2"
@@ -136,7 +135,7 @@ def test_peer_keeps_committing_while_one_region_is_down(
     assert linked.query(failing_region, "SELECT number, buyer FROM seat") == [(7, "Ben")]
 
 
-@marks.dsql
+@pytest.mark.slow
 def test_cluster_is_unavailable_without_majority_of_regions(linked: LinkedClusters) -> None:
     """The witness Region counts toward the majority."""
     linked.lab.boto_client("dsql", WITNESS_REGION).list_clusters()  # The first call creates the Region.
@@ -154,7 +153,7 @@ def test_cluster_is_unavailable_without_majority_of_regions(linked: LinkedCluste
     eventually(lambda: linked.is_reachable(HOME_REGION), "the majority is back")
 
 
-@marks.dsql
+@pytest.mark.slow
 def test_linked_clusters_survive_kill_and_are_deleted_only_together(linked: LinkedClusters) -> None:
     lab = linked.lab
     lab.kill()
@@ -173,7 +172,7 @@ def test_linked_clusters_survive_kill_and_are_deleted_only_together(linked: Link
     assert lab.has_no_servers()
 
 
-@marks.dsql
+@pytest.mark.slow
 def test_three_regions_can_be_linked_without_witness(lab: LocalRegion) -> None:
     apis = {name: lab.boto_client("dsql", name) for name in (HOME_REGION, PEER_REGION, WITNESS_REGION)}
     clusters = {
@@ -217,7 +216,7 @@ def test_invalid_multi_region_properties_are_rejected(lab: LocalRegion) -> None:
     home_api.get_waiter("cluster_not_exists").wait(identifier=cluster["identifier"])
 
 
-@marks.dsql
+@pytest.mark.slow
 def test_lesson_reset_deletes_linked_clusters_in_both_regions(
     linked: LinkedClusters, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -20,7 +20,7 @@ TOO_MANY_COLUMNS = ", ".join(f"c{number} int" for number in range(256))
 NINE_COLUMNS = ", ".join(f"c{number}" for number in range(9))
 RANDOM_TEXT = b64encode(random.Random(1).randbytes(675_000)).decode()
 
-pytestmark = pytest.mark.ci("the limits of DSQL", unless="aurora_lab/emulator/controlplane/dsql/")
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture

@@ -129,7 +129,7 @@ def test_for_update_checks_exactly_the_rows_that_any_query_returns(cluster: Dsql
     assert outcomes == expected
 
 
-@pytest.mark.ci("random requests and transactions")
+@pytest.mark.slow
 def test_concurrent_random_transfers_match_serial_execution(cluster: DsqlCluster) -> None:
     account_count, clients, transfers = 6, 6, 20
     cluster.query(

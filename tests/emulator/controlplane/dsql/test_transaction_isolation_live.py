@@ -10,7 +10,6 @@ import psycopg
 import pytest
 from psycopg.errors import SerializationFailure, UniqueViolation
 
-from support import marks
 from support.live.dsql import DsqlCluster
 from support.live.region import LocalRegion
 from support.snapshot_isolation import ModelTable, ModelTransaction
@@ -85,7 +84,7 @@ class ModelCheckedSession:
         self._connection.execute("ROLLBACK")
 
 
-@marks.dsql
+@pytest.mark.slow
 @pytest.mark.parametrize("prepare_threshold", [None, 1])
 def test_random_histories_match_snapshot_isolation_model(
     region: LocalRegion, prepare_threshold: int | None

@@ -25,7 +25,6 @@ from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, aurora_v
 from aurora_lab.testing.cluster import MYSQL, create_cluster
 from aurora_lab.testing.name_resolution import resolvable_endpoints
 from aurora_lab.testing.resolver import EndpointResolver
-from support import marks
 from support.live.cluster import ClusterFactory
 from support.live.region import MASTER_USERNAME, PASSWORD, LocalRegion, start_local_region, unique_name
 from support.waiting import eventually
@@ -169,7 +168,7 @@ def test_cluster_created_for_application_tests_accepts_clients_without_tls(regio
     cluster.connect(ssl_disabled=True).close()
 
 
-@marks.mysql
+@pytest.mark.slow
 def test_aws_wrapper_driver_reconnects_to_new_writer_after_failover(region: LocalRegion, shop: str) -> None:
     description, old_writer = region.describe_cluster(shop), region.writer_id(shop)
     connection = AwsWrapperConnection.connect(
@@ -203,7 +202,7 @@ def test_aws_wrapper_driver_reconnects_to_new_writer_after_failover(region: Loca
     region.wait_available(shop)
 
 
-@marks.mysql
+@pytest.mark.slow
 def test_alter_system_crash_restarts_writer_without_failover(region: LocalRegion, shop: str) -> None:
     query(region, shop, INSERT_SQL)
     state_sql = "SELECT @@aurora_server_id, COUNT(*) FROM notes"
@@ -296,7 +295,7 @@ def test_data_survives_region_kill_and_cluster_stop(region: LocalRegion, shop: s
     assert query(region, shop, COUNT_SQL) == before
 
 
-@marks.mysql
+@pytest.mark.slow
 def test_retained_backup_of_deleted_cluster_can_be_restored(region: LocalRegion) -> None:
     name = create_mysql_cluster(region, DatabaseName="shop")
     query(region, name, "CREATE TABLE notes (line text)")
@@ -316,7 +315,7 @@ def test_retained_backup_of_deleted_cluster_can_be_restored(region: LocalRegion)
     assert query(region, f"{name}-again", COUNT_SQL) == [(1,)]
 
 
-@marks.mysql
+@pytest.mark.slow
 def test_modified_master_password_works_and_old_one_is_denied(region: LocalRegion) -> None:
     name = create_mysql_cluster(region)
     region.rds.modify_db_cluster(
@@ -330,7 +329,7 @@ def test_modified_master_password_works_and_old_one_is_denied(region: LocalRegio
         pymysql.connect(host=description["Endpoint"], port=description["Port"], **LOGIN)
 
 
-@marks.mysql
+@pytest.mark.slow
 def test_replication_and_point_in_time_restore_work_after_binlog_reset(region: LocalRegion) -> None:
     name = create_mysql_cluster(region, instances=2, DatabaseName="shop")
     query(region, name, "CREATE TABLE notes (id int PRIMARY KEY AUTO_INCREMENT, line text)")

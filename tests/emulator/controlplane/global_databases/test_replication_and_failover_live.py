@@ -11,7 +11,6 @@ from botocore.exceptions import ClientError
 
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.emulator.client import client
-from support import marks
 from support.live.global_database import HOME_REGION, OTHER_REGION, GlobalDatabase
 from support.live.region import LocalRegion, eventually, start_local_region
 from support.live.write_checker import WriteChecker
@@ -60,7 +59,7 @@ def test_secondary_replicates_reports_lag_and_rejects_writes(lab: LocalRegion) -
     )  # most tutorials use us-east-1, so that Region must work
 
 
-@pytest.mark.ci("servers and regions killed at random moments")
+@pytest.mark.slow
 def test_region_killed_during_switchover_loses_no_acknowledged_write(lab: LocalRegion) -> None:
     """Switch over and back while a client writes, with a kill at a random moment of each switchover."""
     database = GlobalDatabase(lab)
@@ -90,7 +89,7 @@ def test_region_killed_during_switchover_loses_no_acknowledged_write(lab: LocalR
     database.wait_for_rows(OTHER_REGION, {number for (number,) in lab.query(database.writer, "TABLE paid")})
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_failover_loses_unreplicated_writes_but_saves_them_in_snapshot(lab: LocalRegion) -> None:
     database = GlobalDatabase(lab)
     database.add_secondary()
@@ -146,7 +145,7 @@ def test_failover_loses_unreplicated_writes_but_saves_them_in_snapshot(lab: Loca
     ]
 
 
-@marks.clusters
+@pytest.mark.slow
 def test_snapshot_copied_to_other_region_restores_independent_cluster(lab: LocalRegion) -> None:
     database = GlobalDatabase(lab)
     home_rds, other_rds = database.rds(HOME_REGION), database.rds(OTHER_REGION)
@@ -180,7 +179,7 @@ def test_snapshot_copied_to_other_region_restores_independent_cluster(lab: Local
     assert lab.query(database.writer, "TABLE paid") == [(1,)]
 
 
-@marks.clusters
+@pytest.mark.slow
 def test_removed_secondary_becomes_standalone_writable_cluster(lab: LocalRegion) -> None:
     database = GlobalDatabase(lab)
     database.add_secondary()

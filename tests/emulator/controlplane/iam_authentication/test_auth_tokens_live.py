@@ -266,7 +266,7 @@ def test_proxy_with_iam_required_accepts_token_and_rejects_password(iam: IamClus
     region.rds.delete_db_proxy(DBProxyName=name)
 
 
-@pytest.mark.ci("other drivers")
+@pytest.mark.slow
 def test_aws_wrapper_logs_in_with_iam_and_secrets_manager_plugins(iam: IamCluster) -> None:
     secrets = iam.region.boto_client("secretsmanager")
     text = json.dumps({"username": BOB, "password": USER_PASSWORD})
@@ -282,7 +282,7 @@ def test_aws_wrapper_logs_in_with_iam_and_secrets_manager_plugins(iam: IamCluste
             driver.close()
 
 
-@pytest.mark.ci("other drivers")
+@pytest.mark.slow
 def test_aws_cli_token_works_with_psql_as_in_user_guide(iam: IamCluster) -> None:
     """Follows the AWS User Guide's page `UsingWithRDS.IAMDBAuth.Connecting.AWSCLI.PostgreSQL`."""
     script = f"""

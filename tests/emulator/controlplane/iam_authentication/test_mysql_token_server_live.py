@@ -11,7 +11,6 @@ import pytest
 
 from aurora_lab.emulator.client.client import endpoint_socket_addresses
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
-from support import marks
 from support.live.mysql_cluster import require_mysql_runtime
 from support.live.region import MASTER_USERNAME, PASSWORD, LocalRegion, start_local_region
 from support.waiting import eventually
@@ -24,7 +23,7 @@ IDENTITY_SQL = "SELECT CURRENT_USER(), @@innodb_read_only"
     scope="module",
     params=[
         DEFAULT_VERSION,
-        pytest.param("8.0.mysql_aurora.3.05.2", marks=pytest.mark.ci("Aurora MySQL version 3")),
+        pytest.param("8.0.mysql_aurora.3.05.2", marks=pytest.mark.slow),
     ],
 )
 def region(request: pytest.FixtureRequest) -> Iterator[LocalRegion]:
@@ -95,7 +94,7 @@ def test_password_or_invalid_token_is_denied_and_reason_is_logged(region: LocalR
     assert [words for words in credentials_by_reason if words not in server_log] == []
 
 
-@marks.mysql
+@pytest.mark.slow
 def test_iam_authentication_can_be_toggled_and_survives_region_restart(region: LocalRegion) -> None:
     for enabled in (False, True):
         region.rds.modify_db_cluster(

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import threading
 
+import pytest
+
 from aurora_lab.emulator.controlplane.engines.mysql import AuroraMySql
 from aurora_lab.emulator.controlplane.insights.db_load import session_dimensions
-from support import marks
 from support.live.mysql_cluster import MASTER, MySqlCluster
 from support.waiting import eventually
 
 
-@marks.mysql
+@pytest.mark.slow
 def test_active_sessions_report_row_lock_metadata_lock_and_sleep_waits(mysql_cluster: MySqlCluster) -> None:
     mysql_cluster.start()
     mysql_cluster.query(mysql_cluster.one, "CREATE TABLE tea (i int PRIMARY KEY)")

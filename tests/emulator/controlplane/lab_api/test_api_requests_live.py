@@ -10,7 +10,6 @@ from aurora_lab.common.home import Home
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
-from support import marks
 from support.live.region import LocalRegion, eventually, start_local_region
 
 pytestmark = pytest.mark.user
@@ -29,7 +28,7 @@ def test_invalid_replica_lag_is_rejected(region: LocalRegion) -> None:
             client.call_lab_api(region.home, "replica-lag", {"milliseconds": lag})
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_replica_lag_setting_survives_region_restart() -> None:
     with start_local_region() as region:
         name = region.create_cluster(instances=2)
@@ -71,7 +70,7 @@ def test_fault_key_permits_fault_injection_only(region: LocalRegion) -> None:
         client.call_lab_api(home, "fault", {**fault, "action": "kill"})
 
 
-@marks.clusters
+@pytest.mark.slow
 def test_az_faults_succeed_while_clusters_are_being_deleted(region: LocalRegion) -> None:
     rds = region.rds
     folders = region.home.data / "clusters"

@@ -16,7 +16,6 @@ from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.pgwire.login import SSL_REQUEST, log_in_to_server
 from aurora_lab.emulator.controlplane.pgwire.messages import Channel, RefusedError, parse_error_fields
 from aurora_lab.emulator.endpoints.addresses import hash_to_loopback_address
-from support import marks
 from support.live.proxies import PROXY_NETWORK_PARAMS, temporary_proxy
 from support.live.region import (
     MASTER_USERNAME,
@@ -27,7 +26,7 @@ from support.live.region import (
     unique_name,
 )
 
-pytestmark = marks.slow("aurora_lab/emulator/controlplane/proxies/")
+pytestmark = pytest.mark.slow(ci=True)
 
 
 @contextmanager
@@ -55,7 +54,7 @@ def log_in(region: LocalRegion, host: str, *, direct: bool = False, **startup_pa
     return dict(each.decode().split("\0")[:2] for each in response[b"S"])
 
 
-@marks.proxies
+@pytest.mark.slow
 def test_startup_accepts_common_parameters_and_rejects_unsupported_ones(
     region: LocalRegion, proxied: tuple[str, str]
 ) -> None:
@@ -143,7 +142,7 @@ def test_invalid_secret_makes_target_unavailable_with_auth_failure(region: Local
         assert health() == {"State": "AVAILABLE"}
 
 
-@marks.proxies
+@pytest.mark.slow
 def test_proxy_emits_events_for_its_changes_and_those_of_its_cluster(region: LocalRegion) -> None:
     rds = region.rds
     cluster, other = region.create_cluster(), region.create_cluster(instances=0)

@@ -8,7 +8,6 @@ import psycopg
 import pytest
 
 from aurora_lab.emulator.client.client import endpoint_ip_addresses
-from support import marks
 from support.live.proxies import PROXY_NETWORK_PARAMS, backend_pid, temporary_proxy
 from support.live.rds_instances import create_rds_instance, wait_for_instance
 from support.live.region import (
@@ -61,7 +60,7 @@ def test_proxy_rejects_bad_logins_and_shares_connections_until_pinned(
         client.close()
 
 
-@marks.proxies
+@pytest.mark.slow
 def test_proxy_forwards_copy_and_errors_but_ignores_cancel_requests(
     region: LocalRegion, proxied: tuple[str, str]
 ) -> None:
@@ -97,7 +96,7 @@ def test_idle_client_connection_survives_failover(region: LocalRegion, proxied: 
     client.close()
 
 
-@marks.proxies
+@pytest.mark.slow
 def test_read_only_endpoint_reaches_reader_and_full_pool_times_out(
     region: LocalRegion, proxied: tuple[str, str]
 ) -> None:
@@ -142,7 +141,7 @@ def test_read_only_endpoint_reaches_reader_and_full_pool_times_out(
     )
 
 
-@marks.proxies
+@pytest.mark.slow
 def test_changed_init_query_applies_to_next_session(region: LocalRegion, proxied: tuple[str, str]) -> None:
     (_, host) = proxied
     for zone in ("Europe/Paris", "Asia/Tokyo"):
@@ -154,7 +153,7 @@ def test_changed_init_query_applies_to_next_session(region: LocalRegion, proxied
         assert region.query(host, "show timezone") == [(zone,)]
 
 
-@marks.proxies
+@pytest.mark.slow
 def test_password_with_too_few_scram_iterations_gives_explanatory_error(
     region: LocalRegion, proxied: tuple[str, str]
 ) -> None:
@@ -167,7 +166,7 @@ def test_password_with_too_few_scram_iterations_gives_explanatory_error(
     assert region.query(host, "select 1") == [(1,)]
 
 
-@marks.proxies
+@pytest.mark.slow
 def test_proxy_for_rds_instance_shares_connections_and_survives_reboot(region: LocalRegion) -> None:
     database = create_rds_instance(region)
     with temporary_proxy(region, DBInstanceIdentifiers=[database]) as endpoint:

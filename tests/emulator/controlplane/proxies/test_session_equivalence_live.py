@@ -6,11 +6,11 @@ from dataclasses import dataclass, field
 from typing import Any, cast
 
 import psycopg
+import pytest
 from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 from psycopg.pq import TransactionStatus
 
-from support import marks
 from support.live.proxies import backend_pid
 from support.live.region import LocalRegion, unique_name
 
@@ -97,7 +97,7 @@ def outcome(session: psycopg.Connection[Any], sql: str, number: int) -> tuple[An
     return rows, session.info.transaction_status
 
 
-@marks.proxies
+@pytest.mark.slow
 @settings(max_examples=25, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(program=st.lists(steps, min_size=4, max_size=25), prepares=st.sampled_from((None, 0, 2)))
 @example(program=[(0, sql, 1) for sql in NON_PINNING] + [(1, sql, 2) for sql in NON_PINNING], prepares=0)

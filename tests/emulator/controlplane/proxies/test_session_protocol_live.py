@@ -12,7 +12,6 @@ from psycopg import pq
 
 from aurora_lab.emulator.controlplane.pgwire.login import SSL_REQUEST, log_in_to_server
 from aurora_lab.emulator.controlplane.pgwire.messages import Channel
-from support import marks
 from support.live.proxies import backend_pid
 from support.live.region import MASTER_USERNAME, PASSWORD, LocalRegion, eventually
 
@@ -36,7 +35,7 @@ def test_error_in_pipeline_rolls_back_all_statements_up_to_sync(
         assert client.execute("select count(*) from seats").fetchall() == [(300,)]
 
 
-@marks.proxies
+@pytest.mark.slow
 def test_prepared_statement_names_behave_as_on_direct_connection(
     region: LocalRegion, proxied: tuple[str, str]
 ) -> None:
@@ -63,7 +62,7 @@ def test_prepared_statement_names_behave_as_on_direct_connection(
         assert raw.exec_prepared(b"wrong", []).get_value(0, 0) == b"5"
 
 
-@marks.proxies
+@pytest.mark.slow
 def test_new_client_sees_added_column_despite_cached_prepared_statement(
     region: LocalRegion, proxied: tuple[str, str]
 ) -> None:
@@ -78,7 +77,7 @@ def test_new_client_sees_added_column_despite_cached_prepared_statement(
         assert newcomer.execute("select * from seats").fetchall() == [(1, "A")]
 
 
-@marks.proxies
+@pytest.mark.slow
 def test_slow_reader_of_large_result_does_not_block_other_clients(
     region: LocalRegion, proxied: tuple[str, str]
 ) -> None:
@@ -96,7 +95,7 @@ def test_slow_reader_of_large_result_does_not_block_other_clients(
         ]
 
 
-@marks.proxies
+@pytest.mark.slow
 def test_terminated_backend_disconnects_only_client_in_transaction(
     region: LocalRegion, proxied: tuple[str, str]
 ) -> None:
@@ -159,7 +158,7 @@ def test_malformed_messages_disconnect_client_without_leaking_connections(
         assert bystander.execute("select 1").fetchall() == [(1,)]
 
 
-@marks.proxies
+@pytest.mark.slow
 def test_idle_client_timeout_closes_idle_but_not_waiting_clients(
     region: LocalRegion, proxied: tuple[str, str]
 ) -> None:

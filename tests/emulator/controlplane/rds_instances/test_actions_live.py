@@ -5,7 +5,6 @@ from __future__ import annotations
 import psycopg
 import pytest
 
-from support import marks
 from support.live.rds_instances import (
     create_rds_instance,
     create_read_replica,
@@ -33,7 +32,7 @@ def test_new_instance_has_storage_and_endpoint_but_no_cluster(region: LocalRegio
     assert region.event_messages(name, "db-instance")[0] == "DB instance created."
 
 
-@marks.rds_instances
+@pytest.mark.slow
 def test_instance_has_no_aurora_functions_or_extensions(region: LocalRegion) -> None:
     address = instance_host(region, create_rds_instance(region, DBName="shop"))
     extensions_sql = "SELECT setting FROM pg_settings WHERE name = 'rds.extensions'"
@@ -48,7 +47,7 @@ def test_instance_has_no_aurora_functions_or_extensions(region: LocalRegion) -> 
         region.query(address, "SELECT * FROM aurora_replica_status()", dbname="later")
 
 
-@marks.rds_instances
+@pytest.mark.slow
 def test_aurora_reader_and_replica_are_read_only_but_only_reader_is_failover_target(
     region: LocalRegion,
 ) -> None:

@@ -12,7 +12,6 @@ import pytest
 
 from aurora_lab.emulator.controlplane.clusters.backups import DAY_SECONDS, is_automated_snapshot_due
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
-from support import marks
 from support.fakes.rds_instances import FakeRdsPlane, FakeRdsRegion, start_fake_rds_region
 from support.waiting import eventually
 
@@ -28,7 +27,7 @@ def automated_snapshots(region: FakeRdsRegion, status: str = "available") -> lis
     return [item for item in snapshots if item["Status"] == status]
 
 
-@marks.rds_instances
+@pytest.mark.slow
 def test_automated_snapshot_is_restorable_copyable_and_deleted_with_instance(region: FakeRdsRegion) -> None:
     region.create_rds_instance(CopyTagsToSnapshot=True, Tags=[{"Key": "course", "Value": "aurora"}])
     region.create_rds_instance("without", BackupRetentionPeriod=0)
@@ -69,7 +68,7 @@ def test_automated_snapshot_is_restorable_copyable_and_deleted_with_instance(reg
     assert region.wait_for_snapshot("kept")["Status"] == "available"
 
 
-@marks.rds_instances
+@pytest.mark.slow
 def test_automated_snapshot_is_deleted_after_retention_period(region: FakeRdsRegion) -> None:
     region.create_rds_instance()
     (snapshot,) = eventually(lambda: automated_snapshots(region), "a snapshot is available")
@@ -96,7 +95,7 @@ def test_automated_snapshot_is_deleted_after_retention_period(region: FakeRdsReg
     eventually(lambda: not automated_snapshots(region), "disabling backups deletes the automated snapshots")
 
 
-@marks.rds_instances
+@pytest.mark.slow
 def test_automated_snapshot_is_due_once_per_backup_window(region: FakeRdsRegion) -> None:
     now = datetime.now(UTC).replace(second=0, microsecond=0)
     begin = now - timedelta(minutes=10)

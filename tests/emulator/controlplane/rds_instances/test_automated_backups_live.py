@@ -12,7 +12,7 @@ from support.live.region import LocalRegion, unique_name
 from support.waiting import eventually
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_automated_snapshot_and_its_copies_restore_data_as_of_snapshot_time(
     embedded_region: LocalRegion,
 ) -> None:

@@ -16,7 +16,7 @@ from support.live.rds_instances import (
 )
 from support.live.region import LocalRegion, eventually, unique_name
 
-pytestmark = pytest.mark.ci("long scenes")
+pytestmark = pytest.mark.slow
 
 
 def restore_window(region: LocalRegion, name: str) -> dict[str, datetime]:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import psycopg
 import pytest
 
-from support import marks
 from support.live.rds_instances import (
     az_outage,
     can_write,
@@ -22,7 +21,7 @@ from support.live.region import LocalRegion, eventually, on_each_runtime, unique
 
 
 @on_each_runtime
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_aurora_and_multi_az_write_during_az_outage_but_single_az_does_not(region: LocalRegion) -> None:
     cluster = region.create_cluster(instances=2)
     multi, single = create_rds_instance(region, "multi", MultiAZ=True), create_rds_instance(region, "single")
@@ -55,7 +54,7 @@ def test_aurora_and_multi_az_write_during_az_outage_but_single_az_does_not(regio
     region.wait_available(cluster)
 
 
-@marks.rds_instances
+@pytest.mark.slow
 def test_primary_keeps_writing_and_never_fails_over_while_standby_az_is_down(region: LocalRegion) -> None:
     name = create_rds_instance(region, MultiAZ=True)
     address = instance_host(region, name)
@@ -73,7 +72,7 @@ def test_primary_keeps_writing_and_never_fails_over_while_standby_az_is_down(reg
     assert "Multi-AZ instance failover started." not in region.event_messages(name, "db-instance")
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_multi_az_fails_over_when_primary_az_hangs(region: LocalRegion) -> None:
     name = create_rds_instance(region, MultiAZ=True)
     address = instance_host(region, name)
@@ -85,7 +84,7 @@ def test_multi_az_fails_over_when_primary_az_hangs(region: LocalRegion) -> None:
     assert count_rows(region, address) == 1
 
 
-@marks.rds_instances
+@pytest.mark.slow
 def test_replica_serves_reads_and_can_be_promoted_while_source_az_is_down(region: LocalRegion) -> None:
     name = create_rds_instance(region)
     replica = create_read_replica(region, name)

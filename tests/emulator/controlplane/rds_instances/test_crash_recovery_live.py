@@ -61,7 +61,7 @@ class Workload:
             pass
 
 
-@pytest.mark.ci("servers and regions killed at random moments")
+@pytest.mark.slow
 def test_region_killed_during_failover_or_replica_promotion_loses_nothing() -> None:
     rng = seeded_random()
     with start_local_region() as region:
@@ -105,7 +105,7 @@ def assert_recovered(region: LocalRegion, workload: Workload, label: str) -> Non
         assert in_recovery == [(not workload.promoted,)], label
 
 
-@pytest.mark.ci("servers and regions killed at random moments")
+@pytest.mark.slow
 def test_snapshot_and_restore_resume_after_region_is_killed() -> None:
     with start_local_region() as region:
         name, restored = create_rds_instance(region), unique_name("again")

@@ -8,7 +8,6 @@ import psycopg
 import pytest
 
 from aurora_lab.emulator.client import client
-from support import marks
 from support.live.rds_instances import (
     admin_query,
     create_rds_instance,
@@ -79,7 +78,7 @@ def test_commit_waits_for_standby_but_not_for_read_replica(region: LocalRegion) 
     assert admin_query(region, name, "SELECT count(*) FROM kept", standby=True) == [[2]]
 
 
-@marks.rds_instances
+@pytest.mark.slow
 @on_each_runtime
 def test_forced_failover_keeps_endpoint_and_swaps_primary_and_standby(region: LocalRegion) -> None:
     name = create_rds_instance(region, MultiAZ=True)
@@ -139,7 +138,7 @@ def has_replicated(region: LocalRegion, replica: str) -> bool:
         return False
 
 
-@marks.rds_instances
+@pytest.mark.slow
 def test_killed_single_az_primary_restarts_in_place_without_data_loss(region: LocalRegion) -> None:
     name = create_rds_instance(region)
     server_port = instance_lab_status(region, name)["server_port"]
@@ -158,7 +157,7 @@ def test_killed_single_az_primary_restarts_in_place_without_data_loss(region: Lo
     assert STARTED not in region.event_messages(name, "db-instance")
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_frozen_primary_fails_over_to_standby(region: LocalRegion) -> None:
     name = create_rds_instance(region, MultiAZ=True)
     region.inject_fault(name, "freeze")
@@ -169,7 +168,7 @@ def test_frozen_primary_fails_over_to_standby(region: LocalRegion) -> None:
     wait_for_sync_standby(region, name)
 
 
-@marks.rds_instances
+@pytest.mark.slow
 def test_killed_standby_is_restored_without_failover(region: LocalRegion) -> None:
     name = create_rds_instance(region, MultiAZ=True)
     address = instance_host(region, name)
@@ -181,7 +180,7 @@ def test_killed_standby_is_restored_without_failover(region: LocalRegion) -> Non
     assert STARTED not in region.event_messages(name, "db-instance")
 
 
-@marks.rds_instances
+@pytest.mark.slow
 def test_multi_az_can_be_enabled_without_outage_and_disabled_again(region: LocalRegion) -> None:
     name = create_rds_instance(region, BackupRetentionPeriod=0)
     address = instance_host(region, name)
@@ -206,7 +205,7 @@ def test_multi_az_can_be_enabled_without_outage_and_disabled_again(region: Local
     region.query(address, "INSERT INTO kept VALUES (2)")
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 @pytest.mark.parametrize("shutdown", ["killed", "stopped"])
 def test_multi_az_failover_completes_once_across_region_restart(shutdown: str) -> None:
     with start_local_region() as region:

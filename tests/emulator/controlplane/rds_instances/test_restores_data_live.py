@@ -16,7 +16,7 @@ from support.live.region import LocalRegion, unique_name
 from support.waiting import eventually
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_snapshots_of_primary_and_replica_restore_their_rows(embedded_region: LocalRegion) -> None:
     region = embedded_region
     rds, name = region.rds, create_rds_instance(region, DBName="shop", MultiAZ=True)
@@ -47,7 +47,7 @@ def test_snapshots_of_primary_and_replica_restore_their_rows(embedded_region: Lo
     assert _count_rows(region, name) == 10
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_point_in_time_restore_recovers_rows_from_before_and_after_failover(
     embedded_region: LocalRegion,
 ) -> None:

@@ -8,7 +8,6 @@ from pathlib import Path
 
 import pytest
 
-from support import marks
 from support.fakes.rds_instances import FakeRdsPlane, FakeRdsRegion, start_fake_rds_region
 from support.fakes.region import FakePlane
 from support.waiting import eventually
@@ -115,7 +114,7 @@ def test_snapshot_with_duplicate_name_or_invalid_source_is_rejected(region: Fake
     )
 
 
-@marks.rds_instances
+@pytest.mark.slow
 def test_instance_restored_from_final_snapshot_keeps_its_settings(region: FakeRdsRegion) -> None:
     region.create_rds_instance(DBName="shop", AllocatedStorage=30, DBInstanceClass="db.m6g.large")
     assert (
@@ -201,7 +200,7 @@ def test_unfinished_snapshot_completes_after_region_restart(tmp_path: Path) -> N
         region.wait_for_instance("two")
 
 
-@marks.rds_instances
+@pytest.mark.slow
 def test_stop_with_snapshot_identifier_creates_snapshot(region: FakeRdsRegion) -> None:
     region.create_rds_instance()
     region.rds("StopDBInstance", DBInstanceIdentifier="pg", DBSnapshotIdentifier="before")
@@ -209,7 +208,7 @@ def test_stop_with_snapshot_identifier_creates_snapshot(region: FakeRdsRegion) -
     assert region.wait_for_snapshot("before")["Status"] == "available"
 
 
-@marks.rds_instances
+@pytest.mark.slow
 def test_class_change_password_reset_stop_and_start_emit_events(region: FakeRdsRegion) -> None:
     region.create_rds_instance(BackupRetentionPeriod=0)
     change = {"DBInstanceIdentifier": "pg", "ApplyImmediately": True}
@@ -232,7 +231,7 @@ def test_class_change_password_reset_stop_and_start_emit_events(region: FakeRdsR
     ]
 
 
-@marks.rds_instances
+@pytest.mark.slow
 def test_storage_multi_az_and_backup_changes_emit_events(region: FakeRdsRegion) -> None:
     """The messages are those on the page `USER_Events.Messages` of the RDS User Guide."""
     region.create_rds_instance(BackupRetentionPeriod=0)
@@ -265,7 +264,7 @@ def test_storage_multi_az_and_backup_changes_emit_events(region: FakeRdsRegion) 
     ]
 
 
-@marks.rds_instances
+@pytest.mark.slow
 def test_instance_publishes_database_connections_metric(region: FakeRdsRegion) -> None:
     region.create_rds_instance()
     dimensions = {"DBInstanceIdentifier": "pg"}
@@ -276,7 +275,7 @@ def test_instance_publishes_database_connections_metric(region: FakeRdsRegion) -
     )
 
 
-@marks.rds_instances
+@pytest.mark.slow
 def test_dynamic_parameters_apply_immediately_and_static_ones_after_reboot(region: FakeRdsRegion) -> None:
     family = region.rds("DescribeDBEngineVersions", Engine="postgres")["DBEngineVersions"][0][
         "DBParameterGroupFamily"

@@ -12,7 +12,6 @@ from aurora_lab.course.views.text_map import format_cluster_status
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.replica_clusters.steps import LAG_METRIC, PROMOTED_MESSAGE
 from aurora_lab.emulator.dataplane.rds_replication import SLOT_NAME
-from support import marks
 from support.live.rds_instances import (
     admin_query,
     az_outage,
@@ -31,7 +30,7 @@ SOURCE_PATHS = (
     "aurora_lab/emulator/dataplane/rds_replication.py",
 )
 ADD_ROWS_SQL = "INSERT INTO kept SELECT generate_series(1, 100)"
-left_to_ci = pytest.mark.ci("Aurora read replicas after failures", unless=SOURCE_PATHS)
+left_to_ci = pytest.mark.slow
 
 
 @pytest.fixture(scope="module")
@@ -92,7 +91,7 @@ def latest_lag(region: LocalRegion, cluster: str) -> float | None:
     return float(max(points, key=lambda point: point["Timestamp"])["Maximum"]) if points else None
 
 
-@marks.slow(*SOURCE_PATHS)
+@pytest.mark.slow(ci=True)
 def test_replica_is_read_only_survives_a_crash_and_has_every_row_after_promotion(
     own_region: LocalRegion,
 ) -> None:

@@ -43,7 +43,7 @@ def delete_inaccessible_cluster(region: LocalRegion, cluster: str) -> None:
     region.rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier=cluster)
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_cluster_with_disabled_key_is_inaccessible_until_key_is_enabled(region: LocalRegion) -> None:
     rds, kms = region.rds, region.boto_client("kms")
     key = create_key(region)
@@ -99,7 +99,7 @@ def test_looking_up_default_or_unknown_key_does_not_import_moto_kms(monkeypatch:
     assert "moto.kms.models" not in sys.modules
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_snapshot_copied_or_restored_with_new_key_survives_loss_of_old_key(region: LocalRegion) -> None:
     rds, kms = region.rds, region.boto_client("kms")
     first, second = create_key(region), create_key(region)
@@ -137,7 +137,7 @@ def test_snapshot_copied_or_restored_with_new_key_survives_loss_of_old_key(regio
     delete_inaccessible_cluster(region, name)
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_cluster_without_key_for_seven_days_can_only_be_restored_from_backup() -> None:
     # At this scale, seven lab days take twelve real seconds. A learner can't set the clock this fast.
     with start_local_region(scale=50_000.0) as region:
@@ -160,7 +160,7 @@ def test_cluster_without_key_for_seven_days_can_only_be_restored_from_backup() -
         delete_inaccessible_cluster(region, name)
 
 
-@pytest.mark.ci("long scenes")
+@pytest.mark.slow
 def test_disabled_key_still_blocks_its_cluster_after_the_region_is_killed() -> None:
     with start_local_region() as region:
         key = create_key(region)

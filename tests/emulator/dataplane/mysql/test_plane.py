@@ -22,7 +22,6 @@ from aurora_lab.emulator.dataplane.mysql.bootstrap import convert_tables_to_inno
 from aurora_lab.emulator.dataplane.types import InstanceSpec, NotReachableError, ParameterError, RestoreSource
 from aurora_lab.emulator.dataplane.wal_archive import MAX_BASE_BACKUPS
 from aurora_lab.emulator.runtime.mysql.versions import LENIENT_MARKER
-from support import marks
 from support.live.cluster import ClusterFactory
 from support.live.mysql_cluster import DATABASE, MASTER, MySqlCluster
 from support.waiting import eventually
@@ -84,7 +83,7 @@ def test_replica_promotion_under_load_loses_no_acknowledged_commit(mysql_cluster
     stop.set()
 
 
-@marks.slow("aurora_lab/emulator/dataplane/mysql/", "aurora_lab/emulator/runtime/mysql/")
+@pytest.mark.slow(ci=True)
 def test_interrupted_replica_promotion_is_completed_by_new_plane(
     mysql_cluster: MySqlCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -116,7 +115,7 @@ def test_removing_last_instance_keeps_data_for_next_writer(mysql_cluster: MySqlC
     assert mysql_cluster.query_value(mysql_cluster.two, COUNT_SQL) == 1
 
 
-@marks.mysql
+@pytest.mark.slow
 @pytest.mark.parametrize("has_hard_links", [True, False], ids=["hard links", "no hard links"])
 def test_point_in_time_restore_works_with_and_without_hard_links(
     mysql_cluster: MySqlCluster,
@@ -152,7 +151,7 @@ def _refuse_link(*_arguments: object, **_options: object) -> None:
     raise OSError(errno.EPERM, os.strerror(errno.EPERM))
 
 
-@marks.mysql
+@pytest.mark.slow
 def test_backtrack_moves_volume_back_and_forward_within_backup_window(mysql_cluster: MySqlCluster) -> None:
     mysql_cluster.start(readers=1)
     moments = []
@@ -189,7 +188,7 @@ def test_backtrack_moves_volume_back_and_forward_within_backup_window(mysql_clus
     assert mysql_cluster.query(mysql_cluster.one, "SHOW TABLES") == []
 
 
-@marks.mysql
+@pytest.mark.slow
 def test_earlier_states_stay_reachable_after_many_backtracks(mysql_cluster: MySqlCluster) -> None:
     mysql_cluster.start()
     moments = []
@@ -208,7 +207,7 @@ def test_earlier_states_stay_reachable_after_many_backtracks(mysql_cluster: MySq
         ]
 
 
-@marks.mysql
+@pytest.mark.slow
 def test_readers_and_restores_keep_all_rows_after_binlog_reset(
     mysql_cluster: MySqlCluster, mysql_cluster_factory: ClusterFactory
 ) -> None:
@@ -280,7 +279,7 @@ def test_master_user_is_denied_statements_that_break_replication(
             shared_mysql_cluster.query(instance, statement)
 
 
-@marks.mysql
+@pytest.mark.slow
 def test_concurrent_reader_clones_and_base_backup_all_succeed(mysql_cluster: MySqlCluster) -> None:
     mysql_cluster.start()
     mysql_cluster.query(mysql_cluster.one, INSERT_SQL)
@@ -318,7 +317,7 @@ def _reset_reader_gtids(cluster: MySqlCluster, reader_session: pymysql.connectio
     cluster.restart(cluster.one)
 
 
-@marks.mysql
+@pytest.mark.slow
 @pytest.mark.parametrize("break_replication", [_block_replication_with_lock, _reset_reader_gtids])
 def test_reader_health_check_detects_stuck_replication_and_start_repairs_it(
     mysql_cluster: MySqlCluster,
@@ -352,7 +351,7 @@ def test_storage_engines_other_than_innodb_are_rejected(
         )
 
 
-@marks.slow("aurora_lab/emulator/dataplane/mysql/", "aurora_lab/emulator/runtime/mysql/")
+@pytest.mark.slow(ci=True)
 def test_myisam_rows_from_older_release_reach_readers_and_backups(
     mysql_cluster: MySqlCluster, mysql_cluster_factory: ClusterFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -375,7 +374,7 @@ def test_myisam_rows_from_older_release_reach_readers_and_backups(
             assert each.query_value(instance, "SELECT COUNT(*) FROM old") == 2
 
 
-@marks.mysql
+@pytest.mark.slow
 def test_innodb_conversion_on_frozen_writer_raises_instead_of_hanging(mysql_cluster: MySqlCluster) -> None:
     mysql_cluster.start()
     mysql_cluster.plane.freeze(mysql_cluster.one.resource_id)
@@ -383,7 +382,7 @@ def test_innodb_conversion_on_frozen_writer_raises_instead_of_hanging(mysql_clus
         convert_tables_to_innodb(mysql_cluster.plane.servers, mysql_cluster.one.name)
 
 
-@marks.mysql
+@pytest.mark.slow
 def test_new_plane_recovers_writer_left_frozen(mysql_cluster: MySqlCluster) -> None:
     mysql_cluster.start()
     mysql_cluster.plane.freeze(mysql_cluster.one.resource_id)
@@ -393,7 +392,7 @@ def test_new_plane_recovers_writer_left_frozen(mysql_cluster: MySqlCluster) -> N
     assert mysql_cluster.query(mysql_cluster.one, "SELECT 1") == [(1,)]
 
 
-@marks.slow("aurora_lab/emulator/dataplane/mysql/", "aurora_lab/emulator/runtime/mysql/")
+@pytest.mark.slow(ci=True)
 def test_dynamic_parameter_applies_static_is_pending_and_invalid_is_rejected(
     mysql_cluster: MySqlCluster,
 ) -> None:
@@ -421,7 +420,7 @@ def test_reset_parameter_returns_to_aurora_default(shared_mysql_cluster: MySqlCl
     ]
 
 
-@marks.mysql
+@pytest.mark.slow
 def test_lower_case_table_names_is_fixed_by_first_writer_and_kept_in_restores(
     mysql_cluster: MySqlCluster, mysql_cluster_factory: ClusterFactory
 ) -> None:
@@ -445,7 +444,7 @@ def test_lower_case_table_names_is_fixed_by_first_writer_and_kept_in_restores(
             assert other.query_value(other.one, mixed_case_sql) == 0
 
 
-@marks.mysql
+@pytest.mark.slow
 def test_writer_keeps_binlog_files_for_retention_hours(mysql_cluster: MySqlCluster) -> None:
     mysql_cluster.start()
     backup = mysql_cluster.plane.backup
@@ -480,7 +479,7 @@ def test_named_time_zones_work_in_convert_tz_and_as_parameter(mysql_cluster: MyS
     assert mysql_cluster.query_value(mysql_cluster.one, "SELECT @@time_zone") == "Asia/Tokyo"
 
 
-@marks.mysql
+@pytest.mark.slow
 def test_writer_starts_without_invalid_parameter_and_reports_it(mysql_cluster: MySqlCluster) -> None:
     mysql_cluster.plane.create_volume(MASTER, DATABASE)
     (message,) = mysql_cluster.plane.start_writer(

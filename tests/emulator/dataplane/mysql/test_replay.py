@@ -20,7 +20,6 @@ from aurora_lab.emulator.dataplane.mysql.scheduled_events import (
     parse_event_ddl,
 )
 from aurora_lab.emulator.dataplane.types import RestoreSource
-from support import marks
 from support.live.cluster import ClusterFactory
 from support.live.mysql_cluster import DATABASE, MASTER, MySqlCluster
 from support.waiting import eventually
@@ -32,7 +31,7 @@ EVENTS_SQL = """
     FROM information_schema.events ORDER BY 1, 2
 """
 
-pytestmark = marks.slow("aurora_lab/emulator/dataplane/mysql/", "aurora_lab/emulator/runtime/mysql/")
+pytestmark = pytest.mark.slow(ci=True)
 
 
 @pytest.mark.parametrize(
@@ -63,7 +62,7 @@ def test_parse_event_ddl_extracts_action_name_and_status(
     assert parse_event_ddl("shop", statement) == (parsed and EventDdl(*parsed))
 
 
-@marks.mysql
+@pytest.mark.slow
 def test_scheduled_events_keep_definition_and_status_after_backtrack(mysql_cluster: MySqlCluster) -> None:
     def run(*statements: str, charset: str = "utf8mb4") -> None:
         with (
@@ -168,7 +167,7 @@ def test_half_written_transaction_is_not_replayed(image: Path) -> None:
     assert replay.plan_replay(image, None)[-1].files[last] == len(content)
 
 
-@marks.mysql
+@pytest.mark.slow
 @pytest.mark.parametrize("damage", ["middle file truncated", "first file missing"])
 def test_restore_with_missing_transactions_fails_and_leaves_no_volume(
     image: Path, mysql_cluster_factory: ClusterFactory, damage: str

@@ -18,7 +18,7 @@ import pytest
 from aurora_lab.emulator.dataplane.mysql.template import MySqlTemplate
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, MYSQL_VERSIONS, major_version
 from aurora_lab.testing.drill.recorder import RECORDER_USER
-from support import ROOT, marks
+from support import ROOT
 from support.live.mysql_cluster import MASTER, MySqlCluster, make_mysql_cluster_factory
 from support.waiting import eventually
 
@@ -26,10 +26,10 @@ GUIDE = tomllib.loads(Path(__file__).with_name("aws_guide.toml").read_text(encod
 DIFFERENCES_PAGE = ROOT / "docs/reference/differences/aurora-mysql.md"
 VERSION_3 = next(iter(MYSQL_VERSIONS))
 pytestmark = [
-    marks.slow("aurora_lab/emulator/dataplane/mysql/", "aurora_lab/emulator/runtime/mysql/"),
+    pytest.mark.slow(ci=True),
     pytest.mark.parametrize(
         "default_cluster",
-        [DEFAULT_VERSION, pytest.param(VERSION_3, marks=pytest.mark.ci("Aurora MySQL version 3"))],
+        [DEFAULT_VERSION, pytest.param(VERSION_3, marks=pytest.mark.slow)],
         indirect=True,
         scope="module",
     ),

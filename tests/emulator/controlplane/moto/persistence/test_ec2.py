@@ -18,9 +18,7 @@ from aurora_lab.emulator.controlplane.simple_resources.subnets import (
 from support.api.stub_server import expect_client_error
 from support.fakes.restartable_region import RestartableRegion
 
-pytestmark = pytest.mark.ci(
-    "networks after a restart", unless="aurora_lab/emulator/controlplane/moto/", every=1
-)
+pytestmark = pytest.mark.slow(ci=True)
 
 RESOURCES = (
     "vpcs",

@@ -7,7 +7,7 @@ import pytest
 from support.live.region import start_local_region
 
 
-@pytest.mark.ci("supporting services after a kill", every=1)
+@pytest.mark.slow(ci=True)
 def test_answered_calls_survive_a_kill_and_stay_private() -> None:
     with start_local_region() as region:
         kms, s3 = region.boto_client("kms"), region.boto_client("s3")

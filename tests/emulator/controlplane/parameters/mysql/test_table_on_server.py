@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
+import pytest
+
 from aurora_lab.emulator.controlplane.parameters.formulas import SAMPLE_HOST
 from aurora_lab.emulator.controlplane.parameters.mysql.effects import mysql_server_options
 from aurora_lab.emulator.controlplane.parameters.mysql.table import load_parameter_table
 from aurora_lab.emulator.controlplane.parameters.parameter import Parameter
-from support import marks
 from support.live.mysql_cluster import MySqlCluster
 
 
@@ -32,7 +33,7 @@ def applied_parameters() -> Iterator[tuple[Parameter, tuple[str, str]]]:
             yield parameter, boundary_values(parameter)
 
 
-@marks.mysql
+@pytest.mark.slow
 def test_running_server_applies_boundary_values_of_dynamic_parameters(mysql_cluster: MySqlCluster) -> None:
     mysql_cluster.start()
     for parameter, values in applied_parameters():
@@ -44,7 +45,7 @@ def test_running_server_applies_boundary_values_of_dynamic_parameters(mysql_clus
             assert pending == frozenset(), f"{parameter.name} needs a restart"
 
 
-@marks.mysql
+@pytest.mark.slow
 def test_server_starts_with_all_parameters_at_boundary_values(mysql_cluster: MySqlCluster) -> None:
     mysql_cluster.start()
     for end in (0, 1):
