@@ -160,9 +160,8 @@ def was_cluster_deleted(region: RegionView, name: str) -> bool:
 def verify_trials(run_query: Callable[[str], list[tuple[Any, ...]]], count_query: str) -> str:
     """Verify that each trial with a randomly broken connection stored exactly one row.
 
-        Return a summary for the card, or "" for a notebook of an earlier release that ran no trials. `count_query` is a
-    subquery that counts the rows stored by one trial, which it refers to by the alias `t`. Raise Mistake
-    `not-each-time` if a trial failed.
+    Return a summary for the card, or "" if no trials ran. `count_query` is a subquery that counts the rows stored by
+    one trial, which it refers to by the alias `t`. Raise Mistake `not-each-time` if a trial failed.
     """
     if run_query("select to_regclass('trials')::text") == [(None,)]:
         return ""
@@ -286,11 +285,6 @@ def _read_drill_writes(region: RegionView, first_line: str, table: str) -> list[
             "The number from the program's loop, in a column `number`.",
             "You may add columns to the table, but keep this one.",
         ) from None
-
-
-def variable_name(evidence: Evidence, name: str, old_name: str) -> str:
-    """Return `name`, unless the notebook is from an earlier release, which called the variable `old_name`."""
-    return old_name if evidence.get(name) is None and evidence.get(old_name) is not None else name
 
 
 def read_number(evidence: Evidence, name: str, unit: str = "") -> float:

@@ -32,6 +32,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
+from aurora_lab.compat.old_notebooks import accept_old_notebooks
 from aurora_lab.course.places import SHARED_CHECKS_FILES, CourseError
 from aurora_lab.moved import old_names
 
@@ -251,7 +252,7 @@ def load_lesson(path: Path) -> Lesson:
     )
     if not ordered:
         raise CheckLoadError(f"{path} defines no exercise.")
-    exercises = {item.id: item for item in ordered}
+    exercises = {item.id: accept_old_notebooks(item) for item in ordered}
     if len(exercises) != len(ordered):
         raise CheckLoadError(f"{path} defines an exercise twice.")
     cell_seconds = float(modules[0].get("CELL_SECONDS", 0.0))

@@ -27,7 +27,7 @@ from .common import CLUSTER
             "An endpoint is only a host name. Run the query to see which instance it points to.",
         ),
     },
-    variables=("who", "reader_endpoint"),
+    variables=("who",),
     prediction=Prediction(
         "abc",
         "b",
@@ -40,10 +40,7 @@ from .common import CLUSTER
     ),
 )
 def check_instance_identifier(region: RegionView, evidence: Evidence) -> Passed:
-    """Check that `who` holds the identifier of the only instance, and that the endpoint was queried.
-
-    Notebooks of earlier releases have no `reader_endpoint`, and query the cluster endpoint.
-    """
+    """Check that `who` holds the identifier of the only instance, and that the endpoint was queried."""
     cluster = require_cluster(region, CLUSTER)
     match evidence.get("who"):
         case [[str(name)]]:  # rows as a driver returns them
@@ -54,7 +51,7 @@ def check_instance_identifier(region: RegionView, evidence: Evidence) -> Passed:
             lines = need_lines(evidence, "who")
     expected = "The name that `aurora_db_instance_identifier()` returns."
     if lines == [writer := require_writer(cluster)]:
-        if evidence.get("reader_endpoint") and not region.connections(cluster["ReaderEndpoint"]):
+        if not region.connections(cluster["ReaderEndpoint"]):
             raise Mistake(
                 "constant",
                 f"`who` is {writer}, but there has been no connection to the reader endpoint.",

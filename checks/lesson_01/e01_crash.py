@@ -20,7 +20,7 @@ from .common import (
 
 SHUTDOWN_EVENT = "DB instance shutdown."
 LAST_OPENING_ORDER = 20
-"""Notebooks of earlier releases take the orders up to this one before the exercise."""
+"""The crash must come after this order. Those up to it may have been taken before the exercise."""
 
 _TRUNCATE_ORDERS = query_code("truncate orders")
 _COUNT_MISSING = query_code("select 200 - count(*) from orders where id <= 200", "missing")

@@ -89,8 +89,7 @@ def check_pool(region: RegionView, evidence: Evidence) -> Passed:
     """Check that 20 connections to the reader endpoint reached both readers, in the shares that `answers` shows.
 
     If connecting takes longer than the DNS TTL, connections spread out without any pause. `pause` is therefore
-    checked too, so that the verdict doesn't depend on the machine's speed. Notebooks of earlier releases have no
-    `pause`.
+    checked too, so that the verdict doesn't depend on the machine's speed.
     """
     cluster = require_cluster(region, CLUSTER)
     writer = require_writer(cluster)
@@ -148,7 +147,7 @@ def check_pool(region: RegionView, evidence: Evidence) -> Passed:
             "A number of seconds.",
             "`time.sleep` takes a number, so your cell ended with an error. Leave out the quotes.",
         )
-    if pause is not None and read_number(evidence, "pause", SECONDS_UNIT) < MIN_PAUSE_FRACTION * ttl:
+    if read_number(evidence, "pause", SECONDS_UNIT) < MIN_PAUSE_FRACTION * ttl:
         raise Mistake(
             "no-pause",
             f"`pause` is {pause} s, and a DNS answer is cached for {ttl:g} s.",

@@ -68,7 +68,7 @@ except psycopg.Error as error:
             "change only `options`.",
         ),
     },
-    variables=("job", "for_others"),
+    variables=("job",),
     prediction=Prediction(
         "abc",
         "c",
@@ -123,13 +123,6 @@ def check_read_only_job(region: RegionView, evidence: Evidence) -> Passed:
             "for-everybody",
             "The setting is on a user or a database, so it applies to everybody who connects.",
             "Only the job is read-only.",
-        )
-    if "read_only" in str(evidence.get("for_others")):  # only some notebooks of earlier releases set it
-        raise Mistake(
-            "for-the-notebook",
-            "`PGOPTIONS` is still set after the job.",
-            "Only the job is read-only.",
-            'Run `del os.environ["PGOPTIONS"]`, and apply the setting to the job alone.',
         )
     connections = [
         connection

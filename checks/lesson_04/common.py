@@ -115,7 +115,7 @@ def read_case_results(evidence: Evidence, name: str) -> list[float]:
 def verify_random_cases(evidence: Evidence, name: str, function: str, solve: Callable[..., object]) -> None:
     """Raise Mistake `constant` if the learner's function was wrong for one of the random cases in a variable.
 
-    Each case holds the arguments, followed by the result. Notebooks of earlier releases have no such variable.
+    Each case holds the arguments, followed by the result. The variable is optional.
     """
     for case in evidence.get(name) or ():
         *arguments, result = case.values() if isinstance(case, dict) else case

@@ -18,8 +18,6 @@ CANDIDATES = [
     (9, 7, 3),
     (12, 6, 7),
 ]
-NEWEST_CANDIDATE = (9, 7, 3)
-"""Notebooks of earlier releases don't have this candidate."""
 
 _Rule = Callable[[int, int, int], bool]
 _RULES: tuple[_Rule, ...] = (
@@ -134,10 +132,7 @@ def check_quorum_candidates(_region: RegionView, evidence: Evidence) -> Passed:
         "no-writes-without-an-az": 2,
         "no-reads-at-an-az-and-one": 3,
     }.items():
-        if answer in (
-            _valid_candidates(omitted_index),
-            _valid_candidates(omitted_index) - {NEWEST_CANDIDATE},
-        ):
+        if answer == _valid_candidates(omitted_index):
             raise Mistake(name, seen, "The candidates that follow all four rules.")
     if answer == _valid_candidates(2, _TWO_PER_AZ_RULE):
         raise Mistake("an-az-has-two", seen, "The candidates that follow all four rules.")

@@ -3,7 +3,7 @@ from datetime import datetime, timedelta
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import Document, RegionView
 
-from ..common import read_dict, require_available, require_cluster, variable_name
+from ..common import read_dict, require_available, require_cluster
 from .common import (
     CLUSTER,
     PAUSING_EVENT,
@@ -63,7 +63,7 @@ _RETRY_ADVICE = 'Run `app.wait_until_paused()`, and then `login_result = try_log
             'rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier="night")',
         ),
     },
-    variables=("login_result", "login_attempts", "said", "knocks"),
+    variables=("login_result", "login_attempts"),
     prediction=Prediction(
         "abc",
         "b",
@@ -101,12 +101,11 @@ def check_pause_and_resume(region: RegionView, evidence: Evidence) -> Passed:
             "A client that resumes it through the cluster endpoint.",
             f"Other endpoints and many configuration changes resume it, too [5.17]. {_RETRY_ADVICE}",
         )
-    name = variable_name(evidence, "login_result", "said")
-    reply = str(need(evidence, name))
+    reply = str(need(evidence, "login_result"))
     if "password authentication failed" not in reply:
         raise Mistake(
             "let-in" if reply in ("connected", "welcome") else "other-answer",
-            f"`{name}` holds: {reply[:200]}",
+            f"`login_result` holds: {reply[:200]}",
             "The error for a wrong password.",
             _RETRY_ADVICE,
         )
@@ -142,11 +141,9 @@ def check_pause_and_resume(region: RegionView, evidence: Evidence) -> Passed:
 def _find_triggered_resume(reply: str, evidence: Evidence, resumes: list[Resume]) -> Resume | None:
     """Return the latest resume triggered by a login attempt that got this reply. Raise Mistake `already-awake`.
 
-    Return None if the notebook didn't record the reply, because it came from another client or from a notebook of an
-    earlier release.
+    Return None if the notebook didn't record the reply, because it came from another client.
     """
-    name = variable_name(evidence, "login_attempts", "knocks")
-    attempts = read_dict(evidence, name) if evidence.get(name) else {}
+    attempts = read_dict(evidence, "login_attempts") if evidence.get("login_attempts") else {}
     attempt_times = [datetime.fromisoformat(at) for at, answer in attempts.items() if answer == reply]
     triggered = [resume for resume in resumes if any(map(resume.was_triggered_at, attempt_times))]
     if attempt_times and not triggered:

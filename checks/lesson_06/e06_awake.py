@@ -6,9 +6,9 @@ from .common import CLUSTER, PAUSING_EVENT, WRITER, instance_events, is_paused, 
 
 DEFAULT_AUTO_PAUSE_SECONDS = 300
 """The default of `SecondsUntilAutoPause` (FACTS 5.14)."""
-CULPRITS = ("kiosk", "tills")
-"""The program with the idle connection. Notebooks of earlier releases use the second name."""
-PROGRAMS = ("website", *CULPRITS, "report")
+CULPRIT = "kiosk"
+"""The program with the idle connection."""
+PROGRAMS = ("website", CULPRIT, "report")
 
 
 @exercise(
@@ -64,8 +64,8 @@ def check_idle_connection_closed(region: RegionView, evidence: Evidence) -> Pass
             f"A pause after {DEFAULT_AUTO_PAUSE_SECONDS} seconds.",
         )
     culprit = str(need(evidence, "culprit")).strip()
-    named_programs = [name for name in PROGRAMS if name.removesuffix("s") in culprit.lower()]
-    if len(named_programs) != 1 or named_programs[0] not in CULPRITS:
+    named_programs = [name for name in PROGRAMS if name in culprit.lower()]
+    if named_programs != [CULPRIT]:
         raise Mistake(
             "other-program" if len(named_programs) == 1 else "no-program",
             f"`culprit` is {culprit[:100]}.",
@@ -85,7 +85,7 @@ def check_idle_connection_closed(region: RegionView, evidence: Evidence) -> Pass
         client_names = ", ".join(str(name) for (name,) in clients)
         if client_names:
             raise Mistake(
-                "still-open" if any(name in CULPRITS for (name,) in clients) else "other-connection",
+                "still-open" if any(name == CULPRIT for (name,) in clients) else "other-connection",
                 f"`{WRITER}` is running. Connected: {client_names}.",
                 "It's paused.",
                 "Any open connection prevents the pause, including one from a cell or a terminal. Close it, and wait.",

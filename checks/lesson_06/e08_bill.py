@@ -5,8 +5,7 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.curves import Curve
 from aurora_lab.models.price_book import price_book
 
-from ..common import decode_literal, format_names, read_number_dict, unwrap_singleton
-from .common import ABSOLUTE_TOLERANCE
+from ..common import decode_literal, format_names, unwrap_singleton
 
 DAILY_PROFILES: dict[str, tuple[tuple[float, float], ...]] = {
     "office": ((0, 0.5), (8, 8), (17, 0.5)),
@@ -44,7 +43,7 @@ def _select_days_code(condition: str) -> str:
             "That's all of them, but some cost more. Compare the daily costs: ACU-hours × 0.12, and 24 × 0.26.",
         ),
     },
-    variables=("hours", "cheaper"),
+    variables=("cheaper",),
     prediction=Prediction(
         "abc",
         "b",
@@ -58,24 +57,6 @@ def _select_days_code(condition: str) -> str:
 def check_cheaper_days(_region: RegionView, evidence: Evidence) -> Passed:
     """Check that `cheaper` names the days on which serverless costs less than a db.r6g.large."""
     areas = {name: float(Curve.steps(steps).integral(0, 24)) for name, steps in DAILY_PROFILES.items()}
-    # In notebooks of earlier releases, the learner computes `hours`. If it is a single number, such as 24, the name
-    # is being used for something else.
-    hours = (
-        areas
-        if isinstance(evidence.get("hours"), int | float | None)
-        else read_number_dict(evidence, "hours", *DAILY_PROFILES)
-    )
-    for name, area in areas.items():
-        if abs(hours[name] - area) > ABSOLUTE_TOLERANCE:
-            raise Mistake(
-                "other-area",
-                f"For `{name}`, `hours` has {hours[name]:g} ACU-hours.",
-                "The area under the steps.",
-                (
-                    "Multiply each step's height by its width, and add them up. A step lasts until the next one, or "
-                    "until hour 24."
-                ),
-            )
     prices = price_book()
     provisioned_cost = 24 * float(prices.get("instance.db.r6g.large").price)
     acu_price = float(prices.get("acu.standard").price)

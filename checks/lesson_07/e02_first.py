@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import format_names, read_number, variable_name
+from ..common import format_names, read_number
 from .common import (
     DELETE_READERS_CODE,
     MANUAL_READERS,
@@ -52,7 +52,7 @@ _RECONNECT = "app.set_connections(0)\napp.set_connections(8)\napp.watch(4)\n"
             DELETE_READERS_CODE,
         ),
     },
-    variables=("added_count", "made"),
+    variables=("added_count",),
     prediction=Prediction(
         "abc",
         "c",
@@ -88,12 +88,12 @@ def check_first_scale_out(region: RegionView, evidence: Evidence) -> Passed:
             f"{len(auto_scaled)} readers were added, but not because of an alarm.",
             "Readers that the policy added.",
         )
-    name = variable_name(evidence, "added_count", "made")
-    answer = read_number(evidence, name)
+    answer = read_number(evidence, "added_count")
     if answer != len(auto_scaled):
         raise Mistake(
             "other-number" if answer == len(readers) else "miscounted",
-            f"`{name}` is {answer:g}. There are {len(readers)} readers, {len(MANUAL_READERS)} of them added by you.",
+            f"`added_count` is {answer:g}. There are {len(readers)} readers, {len(MANUAL_READERS)} of them added "
+            "by you.",
             "The number that auto scaling added.",
         )
     return Passed(

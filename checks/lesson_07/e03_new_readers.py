@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import format_names, read_dict, read_names, unwrap_singleton, variable_name
+from ..common import format_names, read_dict, read_names, unwrap_singleton
 from .common import MANUAL_READERS, auto_scaled_readers, fetch_readers
 
 _SETTINGS = (
@@ -37,7 +37,7 @@ _NAMES = 'auto_scaled_names = [name for name in rail.readers() if name.startswit
             "The class and tier are right. For the tag, use the `Key` of the only item in `TagList`.",
         ),
     },
-    variables=("auto_scaled_names", "reader_settings", "own", "portrait"),
+    variables=("auto_scaled_names", "reader_settings"),
     prediction=Prediction(
         "abc",
         "b",
@@ -52,8 +52,7 @@ def check_auto_scaled_readers(region: RegionView, evidence: Evidence) -> Passed:
     """Check that the learner named the readers that auto scaling added, and their class, tier and tag."""
     readers = fetch_readers(region)
     auto_scaled = auto_scaled_readers(readers)
-    names_variable = variable_name(evidence, "auto_scaled_names", "own")
-    answer = set(read_names(evidence, names_variable))
+    answer = set(read_names(evidence, "auto_scaled_names"))
     if not auto_scaled:
         raise Mistake(
             "none-made",
@@ -64,17 +63,17 @@ def check_auto_scaled_readers(region: RegionView, evidence: Evidence) -> Passed:
     if answer == set(readers):
         raise Mistake(
             "all-readers",
-            f"`{names_variable}` lists all {len(answer)} readers.",
+            f"`auto_scaled_names` lists all {len(answer)} readers.",
             "Only the ones that auto scaling added.",
         )
     if answer == MANUAL_READERS:
         raise Mistake(
-            "by-hand", f"`{names_variable}` is {format_names(answer)}.", "The ones that auto scaling added."
+            "by-hand", f"`auto_scaled_names` is {format_names(answer)}.", "The ones that auto scaling added."
         )
     if answer != set(auto_scaled):
         raise Mistake(
             "other-names",
-            f"`{names_variable}` is {format_names(answer)}.",
+            f"`auto_scaled_names` is {format_names(answer)}.",
             f"{len(auto_scaled)} names, exactly as the API returns them.",
             "Use the keys of `rail.readers()` that start with `application-autoscaling-`.",
         )
@@ -84,10 +83,9 @@ def check_auto_scaled_readers(region: RegionView, evidence: Evidence) -> Passed:
         "tier": reader["PromotionTier"],
         "tag": reader["TagList"][0]["Key"],
     }
-    settings_variable = variable_name(evidence, "reader_settings", "portrait")
-    settings = read_dict(evidence, settings_variable)
+    settings = read_dict(evidence, "reader_settings")
     expected = "The class, the tier, and the key of the tag of a reader that auto scaling added."
-    seen = f"`{settings_variable}` is {str(settings)[:120]}."
+    seen = f"`reader_settings` is {str(settings)[:120]}."
     if set(settings) != set(attributes):
         raise Mistake("no-portrait", seen, expected, 'Write it as `{"class": ..., "tier": ..., "tag": ...}`.')
     if any(str(unwrap_singleton(settings[key])) != str(attributes[key]) for key in ("class", "tier")):

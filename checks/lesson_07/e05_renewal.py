@@ -72,8 +72,7 @@ def check_rebalanced_connections(region: RegionView, evidence: Evidence) -> Pass
             "Readers that auto scaling added.",
             "Solve 07.2 first.",
         )
-    if evidence.get("renewal") is not None:  # notebooks of earlier releases don't test `renew`
-        _verify_renewal(read_dict(evidence, "renewal"), require_cluster(region, CLUSTER)["ReaderEndpoint"])
+    _verify_renewal(read_dict(evidence, "renewal"), require_cluster(region, CLUSTER)["ReaderEndpoint"])
     sessions = {name: _count_sessions(region, name) for name in sorted(readers)}
     writer_sessions = _count_sessions(region, WRITER)
     counts = ", ".join(f"{name[:28]}: {count}" for name, count in sessions.items())

@@ -127,5 +127,5 @@ def check_cooldown(region: RegionView, _evidence: Evidence) -> Passed:
 
 
 def _last_scale_out_cooldown(region: RegionView) -> float | None:
-    """Return the ScaleOutCooldown in effect at the latest scale-out, or None if an older release didn't record it."""
+    """Return the ScaleOutCooldown in effect at the latest scale-out, or None if the region has no record of it."""
     return region.cooldowns(CLUSTER).get(scale_out_activities(region)[-1]["ActivityId"])

@@ -1,10 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import read_dict, read_number_dict
-from .common import GatePayments, fetch_gate_payments, query_writer, require_failover
-
-TOLERANCE_SECONDS = 0.5
+from .common import fetch_gate_payments, query_writer, require_failover
 
 KILLED_MARKERS, PLANNED_MARKERS = ("fault: instance",), ("administrator command", "is shutting down")
 """Phrases that a measurement records only if the writer was killed, or only if it was shut down."""
@@ -48,7 +45,6 @@ def _measure_code(name: str, incident: str) -> str:
             _DELETE_PAYMENTS,
         ),
     },
-    variables=("longest", "stories"),  # only notebooks of earlier releases have these
     prediction=Prediction(
         "abc",
         "c",
@@ -59,22 +55,20 @@ def _measure_code(name: str, incident: str) -> str:
         "**crashes**. When does the client get errors?",
     ),
 )
-def check_downtime(region: RegionView, evidence: Evidence) -> Passed:
+def check_downtime(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that one measurement spans a planned failover, and the other a crash."""
     gates = {name: require_failover(fetch_gate_payments(region, name)) for name in ("planned", "killed")}
     for name, markers, incident in (
         ("planned", KILLED_MARKERS, "killed"),
         ("killed", PLANNED_MARKERS, "shut down cleanly"),
     ):
-        story = _fetch_story(region, evidence, name)
+        story = _fetch_story(region, name)
         if any(marker in story for marker in markers):
             raise Mistake(
                 "same-incident",
                 f"In the measurement `{name}`, the writer was {incident}.",
                 "A planned failover in `planned`, and a crash in `killed`.",
             )
-    if evidence.get("longest") is not None:
-        _require_measured_downtimes(read_number_dict(evidence, "longest", *gates), gates)
     return Passed(
         " ".join(
             f"In `{name}`, {gate.instances[-1]} took over from {gate.instances[0]}."
@@ -83,22 +77,8 @@ def check_downtime(region: RegionView, evidence: Evidence) -> Passed:
     )
 
 
-def _fetch_story(region: RegionView, evidence: Evidence, name: str) -> str:
-    """Return a measurement's faults and errors. Notebooks of earlier releases keep them in a variable."""
-    if evidence.get("stories"):
-        return str(read_dict(evidence, "stories").get(name, ""))
+def _fetch_story(region: RegionView, name: str) -> str:
+    """Return a measurement's faults and errors, or "" if none were recorded."""
     if query_writer(region, "select to_regclass('measurement')::text") == [(None,)]:
         return ""
     return str(query_writer(region, "select story from measurement where gate = %s", name))
-
-
-def _require_measured_downtimes(answers: dict[str, float], gates: dict[str, GatePayments]) -> None:
-    for name, gate in gates.items():
-        min_gap = gate.longest_gap - max(TOLERANCE_SECONDS, 0.3 * gate.longest_gap)
-        if not min_gap <= answers[name] <= gate.max_client_gap + TOLERANCE_SECONDS:
-            raise Mistake(
-                "other-number",
-                f"`longest` says {answers[name]:g} s for `{name}`, but the table shows {gate.longest_gap:.2f} s.",
-                "The longest gap between payments.",
-                f"`{name}.gap` has that number.",
-            )

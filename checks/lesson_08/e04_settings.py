@@ -124,11 +124,11 @@ def check_client_settings(region: RegionView, evidence: Evidence) -> Passed:
 
 def _verify_settings(cluster: Mapping[str, Any], settings: Mapping[str, Any]) -> None:
     """Raise Mistake for the first entry of `settings` that's wrong or missing."""
-    # Notebooks of earlier releases have the keys `remember` and `hosts`.
-    cache_key = "remember" if "remember" in settings else "dns_cache_seconds"
-    if _float_or_zero(settings.get(cache_key)) > 1:
+    if _float_or_zero(settings.get("dns_cache_seconds")) > 1:
         raise Mistake(
-            "still-remembers", f"`{cache_key}` is {settings[cache_key]}.", "A client without a DNS cache."
+            "still-remembers",
+            f"`dns_cache_seconds` is {settings['dns_cache_seconds']}.",
+            "A client without a DNS cache.",
         )
     if (session_type := settings.get("target_session_attrs", "any")) not in ("read-write", "primary"):
         raise Mistake(
@@ -142,16 +142,13 @@ def _verify_settings(cluster: Mapping[str, Any], settings: Mapping[str, Any]) ->
             f"`connect_timeout` is {settings.get('connect_timeout', 'not set')}.",
             "A connection timeout of a few seconds.",
         )
-    hosts_key = "hosts" if "hosts" in settings else "host"
-    hosts = str(settings.get(hosts_key, "not set"))
+    hosts = str(settings.get("host", "not set"))
     names = set(re.findall(r"[\w.-]+", hosts))
     if names & {"WRITER", "READER"}:
-        raise Mistake(
-            "quoted-variables", f"`{hosts_key}` is {hosts[:200]}.", "The host names of the two endpoints."
-        )
+        raise Mistake("quoted-variables", f"`host` is {hosts[:200]}.", "The host names of the two endpoints.")
     if not {cluster["Endpoint"], cluster["ReaderEndpoint"]} <= names:
         raise Mistake(
-            "one-name", f"`{hosts_key}` is {hosts[:200]}.", "The cluster endpoint and the reader endpoint."
+            "one-name", f"`host` is {hosts[:200]}.", "The cluster endpoint and the reader endpoint."
         )
 
 

@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import read_numbers, variable_name
+from ..common import read_numbers
 from .common import (
     IO_KIND_COUNT,
     advise_on_format_mistake,
@@ -70,7 +70,7 @@ _RESTART_ADVICE = "Run the first cell of part 4 again, which recreates the index
             _RECREATE_INDEXES,
         ),
     },
-    variables=("with_index", "without_index", "with_it", "without"),
+    variables=("with_index", "without_index"),
     prediction=Prediction(
         "abc",
         "c",
@@ -84,8 +84,6 @@ _RESTART_ADVICE = "Run the first cell of part 4 again, which recreates the index
 )
 def check_unused_index_dropped(region: RegionView, evidence: Evidence) -> Passed:
     """Check that only the index on the note was dropped, and that the inserts were measured with and without it."""
-    with_name = variable_name(evidence, "with_index", "with_it")
-    without_name = variable_name(evidence, "without_index", "without")
     definitions = parcel_indexes(region)
     has_index = {
         prefix: any(
@@ -103,7 +101,7 @@ def check_unused_index_dropped(region: RegionView, evidence: Evidence) -> Passed
     if not has_index[ADDRESS_INDEX_PREFIX]:
         raise Mistake("the-wrong-one", seen, expected)
     if has_index[NOTE_INDEX_PREFIX]:
-        _read_io_counts(evidence, with_name)  # Raises if the learner hasn't started yet.
+        _read_io_counts(evidence, "with_index")  # Raises if the learner hasn't started yet.
         raise Mistake("still-there", seen, expected)
     if not has_index["(id"]:
         raise Mistake(
@@ -113,8 +111,11 @@ def check_unused_index_dropped(region: RegionView, evidence: Evidence) -> Passed
             "The primary key keeps the same parcel from being stored twice. Add it again: `alter table parcel add "
             "primary key (id)`.",
         )
-    with_index, without_index = _read_io_counts(evidence, with_name), _read_io_counts(evidence, without_name)
-    for name, (reads, writes) in ((with_name, with_index), (without_name, without_index)):
+    with_index, without_index = (
+        _read_io_counts(evidence, "with_index"),
+        _read_io_counts(evidence, "without_index"),
+    )
+    for name, (reads, writes) in (("with_index", with_index), ("without_index", without_index)):
         if writes < MIN_WRITES:
             seen = f"`{name}` has {reads:g} page reads and {writes:g} log writes."
             raise (
@@ -123,7 +124,7 @@ def check_unused_index_dropped(region: RegionView, evidence: Evidence) -> Passed
                 else Mistake("not-the-arrivals", seen, "The I/Os of inserting 300 parcels.")
             )
     if with_index[0] - without_index[0] < 20 or without_index[0] > with_index[0] / 3:
-        seen = f"Page reads in `{with_name}`: {with_index[0]:g}, in `{without_name}`: {without_index[0]:g}."
+        seen = f"Page reads in `with_index`: {with_index[0]:g}, in `without_index`: {without_index[0]:g}."
         expected = "Many with the index, and few without it."
         if is_rebuilt:
             raise table_too_small_mistake(seen)

@@ -163,7 +163,7 @@ def _verify_contents(region: RegionView) -> None:
     if intact < UNDELIVERED:
         seen = f"Only {intact} of the {UNDELIVERED} original undelivered parcels have their address and note."
         raise Mistake("changed-parcels", seen, expected)
-    # There is no manifest after a reload, or in notebooks of earlier releases.
+    # There is no manifest after a reload.
     if query_writer(region, "select to_regclass('manifest')") != [(None,)]:
         ((lost,),) = query_writer(region, LOST_NEW_PARCELS_SQL)
         if lost:

@@ -3,7 +3,7 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.billing import bill
 from aurora_lab.models.price_book import price_book
 
-from ..common import read_number_dict, require_cluster, require_writer, variable_name
+from ..common import read_number_dict, require_cluster, require_writer
 from .common import (
     CLUSTER,
     CORRECT,
@@ -71,7 +71,7 @@ def _bill_code(
             "That's only the page reads. Log writes are I/Os, too, at the same price.",
         ),
     },
-    variables=("used", "costs", "mine"),
+    variables=("used", "costs"),
     prediction=Prediction(
         "abc",
         "a",
@@ -103,8 +103,7 @@ def check_bill_parts(region: RegionView, evidence: Evidence) -> Passed:
                 "The quantities that the lab counted.",
                 RETRY_ADVICE,
             )
-    variable = variable_name(evidence, "costs", "mine")
-    answer = read_number_dict(evidence, variable, "compute", "storage", "I/O")
+    answer = read_number_dict(evidence, "costs", "compute", "storage", "I/O")
     large_price, xlarge_price, price_per_io = (
         unit_price(f"instance.{LARGE}"),
         unit_price(f"instance.{XLARGE}"),
@@ -127,7 +126,7 @@ def check_bill_parts(region: RegionView, evidence: Evidence) -> Passed:
     if not any(answer.values()):
         raise Mistake(
             "all-zero",
-            f"Every part of `{variable}` is 0.",
+            "Every part of `costs` is 0.",
             "Each quantity times its price.",
             "The bill is small, but it isn't 0. If you round, keep the cents.",
         )
@@ -139,7 +138,7 @@ def check_bill_parts(region: RegionView, evidence: Evidence) -> Passed:
         ):
             raise Mistake(
                 outcome,
-                f"`{variable}[{category!r}]` is {format_dollars(answer[category])}.",
+                f"`costs[{category!r}]` is {format_dollars(answer[category])}.",
                 "Each quantity times its price.",
                 "Compute this part again from `used` and the prices at the top of the lesson.",
             )

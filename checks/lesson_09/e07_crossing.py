@@ -6,7 +6,7 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.break_even import BreakEven, compute_break_even
 from aurora_lab.models.price_book import price_book
 
-from ..common import read_numbers, variable_name
+from ..common import read_numbers
 from .common import (
     MILLION,
     MONTH_HOURS,
@@ -88,7 +88,7 @@ shares = [share(*each) for each in CLUSTERS.values()]
             "The whole bill includes the I/O cost, so add that to the total before you divide.",
         ),
     },
-    variables=("break_even_points", "shares", "crossings"),
+    variables=("break_even_points", "shares"),
     prediction=Prediction(
         "abc",
         "c",
@@ -104,8 +104,7 @@ def check_break_even(_region: RegionView, evidence: Evidence) -> Passed:
         "The last lines of the answer cell compute one number for each cluster. Leave them as they were."
     ):
         crossings, shares = (
-            read_numbers(evidence, name, len(CLUSTER_PLANS))
-            for name in (variable_name(evidence, "break_even_points", "crossings"), "shares")
+            read_numbers(evidence, name, len(CLUSTER_PLANS)) for name in ("break_even_points", "shares")
         )
     comparisons = [
         compute_break_even(price_book(), parse_cluster_plan(text), 0, MONTH_HOURS) for text in CLUSTER_PLANS

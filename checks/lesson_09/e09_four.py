@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import read_number_dict, variable_name
+from ..common import read_number_dict
 from .common import CORRECT, MONTH_HOURS, classify_amount, format_dollars, unit_price
 
 ADVICE_BY_TEAM = {
@@ -65,7 +65,7 @@ def _savings_code(
             "Traffic between AZs is charged in both directions: to the writer, and back.",
         ),
     },
-    variables=("savings", "save"),
+    variables=("savings",),
     prediction=Prediction(
         "abc",
         "b",
@@ -79,7 +79,7 @@ def _savings_code(
 )
 def check_four_savings(_region: RegionView, evidence: Evidence) -> Passed:
     """Check that the monthly savings of the four teams match the price book."""
-    savings = read_number_dict(evidence, variable_name(evidence, "savings", "save"), "A", "B", "C", "D")
+    savings = read_number_dict(evidence, "savings", "A", "B", "C", "D")
     backup_price, acu_price = unit_price("backup"), unit_price("acu.standard")
     vcpu_price, cross_az_price = unit_price("support.years-1-2.vcpu"), unit_price("transfer.cross-az")
     correct = {

@@ -10,7 +10,7 @@ from aurora_lab.models.plan_table import PlanError
 from aurora_lab.models.price_book import PriceBookError, price_book
 from aurora_lab.models.usage import ClusterUsage
 
-from ..common import read_number, variable_name
+from ..common import read_number
 from .common import MONTH_HOURS, format_dollars, is_close, parse_cluster_plan
 
 MEMORY_GIB = {
@@ -93,7 +93,7 @@ snapshots = [ {{ gb = 300, count = {snapshots} }} ]
             "That's the total of the other plan. Subtract the total of yours.",
         ),
     },
-    variables=("plan", "storage_saving", "instance_saving", "better_storage", "better_instances"),
+    variables=("plan", "storage_saving", "instance_saving"),
 )
 def check_cheapest_plan(_region: RegionView, evidence: Evidence) -> Passed:
     """Check that the plan is the cheapest that meets the requirements, and the savings over its two alternatives."""
@@ -131,10 +131,7 @@ def check_cheapest_plan(_region: RegionView, evidence: Evidence) -> Passed:
         0,
         MONTH_HOURS,
     ).total
-    for name, other_cost in (
-        (variable_name(evidence, "storage_saving", "better_storage"), standard_cost),
-        (variable_name(evidence, "instance_saving", "better_instances"), serverless_cost),
-    ):
+    for name, other_cost in (("storage_saving", standard_cost), ("instance_saving", serverless_cost)):
         answer, correct = read_number(evidence, name), float(other_cost - cost)
         if is_close(answer, float(other_cost)):
             raise Mistake(

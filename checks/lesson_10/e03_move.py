@@ -175,7 +175,7 @@ def _writes_stopped_at(region: RegionView, cluster: str, switchover_end: datetim
 
 
 def _client_start_times(region: RegionView, cluster: str) -> list[datetime]:
-    """Return when the notebook started its clients, oldest first. Notebooks of earlier releases don't record this."""
+    """Return when the notebook started its clients, oldest first. The list may be empty."""
     if query_cluster(region, cluster, "select to_regclass('shifts')::text") == [(None,)]:
         return []
     rows = query_cluster(region, cluster, "select extract(epoch from at)::float8 from shifts order by at")

@@ -137,8 +137,7 @@ def check_global_failover(region: RegionView, _evidence: Evidence) -> Passed:
         )
     seat, fan = new_sales[0]
     seen = f"Ireland has taken over, and {fan} has seat {seat}."
-    # Notebooks of earlier releases don't say which host to use, so a sale through Ireland's own endpoint passes too,
-    # with a warning.
+    # A sale through Ireland's own endpoint passes too, with a warning.
     reached_instances = count_connections(region, global_cluster["Endpoint"], since).keys()
     if not reached_instances & cluster_region(region, "ireland").instances("ireland"):
         seen += (

@@ -8,39 +8,9 @@ RESTORED_CLUSTER = "saturday"
 EXPECTED_LETTERS = "In `sorry`: each seat that was sold again, with its previous owner, and nothing else."
 
 _START_OVER_ADVICE = "`shop.reset_sales()` undoes this attempt."
-_DELETE_ROWS_ADVICE = "First delete the rows that this attempt has added to `sales`."
-_EXPLANATIONS = {
-    "new-codes": (
-        "The printed tickets are no longer valid. If an insert leaves out `code`, the database generates a new one, so "
-        "copy the codes, too.",
-        _DELETE_ROWS_ADVICE,
-    ),
-    "taken-away": (
-        "The fans who bought after the failover have valid tickets, too. Don't update or delete their rows: skip the "
-        "seats that are taken.",
-        "Give the seats back with an `update`: the cells of 10.4 and of section 5 printed who bought each one.",
-    ),
-    "other-seats": (
-        "Each fan needs the seat that's printed on their ticket, not the next free one. Copy the old rows as they are.",
-        _DELETE_ROWS_ADVICE,
-    ),
-    "other-columns": (
-        "An insert matches values to columns by position, not by name. List `seat`, `fan` and `code` in the same "
-        "order on both sides.",
-        _DELETE_ROWS_ADVICE,
-    ),
-}
-"""For each mistake, its explanation and how to undo it by hand.
-
-Notebooks of earlier releases have no `reset_sales`, so they need the second text.
-"""
 
 _RESTORE_SALES = "insert into sales select * from old_sales on conflict do nothing"
 _FROM_RESOLD_SEATS = "from old_sales old join sales using (seat) where old.fan <> sales.fan"
-
-
-def _explanation_with_advice(mistake_name: str) -> str:
-    return f"{_EXPLANATIONS[mistake_name][0]} {_START_OVER_ADVICE}"
 
 
 def _run_statements_code(*statements: str) -> str:
@@ -69,7 +39,8 @@ oregon.wait_until_available()
             _run_statements_code(
                 "insert into sales (seat, fan) select seat, fan from old_sales on conflict do nothing"
             ),
-            _explanation_with_advice("new-codes"),
+            "The printed tickets are no longer valid. If an insert leaves out `code`, the database generates a new "
+            f"one, so copy the codes, too. {_START_OVER_ADVICE}",
         ),
         "taken-away": Wrong(
             _run_statements_code(
@@ -77,17 +48,20 @@ oregon.wait_until_available()
                     "do nothing", "(seat) do update set fan = excluded.fan, code = excluded.code"
                 )
             ),
-            _explanation_with_advice("taken-away"),
+            "The fans who bought after the failover have valid tickets, too. Don't update or delete their rows: skip "
+            f"the seats that are taken. {_START_OVER_ADVICE}",
         ),
         "other-seats": Wrong(
             "shop.reset_sales()\nfor fan in lost.values():\n    sell(GLOBAL, fan)\n",
-            _explanation_with_advice("other-seats"),
+            "Each fan needs the seat that's printed on their ticket, not the next free one. Copy the old rows as they "
+            f"are. {_START_OVER_ADVICE}",
         ),
         "other-columns": Wrong(
             _run_statements_code(
                 "insert into sales (seat, fan, code) select seat, code, fan from old_sales on conflict do nothing"
             ),
-            _explanation_with_advice("other-columns"),
+            "An insert matches values to columns by position, not by name. List `seat`, `fan` and `code` in the same "
+            f"order on both sides. {_START_OVER_ADVICE}",
         ),
         "nobody-told": Wrong(
             _run_statements_code(_RESTORE_SALES),
@@ -125,39 +99,28 @@ def check_merged_sales(region: RegionView, _evidence: Evidence) -> Passed:
         for name in (RESTORED_CLUSTER, "ireland")
     )
     letters = set(query_cluster(region, "ireland", "select seat, fan from sorry"))
-    before_merge = _sales_before_merge(region)
-
-    def build_mistake(name: str, seen: str, expected: str) -> Mistake:
-        if before_merge is None:
-            return Mistake(f"{name}-by-hand", seen, expected, " ".join(_EXPLANATIONS[name]))
-        return Mistake(name, seen, expected)
-
     resold = {
         seat: fan
         for seat, (fan, _) in old_sales.items()
         if seat in current_sales and current_sales[seat][0] != fan
     }
-    for seat, fan in sorted((before_merge or {}).items()):
+    for seat, fan in sorted(_sales_before_merge(region).items()):
         if (
             seat in old_sales
             and old_sales[seat][0] != fan
             and (seat not in current_sales or current_sales[seat][0] != fan)
         ):
             seen = f"{fan} bought seat {seat} after the failover, and doesn't have it anymore."
-            raise build_mistake("taken-away", seen, "New owners keep their seats.")
-    if before_merge is None and not resold:
-        raise build_mistake(
-            "taken-away", "None of Saturday's seats has a new owner.", "New owners keep their seats."
-        )
+            raise Mistake("taken-away", seen, "New owners keep their seats.")
     displaced_fans = {
         fan for seat, (fan, code) in old_sales.items() if current_sales.get(seat) != (fan, code)
     }
     for seat, fan in sorted(resold.items()):
         seen = f"Seat {seat} belonged to {fan}. Now its `fan` is {current_sales[seat][0]!r}."
         if current_sales[seat][0] in displaced_fans:
-            raise build_mistake("other-seats", seen, "Each fan has the seat that's on their ticket.")
+            raise Mistake("other-seats", seen, "Each fan has the seat that's on their ticket.")
         if current_sales[seat][0] in (None, str(seat), old_sales[seat][1]):
-            raise build_mistake("other-columns", seen, "The original seat, fan and code.")
+            raise Mistake("other-columns", seen, "The original seat, fan and code.")
     if missing := old_sales.keys() - current_sales.keys():
         raise Mistake(
             "empty-seats",
@@ -169,7 +132,7 @@ def check_merged_sales(region: RegionView, _evidence: Evidence) -> Passed:
     if changed_codes := [
         seat for seat in old_sales if seat not in resold and current_sales[seat] != old_sales[seat]
     ]:
-        raise build_mistake(
+        raise Mistake(
             "new-codes",
             f"{len(changed_codes)} tickets have a different code than the printed one: seats "
             f"{format_seats(changed_codes)}.",
@@ -197,11 +160,8 @@ def check_merged_sales(region: RegionView, _evidence: Evidence) -> Passed:
     )
 
 
-def _sales_before_merge(region: RegionView) -> dict[int, str] | None:
-    """Return the fan of each seat as it was before the learner's first attempt, from the table `sunday`.
-
-    Return None for a notebook of an earlier release, which doesn't create that table.
-    """
+def _sales_before_merge(region: RegionView) -> dict[int, str]:
+    """Return the fan of each seat as it was before the learner's first attempt, from the table `sunday`, if any."""
     if query_cluster(region, "ireland", "select to_regclass('sunday')::text") == [(None,)]:
-        return None
+        return {}
     return dict(query_cluster(region, "ireland", "select seat, fan from sunday"))

@@ -97,7 +97,7 @@ def sell(session, sale, customer):
             "and hide the cause. Catch only `SerializationFailure`.",
         ),
     },
-    variables=("happy", "trial"),  # only notebooks of earlier releases set `happy`
+    variables=("trial",),
     prediction=Prediction(
         "abc",
         "c",
@@ -121,7 +121,7 @@ def check_retry_on_conflict(region: RegionView, evidence: Evidence) -> Passed:
         seat, sale_count = seats.most_common(1)[0]
         raise Mistake("sold-twice", f"{seen} Seat {seat} was sold {sale_count} times.", expected)
     if len(payments) < CUSTOMERS:
-        confirmed = parse_number(trial.get("confirmed", evidence.get("happy") or 0), "trial")
+        confirmed = parse_number(trial.get("confirmed", 0), "trial")
         if confirmed > len(payments):
             raise Mistake("empty-handed", f"`sell` returned normally {confirmed:g} times. {seen}", expected)
         raise Mistake("went-away", seen, expected)
@@ -150,8 +150,7 @@ def check_retry_on_conflict(region: RegionView, evidence: Evidence) -> Passed:
 def _verify_rival_trials(region: RegionView, trial_count: int) -> str:
     """Verify the trials in which a rival bought the seat first, and return a sentence about them.
 
-    Return '' for a notebook of an earlier release, which has no trials. Raise Mistake `not-each-time` if a trial
-    failed.
+    Return '' if no trials ran. Raise Mistake `not-each-time` if a trial failed.
     """
     if not trial_count:
         return ""

@@ -122,8 +122,8 @@ def check_no_hot_row(region: RegionView, _evidence: Evidence) -> Passed:
 def _find_wrong_total(region: RegionView, total: int, *, sales_keep_count: bool) -> str:
     """Return a sentence about a wrong total at fewer sales, or "" if the view follows the sales.
 
-    What the view showed during the sales decides. There are no such readings if the view was changed afterward, or in
-    a notebook of an earlier release. Then the view is evaluated on a sample of the sales.
+    What the view showed during the sales decides. There are no such readings if the view was changed afterward, or if
+    the notebook recorded none. Then the view is evaluated on a sample of the sales.
     """
     has_screen = query_dsql(region, "select to_regclass('lobby_reading')::text") != [(None,)]
     if has_screen and (readings := query_dsql(region, READINGS_QUERY)):
@@ -133,7 +133,7 @@ def _find_wrong_total(region: RegionView, total: int, *, sales_keep_count: bool)
         return ""
     if query_dsql(region, CALLED_FUNCTIONS_QUERY):  # a function would read the stored tables, not the sample
         if not has_screen:
-            return ""  # as in the earlier release, the right total is enough
+            return ""  # there is nothing to compare, so the right total is enough
         raise Mistake(
             "changed-after-sales",
             "A view or a function was changed after the last sale.",

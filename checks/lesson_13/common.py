@@ -5,7 +5,7 @@ the bikes' workload (rides), and the table of database features.
 import re
 import sys
 from collections import Counter
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from fractions import Fraction
@@ -150,7 +150,7 @@ def query_writer(region: RegionView, query: str, *parameters: Any) -> list[tuple
 def query_optional_table(region: RegionView, query: str) -> list[tuple[Any, ...]]:
     """Run a query on the writer, and return no rows if its table doesn't exist.
 
-    Some tables are created only by a later cell, and notebooks of earlier releases lack some.
+    Some tables are created only by a later cell.
     """
     try:
         return query_writer(region, query)
@@ -257,20 +257,6 @@ RULES = {
     ),
 }
 """Keyed by the requirement."""
-RENAMED_REQUIREMENTS = {
-    "speaks MySQL": "MySQL compatibility",
-    "10,000 rows a transaction": "10,000-row transactions",
-    "standby answers reads": "readable standby",
-    "sleeps by itself": "scale to zero",
-    "rewind in place": "in-place rewind",
-    "outlives a Region": "survives a Region outage",
-}
-"""The current name of each requirement that notebooks of earlier releases name differently."""
-
-
-def with_current_names(table: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the learner's feature table, keyed by the requirements' current names."""
-    return {RENAMED_REQUIREMENTS.get(name, name): line for name, line in table.items()}
 
 
 def parse_candidates(line: Any) -> set[str]:

@@ -2,7 +2,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..common import format_names, read_dict
-from .common import CANDIDATES, RULES, parse_candidates, with_current_names
+from .common import CANDIDATES, RULES, parse_candidates
 
 MISTAKE_BY_LINE = {
     "foreign keys": "as-it-was",
@@ -69,7 +69,7 @@ def _feature_table_code(unfixed_line: str) -> str:
 )
 def check_feature_table(_region: RegionView, evidence: Evidence) -> Passed:
     """Check that each line of the table lists exactly the candidates that meet its requirement."""
-    table = with_current_names(read_dict(evidence, "can"))
+    table = read_dict(evidence, "can")
     candidates: dict[str, set[str]] = {}
     for requirement in RULES:
         line = table.get(requirement)

@@ -5,7 +5,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..common import read_dict
-from .common import CANDIDATES, RENAMED_REQUIREMENTS, RULES, parse_candidates, with_current_names
+from .common import CANDIDATES, RULES, parse_candidates
 
 STANDBY_READS, LARGE_TRANSACTIONS = "readable standby", "10,000-row transactions"
 CUSTOMERS = {
@@ -133,7 +133,7 @@ def check_deciding_requirement(_region: RegionView, evidence: Evidence) -> Passe
 
 def _first_wrong_line(table: Any) -> str:
     """Return the first wrong line of the learner's table, or '' if there is no such line or no table."""
-    lines = with_current_names(table) if isinstance(table, Mapping) else {}
+    lines = table if isinstance(table, Mapping) else {}
     return next(
         (
             name
@@ -151,8 +151,7 @@ def _normalize_requirement(answer: Any) -> Any:
     """
     value = answer[0] if isinstance(answer, list) and len(answer) == 1 else answer
     tokens = str(value).lower().split()
-    names = {requirement: requirement for requirement in RULES} | RENAMED_REQUIREMENTS
-    return next((requirement for name, requirement in names.items() if name.lower().split() == tokens), value)
+    return next((requirement for requirement in RULES if requirement.lower().split() == tokens), value)
 
 
 def _simplest_candidate(requirements: Iterable[str]) -> str:

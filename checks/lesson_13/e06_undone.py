@@ -142,8 +142,8 @@ def check_deleted_rows_recovered(region: RegionView, _evidence: Evidence) -> Pas
 def _has_changed_sensor_data(region: RegionView, last_before_typo: int) -> bool:
     """Return whether the recovered reports have different sensor data than before the typo.
 
-    Return False if there is nothing to compare: the next ride removes these reports, and notebooks of earlier
-    releases store no checksum in the diary.
+    Return False if there is nothing to compare: the next ride removes these reports, and the diary's checksum is
+    optional.
     """
     query = """select last_report from diary
       where (to_jsonb(diary) ->> 'checksum')::bigint <>

@@ -90,8 +90,7 @@ def check_secret_rotation(region: RegionView, evidence: Evidence) -> Passed:
             "RDS manages the password.",
             "Run the cells above the exercise, from the beginning of this part.",
         )
-    # Notebooks of earlier releases call the client `till`.
-    logins = latest_logins(region, "checkout", "till")[: int(read_number(evidence, "sales"))]
+    logins = latest_logins(region, "checkout")[: int(read_number(evidence, "sales"))]
     if not logins:
         raise Mistake("none-worked", "No connection succeeded.", expected)
     if any(login.user != MASTER_USER for login in logins):

@@ -26,7 +26,7 @@ SCENARIO_CODE = """
 from aurora_lab.course.scenarios.lesson_15 import ParcelDepotScenario
 scanners = ParcelDepotScenario(depot)
 """
-"""Starts a `leaves` cell, which may also run in a notebook of an earlier release, where there is no `scanners`."""
+"""Starts a `leaves` cell, so that it doesn't depend on the notebook for `scanners`."""
 
 REHEARSAL_HOST_CODE, GREEN_HOST_CODE, BOTH_DATABASES_CODE = (
     'rehearsal.describe()["Endpoint"]',

@@ -44,7 +44,6 @@ _SET_NIGHT_WINDOW = _set_window_code("08:00 08:30")
     + """
 rds.modify_db_cluster(DBClusterIdentifier="depot", EngineVersion=MINOR)
 scanners.run_maintenance_window()
-tonight = []  # notebooks of earlier releases plot it
 """,
     hints=[
         "Call `rds.modify_db_cluster` twice: first for the version, and then for the window.",

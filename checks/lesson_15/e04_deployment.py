@@ -43,7 +43,6 @@ rds.create_blue_green_deployment(
     TargetDBClusterParameterGroupName=f"default.aurora-postgresql{MAJOR.split('.')[0]}",
 )
 deployment = scanners.wait_for_deployment("AVAILABLE")
-tonight = rehearsed = reboot = []  # notebooks of earlier releases plot them
 """,
     hints=[
         'The identifier is `deployment["BlueGreenDeploymentIdentifier"]`.',
@@ -133,7 +132,7 @@ def check_blue_green_deployment(region: RegionView, _evidence: Evidence) -> Pass
 
 
 def _abandoned_green_clusters(region: RegionView, current: str) -> list[str]:
-    """Return the green clusters of deleted deployments. They cost no point, as in earlier releases."""
+    """Return the green clusters of deleted deployments. They cost no point."""
     names = {cluster["id"] for cluster in region.status()["clusters"]} - {current}
     return [
         name

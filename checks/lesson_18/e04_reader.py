@@ -73,7 +73,7 @@ def _answer(zone: str = "us-west-2b", host: str = "READER", columns: str = _COLU
             _REMOVE_READER,
         ),
     },
-    variables=["output", "said", "query"],  # only notebooks of earlier releases set the last two
+    variables=["output", "query"],  # `query` is optional
     prediction=Prediction(
         "abc",
         "c",
@@ -92,8 +92,7 @@ def check_mysql_reader(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake("no-reader", f"{writer} is the only instance.", "A writer and a reader.")
     if len(set(zones.values())) == 1:
         raise Mistake("same-az", f"{format_names(zones)} are in {zones[writer]}.", "A reader in another AZ.")
-    name = "said" if evidence.get("output") is None and evidence.get("said") is not None else "output"
-    value = need(evidence, name)
+    value = need(evidence, "output")
     if isinstance(value, str):
         value = f"\n{value}".split(QUERY_SEPARATOR, 1)[-1]
     text = re.sub(r"\\[nt]|\b1\.? row", " ", str(value))  # Drop the 1 of mysql's row count: it isn't a value.
@@ -101,7 +100,7 @@ def check_mysql_reader(region: RegionView, evidence: Evidence) -> Passed:
     expected = "The reader's name, and its `@@innodb_read_only`."
     if "ERROR" in tokens:
         explanation = "`mysql` returned an error. The cell above prints the full message."
-        raise Mistake("error", describe_variable(name, value), expected, explanation)
+        raise Mistake("error", describe_variable("output", value), expected, explanation)
     named_readers = readers.intersection(tokens)
     if writer in tokens and not named_readers:
         raise Mistake("the-writer", f"The answer came from {writer}, the writer.", expected)
@@ -118,7 +117,7 @@ def check_mysql_reader(region: RegionView, evidence: Evidence) -> Passed:
     if not named_readers or not {"1", "ON"}.intersection(tokens):
         raise Mistake(
             "other-output",
-            describe_variable(name, value),
+            describe_variable("output", value),
             expected,
             "Put a query for both values into `query`, and keep the other lines of the answer cell.",
         )

@@ -1,0 +1,1 @@
+"""Keeps what earlier releases offered working: module paths, names and notebooks."""

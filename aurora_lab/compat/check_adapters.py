@@ -1,0 +1,260 @@
+"""The differences of old notebooks that aren't just names. `old_notebooks.py` assigns each adapter to its exercise.
+
+An adapter can't tell which edition a notebook is from, so it goes by the evidence. It may use only the public helpers
+of the `common.py` files: a course that was handed out has its own copy of the checks, which may be older.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from importlib import import_module
+from typing import Any
+
+ACU_HOURS = {
+    "office": 79.5,
+    "night batch": 27.0,
+    "always 2": 48.0,
+    "always 2.5": 60.0,
+    "sleeps": 48.0,
+    "ferry": 26.5,
+}
+"""The right value of `hours` in 06.8. The last workload is named after the lesson's cluster."""
+DOWNTIME_TOLERANCE_SECONDS = 0.5
+RENAMED_REQUIREMENTS = {
+    "speaks MySQL": "MySQL compatibility",
+    "10,000 rows a transaction": "10,000-row transactions",
+    "standby answers reads": "readable standby",
+    "sleeps by itself": "scale to zero",
+    "rewind in place": "in-place rewind",
+    "outlives a Region": "survives a Region outage",
+}
+"""The current name of each requirement in lesson 13."""
+
+_DELETE_ROWS_ADVICE = "First delete the rows that this attempt has added to `sales`."
+UNDO_BY_HAND = {
+    "new-codes": "The printed tickets are no longer valid. If an insert leaves out `code`, the database generates a "
+    f"new one, so copy the codes, too. {_DELETE_ROWS_ADVICE}",
+    "taken-away": "The fans who bought after the failover have valid tickets, too. Don't update or delete their rows: "
+    "skip the seats that are taken. Give the seats back with an `update`: the cells of 10.4 and of section 5 printed "
+    "who bought each one.",
+    "other-seats": "Each fan needs the seat that's printed on their ticket, not the next free one. Copy the old rows "
+    f"as they are. {_DELETE_ROWS_ADVICE}",
+    "other-columns": "An insert matches values to columns by position, not by name. List `seat`, `fan` and `code` in "
+    f"the same order on both sides. {_DELETE_ROWS_ADVICE}",
+}
+"""The explanations of 10.6 for a notebook without `shop.reset_sales()`."""
+
+
+@dataclass(slots=True)
+class CheckCall:
+    """A check and its arguments, which an adapter may change."""
+
+    check: Callable[[Any, Any], Any]
+    region: Any
+    evidence: dict[str, Any]
+
+    def run(self) -> Any:
+        return self.check(self.region, self.evidence)
+
+    @property
+    def common(self) -> Any:
+        """`checks/common.py`. It also supplies `Mistake` and `Passed`, which this layer can't import."""
+        return import_module(f"{self.check.__module__.partition('.')[0]}.common")
+
+    @property
+    def lesson(self) -> Any:
+        """The `common.py` of the check's lesson."""
+        return import_module(f"{self.check.__module__.rpartition('.')[0]}.common")
+
+    def require_cluster(self) -> Any:
+        return self.common.require_cluster(self.region, self.lesson.CLUSTER)
+
+
+def allow_cluster_endpoint(call: CheckCall) -> Any:
+    """Old notebooks have no `reader_endpoint`, and query the cluster endpoint."""
+    try:
+        return call.run()
+    except call.common.Mistake as mistake:
+        if mistake.name != "constant" or call.evidence.get("reader_endpoint"):
+            raise
+    writer = call.common.require_writer(call.require_cluster())
+    return call.common.Passed(f"The query ran on {writer}, the cluster's writer.")
+
+
+def supply_pause(call: CheckCall) -> Any:
+    """Old notebooks have no `pause`."""
+    if call.evidence.get("pause") is None:
+        call.evidence["pause"] = call.region.dns_ttl()
+    return call.run()
+
+
+def verify_pgoptions(call: CheckCall) -> Any:
+    """Old notebooks set `PGOPTIONS` for the job, and record in `for_others` what is left of it."""
+    if "read_only" not in str(call.evidence.get("for_others")):
+        return call.run()
+    try:
+        call.run()
+    except call.common.Mistake as mistake:
+        if mistake.name not in ("not-by-the-reader-endpoint", "not-refused"):
+            raise
+    raise call.common.Mistake(
+        "for-the-notebook",
+        "`PGOPTIONS` is still set after the job.",
+        "Only the job is read-only.",
+        'Run `del os.environ["PGOPTIONS"]`, and apply the setting to the job alone.',
+    )
+
+
+def allow_nine_candidates(call: CheckCall) -> Any:
+    """Old notebooks lack the candidate (9, 7, 3), so omitting rule 3 gives a shorter list."""
+    try:
+        return call.run()
+    except call.common.Mistake as mistake:
+        if mistake.seen == "Kept: (3, 3, 1), (6, 4, 3), (6, 5, 2), (9, 5, 5), (9, 6, 4).":
+            mistake.name = "no-writes-without-an-az"
+        raise
+
+
+def rename_tills(call: CheckCall) -> Any:
+    """Old notebooks call the program `kiosk` `tills`."""
+    answer = culprit = str(call.evidence.get("culprit")).strip()
+    if "till" in answer.lower():
+        # An answer with both names still names two programs.
+        other_name = "website" if "kiosk" in answer.lower() else "kiosk"
+        culprit = call.evidence["culprit"] = re.sub("(?i)till", other_name, answer)
+    try:
+        return call.run()
+    except call.common.Mistake as mistake:
+        mistake.seen = mistake.seen.replace(f"`culprit` is {culprit[:100]}", f"`culprit` is {answer[:100]}")
+        if mistake.name == "other-connection" and re.search(r"[:,] tills[,.]", mistake.seen):
+            mistake.name = "still-open"
+        raise
+
+
+def verify_acu_hours(call: CheckCall) -> Any:
+    """In old notebooks, the learner computes `hours`. A single number, such as 24, is another use of that name."""
+    if not isinstance(call.evidence.get("hours"), int | float | None):
+        areas = {name.replace("ferry", call.lesson.CLUSTER): area for name, area in ACU_HOURS.items()}
+        for name, hours in call.common.read_number_dict(call.evidence, "hours", *areas).items():
+            if abs(hours - areas[name]) > call.lesson.ABSOLUTE_TOLERANCE:
+                raise call.common.Mistake(
+                    "other-area",
+                    f"For `{name}`, `hours` has {hours:g} ACU-hours.",
+                    "The area under the steps.",
+                    "Multiply each step's height by its width, and add them up. A step lasts until the next one, or "
+                    "until hour 24.",
+                )
+    return call.run()
+
+
+def supply_renewal(call: CheckCall) -> Any:
+    """Old notebooks don't test `renew`, so it counts as right."""
+    if call.evidence.get("renewal") is None and (cluster := call.region.cluster(call.lesson.CLUSTER)):
+        hosts = [cluster["ReaderEndpoint"]]
+        call.evidence["renewal"] = {"closed": [0], "removed": [0], "hosts": hosts, "appended": True}
+    return call.run()
+
+
+def verify_measurements(call: CheckCall) -> Any:
+    """Old notebooks keep each measurement's faults and errors in `stories`, and its downtime in `longest`."""
+    passed, common = call.run(), call.common
+    stories = common.read_dict(call.evidence, "stories") if call.evidence.get("stories") else {}
+    for name, markers, incident in (
+        ("planned", ("fault: instance",), "killed"),
+        ("killed", ("administrator command", "is shutting down"), "shut down cleanly"),
+    ):
+        if any(marker in str(stories.get(name, "")) for marker in markers):
+            raise common.Mistake(
+                "same-incident",
+                f"In the measurement `{name}`, the writer was {incident}.",
+                "A planned failover in `planned`, and a crash in `killed`.",
+            )
+    if call.evidence.get("longest") is None:
+        return passed
+    for name, seconds in common.read_number_dict(call.evidence, "longest", "planned", "killed").items():
+        gate = call.lesson.fetch_gate_payments(call.region, name)
+        min_gap = gate.longest_gap - max(DOWNTIME_TOLERANCE_SECONDS, 0.3 * gate.longest_gap)
+        if not min_gap <= seconds <= gate.max_client_gap + DOWNTIME_TOLERANCE_SECONDS:
+            raise common.Mistake(
+                "other-number",
+                f"`longest` says {seconds:g} s for `{name}`, but the table shows {gate.longest_gap:.2f} s.",
+                "The longest gap between payments.",
+                f"`{name}.gap` has that number.",
+            )
+    return passed
+
+
+def explain_undo_by_hand(call: CheckCall) -> Any:
+    """Old notebooks have neither `shop.reset_sales()` nor the table `sunday`, which records the new owners."""
+
+    def query(cluster: str, sql: str) -> Any:
+        return call.lesson.query_cluster(call.region, cluster, sql)
+
+    passed = mistake = None
+    try:
+        passed = call.run()
+    except call.common.Mistake as error:
+        if error.name not in (*UNDO_BY_HAND, "empty-seats", "other-letters", "nobody-told"):
+            raise
+        mistake = error
+    if query("ireland", "select to_regclass('sunday')::text") == [(None,)]:
+        before, now = (
+            {seat: fan for seat, fan, _ in query(cluster, "select seat, fan, code from sales")}
+            for cluster in ("saturday", "ireland")
+        )
+        if all(now.get(seat, fan) == fan for seat, fan in before.items()):
+            mistake = call.common.Mistake(
+                "taken-away", "None of Saturday's seats has a new owner.", "New owners keep their seats."
+            )
+        if mistake and mistake.name in UNDO_BY_HAND:
+            mistake.name, mistake.explanation = f"{mistake.name}-by-hand", UNDO_BY_HAND[mistake.name]
+    if mistake:
+        raise mistake
+    return passed
+
+
+def supply_confirmed_sales(call: CheckCall) -> Any:
+    """Old notebooks count the confirmed sales in `happy`."""
+    if happy := call.evidence.get("happy"):
+        with suppress(call.common.Mistake):  # the check reports a value that isn't a dictionary
+            trial = call.common.read_dict(call.evidence, "trial") if call.evidence.get("trial") else {}
+            call.evidence["trial"] = {"confirmed": happy} | trial
+    return call.run()
+
+
+def rename_requirements(call: CheckCall) -> Any:
+    """Old notebooks have other names for the requirements, as keys of `can` and as values of `decides`."""
+    names = {old.lower(): new for old, new in RENAMED_REQUIREMENTS.items()}
+
+    def rename(answer: Any) -> Any:
+        value = answer[0] if isinstance(answer, list) and len(answer) == 1 else answer
+        return names.get(" ".join(str(value).lower().split()), answer)
+
+    if isinstance(table := call.evidence.get("can"), Mapping):
+        call.evidence["can"] = {RENAMED_REQUIREMENTS.get(name, name): line for name, line in table.items()}
+    decides = call.common.read_dict(call.evidence, "decides")
+    call.evidence["decides"] = {customer: rename(answer) for customer, answer in decides.items()}
+    return call.run()
+
+
+def include_till_logins(call: CheckCall) -> Any:
+    """Old notebooks call the client `checkout` `till`."""
+    call.region = _RegionWithTillLogins(call.region)
+    return call.run()
+
+
+class _RegionWithTillLogins:
+    """A region view in which a query for the logins of `checkout` also finds those of `till`."""
+
+    def __init__(self, region: Any) -> None:
+        self._region = region
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._region, name)
+
+    def sql(self, instance: str, query: str, *parameters: Any, **options: Any) -> Any:
+        values = (["checkout", "till"] if value == ["checkout"] else value for value in parameters)
+        return self._region.sql(instance, query, *values, **options)
