@@ -33,7 +33,7 @@ def project_files(*patterns: str) -> list[Path]:
     [
         ["ruff", "check", "."],
         ["ruff", "format", "--check", "."],
-        pytest.param(["mypy"], marks=pytest.mark.slow(ci=True)),
+        pytest.param(["mypy"], marks=pytest.mark.slow(ci=True, covers="aurora_lab/")),
         ["importlinter.cli", "lint_imports"],
     ],
     ids=["lint", "format", "types", "layers"],

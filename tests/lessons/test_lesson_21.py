@@ -174,7 +174,7 @@ def test_learners_get_terraform_files_without_the_sources_comment_marks() -> Non
     assert cells["answer-21-2"].endswith("\n  # Your answer goes here.\n}")
 
 
-def test_lessons_that_need_terraform_are_left_to_few_ci_runs() -> None:
+def test_terraform_lessons_are_found_without_loading_their_checks() -> None:
     lessons = {number: load_lesson(PLACES.checks_path(number)) for number in PLACES.lesson_numbers()}
     assert terraform_lessons() == {number for number, lesson in lessons.items() if lesson.needs_terraform}
     assert "21" in terraform_lessons()

@@ -8,27 +8,23 @@ from __future__ import annotations
 
 import importlib
 import json
-from collections.abc import Callable
-from functools import cache
+from pathlib import Path
 from typing import Any
 
 import pytest
 
+from aurora_lab.course.checking.verdicts import CHECK_CRASHED
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.course.checking.verdicts import CHECK_CRASHED
-from aurora_lab.grader import grade as grading
-from support import TESTS_FOLDER
-from support.course.lesson_sources import GRADING_TEST_TIMEOUT_SECONDS, skip_without_programs
+from support.course.lesson_runs import grade_lesson
+from support.course.lesson_sources import GRADING_TEST_TIMEOUT_SECONDS
 from support.live.region import start_local_region
 from support.plugins import slips
-from support.plugins.terraform_lessons import TIMEOUT_SECONDS, terraform_lessons
 
 PLACES = find_places()
 LESSONS = {number: load_lesson(PLACES.checks_path(number)) for number in PLACES.lesson_numbers()}
 COMMON = importlib.import_module(f"{LESSONS['00']['00.2'].check.__module__.partition('.')[0]}.common")
-EXERCISES = [(number, exercise) for number, lesson in LESSONS.items() for exercise in lesson.exercises]
 
 
 FORMAT_MISTAKES = {"not-a-number", "not-numbers", "not-text", "not-names", "not-a-dictionary"}
@@ -47,8 +43,6 @@ SECOND_RUN_MISTAKES = {
 """Known wrong answers whose explanation is also accurate when the correct answer has been run twice."""
 OPTIONAL_VARIABLES = {"01.8", "02.3", "02.6", "11.3", "12.6", "14.6", "14.7"}
 """Exercises that are decided by the region's state. Their variables only make the card more specific."""
-
-SlipVerdicts = Callable[[str], list[dict[str, Any]]]
 
 
 @pytest.mark.parametrize(
@@ -120,34 +114,18 @@ def test_require_cluster_detects_rename_and_suggests_working_fix() -> None:
         assert COMMON.require_cluster(view, name)["DBClusterIdentifier"] == name
 
 
-@pytest.fixture(scope="session")
-def slip_verdicts(tmp_path_factory: pytest.TempPathFactory) -> SlipVerdicts:
-    """The verdicts on all slips in a lesson."""
-
-    @cache
-    def run(number: str) -> list[dict[str, Any]]:
-        skip_without_programs(number)
-        file = tmp_path_factory.mktemp("slips") / "verdicts"
-        with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(grading, "PYTEST_PLUGINS", (*grading.PYTEST_PLUGINS, slips.__name__))
-            patch.setenv("PYTHONPATH", str(TESTS_FOLDER))
-            patch.setenv(slips.OUTPUT_VARIABLE, str(file))
-            timeout = TIMEOUT_SECONDS if number in terraform_lessons() else grading.NOTEBOOK_TIMEOUT_SECONDS
-            options = grading.GradeOptions(
-                runtime="embedded", scale=50.0, cell_timeout_seconds=90.0, timeout_seconds=timeout
-            )
-            grading.grade_notebook(PLACES.source_path(number).with_suffix(".ipynb"), options)
-        return [json.loads(line) for line in file.read_text().splitlines()]
-
-    return run
-
-
 @pytest.mark.slow
 @pytest.mark.timeout(GRADING_TEST_TIMEOUT_SECONDS)
-@pytest.mark.parametrize(("lesson", "exercise"), EXERCISES)
-def test_slips_pass_or_get_accurate_mistake(slip_verdicts: SlipVerdicts, lesson: str, exercise: str) -> None:
-    verdicts = [verdict for verdict in slip_verdicts(lesson) if verdict["exercise"] == exercise]
-    assert {verdict["slip"] for verdict in verdicts} >= {slips.CLUSTER_RENAMED, slips.RUN_TWICE}
+@pytest.mark.parametrize("lesson", LESSONS)
+def test_slips_pass_or_get_accurate_mistake(
+    lesson: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv(slips.OUTPUT_VARIABLE, str(tmp_path / "verdicts"))
+    grade_lesson(lesson, plugin=slips.__name__)
+    verdicts = [json.loads(line) for line in (tmp_path / "verdicts").read_text().splitlines()]
+    for slip in (slips.CLUSTER_RENAMED, slips.RUN_TWICE):
+        tried = [verdict["exercise"] for verdict in verdicts if verdict["slip"] == slip]
+        assert tried == list(LESSONS[lesson].exercises)
     assert [verdict for verdict in verdicts if not is_accurate(verdict)] == []
 
 

@@ -22,7 +22,7 @@ from support.live.region import LocalRegion, start_local_region
 PLACES = find_places()
 EXERCISES = [exercise for lesson in read_catalog(PLACES.lessons) for exercise in lesson.exercises]
 QUICK_EXERCISES = ("00.3", "17.1")
-"""The exercises that a default test run covers. Only CI tests the others, some of the lessons in each run."""
+"""The exercises that every CI run opens."""
 
 pytestmark = pytest.mark.slow(ci=True)
 

@@ -1,56 +1,40 @@
-"""Finds the files that a contributor has changed, so that their tests run locally and not only in CI.
-
-pytest-testmon can't do this job: it sees only code that runs in the test's process, and most of ours runs in a
-region's process. With a bug
-planted in cluster formatting, testmon selected none of the 7 CLI tests, although 5 of them failed.
-"""
+"""Finds the files that have changed: in a working tree, on a branch, in a pull request, or lately on main."""
 
 from __future__ import annotations
 
-import re
 import subprocess
-from functools import cache
 from pathlib import Path
 
-from support import ROOT
+MAIN_BRANCHES = ("origin/HEAD", "origin/main", "main")
+RECENT_SECONDS = 24 * 3600
+"""On main, the commits of this long before the last one count as changes. They may have been pushed together."""
 
-LESSON_PATH_PATTERN = re.compile(r"(?:solutions|lessons)/(\d\d)_|checks/lesson_(\d\d)")
 
+def changed_files(root: Path) -> list[frozenset[str]]:
+    """Return the files that changed in the working tree, in the last commit, and in the commits before that.
 
-def changed_files(root: Path = ROOT) -> frozenset[str]:
-    """Return the files that differ from the upstream branch, relative to `root`.
-
-    Without an upstream branch, compare with HEAD. Without git, return an empty set.
+    Those are the commits of the branch, or the recent ones if it has none of its own. Without git, all are empty.
     """
-    base = _git_output(root, "merge-base", "HEAD", "@{upstream}").strip() or "HEAD"
-    names = _git_output(root, "diff", "--name-only", base) + _git_output(
+    uncommitted = _git(root, "diff", "--name-only", "HEAD") + _git(
         root, "ls-files", "--others", "--exclude-standard"
     )
-    return frozenset(names.splitlines())
+    # With these options, a merge has the files that it brought. GitHub checks out a pull request as a merge.
+    log = ("log", "--format=", "--name-only", "--first-parent", "-m")
+    head = _git(root, "rev-parse", "--verify", "--quiet", "HEAD")
+    base = next(filter(None, (_git(root, "merge-base", "HEAD", name) for name in MAIN_BRANCHES)), head)
+    if base != head:
+        earlier = _git(root, "diff", "--name-only", *base, "HEAD")
+    else:
+        committed_at = int(*_git(root, "log", "-1", "--format=%ct"))
+        earlier = _git(root, *log, f"--max-age={max(committed_at - RECENT_SECONDS, 0)}")
+    return [frozenset(names) for names in (uncommitted, _git(root, *log, "-1"), earlier)]
 
 
-def changed_lessons(root: Path = ROOT) -> frozenset[str]:
-    """Return the numbers of the lessons whose source or checks have changed."""
-    matches = map(LESSON_PATH_PATTERN.match, changed_files(root))
-    return frozenset(match[1] or match[2] for match in matches if match)
-
-
-@cache
-def has_changes_under(*prefixes: str) -> bool:
-    """Return whether the path of any changed file starts with one of `prefixes`."""
-    return any(name.startswith(prefixes) for name in _cached_changed_files())
-
-
-@cache
-def _cached_changed_files() -> frozenset[str]:
-    return changed_files()
-
-
-def _git_output(root: Path, *command: str) -> str:
-    """Return git's stdout, or an empty string if it fails."""
+def _git(root: Path, *command: str) -> list[str]:
+    """Return the lines that git prints, or none if it fails."""
     try:
         result = subprocess.run(
-            ["git", "-c", f"safe.directory={root}", *command],
+            ["git", "-c", f"safe.directory={root}", "-c", "log.showSignature=false", *command],
             cwd=root,
             capture_output=True,
             text=True,
@@ -58,5 +42,5 @@ def _git_output(root: Path, *command: str) -> str:
             check=False,
         )
     except (OSError, subprocess.TimeoutExpired):
-        return ""
-    return result.stdout if result.returncode == 0 else ""
+        return []
+    return list(filter(None, result.stdout.splitlines())) if result.returncode == 0 else []

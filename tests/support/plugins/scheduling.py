@@ -1,63 +1,136 @@
-"""Distributes tests to xdist workers, so that `uv run pytest` uses all CPUs by default."""
+"""Distributes tests to xdist workers and to shards, by the durations in `tests/durations.json`.
+
+pytest-split would scatter a file's tests, which share servers.
+"""
 
 from __future__ import annotations
 
+import argparse
+import json
 import os
 import re
 from collections import Counter
 from collections.abc import Sequence
+from functools import cache
+from typing import Any
 
 import pytest
 from xdist.scheduler import LoadFileScheduling
 
-LESSON_TEST_PATTERN = re.compile(
-    r"/(test_lessons|test_slips|test_standalone_exercise|test_macos)\.py::.*\[(\d\d)"
-)
-"""Matches a test of one lesson.
+from support import ROOT, TESTS_FOLDER
 
-Such tests are grouped by lesson instead of by file. In `test_lessons.py`, a lesson's tests reuse the same runs of its
-notebook, so they must stay together. The other files are split because each has too many tests for one CI run.
-"""
+DURATIONS_FILE = TESTS_FOLDER / "durations.json"
+"""Seconds by test id, for the slow tests and for others that take a second or more."""
+NEW_SLOW_TEST_SECONDS, QUICK_TEST_SECONDS = 20, 0.1
+SEPARATE_UNIT_SECONDS = 30
+"""A test that takes this long gains little from the servers that its file shares."""
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    group = parser.getgroup("general")
+    group.addoption(
+        "--shard",
+        metavar="K/N",
+        type=parse_shard,
+        default=(1, 1),
+        help="run one of N equal parts of the tests",
+    )
+    group.addoption("--store-durations", action="store_true", help="update tests/durations.json")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if config.option.store_durations and not hasattr(config, "workerinput"):
+        config.pluginmanager.register(DurationRecorder())
+
+
+def parse_shard(text: str) -> tuple[int, int]:
+    match = re.fullmatch(r"(\d+)/(\d+)", text)
+    if match is None or not 1 <= int(match[1]) <= int(match[2]):
+        raise argparse.ArgumentTypeError(f"give two numbers, as in 2/4 for the second of four, not {text!r}")
+    return int(match[1]), int(match[2])
+
+
+@cache
+def recorded_durations() -> dict[str, int]:
+    return dict(json.loads(DURATIONS_FILE.read_text(encoding="utf-8")))
+
+
+def expected_seconds(item: pytest.Item) -> float:
+    default = NEW_SLOW_TEST_SECONDS if item.get_closest_marker("slow") else QUICK_TEST_SECONDS
+    return recorded_durations().get(item.nodeid, default)
 
 
 def work_unit(nodeid: str) -> str:
-    """Return the name of the group of tests that one worker runs as a whole.
-
-    That is the test's lesson if it has one. Otherwise it is the test's file, because a file's tests share servers.
-    """
-    lesson = LESSON_TEST_PATTERN.search(nodeid)
-    return f"{lesson[1]} {lesson[2]}" if lesson else nodeid.split("::", 1)[0]
+    """Return the name of the group of tests that one worker runs as a whole: a file, or one long test."""
+    is_long = recorded_durations().get(nodeid, 0) >= SEPARATE_UNIT_SECONDS
+    return nodeid if is_long else nodeid.partition("::")[0]
 
 
-class WorkUnitScheduling(LoadFileScheduling):  # type: ignore[misc]
-    """xdist's distribution by files, but with a unit for each lesson."""
+def _units_longest_first(items: Sequence[pytest.Item]) -> list[tuple[str, int]]:
+    # Count in integers, so that the sums don't depend on the shuffled order.
+    tenths: Counter[str] = Counter()
+    for item in items:
+        tenths[work_unit(item.nodeid)] += round(10 * expected_seconds(item))
+    return sorted(tenths.items(), key=lambda unit: (-unit[1], unit[0]))
 
+
+def longest_first(items: Sequence[pytest.Item]) -> list[pytest.Item]:
+    """Sort by work unit, because a long unit that starts last keeps all other workers idle."""
+    positions = {name: position for position, (name, _) in enumerate(_units_longest_first(items))}
+    return sorted(items, key=lambda item: positions[work_unit(item.nodeid)])
+
+
+def select_shard(items: Sequence[pytest.Item], number: int, count: int) -> list[pytest.Item]:
+    loads, shards = [0] * count, {}
+    for name, length in _units_longest_first(items):
+        shards[name] = loads.index(min(loads))
+        loads[shards[name]] += length
+    return [item for item in items if shards[work_unit(item.nodeid)] == number - 1]
+
+
+class WorkUnitScheduling(LoadFileScheduling):
     def _split_scope(self, nodeid: str) -> str:
         return work_unit(nodeid)
 
+    def _reschedule(self, node: Any) -> None:
+        """Queue a unit only behind a worker's last test. xdist would queue two, however long they take."""
+        if self._pending_of(self.assigned_work[node]) <= 1 or not self.workqueue:
+            super()._reschedule(node)
 
-def worker_count(arguments: Sequence[str]) -> int:
-    """Return the number of workers for these arguments. 0 means that the tests run in this process.
 
-    Use twice as many workers as CPUs, because most tests wait for servers. A single file or test runs faster
-    without workers.
-    """
-    single = len(arguments) == 1 and ("::" in arguments[0] or arguments[0].endswith(".py"))
+def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> WorkUnitScheduling:
+    return WorkUnitScheduling(config, log)
+
+
+def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
+    """Use twice as many workers as CPUs, because most tests wait for servers. One file runs faster without any."""
+    single = len(config.args) == 1 and ("::" in config.args[0] or config.args[0].endswith(".py"))
     return 0 if single else 2 * (os.cpu_count() or 1)
 
 
-def sort_longest_first(items: list[pytest.Item]) -> None:
-    """Sort the longest units first, because a long unit that starts last keeps all other workers idle.
+class DurationRecorder:
+    def __init__(self) -> None:
+        self.seconds: Counter[str] = Counter()
+        self.slow: set[str] = set()
+        self.not_passed: set[str] = set()
 
-    Units are ranked by their largest `timeout` mark, and then by their number of tests.
-    """
-    sizes = Counter(work_unit(item.nodeid) for item in items)
-    timeouts = dict.fromkeys(sizes, 0.0)
-    for item in items:
-        if (mark := item.get_closest_marker("timeout")) and mark.args:
-            timeouts[work_unit(item.nodeid)] = max(timeouts[work_unit(item.nodeid)], float(mark.args[0]))
-    positions = {
-        name: position
-        for position, name in enumerate(sorted(sizes, key=lambda name: (-timeouts[name], -sizes[name])))
-    }
-    items.sort(key=lambda item: positions[work_unit(item.nodeid)])
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        self.seconds[report.nodeid] += report.duration
+        if "slow" in report.keywords:
+            self.slow.add(report.nodeid)
+        if not report.passed:
+            self.not_passed.add(report.nodeid)
+
+    def pytest_sessionfinish(self) -> None:
+        durations = json.loads(DURATIONS_FILE.read_text(encoding="utf-8"))
+        for name in self.seconds.keys() - self.not_passed:
+            durations.pop(name, None)
+            if name in self.slow or self.seconds[name] >= 1:
+                durations[name] = max(1, round(self.seconds[name]))
+        current = {name: seconds for name, seconds in durations.items() if _is_defined(name)}
+        DURATIONS_FILE.write_text(json.dumps(current, indent=0, sort_keys=True) + "\n", encoding="utf-8")
+
+
+def _is_defined(nodeid: str) -> bool:
+    path, *_, function = nodeid.partition("[")[0].split("::")
+    return (ROOT / path).is_file() and f"def {function}(" in (ROOT / path).read_text(encoding="utf-8")

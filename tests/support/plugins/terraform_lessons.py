@@ -1,8 +1,4 @@
-"""Gives the tests that run a Terraform lesson more time, and leaves them to few CI runs.
-
-The AWS provider sleeps for 30 seconds after each change, so one run of such a lesson takes many minutes. The tests that
-cover all lessons therefore never run it by default, even if it has changed.
-"""
+"""Gives the slow tests of a Terraform lesson more time, since the AWS provider sleeps for 30 seconds after a change."""
 
 from __future__ import annotations
 
@@ -12,10 +8,7 @@ import pytest
 
 from aurora_lab.course.places import find_places
 
-LABEL = "lessons with Terraform"
 TIMEOUT_SECONDS = 3600
-SOLUTION_TEST = "test_solution_passes_with_full_points"
-SOLUTION_EVERY = 10
 
 
 @cache
@@ -28,12 +21,9 @@ def terraform_lessons() -> frozenset[str]:
     )
 
 
-def mark_terraform_lessons(items: list[pytest.Item]) -> None:
-    """Replace the marks `ci` and `timeout` of such a lesson's slow tests, which are those with the mark `ci`."""
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
         params = item.callspec.params if hasattr(item, "callspec") else {}
         lesson = str(params.get("lesson") or params.get("exercise")).partition(".")[0]
-        if lesson in terraform_lessons() and item.get_closest_marker("ci"):
-            period = {"every": SOLUTION_EVERY} if item.name.startswith(SOLUTION_TEST) else {}
-            item.add_marker(pytest.mark.ci(LABEL, **period), append=False)
+        if lesson in terraform_lessons() and item.get_closest_marker("slow"):
             item.add_marker(pytest.mark.timeout(TIMEOUT_SECONDS), append=False)

@@ -24,11 +24,6 @@ from support.live.rds_instances import (
 )
 from support.live.region import LocalRegion, eventually, start_local_region, unique_name
 
-SOURCE_PATHS = (
-    "aurora_lab/emulator/controlplane/replica_clusters/",
-    "aurora_lab/emulator/controlplane/rds_instances/aurora_replicas.py",
-    "aurora_lab/emulator/dataplane/rds_replication.py",
-)
 ADD_ROWS_SQL = "INSERT INTO kept SELECT generate_series(1, 100)"
 left_to_ci = pytest.mark.slow
 

@@ -1,0 +1,62 @@
+"""Runs every check on what it saw in a real region: for the solution, for no answer, and for each wrong answer."""
+
+from __future__ import annotations
+
+import time
+
+import pytest
+import time_machine
+
+from aurora_lab.common import timeouts
+from aurora_lab.course.checking import verdicts
+from aurora_lab.course.exercises import Exercise, load_lesson
+from aurora_lab.course.places import find_places
+from aurora_lab.grader.items import UNTOUCHED
+from support.course import recordings
+
+PLACES = find_places()
+EXERCISES = [
+    exercise
+    for number in PLACES.lesson_numbers()
+    for exercise in load_lesson(PLACES.checks_path(number)).exercises.values()
+]
+each_exercise = pytest.mark.parametrize("exercise", EXERCISES, ids=lambda exercise: exercise.id)
+
+
+def replay(exercise: Exercise, case: recordings.Case) -> verdicts.Verdict:
+    """Run the check at the time of the recording, on a clock that only its sleeps advance."""
+    with time_machine.travel(case.at, tick=False) as clock, pytest.MonkeyPatch.context() as patch:
+        for module in (time, timeouts, verdicts):
+            patch.setattr(module, "sleep", clock.shift)
+        for module in (time, timeouts):
+            patch.setattr(module, "monotonic", time.time)
+        return verdicts.run_check(exercise, recordings.ReplayView(exercise.lesson, case.calls), case.evidence)
+
+
+@each_exercise
+def test_solution_passes(exercise: Exercise) -> None:
+    verdict = replay(exercise, recordings.load_case(exercise.id, recordings.SOLUTION))
+    assert verdict.passed, verdict
+
+
+@each_exercise
+def test_unanswered_exercise_fails(exercise: Exercise) -> None:
+    verdict = replay(exercise, recordings.load_case(exercise.id, UNTOUCHED))
+    assert not verdict.passed, verdict
+    assert verdict.name != verdicts.CHECK_CRASHED, verdict
+
+
+@pytest.mark.parametrize(
+    ("exercise", "mistake"),
+    [
+        pytest.param(exercise, mistake, id=f"{exercise.id}-{mistake}")
+        for exercise in EXERCISES
+        for mistake in exercise.wrong
+    ],
+)
+def test_wrong_answer_fails_with_its_own_mistake(exercise: Exercise, mistake: str) -> None:
+    case = recordings.load_case(exercise.id, mistake)
+    if case.source != recordings.digest(exercise.wrong[mistake].source):
+        recordings.fail_as_outdated(exercise.lesson, "This wrong answer has changed since it was recorded.")
+    verdict = replay(exercise, case)
+    assert (verdict.passed, verdict.name) == (False, mistake), verdict

@@ -1,0 +1,33 @@
+"""Grades a lesson's notebook with the timeouts that tests need."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from aurora_lab.course.places import find_places
+from aurora_lab.grader import grade
+from aurora_lab.grader.grade import run_pytest
+from support import TESTS_FOLDER
+from support.course.lesson_sources import skip_without_programs
+
+OPTIONS = grade.GradeOptions(runtime="embedded", scale=50.0, cell_timeout_seconds=90.0)
+"""Cells get more time than those of a submission, because other tests and their servers share the processors."""
+
+
+def grade_lesson(
+    lesson: str, notebook: Path | None = None, *, plugin: str = "", **options: Any
+) -> list[grade.Result]:
+    """Grade the solved notebook, or another one. `plugin` is a module of `support` for the grader's pytest."""
+    skip_without_programs(lesson)
+    with pytest.MonkeyPatch.context() as patch:
+        if plugin:
+            patch.setattr(grade, "PYTEST_PLUGINS", (*grade.PYTEST_PLUGINS, plugin))
+            patch.setenv("PYTHONPATH", str(TESTS_FOLDER))
+            # A pytest from the fork server would ignore that variable.
+            patch.setattr(grade, "run_pytest", lambda *arguments: run_pytest(*arguments[:-1], server=None))
+        notebook = notebook or find_places().solved_notebook_path(lesson)
+        return grade.grade_notebook(notebook, replace(OPTIONS, **options))

@@ -1,0 +1,85 @@
+"""Sets up the test process: default options, signals, caches and collection."""
+
+from __future__ import annotations
+
+import gc
+import os
+import signal
+import sys
+import tempfile
+from collections.abc import Generator
+from pathlib import Path
+
+import pytest
+from hypothesis import HealthCheck, settings
+
+from support import TESTS_FOLDER
+from support.live.region import remove_template
+from support.plugins import caching, precompile
+
+DEFAULT_TIMEOUT_SECONDS = 300
+"""The time limit of a test that has no `timeout` mark."""
+
+# On a busy machine, generating inputs is slow even if the strategies are fine.
+settings.register_profile(
+    "busy machine", deadline=None, max_examples=50, suppress_health_check=[HealthCheck.too_slow]
+)
+settings.load_profile("busy machine")
+
+
+def pytest_configure() -> None:
+    """Set up this process so that its subprocesses behave as they do for a learner."""
+    # Without cached bytecode, each of thousands of subprocesses would compile its modules again.
+    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+    sys.dont_write_bytecode = False
+    # A script's background job ignores SIGINT, and the programs that the tests interrupt would inherit that.
+    if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
+        signal.signal(signal.SIGINT, signal.default_int_handler)
+    # The same goes for SIGHUP under `nohup`. Unlike SIG_IGN, a handler isn't inherited across exec.
+    if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
+        signal.signal(signal.SIGHUP, lambda _number, _frame: None)
+    # When the tests run as root, the database servers run as another user, who can't enter the private temporary
+    # folder that `pam_tmpdir` creates.
+    temporary = Path(tempfile.gettempdir()).resolve()
+    if os.geteuid() == 0 and not all(path.stat().st_mode & 0o001 for path in (temporary, *temporary.parents)):
+        os.environ["TMPDIR"] = tempfile.tempdir = "/tmp"
+    caching.cache_service_models()
+    caching.reuse_rsa_keys()
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_cmdline_main(config: pytest.Config) -> None:
+    """Set default options. In pyproject.toml they would also apply to grading, where these plugins are missing."""
+    options = config.option
+    if options.timeout is None:
+        options.timeout = DEFAULT_TIMEOUT_SECONDS
+    if options.numprocesses is None and not hasattr(config, "workerinput"):
+        options.numprocesses = "auto"
+        options.loadscopereorder = False
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection(session: pytest.Session) -> Generator[None, object, object]:
+    """Precompile this worker's part of the test files, and collect with the garbage collector off.
+
+    Modules and test items live until the end of the run, so `gc.freeze` exempts them from later garbage collections.
+    """
+    gc.disable()
+    config = session.config
+    worker = getattr(config, "workerinput", None)
+    if worker and config.args_source is pytest.Config.ArgsSource.TESTPATHS:
+        files = sorted(TESTS_FOLDER.rglob("test_*.py"))
+        precompile.import_worker_files(
+            files, int(worker["workerid"].removeprefix("gw")), worker["workercount"]
+        )
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
+
+
+def pytest_unconfigure() -> None:
+    """Delete the cluster template that the regions have shared."""
+    remove_template()
+    gc.unfreeze()  # otherwise Python warns at exit about sockets that libraries' modules hold
