@@ -85,8 +85,9 @@ class BlueGreenActions(Actions):
             "DBClusterParameterGroupName": TargetDBClusterParameterGroupName,
             "DBInstanceParameterGroupName": TargetDBParameterGroupName,
         }
-        target_version = (
-            upgrades.resolve_target_version(region, cluster, upgrade_params) if TargetEngineVersion else None
+        # Unlike ModifyDBCluster, a deployment accepts a DB parameter group without a new version.
+        target_version = upgrades.resolve_target_version(
+            region, cluster, {"EngineVersion": TargetEngineVersion}
         )
         with region.store.transaction():
             cluster = self._get_source_cluster(Source)

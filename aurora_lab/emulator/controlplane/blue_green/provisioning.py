@@ -34,6 +34,7 @@ from aurora_lab.emulator.controlplane.simple_resources.tags import (
     store_initial_tags,
 )
 from aurora_lab.emulator.controlplane.state import logical_replication as subscriptions
+from aurora_lab.emulator.controlplane.state.common import major_version
 from aurora_lab.emulator.controlplane.state.deployments import BLUE_GREEN, Deployment
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import pick_fields
@@ -251,8 +252,6 @@ def _add_green_instances(
     pairs = dict(private["pairs"])
     for blue_instance in blue_instances:
         name = f"{_instance_name(blue_instance)}-{private['suffix']}"
-        group = blue_instance["DBParameterGroups"][0]["DBParameterGroupName"]
-        same_version = green["EngineVersion"] == blue_instance["EngineVersion"]
         zone = blue_instance["AvailabilityZone"]
         if region.store.get(INSTANCE, name) is None:
             api.create_db_instance(
@@ -263,9 +262,7 @@ def _add_green_instances(
                 PromotionTier=blue_instance["PromotionTier"],
                 # Older releases also placed instances in zones without a subnet.
                 AvailabilityZone=zone if zone in usable_zones(region, subnet_group_name(green)) else None,
-                DBParameterGroupName=group
-                if same_version
-                else private["wanted"]["groups"]["DBInstanceParameterGroupName"],
+                DBParameterGroupName=_green_parameter_group(deployment, green, blue_instance),
             )
         green_instance = region.update_document(
             INSTANCE, name, partial(copy_instance_settings, source=blue_instance)
@@ -274,6 +271,17 @@ def _add_green_instances(
         copy_tags(region, blue_instance["DBInstanceArn"], green_instance["DBInstanceArn"])
         pairs[blue_instance["DbiResourceId"]] = green_instance["DbiResourceId"]
     update_deployment_private_fields(region, deployment, pairs=pairs)
+
+
+def _green_parameter_group(deployment: Deployment, green: Cluster, blue_instance: Instance) -> str | None:
+    """Return a new green instance's DB parameter group, or None for the default. A group fits one major version."""
+    green_spec, major = deployment["_lab"]["wanted"], major_version(green["EngineVersion"])
+    requested: str | None = green_spec["groups"]["DBInstanceParameterGroupName"]
+    if requested and major == major_version(green_spec["EngineVersion"]):
+        return requested
+    if major == major_version(blue_instance["EngineVersion"]):
+        return blue_instance["DBParameterGroups"][0]["DBParameterGroupName"]
+    return None
 
 
 def _all_instances_available(region: RegionState, cluster: Cluster) -> bool:
