@@ -94,6 +94,8 @@ class RdsInstanceModifyActions(Actions):
             validation.require_modification({**params, **timing}, instance["PendingModifiedValues"])
             validate_instance_params(region, params)
             _apply_placement_params(region, instance, params)
+            if ApplyImmediately:
+                _restart_for_new_certificate(instance, params)
             _apply_immediate_params(region, instance, params)
             _apply_group_params(region, instance, params)
             instance["PendingModifiedValues"] = pending = _merge_pending_values(region, instance, params)
@@ -121,6 +123,14 @@ def _reject_version_change(instance: Instance, version: str | None) -> None:
             "RDS instances: "
             f"create one with EngineVersion {version}, and copy the data with pg_dump."
         )
+
+
+def _restart_for_new_certificate(instance: Instance, params: Mapping[str, Any]) -> None:
+    """Schedule a restart if the request changes the CA and asks for one. The new certificate itself needs none."""
+    is_rotated = params.get("CACertificateIdentifier") not in (None, instance["CACertificateIdentifier"])
+    if is_rotated and params.get("CertificateRotationRestart"):
+        instance["DBInstanceStatus"] = "modifying"
+        instance["_lab"]["restart"] = True
 
 
 def _apply_immediate_params(region: RegionState, instance: Instance, params: Mapping[str, Any]) -> None:

@@ -82,10 +82,10 @@ MODIFY_RULES: Final = RequestRules(
         MasterUserPassword DBParameterGroupName DBPortNumber DBSubnetGroupName EngineVersion OptionGroupName
         BackupRetentionPeriod CopyTagsToSnapshot DeletionProtection EnableIAMDatabaseAuthentication
         NewDBInstanceIdentifier PreferredBackupWindow PreferredMaintenanceWindow CloudwatchLogsExportConfiguration
-        EnablePerformanceInsights VpcSecurityGroupIds
+        CertificateRotationRestart EnablePerformanceInsights VpcSecurityGroupIds
     """,
     recorded=f"""
-        {_COMMON_STORED_PARAMS} AllowMajorVersionUpgrade CertificateRotationRestart
+        {_COMMON_STORED_PARAMS} AllowMajorVersionUpgrade
         EngineLifecycleSupport LicenseModel PromotionTier
         UseDefaultProcessorFeatures
     """,
