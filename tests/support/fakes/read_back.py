@@ -39,9 +39,11 @@ REQUEST_NAMES = {
     "EnabledCloudwatchLogsExports": "EnableCloudwatchLogsExports",
     "HttpEndpointEnabled": "EnableHttpEndpoint",
     "IAMDatabaseAuthenticationEnabled": "EnableIAMDatabaseAuthentication",
+    "InternetAccessGatewayEnabled": "EnableInternetAccessGateway",
     "PerformanceInsightsEnabled": "EnablePerformanceInsights",
     "ReadReplicaSourceDBInstanceIdentifier": "SourceDBInstanceIdentifier",
     "TagList": "Tags",
+    "VPCNetworkingEnabled": "EnableVPCNetworking",
 }
 """Maps a response member to the request parameter with the same meaning."""
 LIST_MEMBERS = {
@@ -85,21 +87,19 @@ def response_to_params(response: Mapping[str, Any]) -> Params:
         # Responses omit the storage type `aurora`.
         params |= {
             "StorageType": response.get("StorageType", "aurora"),
-            "DBSubnetGroupName": response["DBSubnetGroup"],
+            "DBSubnetGroupName": response.get("DBSubnetGroup"),
         }
         params |= {"MasterUserSecretKmsKeyId": response.get("MasterUserSecret", {}).get("KmsKeyId")}
     return params
 
 
+def normalize(value: Any) -> Any:
+    """Prepare a value for comparison: the order of a list is ignored, and an empty string or list equals None."""
+    return sorted(value, key=str) or None if isinstance(value, list) else None if value == "" else value
+
+
 def find_drift(response: Mapping[str, Any], expected: Params) -> dict[str, tuple[Any, Any]]:
-    """Return (expected, actual) for each parameter that differs.
-
-    The order of lists is ignored, and an empty string or list equals None.
-    """
-
-    def normalize(value: Any) -> Any:
-        return sorted(value, key=str) or None if isinstance(value, list) else None if value == "" else value
-
+    """Return (expected, actual) for each parameter that differs."""
     actual = response_to_params(response)
     return {
         name: (value, actual.get(name))

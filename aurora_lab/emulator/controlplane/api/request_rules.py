@@ -3,11 +3,12 @@
 A parameter is one of:
 
 - `applied`: it affects servers, endpoints or later responses;
-- `recorded`: it is only stored and returned, as on AWS;
+- `recorded`: it is only stored and returned, as on AWS. One that AWS doesn't return is only accepted;
 - `refused`: a request that sets it fails, with its name and the reason.
 
 No parameter is silently ignored. A test compares each table with the service model, and fails if AWS has a parameter
-that the table lacks.
+that the table lacks. `test_labeled_parameters.py` fails unless each applied or recorded parameter is read back, or its
+effect is asserted.
 """
 
 from __future__ import annotations

@@ -35,6 +35,7 @@ from aurora_lab.emulator.dataplane.types import ClusterError, MasterUser
 from aurora_lab.emulator.runtime.base import ServerStartError
 
 BACKTRACK: Final = Kind[Document]("DBClusterBacktrack")
+PRODUCT = "Aurora"
 BACKTRACK_CLUSTER = RequestRules(
     "BacktrackDBCluster",
     applied="DBClusterIdentifier BacktrackTo Force UseEarliestTimeOnPointInTimeUnavailable",
