@@ -1,5 +1,5 @@
-# Publishes `aurora-lab`, `aurora-lab-region` and `pytest-aurora` on PyPI: Actions > Release > Run workflow. Until the
-# owner has set up the following, it only builds them, and publishing fails:
+# Publishes `aurora-lab`, `aurora-lab-region` and `pytest-aurora` on PyPI once every test has passed: Actions > Release >
+# Run workflow. Until the owner has set up the following, it only builds them, and publishing fails:
 #
 #   PyPI       three trusted publishers for this repository and release.yml, one for each project, with the project's name as
 #              the environment
@@ -13,6 +13,8 @@ permissions:
   contents: read
 
 jobs:
+  tests:
+    uses: ./.github/workflows/tests.yml
   build:
     runs-on: ubuntu-latest
     timeout-minutes: 10
@@ -30,7 +32,7 @@ jobs:
           name: dist
           path: dist
   publish:
-    needs: build
+    needs: [tests, build]
     runs-on: ubuntu-latest
     timeout-minutes: 10
     strategy:

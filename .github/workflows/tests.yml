@@ -7,6 +7,7 @@ on:
   schedule:
     - cron: "0 3 * * 0"
   workflow_dispatch:
+  workflow_call:  # from release.yml
 
 permissions:
   contents: read
@@ -32,7 +33,7 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-          fetch-depth: 0  # the homes of earlier releases are made from their commits
+          fetch-depth: 0  # which tests run depends on what has changed since the main branch
       - uses: astral-sh/setup-uv@v8.1.0
       - name: What a learner types first
         run: uv run aurora-lab doctor
@@ -64,19 +65,18 @@ jobs:
           uv run python -m aurora_lab.emulator.runtime.versions
           uv run python -m aurora_lab.emulator.runtime.mysql.binaries
       - name: The solutions of all lessons pass
-        run: uv run pytest -n 2 tests/lessons/test_lessons.py::test_solution_passes_with_full_points
+        run: uv run pytest -n 2 tests/lessons/test_lessons.py::test_solutions_pass_with_full_points
   ci:
-    name: What only CI proves
+    name: Every test, shard ${{ matrix.shard }}
     runs-on: ubuntu-latest
-    timeout-minutes: 240
+    timeout-minutes: 150
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3, 4, 5, 6, 7, 8]
     steps:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
           fetch-depth: 0  # the homes of earlier releases are made from their commits
-      - name: One share of it
-        if: github.event_name == 'push' || github.event_name == 'pull_request'
-        run: .ci/run
-      - name: All of it
-        if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
-        run: .ci/run --share=1/1
+      - run: .ci/run --all --shard=${{ matrix.shard }}/${{ strategy.job-total }}

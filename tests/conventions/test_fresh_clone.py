@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import runpy
 import shutil
 import subprocess
 import sys
@@ -19,19 +18,33 @@ more = ["not-installed-anywhere>=2"]
 dev = ["pytest", "not-for-this-system; sys_platform == 'plan9'", { include-group = "more" }]
 [tool.pytest.ini_options]
 addopts = "--strict-config"
-testpaths = ["checks"]
 """
+CONFTEST = """
+from pathlib import Path
+from dev_group import install_dev_group
+
+def pytest_addoption(pluginmanager):
+    install_dev_group(Path(__file__).parent, pluginmanager)
+"""
+UV = """#!/bin/sh
+echo "$@" > uv-arguments
+mkdir not_installed_anywhere-2.dist-info
+printf 'Name: not-installed-anywhere\\nVersion: 2\\n' > not_installed_anywhere-2.dist-info/METADATA
+printf '[pytest11]\\nnew = new_plugin\\n' > not_installed_anywhere-2.dist-info/entry_points.txt
+echo 'def pytest_addoption(parser): parser.addoption("--new")' > new_plugin.py
+"""
+"""Installs the missing package, a pytest plugin with an option, into the working folder."""
 
 
 @pytest.fixture
 def clone(tmp_path: Path) -> Path:
-    """A project with our conftest.py, whose dev group has a package that isn't installed."""
-    (tmp_path / "checks").mkdir()
-    shutil.copy(ROOT / "checks/conftest.py", tmp_path / "checks")
+    """A project whose dev group has a package that isn't installed."""
+    shutil.copy(ROOT / "tests/support/dev_group.py", tmp_path)
+    (tmp_path / "conftest.py").write_text(CONFTEST)
     (tmp_path / "pyproject.toml").write_text(PROJECT)
-    uv = tmp_path / "uv"
-    uv.write_text('#!/bin/sh\nprintf "%s\\n" "$@" "$AURORA_LAB_DEV_GROUP_TRIED"\necho to the terminal >&2\n')
-    uv.chmod(0o755)
+    (tmp_path / "test_new.py").write_text("def test_new(pytestconfig): assert pytestconfig.option.new == '3'")
+    (tmp_path / "uv").write_text(UV)
+    (tmp_path / "uv").chmod(0o755)
     return tmp_path
 
 
@@ -50,45 +63,17 @@ def run_pytest(clone: Path, *arguments: str, **environment: str) -> subprocess.C
     )
 
 
-def test_pytest_reexecutes_through_uv_when_dev_packages_are_missing(clone: Path) -> None:
-    result = run_pytest(clone, "-k", "two words", "-n", "3", UV=str(clone / "uv"), UV_PYTHON=sys.executable)
-    python = f"{sys.version_info.major}.{sys.version_info.minor}"
-    uv_arguments = ["run", "--project", str(clone), "--group", "dev", "--python", python, "pytest"]
-    assert result.stdout.splitlines() == [*uv_arguments, "-k", "two words", "-n", "3", "1"]
-    assert result.stderr == "Installing what the tests need (uv run --group dev pytest) …\nto the terminal\n"
+def test_missing_dev_packages_are_installed_for_this_python_and_their_plugins_loaded(clone: Path) -> None:
+    result = run_pytest(clone, "--new=3", UV=str(clone / "uv"))
+    assert "1 passed" in result.stdout, result.stdout + result.stderr
+    assert result.stderr == "Installing what the tests need (uv sync --group dev) …\n"
+    assert (clone / "uv-arguments").read_text().endswith(f"--inexact --group dev --python {sys.executable}\n")
 
 
-@pytest.mark.parametrize(
-    ("environment", "reason"),
-    [
-        ({}, "and uv was not found"),
-        ({"UV": "/bin/false", "AURORA_LAB_DEV_GROUP_TRIED": "1"}, "and uv did not install them here"),
-    ],
-    ids=["no uv", "uv was already tried"],
-)
-def test_uninstallable_dev_packages_print_one_line_error(
-    clone: Path, environment: dict[str, str], reason: str
-) -> None:
+@pytest.mark.parametrize("environment", [{}, {"UV": shutil.which("false")}], ids=["no uv", "uv fails"])
+def test_uninstallable_dev_packages_print_one_line_error(clone: Path, environment: dict[str, str]) -> None:
     result = run_pytest(clone, **environment)
     assert result.returncode == pytest.ExitCode.USAGE_ERROR
-    output = (result.stdout + result.stderr).strip()
-    assert f"(not-installed-anywhere), {reason}. Install them with `uv sync --group dev`" in output
-    assert len(output.splitlines()) == 1
-
-
-def test_system_python_is_preferred_to_unoptimized_python(
-    clone: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    optimized_python = runpy.run_path(str(clone / "checks/conftest.py"))["optimized_python"]
-    system = clone / "python3"
-    monkeypatch.delenv("UV_PYTHON", raising=False)
-    monkeypatch.setattr("sysconfig.get_config_var", lambda _name: "'--enable-shared'")
-    assert optimized_python(system) is None, "the system has no Python of this version"
-    system.touch()
-    assert optimized_python(system) == system
-    assert optimized_python(Path(sys.executable)) is None
-    with monkeypatch.context() as patch:
-        patch.setenv("UV_PYTHON", "3.11.7")
-        assert optimized_python(system) is None
-    monkeypatch.setattr("sysconfig.get_config_var", lambda _name: "'--enable-optimizations'")
-    assert optimized_python(system) is None
+    assert result.stdout == ""
+    last_line = result.stderr.strip().splitlines()[-1]
+    assert "(not-installed-anywhere). Install them with `uv sync --group dev`" in last_line

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 
 import pytest
+from aurora_lab.course.scenarios.old_names import RENAMED_METHODS
 
 from aurora_lab.cli.authoring.outline import (
     COMMANDS_HEADING,
@@ -16,7 +17,6 @@ from aurora_lab.cli.authoring.outline import (
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats.lesson_source import OPTIONAL_HEADING, REAL_AWS
 from aurora_lab.course.places import find_places
-from aurora_lab.course.scenarios.old_names import RENAMED_METHODS
 from support.course.lesson_sources import load_source
 
 PLACES = find_places()
@@ -45,23 +45,37 @@ def read_code(number: str, *, with_extras: bool) -> str:
 def test_exercises_are_in_order_and_their_minutes_fit_the_lesson(number: str) -> None:
     source, lesson = load_source(number), load_lesson(PLACES.checks_path(number))
     steps = list(read_steps(source, lesson))
-    assert [step.exercise.id for step in steps] == list(lesson.exercises)
-    assert [step.exercise.id for step in steps if not step.minutes] == []
-    assert sum(step.minutes for step in steps if not step.is_optional) <= source.front_matter.minutes
+    assert [step.exercise.id for step in steps] == list(lesson.exercises), (
+        "Each check needs its cells, in the same order."
+    )
+    for step in steps:
+        assert step.minutes, (
+            f"Add {step.exercise.id} to the table of minutes in the lesson's instructor cell."
+        )
+    core_minutes = sum(step.minutes for step in steps if not step.is_optional)
+    assert core_minutes <= source.front_matter.minutes, (
+        "The exercises take longer than the front matter promises."
+    )
 
 
 def test_lesson_has_a_picture_a_summary_and_commands_for_work(number: str) -> None:
     source = load_source(number)
-    assert find_first_picture(source)
-    assert read_section(source, SUMMARY_HEADING)
-    assert "```" in read_section(source, COMMANDS_HEADING)
+    assert find_first_picture(source), "The lesson needs a picture."
+    assert read_section(source, SUMMARY_HEADING), f"The lesson needs a section {SUMMARY_HEADING!r}."
+    assert "```" in read_section(source, COMMANDS_HEADING), (
+        f"The section {COMMANDS_HEADING!r} needs a code block."
+    )
 
 
 def test_lesson_uses_no_shell_escapes_or_old_names_and_begins_with_simple_python(number: str) -> None:
     code = read_code(number, with_extras=True)
-    assert SHELL_ESCAPE.findall(code) + OLD_METHOD.findall(code) == []
+    assert SHELL_ESCAPE.findall(code) + OLD_METHOD.findall(code) == [], (
+        "Use a `%%bash` cell instead of `!`, and today's method names."
+    )
     if number <= LAST_BASIC_LESSON:
-        assert ADVANCED_PYTHON.findall(read_code(number, with_extras=False)) == []
+        assert ADVANCED_PYTHON.findall(read_code(number, with_extras=False)) == [], (
+            "The first lessons use only basic Python."
+        )
 
 
 def test_no_given_cell_contains_a_solution(number: str) -> None:
@@ -72,4 +86,6 @@ def test_no_given_cell_contains_a_solution(number: str) -> None:
         if cell.role == "given" and cell.kind == "code":
             seen += "".join(cell.source.split())
         elif cell.role == "answer":
-            assert "".join(steps[cell.exercise].solution.split()) not in seen, cell.exercise
+            assert "".join(steps[cell.exercise].solution.split()) not in seen, (
+                f"A given cell above {cell.exercise} contains its solution."
+            )

@@ -12,7 +12,7 @@ WORKFLOWS = {
     path.name: yaml.safe_load(path.read_text(encoding="utf-8"))
     for path in (ROOT / ".github" / "workflows").glob("*.yml")
 }
-JOBS = [job for workflow in WORKFLOWS.values() for job in workflow["jobs"].values()]
+JOBS = [job for workflow in WORKFLOWS.values() for job in workflow["jobs"].values() if "steps" in job]
 
 
 def commands(job: dict[str, Any]) -> list[str]:
@@ -34,7 +34,7 @@ def test_push_does_not_cancel_the_weekly_run() -> None:
 
 
 def test_jobs_that_run_the_suite_fetch_the_history() -> None:
-    jobs = [job for job in JOBS if {"uv run pytest", ".ci/run"}.intersection(commands(job))]
+    jobs = [job for job in JOBS if commands(job)[-1:] == ["uv run pytest"] or ".ci/run" in str(commands(job))]
     assert [inputs(job, "actions/checkout").get("fetch-depth") for job in jobs] == [0, 0]
 
 
@@ -42,3 +42,17 @@ def test_macos_job_names_a_test_that_exists() -> None:
     (job,) = (job for job in JOBS if job["runs-on"].startswith("macos"))
     file, _, test = commands(job)[-1].split()[-1].partition("::")
     assert f"def {test}(" in (ROOT / file).read_text(encoding="utf-8")
+
+
+def test_matrix_runs_every_shard_of_all_tests() -> None:
+    job = WORKFLOWS["tests.yml"]["jobs"]["ci"]
+    (shards,) = job["strategy"]["matrix"].values()
+    assert shards == list(range(1, len(shards) + 1))
+    assert commands(job) == [".ci/run --all --shard=${{ matrix.shard }}/${{ strategy.job-total }}"]
+
+
+def test_release_is_published_only_after_the_tests() -> None:
+    jobs = WORKFLOWS["release.yml"]["jobs"]
+    assert jobs["tests"] == {"uses": "./.github/workflows/tests.yml"}
+    assert "tests" in jobs["publish"]["needs"]
+    assert "workflow_call" in WORKFLOWS["tests.yml"][True]  # YAML reads the key `on` as True

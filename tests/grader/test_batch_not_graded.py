@@ -133,7 +133,7 @@ def test_points_command_after_crashed_check_shows_other_exercises_and_fails(
 def course(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> CoursePaths:
     """A copy of the course that a test may break."""
     for name in ("lessons", "checks"):
-        ignored = shutil.ignore_patterns("tests", "pictures")
+        ignored = shutil.ignore_patterns("pictures")
         shutil.copytree(find_places().root / name, tmp_path / "course" / name, ignore=ignored)
     monkeypatch.setenv(COURSE_ENV_VAR, str(tmp_path / "course"))
     return find_places()

@@ -129,7 +129,7 @@ def test_without_solutions_dependent_failure_names_earlier_exercise(
 ) -> None:
     course = tmp_path / "course"
     for name in ("lessons", "checks"):
-        shutil.copytree(PLACES.root / name, course / name, ignore=shutil.ignore_patterns("tests"))
+        shutil.copytree(PLACES.root / name, course / name)
     notebook = write_submission(tmp_path / "ann", "05", ["05.2"], type_answer)
     monkeypatch.setenv(COURSE_ENV_VAR, str(course))
     (graded,) = grade_notebooks([notebook], GradeOptions(until="05.3", runtime="embedded"), 1)

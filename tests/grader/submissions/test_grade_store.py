@@ -79,9 +79,7 @@ def test_unloadable_check_aborts_run_and_leaves_reports_unchanged(
     assert gradebook_points(graded_class) == ["3", "5"]
     course, grades = graded_class.folder / "course", graded_class.folder / "grades"
     for name in ("lessons", "checks"):
-        shutil.copytree(
-            find_places().root / name, course / name, ignore=shutil.ignore_patterns("tests", "pictures")
-        )
+        shutil.copytree(find_places().root / name, course / name, ignore=shutil.ignore_patterns("pictures"))
     check = course / "checks" / "lesson_00" / "e01_version.py"
     check.write_text(change(check.read_text()))
     monkeypatch.setenv(COURSE_ENV_VAR, str(course))

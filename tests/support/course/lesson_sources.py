@@ -64,8 +64,6 @@ def real_aws_lessons() -> list[str]:
 def copy_course(places: CoursePaths, folder: Path) -> CoursePaths:
     """Copy the course to `folder`, where a test may change it."""
     for name in ("lessons", "checks", "solutions"):
-        shutil.copytree(
-            getattr(places, name), folder / name, ignore=shutil.ignore_patterns("tests", "pictures")
-        )
+        shutil.copytree(getattr(places, name), folder / name, ignore=shutil.ignore_patterns("pictures"))
     (folder / "solutions" / "pictures").symlink_to(places.solutions / "pictures")
     return CoursePaths(folder)
