@@ -15,6 +15,8 @@ from pathlib import Path
 
 import platformdirs
 
+from aurora_lab.common.atomic_write import write_atomically
+
 DEFAULT_REGION = "us-west-2"
 """Not us-east-1: in that Region, an AWS CLI that isn't the lab's own (see `aws_cli.py`) may send requests to real
 AWS.
@@ -239,10 +241,7 @@ class Home:
 
     def write_info(self, info: RegionInfo) -> None:
         """Write `region.json`, readable only by this user because it holds the token."""
-        temporary = self.info_file.with_suffix(".new")
-        temporary.touch(mode=0o600)
-        temporary.write_text(json.dumps(asdict(info)))
-        temporary.replace(self.info_file)
+        write_atomically(self.info_file, json.dumps(asdict(info)), mode=0o600)
 
     def environment(self, info: RegionInfo) -> dict[str, str]:
         """Return the environment variables that point AWS clients and libpq at the region instead of AWS.

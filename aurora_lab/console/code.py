@@ -82,9 +82,8 @@ def _shell_option(name: str, value: Any) -> str:
     option = xform_name(name, "-")
     if isinstance(value, bool):
         return f"--{option}" if value else f"--no-{option}"
-    if isinstance(
-        value, Password
-    ):  # with a space, a password that starts with `-` would be read as an option
+    # With a space, a password that starts with `-` would be read as an option.
+    if isinstance(value, Password):
         return f"--{option}={_shell_scalar(value)}"
     if isinstance(value, list | dict):
         items = value if isinstance(value, list) else [value]

@@ -290,7 +290,7 @@ def run_pytest(arguments: Sequence[str], folder: Path, timeout_seconds: float, s
     # Name the plugins in this variable, because with -p, pytest would search all installed distributions for each
     # one.
     environment["PYTEST_PLUGINS"] = ",".join(PYTEST_PLUGINS)
-    output_file = folder / "said"
+    output_file = folder / "output"
     with output_file.open("wb") as output:
         process = _start_pytest(all_arguments, folder, environment, output.fileno(), server)
     with _process_exited:

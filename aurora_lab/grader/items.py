@@ -10,6 +10,7 @@ from typing import Any, Protocol, cast
 
 import pytest
 
+from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.course.checking.verdicts import CHECK_CRASHED, REGION_GONE, Verdict
 from aurora_lab.course.exercises import Exercise, Wrong
 from aurora_lab.course.formats.answers import CodeCell, ExerciseBlock
@@ -111,9 +112,7 @@ class _GradedItem(pytest.Item):
         path = self.config.option.grade_report
         if path is not None:
             # Write the report now, in case a later item crashes the process.
-            temporary = path.with_suffix(".new")
-            temporary.write_text(json.dumps(self.config.stash[REPORT_KEY], indent=1))
-            temporary.replace(path)
+            write_atomically(path, json.dumps(self.config.stash[REPORT_KEY], indent=1))
 
     def repr_failure(self, excinfo: pytest.ExceptionInfo[BaseException], style: Any = None) -> str:
         """Format what was seen and expected, without a traceback."""

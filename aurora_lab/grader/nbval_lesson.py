@@ -53,9 +53,8 @@ class NbvalLessonCollector(IPyNbFile):  # type: ignore[misc]
                 "nbval can't run a night on call, because it can't inject the incidents. Use: aurora-lab "
                 f"grade {self.path}"
             )
-        self.nb.metadata["kernelspec"] = {
-            "name": CURRENT_ENV_KERNEL_NAME
-        }  # --nbval-kernel-name overrides this
+        # --nbval-kernel-name overrides this.
+        self.nb.metadata["kernelspec"] = {"name": CURRENT_ENV_KERNEL_NAME}
         self.cells: list[NbvalLessonCell] = []
         for number, cell in enumerate(cell for cell in self.nb.cells if cell.cell_type == "code"):
             if cell.setdefault("execution_count", None) is None:

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 from xml.etree import ElementTree
 
+from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.course.checking.verdicts import CHECK_CRASHED, REGION_GONE, TOO_SLOW
 from aurora_lab.grader.grade import Result
 from aurora_lab.grader.lesson_info import describe_name_mismatch, extra_exercise_ids, format_points_breakdown
@@ -223,9 +224,7 @@ def write_reports(folder: Path, submissions: Sequence[Submission]) -> list[Path]
     for name, text in texts.items():
         path = folder / name
         # Replace the file atomically, so that the old grades survive if the process is killed.
-        temporary = folder / f".{name}.new"
-        temporary.write_text(text, encoding="utf-8")
-        temporary.replace(path)
+        write_atomically(path, text)
         paths.append(path)
     return paths
 

@@ -134,7 +134,7 @@ class SubmissionEnvironment:
             folder=self.work_folder,
             writable=(self.shared_folder, folder),
             private=self._private_folder,
-            doors=self._listen_addresses(),
+            listen_addresses=self._listen_addresses(),
             bridge=bridge.path if bridge else None,
             limits=self._limits,
             visible=self._program_folders(),

@@ -119,10 +119,11 @@ def temporary_region(name: str, progress: Callable[[str], None] = lambda _step: 
     """Start a region in a temporary home, in memory if possible, and remove it afterwards."""
     templates = _templates_folder()
     with temporary_home(name, in_memory=True) as home:
+        # Without a spare CA, the region creates one itself.
         with (
             contextlib.suppress(OSError),
             FileLock(f"{templates}.lock"),
-        ):  # without a spare CA, the region creates one itself
+        ):
             create_shared_ca(templates, DEFAULT_REGION)
         client.start_region(
             home, "embedded", progress=progress, templates=templates, launcher=_launch_owned_region

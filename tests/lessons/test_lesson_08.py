@@ -128,9 +128,8 @@ def test_stored_payments_are_accepted_as_booleans_counts_or_list(present: Any, a
     ]
     stored = {"601": present, "602": absent, "603": absent, "604": absent}
     assert "601 had been committed" in DOUBT.check(region, {"stored": stored}).seen
-    assert (
-        "601 had been committed" in DOUBT.check(region, {"stored": [601]}).seen
-    )  # a list of only the payments that were stored
+    # A list of only the payments that were stored.
+    assert "601 had been committed" in DOUBT.check(region, {"stored": [601]}).seen
 
 
 def region_with_ledger(ledger: list[str], trials: list[tuple[int, bool, int]]) -> Any:

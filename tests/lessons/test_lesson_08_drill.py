@@ -74,9 +74,8 @@ def stub_region(
     [
         inserts(*range(1, 60)),
         inserts(*range(1, 50), 51, 53, 52),  # several workers, which the drill interrupted
-        sorted(
-            [*inserts(*range(1, 60)), (2.5, "INSERT", "7"), (2.6, "DELETE", "7")]
-        ),  # a duplicate that was deleted
+        # A duplicate that was deleted.
+        sorted([*inserts(*range(1, 60)), (2.5, "INSERT", "7"), (2.6, "DELETE", "7")]),
         sorted([*inserts(*range(1, 60)), (2.5, "UPDATE", "7")]),  # an upsert
     ],
     ids=["sequential", "concurrent workers", "duplicate deleted", "upserted"],

@@ -18,7 +18,6 @@ import hashlib
 import json
 import os
 import re
-import tempfile
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -27,6 +26,7 @@ from pathlib import Path, PurePosixPath
 from typing import Any
 
 from aurora_lab.cli.errors import CommandError
+from aurora_lab.common.atomic_write import write_atomically
 
 BACKUP_DIR = "backups"
 
@@ -129,7 +129,7 @@ class Workspace:
             # Rename instead of copying, so that a complete copy of the learner's work always exists.
             target.rename(backup)
         content = lesson.path.read_bytes()
-        _write_atomically(target, content)
+        _write_file(target, content)
         hashes = self._read_manifest()
         hashes[lesson.name] = _hash_content(lesson.name, content)
         hashes.pop(f"offered:{lesson.name}", None)
@@ -139,24 +139,24 @@ class Workspace:
     def back_up(self, path: Path, now: datetime) -> Path:
         """Copy a learner's file to a dated backup, and return the backup's path. Raise OSError on failure."""
         backup = self._unused_path(f"{BACKUP_DIR}/{path.stem}.{now:%Y-%m-%d-%H%M%S}{path.suffix}")
-        _write_atomically(backup, path.read_bytes())
+        _write_file(backup, path.read_bytes())
         return backup
 
     def _refresh_file(self, name: str, content: bytes, hashes: dict[str, str], report: RefreshReport) -> None:
         target = self.folder / name
         new_hash = _hash_content(name, content)
         if not target.exists() and not target.is_symlink():
-            _write_atomically(target, content)
+            _write_file(target, content)
             report.copied.append(name)
         elif (current_hash := _hash_file(target)) == new_hash:
             pass
         elif current_hash is not None and current_hash == hashes.get(name):
-            _write_atomically(target, content)
+            _write_file(target, content)
             report.refreshed.append(name)
         elif hashes.get(f"offered:{name}", hashes.get(name)) != new_hash:
             stem, suffix = os.path.splitext(name)  # noqa: PTH122 - a relative path as text
             update_path = self._unused_path(f"{stem}.updated{suffix}")
-            _write_atomically(update_path, content)
+            _write_file(update_path, content)
             report.conflicts.append((name, update_path.relative_to(self.folder).as_posix()))
             hashes[f"offered:{name}"] = new_hash
             return
@@ -184,7 +184,7 @@ class Workspace:
     def _write_manifest(self, hashes: dict[str, str]) -> None:
         text = json.dumps({"version": MANIFEST_VERSION, "files": hashes}, indent=1, sort_keys=True).encode()
         if not self.manifest_path.is_file() or self.manifest_path.read_bytes() != text:
-            _write_atomically(self.manifest_path, text)
+            _write_file(self.manifest_path, text)
 
 
 def _read_course_files(lessons_dir: Path) -> Iterator[tuple[str, bytes]]:
@@ -226,18 +226,6 @@ def _hash_file(path: Path) -> str | None:
     return None if path.is_symlink() or not path.is_file() else _hash_content(path.name, path.read_bytes())
 
 
-def _write_atomically(path: Path, content: bytes) -> None:
-    """Write and rename a temporary file, so that readers or a full disk never get a partial file."""
+def _write_file(path: Path, content: bytes) -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
-    fd, name = tempfile.mkstemp(dir=path.parent, prefix=".aurora-lab-")
-    temporary = Path(name)
-    try:
-        with os.fdopen(fd, "wb") as file:
-            file.write(content)
-            file.flush()
-            os.fsync(file.fileno())
-        temporary.chmod(0o644)
-        temporary.replace(path)
-    except BaseException:
-        temporary.unlink(missing_ok=True)
-        raise
+    write_atomically(path, content, mode=0o644, fsync=True)

@@ -58,9 +58,8 @@ def derive_numbered_key(key: str, number: int) -> str:
 
 def read_course_key(lessons: Path) -> str:
     """Return the variant's key from a folder of notebooks, or "" for the original course."""
-    pattern = re.compile(
-        rf'"{VARIANT_METADATA_KEY}": "(\w+)"'.encode()
-    )  # parsing all lessons would take a second
+    # Parsing all lessons would take a second.
+    pattern = re.compile(rf'"{VARIANT_METADATA_KEY}": "(\w+)"'.encode())
     matches = (pattern.search(path.read_bytes()) for path in sorted(lessons.glob("*.ipynb")))
     return next((match[1].decode() for match in matches if match), "")
 

@@ -11,7 +11,6 @@ from __future__ import annotations
 import hashlib
 import json
 import re
-import secrets
 import time
 from collections.abc import Iterator
 from contextlib import suppress
@@ -24,6 +23,7 @@ import botocore.session
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
+from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, Home
 from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.course.display.cards import Card, Status
@@ -68,9 +68,7 @@ def record_calls(home: Home, code: str, source: str) -> None:
     for calls in (code, *others):
         resource_ids, path = _resource_ids(home, calls), _record_path(home, calls)
         path.parent.mkdir(parents=True, exist_ok=True)
-        temporary = path.with_suffix(f".{secrets.token_hex(4)}")
-        temporary.write_text(json.dumps(resource_ids), encoding="utf-8")
-        temporary.replace(path)
+        write_atomically(path, json.dumps(resource_ids))
 
 
 def skip_recorded_calls(home: Home, source: str) -> tuple[str, list[SkippedCalls]]:

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import inspect
 import json
-import os
-import secrets
 from collections import Counter
 from collections.abc import Mapping
 from decimal import Decimal
@@ -15,6 +13,7 @@ from typing import Any
 
 from filelock import FileLock
 
+from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.common.home import Home
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 
@@ -145,13 +144,7 @@ class LessonRecord:
             if not isinstance(entry, dict):
                 entry = entries[exercise] = {}
             result = change(entry)
-            temporary = self.path.with_suffix(f".{secrets.token_hex(4)}")
-            with temporary.open("w") as file:
-                file.write(json.dumps(entries, indent=1))
-                file.flush()
-                # After a power cut, the file must hold the old record or the new one, and not be empty.
-                os.fsync(file.fileno())
-            temporary.replace(self.path)
+            write_atomically(self.path, json.dumps(entries, indent=1), fsync=True)
         return result
 
     def _read(self) -> dict[str, Any]:

@@ -24,9 +24,8 @@ class TwoShopsScenario(Scenario):
             self.cluster.inject_fault("az", zone, "undo")
         instances = self.cluster.instances()
         for name in (PRIMARY, *instances):
-            self._query(
-                name, "select 1"
-            )  # after an outage, the status alone doesn't show that a server is back
+            # After an outage, the status alone doesn't show that a server is back.
+            self._query(name, "select 1")
             wait_until_available(self.cluster.rds, name)
         zone = str(self._describe(PRIMARY)["AvailabilityZone"])
         neighbors = [name for name, instance in instances.items() if instance["AvailabilityZone"] == zone]

@@ -172,10 +172,11 @@ class AutoScalingScenario(Scenario):
         """
         samples, stable_polls, minute, alarms = list[ReaderSample](), 0, 0.0, dict[str, Document]()
         self.alarms()  # the first call loads CloudWatch, which mustn't count as lab time
+        # Alarms are evaluated at most once a second.
         started_at, minute_seconds = (
             time.monotonic(),
             max(1.0, self.cluster.lab_minute_seconds),
-        )  # alarms are evaluated at most once a second
+        )
         timeout = StallTimeout(AUTO_SCALING_SECONDS)
         while True:
             readers = self.cluster.readers()

@@ -299,7 +299,7 @@ class ParcelDepotScenario(Scenario):
 
     def _wait_until_stable(self) -> None:
         """Wait until no change to the cluster is in progress, printing each one. Raise StillWaitingError."""
-        self._wait_while(self._describe_running_change, said_after=0.0)
+        self._wait_while(self._describe_running_change, report_after=0.0)
 
     def _describe_running_change(self) -> str:
         """Describe the change in progress on the cluster, an instance or the deployment. Return "" if there is none."""

@@ -104,9 +104,8 @@ class AuctionScenario(Scenario):
                 DBInstanceIdentifier=last_instance, DBParameterGroupName=last_instance, ApplyImmediately=True
             )
             self.cluster.wait_until_available()
-            self.cluster.rds.reboot_db_instance(
-                DBInstanceIdentifier=last_instance
-            )  # a new group takes effect after a reboot
+            # A new group takes effect after a reboot.
+            self.cluster.rds.reboot_db_instance(DBInstanceIdentifier=last_instance)
         self.cluster.wait_until_available()
 
     def count_fresh_visits(self, visit: Callable[[], bool]) -> None:
@@ -323,9 +322,8 @@ class AuctionScenario(Scenario):
         with ExitStack() as stack:
             for name in self.cluster.instances().keys() - {self.cluster.writer()}:
                 session = self._connect(name, autocommit=False)
-                stack.callback(
-                    session.close
-                )  # no commit, since Aurora may have terminated the session by then
+                # Close it without a commit, since Aurora may have terminated the session by then.
+                stack.callback(session.close)
                 session.execute("select * from archive")
             with writer.transaction():
                 writer.execute("lock table archive in access exclusive mode")

@@ -64,10 +64,10 @@ def wait_while(
     seconds: float,
     progress: ProgressProbe = lambda: None,
     then: str = "To wait longer, run this again.",
-    said_after: float | None = None,
+    report_after: float | None = None,
 ) -> None:
     """Like `poll_while_pending`, but raise StillWaitingError on a timeout. `then` is the advice in its message."""
-    if reason := poll_while_pending(pending_reason, seconds, progress, said_after):
+    if reason := poll_while_pending(pending_reason, seconds, progress, report_after):
         raise StillWaitingError(f"{reason} {then}")
 
 

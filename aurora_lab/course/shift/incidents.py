@@ -134,9 +134,8 @@ def inject_connection_exhaustion(shop: Shop, program: str) -> Iterator[None]:
             "select count(*) from pg_stat_activity where datname = %s and backend_type = 'client backend'"
         )
         ((connected,),) = shop.admin_query(count_sql, DATABASE)
-        shop.admin_query(
-            f"alter database {DATABASE} connection limit {connected - seller_connections - 1}"
-        )  # minus 1 for the counting query's own connection
+        # Minus 1 for the counting query's own connection.
+        shop.admin_query(f"alter database {DATABASE} connection limit {connected - seller_connections - 1}")
         disconnect_counts = {seller: len(seller.disconnects) for seller in shop.sellers}
         for name in set(SELLERS):
             shop.terminate_sessions(name)

@@ -9,12 +9,12 @@ from __future__ import annotations
 import json
 import math
 import re
-import secrets
 import time
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
+from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.common.home import Home
 from aurora_lab.course.shift.incidents import CAUSES, INCIDENTS_BY_NAME
 from aurora_lab.course.shift.shop import CLUSTER, DATABASE, PROGRAMS
@@ -90,12 +90,9 @@ class ShiftRecord:
 
 
 def save_shift(home: Home, shift: ShiftRecord) -> None:
-    """Write the record atomically."""
     path = _record_path(home)
     path.parent.mkdir(parents=True, exist_ok=True)
-    temporary = path.with_suffix(f".{secrets.token_hex(4)}")
-    temporary.write_text(json.dumps(asdict(shift)))
-    temporary.replace(path)
+    write_atomically(path, json.dumps(asdict(shift)))
 
 
 def load_recent_shift(home: Home, max_age_seconds: float = math.inf) -> ShiftRecord | None:

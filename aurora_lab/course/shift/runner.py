@@ -192,9 +192,8 @@ class ShiftRunner:
                     self._require_cluster()
                 continue
             fixed_at = fixed_at or now
-            if (
-                now < fixed_at + SALES_WINDOW_SECONDS
-            ):  # sales must stay healthy, since a partial fix is short-lived
+            # Sales must stay healthy, since a partial fix is short-lived.
+            if now < fixed_at + SALES_WINDOW_SECONDS:
                 continue
             if self._diagnosis is None and prompted_for != fixed_at:
                 prompted_for = fixed_at

@@ -85,9 +85,8 @@ def _draw_bars(bills: Sequence[Bill]) -> Iterator[str]:
                 f"fill='{SECTION_COLORS[name]}' "
                 f"stroke='{BACKGROUND_COLOR}'><title>{escape(name)} {_format_amount(cost)}</title></rect>"
             )
-            if (
-                width > CHAR_WIDTH * len(name) + 12
-            ):  # label the segment, for people who can't tell the colors apart
+            # Label the segment, for people who can't tell the colors apart.
+            if width > CHAR_WIDTH * len(name) + 12:
                 yield svg_text(x + width / 2, top + BAR_HEIGHT * 0.66, name, 12, "#fff", anchor="middle")
             x += width
         yield svg_text(x + 8, top + BAR_HEIGHT * 0.7, _format_amount(item.total), 13, TEXT_COLOR)

@@ -40,12 +40,12 @@ function render({ model, el }) {
   let isFollowing = false;
   const picture = make("div", "picture", root);
   picture.setAttribute("role", "img");
-  const said = make("div", "said", root);
-  said.setAttribute("role", "log");
-  said.setAttribute("aria-live", "polite");
-  said.setAttribute("aria-label", "What changed");
+  const changes = make("div", "changes", root);
+  changes.setAttribute("role", "log");
+  changes.setAttribute("aria-live", "polite");
+  changes.setAttribute("aria-label", "What changed");
   // Each stays open or closed while its text changes.
-  const lately = make("div", "lately", root);
+  const activity = make("div", "activity", root);
   const fold = (title, parent) => {
     const more = make("details", "words", parent);
     make("summary", "summary", more).textContent = title;
@@ -60,11 +60,11 @@ function render({ model, el }) {
     else if (node.firstChild.data !== text) node.firstChild.data = text;
   };
   // Lines are added and not written anew, so that a screen reader says each of them once.
-  const tell = (lines) => {
-    const there = Array.from(said.children, (line) => line.textContent);
-    const known = lines.lastIndexOf(there.at(-1));
-    for (const line of lines.slice(known + 1)) make("p", "line", said).textContent = line;
-    while (said.children.length > lines.length) said.firstChild.remove();
+  const appendChanges = (lines) => {
+    const present = Array.from(changes.children, (line) => line.textContent);
+    const known = lines.lastIndexOf(present.at(-1));
+    for (const line of lines.slice(known + 1)) make("p", "line", changes).textContent = line;
+    while (changes.children.length > lines.length) changes.firstChild.remove();
   };
   const update = () => {
     const [live, kept] = [model.get("shown"), model.get("kept")];
@@ -79,9 +79,9 @@ function render({ model, el }) {
       picture.setAttribute("aria-label", shown.words);
     }
     set(note, shown.note);
-    tell(shown.said);
-    for (const [title, lines] of shown.lately) {
-      if (!folds.has(title)) folds.set(title, fold(title, lately));
+    appendChanges(shown.changes);
+    for (const [title, lines] of shown.activity) {
+      if (!folds.has(title)) folds.set(title, fold(title, activity));
       set(folds.get(title), lines);
     }
     set(words, shown.words);

@@ -9,7 +9,7 @@ from aurora_lab.course.views.cluster_map import ClusterMap, render_map, select_r
 from aurora_lab.course.views.map_changes import describe_changes
 from aurora_lab.course.views.text_map import LiveState
 
-LIVE, UNREACHABLE, STOPPED = "live", "away", "still"
+LIVE, UNREACHABLE, STOPPED = "live", "unreachable", "still"
 MAX_CHANGE_LINES = 3
 """How many lines of recent changes a frame keeps. One wouldn't do, because a failover causes several changes within a
 second.
@@ -39,8 +39,8 @@ class Frame:
             "words": self.rendered.text,
             "state": self.state,
             "note": self.status_line,
-            "said": list(self.recent_changes),
-            "lately": [[title, lines] for title, lines in self.rendered.recent_activity],
+            "changes": list(self.recent_changes),
+            "activity": [[title, lines] for title, lines in self.rendered.recent_activity],
         }
 
 

@@ -6,6 +6,7 @@ import json
 from dataclasses import dataclass
 from pathlib import Path
 
+from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.lesson_source import GIVEN
 from aurora_lab.course.formats.notebooks import Notebook, NotebookError
@@ -60,19 +61,14 @@ class LessonFileWatcher:
         cell_id = f"answer-{exercise.replace('.', '-')}"
         if self.is_text:
             text = notebooks.decode_text(self.path.read_bytes())
-            self._write_atomically(replace_answer(text, exercise, answers[cell_id].source))
+            write_atomically(self.path, replace_answer(text, exercise, answers[cell_id].source))
         else:
             notebook = notebooks.read(self.path)
             for cell in notebook.cells:
                 if notebooks.cell_mark(cell).get("id") == cell_id:
                     cell.source, cell.outputs, cell.execution_count = answers[cell_id].source, [], None
-            self._write_atomically(notebooks.dumps(notebook))
+            write_atomically(self.path, notebooks.dumps(notebook))
         self.read_changes()
-
-    def _write_atomically(self, text: str) -> None:
-        temporary = self.path.with_name(f".{self.path.name}.new")
-        temporary.write_text(text, encoding="utf-8")
-        temporary.replace(self.path)
 
     def _stat_signature(self) -> tuple[int, int] | None:
         try:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import json
 import os
-import shutil
 import sys
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
@@ -165,11 +164,6 @@ def deactivation_change(home: Home, tools: Path | None, environ: Mapping[str, st
 def user_environment(environ: Mapping[str, str]) -> dict[str, str]:
     """Return `environ` as it was before the lab changed it. In a kernel, it lacks the user's AWS keys."""
     return deactivation_change(Home(Path(MISSING_FILE)), None, environ).apply(environ)
-
-
-def find_program(program: str, environ: Mapping[str, str]) -> str | None:
-    """Return the path of a program on the PATH of `environ`, or None."""
-    return shutil.which(program, path=environ.get("PATH", ""))
 
 
 def _reversible_change(

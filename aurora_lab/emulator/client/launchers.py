@@ -22,6 +22,7 @@ from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
+from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.common.environment import PYTHON_COMMAND, internal_environment
 from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, Home, RegionInfo
 from aurora_lab.common.timeouts import wait_until
@@ -74,9 +75,7 @@ def configure_shell_clients(home: Home, info: RegionInfo, environ: Mapping[str, 
         ):
             text = text if marker in text else _merge_section(text, header, lines)
         if text != old_text:
-            temporary = file.with_name(f"{file.name}.{os.getpid()}")
-            temporary.write_text(text, encoding="utf-8")
-            temporary.replace(file)
+            write_atomically(file, text)
 
 
 def _merge_section(text: str, header: str, lines: str) -> str:
@@ -194,19 +193,11 @@ def _cached_version(program: str, cache_file: Path | None) -> tuple[int, ...]:
         versions = json.loads(cache_file.read_text(encoding="utf-8"))
     if key not in versions and (reported := aws_cli_version(program)):
         versions[key] = list(reported)
-        _write_atomically(cache_file, json.dumps(versions), 0o644)
+        write_atomically(cache_file, json.dumps(versions), mode=0o644)
     return tuple(versions.get(key, ()))
 
 
 def _write_script(file: Path, commands: str) -> None:
     text = f"#!/bin/sh\n# Written by aurora-lab.\n{commands}"
     if not file.exists() or file.read_text(encoding="utf-8") != text:
-        _write_atomically(file, text, 0o755)
-
-
-def _write_atomically(file: Path, text: str, mode: int) -> None:
-    """Replace the file in one step, because other processes may be reading or writing it."""
-    temporary = file.with_name(f".{file.name}.{os.getpid()}")
-    temporary.write_text(text, encoding="utf-8")
-    temporary.chmod(mode)
-    temporary.replace(file)
+        write_atomically(file, text, mode=0o755)

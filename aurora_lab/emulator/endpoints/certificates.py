@@ -14,7 +14,6 @@ import datetime
 import hashlib
 import ipaddress
 import json
-import os
 import ssl
 import subprocess
 import sys
@@ -25,6 +24,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.emulator.endpoints.names import DSQL_DOMAIN, RDS_DOMAIN, dsql_domain, normalize_host
 from aurora_lab.emulator.endpoints.refusal import create_refusal_context
 
@@ -246,7 +246,7 @@ class CertificateAuthority:
     def _record_verified(self, period: UsablePeriod) -> None:
         dates = {"begin": period.valid_from.isoformat(), "renew": period.renew_at.isoformat()}
         text = json.dumps({"digest": self._digest(), "names": self.server_names(), **dates})
-        _write_atomically(self.folder / "checked.json", text.encode(), 0o600)
+        write_atomically(self.folder / "checked.json", text.encode(), mode=0o600)
 
     def _digest(self) -> str:
         digest = hashlib.sha256()
@@ -275,16 +275,17 @@ class CertificateAuthority:
 
         name = f"Aurora Lab {self.region} Root CA RSA2048 G1"
         pair = signing.create_ca_certificate(name, PERMITTED_DOMAINS, LOOPBACK_NETWORK, CA_LIFETIME, now)
-        _write_atomically(self.ca_key, pair.key, 0o600)
-        _write_atomically(self.ca_file, pair.certificate, 0o644)
+        # No file here needs an fsync, because `ensure_certificates` replaces those that a power cut has damaged.
+        write_atomically(self.ca_key, pair.key, mode=0o600)
+        write_atomically(self.ca_file, pair.certificate, mode=0o644)
         return _usable_period(signing.inspect_certificate(pair, pair.certificate))
 
     def _create_server_certificate(self, now: datetime.datetime) -> UsablePeriod:
         from aurora_lab.emulator.endpoints import signing  # noqa: PLC0415 - uses 10 MB of memory
 
         pair = signing.create_server_certificate(self._read_ca(), self.server_names(), SERVER_LIFETIME, now)
-        _write_atomically(self.key, pair.key, 0o600)
-        _write_atomically(self.certificate, pair.certificate, 0o644)
+        write_atomically(self.key, pair.key, mode=0o600)
+        write_atomically(self.certificate, pair.certificate, mode=0o644)
         return _usable_period(signing.inspect_certificate(pair, self.ca_file.read_bytes()))
 
 
@@ -311,24 +312,8 @@ def copy_shared_ca(folder: Path, certificates: Path) -> None:
     if source.ca_file.exists():
         destination = CertificateAuthority(certificates, "", "")
         certificates.mkdir(mode=0o755, parents=True, exist_ok=True)
-        _write_atomically(destination.ca_key, source.ca_key.read_bytes(), 0o600)
-        _write_atomically(destination.ca_file, source.ca_file.read_bytes(), 0o644)
-
-
-def _write_atomically(path: Path, content: bytes, mode: int) -> None:
-    """Write a file by rename, so that it never has more permissions than `mode`.
-
-    There is no fsync, because `ensure_certificates` replaces files that a power cut has damaged.
-    """
-    handle, temporary = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}-")
-    try:
-        with os.fdopen(handle, "wb") as file:
-            file.write(content)
-        Path(temporary).chmod(mode)
-        Path(temporary).replace(path)
-    except BaseException:
-        Path(temporary).unlink(missing_ok=True)
-        raise
+        write_atomically(destination.ca_key, source.ca_key.read_bytes(), mode=0o600)
+        write_atomically(destination.ca_file, source.ca_file.read_bytes(), mode=0o644)
 
 
 if __name__ == "__main__":

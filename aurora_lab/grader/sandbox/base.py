@@ -83,7 +83,7 @@ class SandboxJob:
     """The folders that it may write to. They must already belong to the sandbox's user."""
     private: Path
     """A folder for the sandbox's own files, hidden from the command."""
-    doors: Sequence[tuple[str, int]] = ()
+    listen_addresses: Sequence[tuple[str, int]] = ()
     """The region's addresses.
 
     If the sandbox has a private network, its init process listens on them and passes the listening sockets to the

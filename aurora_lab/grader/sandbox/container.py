@@ -65,7 +65,7 @@ class ContainerSandbox:
             "environment": dict(job.environment),
             "folder": str(job.folder),
             "uid": None,
-            "doors": [list(address) for address in job.doors],
+            "listen_addresses": [list(address) for address in job.listen_addresses],
             "bridge": str(job.bridge),
             "writable": [str(path) for path in job.writable],
             "limits": job.limits.as_dict(has_dedicated_user=False),

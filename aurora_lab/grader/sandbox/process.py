@@ -142,7 +142,9 @@ class ProcessSandbox:
             "writable": [str(path) for path in job.writable],
             "uid": uid,
             "gid": uid,
-            "doors": [list(address) for address in job.doors] if self._namespaces else [],
+            "listen_addresses": [list(address) for address in job.listen_addresses]
+            if self._namespaces
+            else [],
             "bridge": str(job.bridge),
             "limits": job.limits.as_dict(has_dedicated_user=self._user is not None),
         }

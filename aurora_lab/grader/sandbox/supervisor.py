@@ -71,9 +71,8 @@ def supervise(spec: Spec, grader_fd: int = 0, entry_point: EntryPoint | None = N
         _run_and_exit(lambda: _enter_sandbox(spec, grader_fd, entry_point))
     try:
         if spec["namespaces"]:
-            return _enforce_limits(
-                child, {**spec, "writable": []}, list, grader_fd
-            )  # the init process enforces the limits
+            # The init process enforces the limits.
+            return _enforce_limits(child, {**spec, "writable": []}, list, grader_fd)
         return _enforce_limits(child, spec, lambda: _descendant_pids(os.getpid()), grader_fd)
     finally:
         _kill_descendants(child, spec)
@@ -176,7 +175,7 @@ def _kill_user_processes(uid: int) -> int:
 
 def run_init(spec: Spec, entry_point: EntryPoint | None = None) -> int:
     """As the sandbox's init process, open the listeners, run the command and enforce the limits."""
-    grader = _open_listeners(spec["doors"], spec["bridge"]) if spec["doors"] else None
+    grader = _open_listeners(spec["listen_addresses"], spec["bridge"]) if spec["listen_addresses"] else None
     child = os.fork()
     if child == 0:
         _run_and_exit(lambda: _drop_privileges_and_exec(spec, entry_point))
@@ -202,7 +201,7 @@ def _open_listeners(addresses: list[list[Any]], bridge: str) -> socket.socket:
         listeners.append(listener)
     grader = socket.socket(socket.AF_UNIX)
     grader.connect(bridge)
-    socket.send_fds(grader, [b"doors"], [listener.fileno() for listener in listeners])
+    socket.send_fds(grader, [b"listeners"], [listener.fileno() for listener in listeners])
     grader.recv(1)
     for listener in listeners:
         listener.close()

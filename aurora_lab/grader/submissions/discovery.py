@@ -111,9 +111,8 @@ class _Collector:
                 if (current / name).is_symlink() and not _is_junk(name):
                     self._skip(str(current / name), "it is a link, which may point anywhere")
             if WORKSPACE_FOLDER in subfolders and REGION_FOLDER in subfolders:
-                subfolders[:] = [
-                    WORKSPACE_FOLDER
-                ]  # in a workshop home, only the workspace is the learner's work
+                # In a workshop home, only the workspace is the learner's work.
+                subfolders[:] = [WORKSPACE_FOLDER]
             subfolders[:] = sorted(
                 name
                 for name in subfolders

@@ -72,9 +72,8 @@ def compute_final_grades(
         for attempt in (*submission.earlier, *([submission.as_attempt()] if submission.results else [])):
             attempts_by_key[learners.learner_for(submission).key, attempt.lesson].append(attempt)
     for adjustment in adjustments.entries:
-        if (
-            adjustment.learner is not None and adjustment.points is not None
-        ):  # these points apply even without a submission
+        # These points apply even without a submission.
+        if adjustment.learner is not None and adjustment.points is not None:
             learners_by_key.setdefault(adjustment.learner.key, adjustment.learner)
             attempts_by_key[adjustment.learner.key, adjustment.lesson] += []
     grades = []

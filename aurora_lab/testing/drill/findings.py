@@ -56,11 +56,11 @@ class Limits:
 
 @dataclass
 class Outcome:
-    """The measurements and mistakes of one incident. The fields are those of the JSON report."""
+    """The measurements and mistakes of one incident. Each field is in the JSON report."""
 
     incident: str
     what: str
-    away: float = 0.0
+    downtime: float = 0.0
     """The longest time in which the database accepted no writes, in seconds."""
     gap: float = 0.0
     """The longest time in which the program wrote nothing, in seconds."""
@@ -97,7 +97,7 @@ class Outcome:
     engine: str = POSTGRESQL
     strikes: int = 1
     """The number of times that the incident was injected. The measurements are from the worst injection."""
-    mute: bool = False
+    hangs_connections: bool = False
     """Whether the incident left connections open but unresponsive."""
     errors_go_on: bool = False
     """Whether the program kept printing errors after the database had recovered."""
@@ -114,11 +114,11 @@ class Outcome:
 
     work_left: float = 1.0
     """The share of its throughput that the program has left, if some of its workers have stopped."""
-    alike: bool = False
+    has_indistinct_transactions: bool = False
     """Whether the program's transactions are too similar to detect duplicates."""
     waiting: int = 0
     """The number of connections that kept waiting for a vanished server while the program wrote on others."""
-    woke: bool = False
+    reported_closed_connections: bool = False
     """Whether the program printed an error when the drill closed its connections to a vanished server."""
     refusals_go_on: bool = False
     """Whether a reader still refused writes a while after the rest of the program had recovered."""
@@ -150,7 +150,7 @@ class Outcome:
     @property
     def recovery_delay(self) -> float:
         """The time by which the program recovered later than the database, in seconds."""
-        return max(0.0, self.gap - self.away)
+        return max(0.0, self.gap - self.downtime)
 
     @property
     def summary(self) -> str:
@@ -170,7 +170,7 @@ class Outcome:
             text = "It kept writing without a pause."
         if self.confirmed and not (self.unchecked or self.lost):
             text += " Nothing that it confirmed is missing."
-        if self.alike:
+        if self.has_indistinct_transactions:
             text += (
                 " Not checked: whether it stored a transaction twice. Apart from keys and times, its transactions "
                 "are too similar to recognize a retry."
@@ -190,7 +190,7 @@ class Outcome:
                 f" But {_describe_hung_requests(self)} Was anything still waiting for a response? If so, set a "
                 "timeout."
             )
-        elif self.woke and not self.last_line:
+        elif self.reported_closed_connections and not self.last_line:
             text += (
                 " But it printed its first error only when the drill closed the unresponsive connections. Was a "
                 "request waiting on one of them all that time? If so, set a timeout."
@@ -324,7 +324,7 @@ def _example_key_for_workers(outcome: Outcome) -> str:
 def _likely_hang_causes(outcome: Outcome) -> list[str]:
     """Return the causes that fit the outcome, most likely first, as the keys that `examples` defines."""
     # A timeout helps only if the server is unresponsive. One worker may wait for it while another prints errors.
-    timeout_causes = [examples.NO_TIMEOUT] if outcome.mute else []
+    timeout_causes = [examples.NO_TIMEOUT] if outcome.hangs_connections else []
     if outcome.errors_go_on:
         return [*timeout_causes, examples.KEEPS_BAD_CONNECTION]
     return (
@@ -336,8 +336,8 @@ def _likely_hang_causes(outcome: Outcome) -> list[str]:
 
 def _describe_hang(outcome: Outcome) -> str:
     database_state = "accepted writes the whole time"
-    if outcome.away >= NOTICEABLE_SECONDS:
-        database_state = f"recovered after {outcome.away:.1f} s"
+    if outcome.downtime >= NOTICEABLE_SECONDS:
+        database_state = f"recovered after {outcome.downtime:.1f} s"
     conclusion = "Then it resumed writing." if outcome.wrote_again else "Then the drill stopped waiting."
     if not outcome.wrote_again and any(outcome.transactions[-FINAL_BUCKETS:]):
         conclusion = "It had only just resumed writing when the drill stopped waiting."
@@ -487,13 +487,15 @@ MISTAKES = {
     "stopped reading": MistakeRule(
         lambda outcome, _: bool(outcome.unread),
         _describe_stopped_reads,
-        lambda outcome: examples.NO_TIMEOUT if outcome.mute else examples.KEEPS_BAD_CONNECTION,
+        lambda outcome: examples.NO_TIMEOUT if outcome.hangs_connections else examples.KEEPS_BAD_CONNECTION,
     ),
-    # A waiting connection (`waiting`) and a late error (`woke`) are both required, because each alone may be
+    # A waiting connection and a late error are both required, because each alone may be
     # harmless: a connection may just be slow to close, or the error may come from an idle connection.
     "waits in part": MistakeRule(
         lambda outcome, limits: (
-            outcome.waiting > 0 and outcome.woke and _has_recovered_in_time(outcome, limits)
+            outcome.waiting > 0
+            and outcome.reported_closed_connections
+            and _has_recovered_in_time(outcome, limits)
         ),
         _describe_partial_hang,
         lambda _outcome: examples.NO_TIMEOUT,

@@ -17,6 +17,13 @@ SPARKLINE_LEVELS = " ▁▂▃▄▅▆▇█"
 EMPTY_BUCKET = "·"
 MAX_BUCKETS = 60
 NOT_APPLICABLE = "-"
+JSON_NAMES = {
+    "downtime": "away",
+    "hangs_connections": "mute",
+    "reported_closed_connections": "woke",
+    "has_indistinct_transactions": "alike",
+}
+"""The fields of `Outcome` that have another name in the JSON report, whose names must not change."""
 
 
 def format_sparkline(transactions: Sequence[int]) -> str:
@@ -35,7 +42,7 @@ def _format_lost_count(outcome: Outcome) -> str:
 
 
 def _format_duplicate_count(outcome: Outcome) -> str:
-    if outcome.alike and not outcome.twice:
+    if outcome.has_indistinct_transactions and not outcome.twice:
         return "not checked"
     return str(outcome.twice) if outcome.twice or outcome.unanswered else NOT_APPLICABLE
 
@@ -61,7 +68,7 @@ def print_report(outcomes: Sequence[Outcome], console: Console, *, examples: boo
         table.add_row(
             f"[{'red' if outcome.mistakes else 'green'}]{'✗' if outcome.mistakes else '✓'}[/] {outcome.incident}",
             *([f"{outcome.injections_survived} of {outcome.strikes}"] if has_repeats else []),
-            f"{outcome.away:.1f} s",
+            f"{outcome.downtime:.1f} s",
             recovery_time,
             _format_lost_count(outcome),
             _format_duplicate_count(outcome),
@@ -78,7 +85,7 @@ def print_report(outcomes: Sequence[Outcome], console: Console, *, examples: boo
 def build_json_report(outcomes: Sequence[Outcome], seed: int) -> dict[str, Any]:
     incidents = [
         {
-            **asdict(outcome),
+            **{JSON_NAMES.get(name, name): value for name, value in asdict(outcome).items()},
             "delay": outcome.recovery_delay,
             "held": outcome.injections_survived,
             "passed": outcome.passed,

@@ -91,7 +91,7 @@ def _merge_outcomes(outcomes: Sequence[Outcome]) -> Outcome:
     # Compare the session count before the first injection with the count after the last. A pool may shrink briefly,
     # but workers that have exited stay missing.
     worst.sessions_before, worst.sessions_after = outcomes[0].sessions_before, outcomes[-1].sessions_after
-    worst.alike = any(outcome.alike for outcome in outcomes)
+    worst.has_indistinct_transactions = any(outcome.has_indistinct_transactions for outcome in outcomes)
     worst.unchecked = sorted({table for outcome in outcomes for table in outcome.unchecked})
     return worst
 
@@ -241,7 +241,7 @@ class Drill:
             pace=write_interval,
             driver=driver,
             engine=cluster.engine,
-            mute=incident.hangs_connections,
+            hangs_connections=incident.hangs_connections,
         )
         count_refusals, baseline_output = (
             recorder.start_refusal_counter(),
@@ -291,14 +291,14 @@ class Drill:
         outcome.still_refused = outcome.refused_writes > 0 and count_later_refusals()[0] > 0
         cluster.wait_until_healthy()
         if incident.hangs_connections:
-            outcome.woke = wait_until(
+            outcome.reported_closed_connections = wait_until(
                 lambda: last_new_error(program.recent_output(undone_at), baseline_output),
                 STEADY_SECONDS if outcome.waiting else 0,
             )
         if outcome.exit_code is not None:  # it may have exited long before the database recovered
             wait_until(lambda: probe.last_success > end, READY_TIMEOUT_SECONDS)
             end = next((at for at in probe.success_times if at > end), end)
-        outcome.away = probe.longest_downtime(begin, end)
+        outcome.downtime = probe.longest_downtime(begin, end)
         self._analyze_writes(outcome, context, baseline_start, recovered_at, end)
         if outcome.unread:
             outcome.unread = (
@@ -345,7 +345,10 @@ class Drill:
             )
             for item in self._contexts[-2:]
         ]
-        outcome.twice, outcome.alike = max(item or 0 for item in duplicate_counts), None in duplicate_counts
+        outcome.twice, outcome.has_indistinct_transactions = (
+            max(item or 0 for item in duplicate_counts),
+            None in duplicate_counts,
+        )
         if not self._history_table:
             self._lost_write_detector.records_pruned = recorder.prune_records()
 
@@ -358,9 +361,8 @@ class Drill:
             self._program.stop()
             self._start_program(probe)
         baseline_start, write_interval = time.time(), self._measure_write_interval(probe)
-        if (
-            write_interval is not None and write_interval > STEADY_SECONDS
-        ):  # it may only have paused during start-up
+        # It may only have paused during start-up.
+        if write_interval is not None and write_interval > STEADY_SECONDS:
             second_interval = self._measure_write_interval(probe)
             write_interval = second_interval and min(write_interval, second_interval)
         time.sleep(self._rng.random())

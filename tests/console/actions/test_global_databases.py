@@ -13,9 +13,8 @@ from support.fakes.rds_instances import FakeRdsRegion
 def test_add_region_creates_the_global_database_and_a_secondary_cluster(
     console_client: ConsoleClient, fake_lab: FakeRdsRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(
-        ReplicationLinks, "is_streaming", lambda *_: True
-    )  # fake servers have no WAL receiver
+    # Fake servers have no WAL receiver.
+    monkeypatch.setattr(ReplicationLinks, "is_streaming", lambda *_: True)
     fake_lab.create_cluster("shop")
     other = open_other_region(fake_lab)
     other.stop_controllers()

@@ -63,9 +63,8 @@ def test_incident_stops_sales_until_reports_remedy_fixes_it(shop: Shop, name: st
     eventually(shop.is_selling, "all sellers are making sales", TIMEOUT_SECONDS)
     with incident.inject(shop, program):
         eventually(lambda: not shop.is_selling(), "a seller has stopped making sales", TIMEOUT_SECONDS)
-        before = collateral_damage.capture_baseline(
-            shop
-        )  # By now, the sellers have seen any errors from the end of the previous incident.
+        # By now, the sellers have seen any errors from the end of the previous incident.
+        before = collateral_damage.capture_baseline(shop)
         # The remedy's first command either contains the culprit's name or prints it.
         eventually(
             lambda: program in first + run_in_shell(shop, first),

@@ -263,7 +263,7 @@ def test_hostile_names_are_escaped_and_long_ones_truncated() -> None:
 def test_frames_report_region_outage_and_recovery_once() -> None:
     frames = FrameSequence(region_state(cluster()))
     away = frames.advance(None, NOW)
-    assert away.state == "away"
+    assert away.state == "unreachable"
     assert "hasn't responded since 03:04:05" in away.status_line
     assert frames.advance(None, NOW) is away
     back = frames.advance(region_state(cluster()), NOW)
@@ -284,7 +284,7 @@ def test_events_and_connections_are_collapsed_below_picture() -> None:
     assert events.startswith("<summary>Events</summary>")
     assert "w: DB instance restarted." in events
     assert "through the reader endpoint of c to r1" in connections
-    assert [title for title, _ in frame.to_widget_state()["lately"]] == ["Events", "Recent connections"]
+    assert [title for title, _ in frame.to_widget_state()["activity"]] == ["Events", "Recent connections"]
 
 
 def test_mime_bundle_has_svg_image_with_alt_text_and_plain_text() -> None:

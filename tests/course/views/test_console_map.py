@@ -68,7 +68,7 @@ def test_frames_list_changes_of_their_own_region(console: FlaskClient, states: d
     console.get(FRAME)
     assert "cluster far" in console.get("/eu-west-1/map/frame").json["svg"]
     states["us-west-2"] = region_state("available")
-    [change] = console.get(FRAME).json["said"]
+    [change] = console.get(FRAME).json["changes"]
     assert change.endswith("cluster shop is available.")
 
 
@@ -78,7 +78,7 @@ def test_changes_that_nobody_watched_are_not_listed(
     console.get(FRAME)
     states["us-west-2"] = region_state("available")
     monkeypatch.setattr(console_map, "MAX_POLL_GAP_SECONDS", 0)
-    assert console.get(FRAME).json["said"] == []
+    assert console.get(FRAME).json["changes"] == []
 
 
 def test_stopped_region_keeps_last_map_or_says_how_to_start(
@@ -87,6 +87,6 @@ def test_stopped_region_keeps_last_map_or_says_how_to_start(
     console.get(FRAME)
     states.clear()
     frame = console.get(FRAME).json
-    assert (frame["state"], "cluster shop" in frame["svg"]) == ("away", True)
+    assert (frame["state"], "cluster shop" in frame["svg"]) == ("unreachable", True)
     response = console.get("/eu-west-1/map/frame")
     assert (response.status_code, response.json) == (503, {"message": NOT_RUNNING_MESSAGE})

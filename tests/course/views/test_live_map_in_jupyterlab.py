@@ -46,7 +46,7 @@ def test_map_follows_failover_while_cell_runs_and_is_saved_as_picture(lesson_pag
     expect(picture.locator("path.al-writer[data-to=shop-1]")).to_have_count(1)
     expect(picture.locator("path.al-reader[data-to=shop-2]")).to_have_count(1)
     expect_output(scratch, "made")
-    events = live.locator(".aurora-lab-map-lately details").first
+    events = live.locator(".aurora-lab-map-activity details").first
     expect(events.locator("pre")).to_be_hidden()
     events.locator("summary").click()
 

@@ -120,7 +120,7 @@ def test_map_updates_while_cell_runs_and_freezes_when_newer_map_opens(
     frontend.wait_until(
         lambda: expected in frontend.widget_states[map_id]["words"], "the failover is on the map"
     )
-    changes = " ".join(frontend.widget_states[map_id]["said"])
+    changes = " ".join(frontend.widget_states[map_id]["changes"])
     assert f"{reader} is now the writer" in changes
     assert frontend.running_cells, "the cell must still be running"
 
@@ -150,7 +150,9 @@ def test_map_sends_no_updates_while_region_is_stopped_and_resumes_after(
     )
     try:
         client.stop_region(region.home)
-        frontend.wait_until(lambda: frontend.widget_states[map_id]["state"] == "away", "the region is gone")
+        frontend.wait_until(
+            lambda: frontend.widget_states[map_id]["state"] == "unreachable", "the region is gone"
+        )
         count_before = frontend.update_count
         frontend.run("import threading, time; time.sleep(1.5)")
         frontend.wait_until(

@@ -36,7 +36,7 @@ def frame(lag: int, extra: str = "", width: int = 3) -> dict[str, Any]:
         f"<svg viewBox='0 0 9 9' style=\"--al-ink:red\"><g><title>a &amp; b, {lag} ms</title>"
         f"<rect width='{width}' data-id='it&#x27;s'/><text x='1'>&lt;{lag}&gt; ms</text></g>{extra}</svg>"
     )
-    return {"svg": svg, "words": f"{lag} ms", "state": "live", "note": "", "said": [], "lately": []}
+    return {"svg": svg, "words": f"{lag} ms", "state": "live", "note": "", "changes": [], "activity": []}
 
 
 @pytest.fixture

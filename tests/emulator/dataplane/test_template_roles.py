@@ -84,9 +84,8 @@ def test_rds_superuser_has_same_role_memberships_as_on_aurora(shared_cluster: Da
     ],
 )
 def test_master_user_is_denied_superuser_statement(shared_cluster: DataPlaneCluster, statement: str) -> None:
-    with shared_cluster.plane.connect(
-        shared_cluster.one.resource_id
-    ):  # an admin session for pg_terminate_backend to target
+    # An admin session for pg_terminate_backend to target.
+    with shared_cluster.plane.connect(shared_cluster.one.resource_id):
         for text in statement.split("; ")[:-1]:
             shared_cluster.query(shared_cluster.one, text)
         error = shared_cluster.expect_error(shared_cluster.one, statement.rsplit("; ", maxsplit=1)[-1])

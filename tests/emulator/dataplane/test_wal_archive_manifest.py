@@ -20,9 +20,8 @@ def test_base_backup_paths_follow_moved_home(
     before, after, backup = tmp_path / "before", tmp_path / "after", "s3/backups/one"
     for relative_path in ("template/17.10-abc/data", f"{backup}/bases/d1"):
         (before / relative_path / "global").mkdir(parents=True)
-        (before / relative_path / "global" / "pg_control").write_bytes(
-            bytes(8)
-        )  # marks a folder as a base backup
+        # Marks a folder as a base backup.
+        (before / relative_path / "global" / "pg_control").write_bytes(bytes(8))
         archive = BackupArchive(embedded_cluster_factory.runtime, before / backup)
         archive.replace_bases(BaseBackup(str(before / relative_path), "", "", 0.0))
         before.rename(after)

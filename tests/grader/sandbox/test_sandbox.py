@@ -148,7 +148,7 @@ def test_sandbox_reaches_region_and_isolates_user_files_and_ports_by_level(
             sandbox,
             folder,
             *command,
-            doors=[("127.0.0.1", region.port)],
+            listen_addresses=[("127.0.0.1", region.port)],
             bridge=bridge.path if bridge else None,
         )
         if bridge:
@@ -223,7 +223,7 @@ def test_bridge_on_all_interfaces_forwards_only_to_region_endpoints(sandbox: San
             str(other.port),
         ]
         with closing(NetworkBridge(folder / "b", addresses, lambda: [("127.0.0.1", region.port)])) as bridge:
-            job = make_job(sandbox, folder, *command, doors=addresses, bridge=bridge.path)
+            job = make_job(sandbox, folder, *command, listen_addresses=addresses, bridge=bridge.path)
             kernel = sandbox.start(replace(job, writable=(*job.writable, bridge.path)))
             try:
                 eventually(lambda: not kernel.is_alive(), "the probe has exited")
@@ -240,7 +240,7 @@ def test_sandboxed_process_exits_when_bridge_to_grader_closes(sandbox: Sandbox, 
     with closing(GreetingServer("region")) as region:
         bridge = NetworkBridge(folder / "b", [("127.0.0.1", region.port)])
         addresses = [("127.0.0.1", region.port)]
-        job = make_job(sandbox, folder, "/bin/sleep", "600", doors=addresses, bridge=bridge.path)
+        job = make_job(sandbox, folder, "/bin/sleep", "600", listen_addresses=addresses, bridge=bridge.path)
         kernel = sandbox.start(replace(job, writable=(*job.writable, bridge.path)))
         try:
             eventually(lambda: len(bridge._open_sockets) == 2, "the bridge is connected")

@@ -29,9 +29,8 @@ def fake_region() -> Iterator[Home]:
     """Serve a region with fake servers. Only one can run at a time, because moto's state is global."""
     get_backend = importlib.import_module("moto.backends").get_backend
     with (
-        patch.dict(
-            os.environ, MOTO_EC2_LOAD_DEFAULT_AMIS="false"
-        ),  # they take most of the time that EC2 needs to load
+        # They take most of the time that EC2 needs to load.
+        patch.dict(os.environ, MOTO_EC2_LOAD_DEFAULT_AMIS="false"),
         TemporaryDirectory() as folder,
         start_fake_rds_region(Path(folder)) as region,
     ):

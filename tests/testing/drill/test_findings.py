@@ -8,7 +8,7 @@ from aurora_lab.testing.drill.findings import MISTAKES, Limits, Outcome, last_ne
 
 
 def evaluated_outcome(**observations: object) -> Outcome:
-    outcome = Outcome("failover", "the writer failed over", away=1.0, gap=1.2, **observations)
+    outcome = Outcome("failover", "the writer failed over", downtime=1.0, gap=1.2, **observations)
     record_mistakes(outcome, Limits())
     return outcome
 
@@ -25,10 +25,10 @@ def evaluated_outcome(**observations: object) -> Outcome:
         ({"silent": ["orders"]}, ["stopped in part"]),
         ({"unread": ["orders"]}, ["stopped reading"]),
         ({"work_left": 0.5}, ["lost workers"]),
-        ({"alike": True}, []),
+        ({"has_indistinct_transactions": True}, []),
         ({"waiting": 1}, []),
-        ({"woke": True}, []),
-        ({"waiting": 1, "woke": True}, ["waits in part"]),
+        ({"reported_closed_connections": True}, []),
+        ({"waiting": 1, "reported_closed_connections": True}, ["waits in part"]),
         ({"lost": ["orders 7"]}, ["confirms too early"]),
         ({"twice": 1, "lost": ["orders 7"]}, ["confirms too early", "stores twice"]),
     ],

@@ -41,7 +41,7 @@ READ_ONLY = "cannot execute INSERT in a read-only transaction"
 
 def report_text(**observations: Any) -> str:
     """Return the summary and code examples for an incident with these observations."""
-    outcome = Outcome("failover", "…", **{"away": 1.0, "gap": 1.2, "driver": "psycopg", **observations})
+    outcome = Outcome("failover", "…", **{"downtime": 1.0, "gap": 1.2, "driver": "psycopg", **observations})
     record_mistakes(outcome, Limits())
     return "\n".join([outcome.summary, *outcome.examples])
 
@@ -123,7 +123,9 @@ def test_advice_for_hang_depends_on_printed_errors(
         last_new_error([line for _, line in lines], BASELINE_ERRORS),
         has_recurring_errors(lines, BASELINE_ERRORS, now=8.0),
     )
-    text = report_text(gap=8.0, wrote_again=False, mute=mute, last_line=last_error, errors_go_on=is_recurring)
+    text = report_text(
+        gap=8.0, wrote_again=False, hangs_connections=mute, last_line=last_error, errors_go_on=is_recurring
+    )
     assert [each for each in (TIMEOUT_ADVICE, CLOSE_ADVICE, PAUSE_ADVICE) if each in text] == advice
     assert ("--gap" in text) == (advice == [PAUSE_ADVICE])
 
@@ -230,5 +232,5 @@ def test_code_example_matches_detected_driver_or_is_omitted(loaded: str, engine:
 
 def test_summary_omits_database_recovery_if_there_was_no_downtime() -> None:
     assert "recovered after" not in report_text(
-        away=0.1, gap=8.0, wrote_again=False, last_line=CONNECTION_CLOSED, errors_go_on=True
+        downtime=0.1, gap=8.0, wrote_again=False, last_line=CONNECTION_CLOSED, errors_go_on=True
     )

@@ -10,7 +10,7 @@ from aurora_lab.testing.drill.findings import Limits, Outcome, record_mistakes
 
 def test_junit_report_is_valid_xml_despite_control_characters_in_output() -> None:
     outcome = Outcome(
-        "failover", "…", away=1.0, gap=1.2, exit_code=1, last_line="\x1b[31m<Error> & \x00 more\x1b[0m"
+        "failover", "…", downtime=1.0, gap=1.2, exit_code=1, last_line="\x1b[31m<Error> & \x00 more\x1b[0m"
     )
     record_mistakes(outcome, Limits())
     (failure,) = ElementTree.fromstring(report.build_junit_report([outcome], 1)).iter("failure")

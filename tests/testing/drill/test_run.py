@@ -367,7 +367,7 @@ def test_injections_repeat_while_number_of_writing_sessions_drops(
     while needs_another_injection(outcomes, requested):
         before, after = session_counts[len(outcomes)], session_counts[len(outcomes) + 1]
         outcomes.append(
-            Outcome("failover", "…", away=1.0, gap=1.2, sessions_before=before, sessions_after=after)
+            Outcome("failover", "…", downtime=1.0, gap=1.2, sessions_before=before, sessions_after=after)
         )
         record_mistakes(outcomes[-1], Limits())
     assert len(outcomes) == expected

@@ -128,11 +128,12 @@ def _finish_resuming(controller: ClusterController, available: list[Instance]) -
 
 def _resume_requested(controller: ClusterController, cluster: Cluster, available: list[Instance]) -> bool:
     paused_instances = controller.region.paused_instances
+    # This includes instances that are still pausing, since a client is waiting.
     requested = [
         item
         for item in available
         if is_paused(item) and paused_instances.is_resume_requested(item["DBInstanceIdentifier"])
-    ]  # This includes instances that are still pausing, since a client is waiting.
+    ]
     if not requested:
         return False
     group = [item for item in available if _is_in_writer_group(cluster, item)]

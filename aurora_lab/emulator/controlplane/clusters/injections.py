@@ -153,7 +153,8 @@ class FaultInjector:
         except (
             FileNotFoundError,
             ValueError,
-        ):  # The session has given up, or a power cut has truncated the file.
+        ):
+            # The session has given up, or a power cut has truncated the file.
             return
         percentage, seconds, targets = params["percentage"], params["seconds"], params["targets"]
         active.update(dict.fromkeys(targets, InjectedFault(percentage, time() + seconds, params["delay_ms"])))

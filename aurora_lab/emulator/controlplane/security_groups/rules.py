@@ -158,9 +158,8 @@ def _host_address(cidr_block: str, host_number: int) -> str:
 
 
 def _covers_port(rule: Mapping[str, Any], port: int) -> bool:
-    protocol = normalize_protocol(
-        rule["ip_protocol"]
-    )  # Older releases stored a modified rule as it was sent.
+    # Older releases stored a modified rule as it was sent.
+    protocol = normalize_protocol(rule["ip_protocol"])
     return bool(protocol == "-1" or (protocol == "tcp" and rule["from_port"] <= port <= rule["to_port"]))
 
 

@@ -213,8 +213,3 @@ def _read_varint(body: BytesIO) -> int:
     first = body.read(1)[0]
     extra_bytes = (~first & (first + 1)).bit_length() - 1
     return int.from_bytes(bytes([first]) + body.read(extra_bytes), "little") >> min(extra_bytes + 1, 8)
-
-
-def find_offset_after(file: Path, until: float) -> int | None:
-    """Return the offset of the first transaction committed after `until`, or None if there is none."""
-    return next((offset for offset, committed_at in read_commit_times(file) if committed_at > until), None)

@@ -54,9 +54,8 @@ def test_secondary_replicates_reports_lag_and_rejects_writes(lab: LocalRegion) -
     assert lab.query(database.writer, status) == [(OTHER_REGION, False), (HOME_REGION, True)]
     with pytest.raises(ClientError, match="scoped to a valid Region"):
         database.rds("mars-1").describe_db_clusters()
-    assert (
-        database.rds("us-east-1").describe_db_clusters()["DBClusters"] == []
-    )  # most tutorials use us-east-1, so that Region must work
+    # Most tutorials use us-east-1, so that Region must work.
+    assert database.rds("us-east-1").describe_db_clusters()["DBClusters"] == []
 
 
 @pytest.mark.slow

@@ -31,9 +31,8 @@ def test_duplicate_proxy_documents_from_switchover_are_merged_on_open(tmp_path: 
             for name in ("door", "till"):  # the `prx-…` keys sort after `door` and before `till`
                 region.store.put(PROXY, f"prx-{name}", proxy_document(name, "blue"))
                 region.store.put(PROXY, name, proxy_document(name, green))
-            region.store.put(
-                PROXY, "gone", proxy_document("gone", green)
-            )  # a duplicate whose proxy has been deleted
+            # A duplicate whose proxy has been deleted.
+            region.store.put(PROXY, "gone", proxy_document("gone", green))
     with start_fake_region(tmp_path, region.planes) as region:
         targets = {item["DBProxyName"]: item["_lab"]["target"] for item in region.store.all(PROXY)}
         assert targets == {"door": green, "till": green}

@@ -99,9 +99,8 @@ def assert_recovered(region: LocalRegion, workload: Workload, label: str) -> Non
     in_recovery = region.query_with_retry(
         instance_host(region, workload.replica), "SELECT pg_is_in_recovery()"
     )
-    if (
-        workload.promoted or not workload.promotion_requested
-    ):  # An unacknowledged promotion may have either outcome.
+    # An unacknowledged promotion may have either outcome.
+    if workload.promoted or not workload.promotion_requested:
         assert in_recovery == [(not workload.promoted,)], label
 
 

@@ -198,11 +198,12 @@ def test_disruptive_modifications_stay_pending_until_apply_immediately(region: F
         ({"BackupRetentionPeriod": 0}, "BackupRetentionPeriod", 0),
         ({"DBInstanceClass": "db.t4g.small"}, "DBInstanceClass", "db.t4g.small"),
         ({"NewDBInstanceIdentifier": "other"}, "DBInstanceIdentifier", "other"),
+        # Rounded up to an increase of 10% (API reference).
         (
             {"AllocatedStorage": 21},
             "AllocatedStorage",
             22,
-        ),  # Rounded up to an increase of 10% (API reference).
+        ),
     ):
         instance = region.rds("ModifyDBInstance", DBInstanceIdentifier="pg", **params)["DBInstance"]
         assert instance["PendingModifiedValues"][name] == value

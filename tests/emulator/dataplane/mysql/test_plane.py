@@ -130,9 +130,8 @@ def test_point_in_time_restore_works_with_and_without_hard_links(
         mysql_cluster.query(mysql_cluster.one, INSERT_SQL)
         mysql_cluster.plane.backup.archive_commits(None)
         if has_hard_links and number == 2:
-            mysql_cluster.plane.backup.create_base_backup(
-                mysql_cluster.one.name
-            )  # This base backup has the rows so far. Later rows are replayed from the binlog.
+            # This base backup has the rows so far. Later rows are replayed from the binlog.
+            mysql_cluster.plane.backup.create_base_backup(mysql_cluster.one.name)
     before = time.time()
     mysql_cluster.query(mysql_cluster.one, "DELETE FROM acknowledged")
     past_image, latest_image = (
@@ -176,10 +175,11 @@ def test_backtrack_moves_volume_back_and_forward_within_backup_window(mysql_clus
         mysql_cluster.plane.backtrack(earliest - 1.0, MASTER)
     assert mysql_cluster.query_value(mysql_cluster.one, COUNT_SQL) == 2
     mysql_cluster.query(mysql_cluster.one, "DROP DATABASE shop")
+    # `earliest` is a time before the first instance started.
     for moment, databases in (
         (time.time(), []),
         (earliest, [("shop",)]),
-    ):  # `earliest` is a time before the first instance started.
+    ):
         mysql_cluster.plane.backtrack(moment, MASTER, DATABASE)
         mysql_cluster.plane.start_writer(mysql_cluster.one)
         assert (
@@ -499,7 +499,6 @@ def test_truncated_binlog_is_read_up_to_last_complete_event(
     torn = tmp_path / "binlog.000001"
     torn.write_bytes(newest.read_bytes()[: commits[-1][0] + 30])
     assert list(binlog.read_commit_times(torn)) == commits[:-1]
-    assert binlog.find_offset_after(newest, commits[-2][1]) == commits[-1][0]
 
 
 def test_new_volume_has_marker_that_suppresses_strict_mode_notice(shared_mysql_cluster: MySqlCluster) -> None:

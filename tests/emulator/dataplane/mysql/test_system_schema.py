@@ -103,9 +103,8 @@ def test_master_user_auth_plugin_and_tls_requirement_match_aws_guide(default_clu
     run(default_cluster, f"ALTER USER {MASTER.username} IDENTIFIED WITH sha256_password BY 'another'")
     default_cluster.plane.set_password(default_cluster.one.resource_id, MASTER.username, MASTER.password)
     assert run(default_cluster, plugin_sql) == expected
-    default_cluster.plane.start_reader(
-        default_cluster.two, default_cluster.one
-    )  # returns once the reader has the new password
+    # Returns once the reader has the new password.
+    default_cluster.plane.start_reader(default_cluster.two, default_cluster.one)
     if GUIDE["variables"][cluster_major_version(default_cluster)]["require_secure_transport"] == "ON":
         with pytest.raises(pymysql.MySQLError, match="3159"):
             default_cluster.connect(default_cluster.one, ssl_disabled=True)

@@ -184,9 +184,8 @@ def _load_upload(version: Any, record: Document, path: Path) -> Any:
     upload: Any = models.FakeMultipart(version.name, version.metadata, **owner)
     upload.id, upload.completed_part_sizes = record["UploadId"], record["PartSizes"]
     upload.partlist = list(range(1, len(record["PartSizes"]) + 1))
-    if not hasattr(
-        upload, "get_part_range"
-    ):  # Older versions of moto serve a part from an object of its own.
+    # Older versions of moto serve a part from an object of its own.
+    if not hasattr(upload, "get_part_range"):
         start = 0
         for number, size in enumerate(record["PartSizes"], 1):
             part = upload.set_part(number, b"")
