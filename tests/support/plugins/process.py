@@ -16,9 +16,7 @@ from hypothesis import HealthCheck, settings
 from support import TESTS_FOLDER
 from support.live.region import remove_template
 from support.plugins import caching, precompile
-
-DEFAULT_TIMEOUT_SECONDS = 300
-"""The time limit of a test that has no `timeout` mark."""
+from support.plugins.scheduling import DEFAULT_TIMEOUT_SECONDS
 
 # On a busy machine, generating inputs is slow even if the strategies are fine.
 settings.register_profile(

@@ -21,7 +21,9 @@ from support import ROOT, TESTS_FOLDER
 
 DURATIONS_FILE = TESTS_FOLDER / "durations.json"
 """Seconds by test id, for the slow tests and for others that take a second or more."""
-NEW_SLOW_TEST_SECONDS, QUICK_TEST_SECONDS = 20, 0.1
+QUICK_TEST_SECONDS = 0.1
+DEFAULT_TIMEOUT_SECONDS = 300
+"""The time limit of a test that has no `timeout` mark."""
 SEPARATE_UNIT_SECONDS = 30
 """A test that takes this long gains little from the servers that its file shares."""
 
@@ -56,8 +58,13 @@ def recorded_durations() -> dict[str, int]:
 
 
 def expected_seconds(item: pytest.Item) -> float:
-    default = NEW_SLOW_TEST_SECONDS if item.get_closest_marker("slow") else QUICK_TEST_SECONDS
-    return recorded_durations().get(item.nodeid, default)
+    """Return the recorded duration. A slow test that has none counts as a tenth of its timeout."""
+    if item.nodeid in recorded_durations():
+        return recorded_durations()[item.nodeid]
+    if not item.get_closest_marker("slow"):
+        return QUICK_TEST_SECONDS
+    timeout = item.get_closest_marker("timeout")
+    return (timeout.args[0] if timeout else DEFAULT_TIMEOUT_SECONDS) / 10
 
 
 def work_unit(nodeid: str) -> str:
