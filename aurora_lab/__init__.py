@@ -12,10 +12,11 @@ if sys.argv[:1] and (sys.argv[0].endswith("aurora-lab") or "aurora_lab.cli" in g
     if _signal.getsignal(_signal.SIGINT) is _signal.default_int_handler:
         _signal.signal(_signal.SIGINT, _signal.SIG_DFL)
 
-from typing import TYPE_CHECKING
+from aurora_lab.compat import hook as _hook
 
-from aurora_lab import moved as moved
+_hook.install()
 
+TYPE_CHECKING = False  # importing `typing` would slow down every process that imports the package
 if TYPE_CHECKING:
     from aurora_lab.course.lab import Lab
 

@@ -24,8 +24,6 @@ from contextlib import contextmanager
 from enum import Enum, auto
 from pathlib import Path
 
-from aurora_lab.moved import keep_old_names
-
 AWS_REDIRECT_VARIABLES = (
     "AWS_PROFILE",
     "AWS_DEFAULT_PROFILE",
@@ -279,6 +277,3 @@ def _dotfile_overrides(environ: Mapping[str, str]) -> dict[str, str]:
         if os.path.exists(libpq_folder / file):  # noqa: PTH110 - pathlib raises for an inaccessible folder
             settings[name] = MISSING_FILE
     return settings
-
-
-keep_old_names(__name__, using="use_environment")

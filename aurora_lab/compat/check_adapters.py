@@ -73,6 +73,11 @@ class CheckCall:
         return self.common.require_cluster(self.region, self.lesson.CLUSTER)
 
 
+def variable_name(evidence: Mapping[str, Any], name: str, old_name: str) -> str:
+    """Return `name`, unless the notebook has only `old_name`. Instructors' checks may import it from `..common`."""
+    return old_name if evidence.get(name) is None and evidence.get(old_name) is not None else name
+
+
 def allow_cluster_endpoint(call: CheckCall) -> Any:
     """Old notebooks have no `reader_endpoint`, and query the cluster endpoint."""
     try:

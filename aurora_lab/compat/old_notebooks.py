@@ -130,7 +130,7 @@ def _rename_variables(call: CheckCall, difference: Difference) -> dict[str, str]
 
 def _rename_keys(call: CheckCall, difference: Difference) -> dict[str, str]:
     """Give the keys of dictionaries their current names. Return the old name of each one that was renamed."""
-    old_names = {}
+    old_names: dict[str, str] = {}
     for variable, keys in difference.renamed_keys.items():
         with suppress(call.common.Mistake):  # the check reports a value that isn't a dictionary
             value = call.common.read_dict(call.evidence, variable)

@@ -32,9 +32,9 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
+from aurora_lab.compat.hook import register_checks_package
 from aurora_lab.compat.old_notebooks import accept_old_notebooks
 from aurora_lab.course.places import SHARED_CHECKS_FILES, CourseError
-from aurora_lab.moved import old_names
 
 Evidence = Mapping[str, Any]
 """JSON values from the notebook, by the name of the variable or answer."""
@@ -215,7 +215,6 @@ def need_lines(evidence: Evidence, name: str) -> list[str]:
     return [line.strip() for line in lines if line.strip()]
 
 
-@old_names(begin="setup_cell", mysql="needs_mysql")
 @dataclass(frozen=True, slots=True)
 class Lesson:
     """The exercises of one lesson, in order."""
@@ -279,6 +278,7 @@ def _import_check_file(path: Path, checks: Path) -> ModuleType:
         package_spec = importlib.machinery.ModuleSpec(package, None, is_package=True)
         package_spec.submodule_search_locations = [str(checks)]
         sys.modules[package] = importlib.util.module_from_spec(package_spec)
+        register_checks_package(package)
     name = ".".join([package, *path.relative_to(checks).with_suffix("").parts])
     spec = importlib.util.spec_from_file_location(name, path, loader=_NoBytecodeLoader(name, str(path)))
     if spec is None or spec.loader is None:

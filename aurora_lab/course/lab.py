@@ -56,7 +56,6 @@ from aurora_lab.course.views.log_positions import knows_log_positions, without_l
 from aurora_lab.course.views.text_map import LiveState
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
-from aurora_lab.moved import old_names
 
 if TYPE_CHECKING:
     from aurora_lab.course.views.cluster_bill import ClusterBill
@@ -112,7 +111,6 @@ def _card_instead_of_error(method: LabMethod) -> LabMethod:
     return wrapper
 
 
-@old_names(follow="track_evidence", notice="record_evidence")
 class Lab(LabHelpers, MySqlHelpers):
     """The API of one kernel. `from aurora_lab import lab` creates the only instance."""
 
@@ -526,9 +524,8 @@ class Lab(LabHelpers, MySqlHelpers):
             rows.append(("Why", verdict["explanation"]))
         if self._last_error:
             rows.append(("Your last cell", self._last_error))
-        if (
-            self._namespace() and "boto3" not in self._namespace()
-        ):  # every lesson imports boto3 in its first cell
+        # Every lesson imports boto3 in its first cell.
+        if self._namespace() and "boto3" not in self._namespace():
             rows.append(
                 (
                     "Restarted?",

@@ -32,7 +32,6 @@ from aurora_lab.emulator.client.metering import (
     measure_cluster_usage,
 )
 from aurora_lab.emulator.endpoints.names import EndpointKind, dsql_endpoint, parse_host_name
-from aurora_lab.moved import old_names
 
 Document = dict[str, Any]
 Row = tuple[Any, ...]
@@ -87,18 +86,6 @@ class Connection:
     """The instance that the host name resolved to at that time."""
 
 
-@old_names(
-    ask="query",
-    ask_dsql="query_dsql",
-    changes="resources_in_transition",
-    closed="security_group_problems",
-    metered="metered_usage",
-    new_name="find_renamed_cluster",
-    of="from_home",
-    signs_in="can_log_in_to_mysql",
-    there="in_region",
-    warm="warm_up",
-)
 class RegionView:
     """Reads the region of one home. Methods raise RegionGoneError if the region does not answer."""
 

@@ -21,12 +21,18 @@ from typing import Any
 
 import pytest
 
+from aurora_lab.compat import hook
 from aurora_lab.grader.stash_keys import HAS_RESULT_KEY, POSITION_KEY, REPORT_KEY
 
 NBVAL_CELL_TIMEOUT_SECONDS, CELL_TIMEOUT_SECONDS = 2000, 30
 """The default cell timeouts of nbval and of the grader."""
 CHECKS_PATH_PATTERN = re.compile(r"/checks/lesson_(\d\d)\b")
 HAS_NBVAL_LESSONS_KEY = pytest.StashKey[bool]()
+
+
+def pytest_load_initial_conftests() -> None:
+    """If the package was imported before pytest started, pytest's import hook now precedes ours, and hides it."""
+    hook.install()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

@@ -28,7 +28,6 @@ from aurora_lab.models.extended_support import SupportTier
 from aurora_lab.models.money import FINE_PLACES, round_dollars
 from aurora_lab.models.price_book import Price, PriceBook, PriceBookError
 from aurora_lab.models.usage import ClusterUsage, DsqlUsage, InstanceUsage, ItemUsage, RdsInstanceUsage
-from aurora_lab.moved import keep_old_names, old_names
 
 HOURS_PER_MONTH: Final = 730
 COMPUTE, STORAGE, IO, BACKUP = "compute", "storage", "I/O", "backup"
@@ -38,7 +37,6 @@ SECTIONS = (COMPUTE, STORAGE, IO, BACKUP, SUPPORT, GLOBAL, EXTRA)
 MILLION: Final = 10**6
 
 
-@old_names(names="instances", of="resource")
 @dataclass(frozen=True, slots=True)
 class LineItem:
     """One line of a bill: a quantity at a price."""
@@ -388,13 +386,3 @@ def _with_price_notes(result: Bill, lines: Iterable[LineItem] = ()) -> Bill:
                 f"[{price.fact}] {price.free.normalize():f} {price.unit} are free each month, and have been deducted"
             )
     return replace(result, notes=tuple(dict.fromkeys((*result.notes, *notes))))
-
-
-keep_old_names(
-    __name__,
-    BreakEven="aurora_lab.models.break_even:BreakEven",
-    MINIMUM_HOURS="aurora_lab.models.usage:MIN_BILLED_HOURS",
-    NOTHING="aurora_lab.models.curves:ZERO_CURVE",
-    break_even="aurora_lab.models.break_even:compute_break_even",
-    shown="aurora_lab.models.money:format_money",
-)

@@ -22,12 +22,10 @@ from aurora_lab.models.curves import ZERO_CURVE, Curve, Number, to_fraction
 from aurora_lab.models.money import round_dollars
 from aurora_lab.models.price_book import PriceBook
 from aurora_lab.models.usage import ClusterUsage
-from aurora_lab.moved import keep_old_names, old_names
 
 SECONDS_PER_HOUR: Final = 3600
 
 
-@old_names(driver="largest_term")
 @dataclass(frozen=True, slots=True)
 class BreakEven:
     """The Standard and I/O-Optimized bills for the same usage, and the I/O volume at which they are equal."""
@@ -135,6 +133,3 @@ def _section_cost(usage: ClusterUsage, cluster_bill: Bill, section: str, unit: s
     """Return the cost of a section's lines, without secondary clusters. With `unit`, count only lines in that unit."""
     lines = (line for line in cluster_bill.lines if line.resource == usage.name and line.section == section)
     return sum((line.cost for line in lines if unit in ("", line.price.unit)), Fraction(0))
-
-
-keep_old_names(__name__, break_even="compute_break_even")

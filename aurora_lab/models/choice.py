@@ -13,8 +13,6 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from aurora_lab.moved import keep_old_names
-
 CANDIDATES: Final[Mapping[str, str]] = {
     "rds": "RDS for PostgreSQL, with a standby (Multi-AZ)",
     "aurora": "Aurora PostgreSQL, provisioned instances",
@@ -92,11 +90,3 @@ def decisive_requirements(requirements: Collection[str], table: Exclusions) -> l
         for requirement in requirements
         if choose_database([other for other in requirements if other != requirement], table) != chosen
     ]
-
-
-keep_old_names(
-    __name__,
-    choose="choose_database",
-    deciding="decisive_requirements",
-    rules_out="exclusions_by_requirement",
-)

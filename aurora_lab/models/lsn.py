@@ -18,7 +18,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from aurora_lab.models.quorum import AURORA_QUORUM, Quorum
-from aurora_lab.moved import keep_old_names
 
 
 def protection_group_complete_lsn(scls: Iterable[int], quorum: Quorum = AURORA_QUORUM) -> int:
@@ -51,8 +50,3 @@ def volume_complete_lsn(issued: Iterable[tuple[int, str]], pgcls: Mapping[str, i
 def volume_durable_lsn(cpls: Iterable[int], complete: int) -> int:
     """Return the VDL: the highest CPL up to the VCL `complete`, or 0 if there is none (FACTS 2.28)."""
     return max((cpl for cpl in cpls if cpl <= complete), default=0)
-
-
-keep_old_names(
-    __name__, pgcl="protection_group_complete_lsn", vcl="volume_complete_lsn", vdl="volume_durable_lsn"
-)

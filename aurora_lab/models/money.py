@@ -10,8 +10,6 @@ from decimal import Decimal
 from fractions import Fraction
 from math import floor
 
-from aurora_lab.moved import keep_old_names
-
 CENT_PLACES = 2
 FINE_PLACES = 6
 """Decimal places for small amounts, since a minute in the lab costs less than a cent."""
@@ -27,6 +25,3 @@ def format_money(amount: Fraction, fine: bool = False) -> str:
     """Format an amount as `$1,234.50`, or with six decimal places if `fine` is set."""
     rounded = round_dollars(amount, FINE_PLACES if fine else CENT_PLACES)
     return f"-${-rounded:,}" if rounded < 0 else f"${rounded:,}"
-
-
-keep_old_names(__name__, shown="format_money")

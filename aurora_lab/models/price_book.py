@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 import tomllib
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from decimal import Decimal
 from difflib import get_close_matches
@@ -15,8 +15,6 @@ from functools import cache
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any
-
-from aurora_lab.moved import old_names
 
 DEFAULT_BOOK_PATH = Path(__file__).with_name("prices.toml")
 _INSTANCE_ITEM_PATTERN = re.compile(r"(instance|io-optimized|rds|rds-multi-az)\.db\.[a-z0-9]+\.[a-z0-9]+")
@@ -50,7 +48,6 @@ class Price:
     """The vCPUs of an instance class; 0 if unknown."""
 
 
-@old_names(database="rds_instance_price", instance="aurora_instance_price")
 @dataclass(frozen=True, slots=True)
 class PriceBook:
     """The prices of one Region, by item."""
@@ -99,10 +96,6 @@ class PriceBook:
         return replace(
             base, item=name, price=base.price * factor.price, fact=factor.fact, usage_type="", note=note
         )
-
-    def source_dates(self, prices: Iterable[Price]) -> tuple[str, ...]:
-        """Return the distinct dates of these prices, sorted."""
-        return tuple(sorted({price.date for price in prices}))
 
 
 @cache

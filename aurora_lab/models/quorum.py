@@ -10,8 +10,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from aurora_lab.moved import keep_old_names
-
 
 class QuorumError(ValueError):
     """The numbers are impossible, or the quorum could lose or miss writes. The message says which."""
@@ -50,12 +48,3 @@ class Quorum:
 
 AURORA_QUORUM = Quorum(copies=6, write=4, read=3)
 """Aurora keeps two copies in each of three AZs (FACTS 1.4)."""
-
-
-keep_old_names(
-    __name__,
-    AURORA="AURORA_QUORUM",
-    pgcl="aurora_lab.models.lsn:protection_group_complete_lsn",
-    vcl="aurora_lab.models.lsn:volume_complete_lsn",
-    vdl="aurora_lab.models.lsn:volume_durable_lsn",
-)

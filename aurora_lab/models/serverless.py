@@ -24,8 +24,6 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from aurora_lab.moved import keep_old_names, old_names
-
 ACU_STEP = 0.5
 MIN_ACUS = 0.5
 """The minimum for a running instance. Only a paused one has 0 (FACTS 5.16)."""
@@ -64,7 +62,6 @@ class CapacityBounds:
     """The cluster's platform version."""
 
 
-@old_names(calm="low_demand_seconds")
 @dataclass(frozen=True, slots=True)
 class CapacityState:
     """An instance's current capacity."""
@@ -165,6 +162,3 @@ def _ceil_to_step(acus: float) -> float:
 
 def _floor_to_step(acus: float) -> float:
     return math.floor(round(acus / ACU_STEP, 6)) * ACU_STEP
-
-
-keep_old_names(__name__, State="CapacityState", bounds="capacity_bounds", next_second="scale_one_second")

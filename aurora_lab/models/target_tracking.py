@@ -31,8 +31,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
-from aurora_lab.moved import keep_old_names, old_names
-
 DEFAULT_COOLDOWN_SECONDS = 300
 """The default for both cooldowns (FACTS 6.9)."""
 HIGH_ALARM_POINTS = 3
@@ -130,7 +128,6 @@ class ScalingHistory:
     scale_in_age: float | None = None
 
 
-@old_names(to="desired")
 @dataclass(frozen=True, slots=True)
 class ScalingDecision:
     """The desired number of readers and the policy that asks for it, or the reason for not scaling."""
@@ -268,8 +265,3 @@ def _evaluate_alarm(breaches: Sequence[bool | None], count: int, previous: Alarm
     if not known:
         return AlarmState.INSUFFICIENT_DATA
     return previous if all(known) else AlarmState.OK
-
-
-keep_old_names(
-    __name__, HIGH_POINTS="HIGH_ALARM_POINTS", LOW_POINTS="LOW_ALARM_POINTS", LOW_SHARE="LOW_THRESHOLD_RATIO"
-)

@@ -11,7 +11,6 @@ from fractions import Fraction
 
 from aurora_lab.models.curves import ZERO_CURVE, Curve
 from aurora_lab.models.extended_support import SupportTier
-from aurora_lab.moved import keep_old_names, old_names
 
 MIN_BILLED_HOURS = Fraction(10, 60)
 """The minimum that is billed after an instance is created, started, or changed to another class (FACTS 8.34)."""
@@ -24,7 +23,6 @@ MIN_BILLED_READ_BYTES, MIN_BILLED_WRITE_BYTES = 2048, 1024
 """The minimums for a transaction that reads or writes at all (FACTS 10.34)."""
 
 
-@old_names(billed="billed_hours")
 @dataclass(frozen=True, slots=True)
 class InstanceSpan:
     """The time during which an instance runs with one class. `end` is None while it still exists.
@@ -162,6 +160,3 @@ def transaction_dpus(transaction: DsqlTransaction, multi_region: bool = False) -
         written = max(transaction.written_bytes, Fraction(MIN_BILLED_WRITE_BYTES)) * DPUS_PER_BYTE_WRITTEN
         total += written * (2 if multi_region else 1)
     return total
-
-
-keep_old_names(__name__, MINIMUM_HOURS="MIN_BILLED_HOURS", NOTHING="aurora_lab.models.curves:ZERO_CURVE")

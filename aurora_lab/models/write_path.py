@@ -22,8 +22,6 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from math import exp
 
-from aurora_lab.moved import old_names
-
 KIB, MIB, GIB = 1 << 10, 1 << 20, 1 << 30
 
 PAPER_SECONDS = 1800.0
@@ -149,7 +147,6 @@ class LogOnly:
         )
 
 
-@old_names(at_a_storage_node="storage_node_io_ratio", at_the_database="database_io_ratio")
 @dataclass(frozen=True, slots=True)
 class Comparison:
     """The ratios in the paper's Table 1 (FACTS 2.2)."""

@@ -18,7 +18,6 @@ from aurora_lab.common.home import Home
 from aurora_lab.common.timeouts import wait_or_raise
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import endpoint_ip_addresses, endpoint_socket_addresses
-from aurora_lab.moved import old_names
 from aurora_lab.testing.temporary_region import (
     aws_client,
     psycopg_options,
@@ -62,7 +61,6 @@ class ClusterNotFoundError(client.RegionError, LookupError):
     """The region has no cluster of that name."""
 
 
-@old_names(away="out_of_sync_nodes", fault="inject_fault", until="wait_for", wait="wait_until_healthy")
 class ProgramCluster:
     """A client for the DB cluster of a program under test. Any method may raise `client.RegionError`."""
 

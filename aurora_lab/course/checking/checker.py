@@ -33,7 +33,6 @@ from aurora_lab.course.checking.verdicts import REGION_GONE, Verdict, run_check
 from aurora_lab.course.exercises import Exercise, Lesson, load_lesson
 from aurora_lab.course.places import CourseError, find_places
 from aurora_lab.course.region_view import RegionGoneError, RegionView
-from aurora_lab.moved import keep_old_names
 
 CHECK_TIMEOUT_SECONDS = 60.0
 """The time limit for a check on an idle machine."""
@@ -266,6 +265,3 @@ def respond_while_graded(home: Home, request: Mapping[str, Any]) -> dict[str, An
 
 if __name__ == "__main__":
     main()
-
-
-keep_old_names(__name__, CHECK_FAILED_ITSELF="aurora_lab.course.checking.verdicts:CHECK_CRASHED_PREFIX")

@@ -23,7 +23,6 @@ from aurora_lab.course.places import CatalogEntry, find_places, read_catalog
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.shift.record import ShiftRecord, load_recent_shift
 from aurora_lab.emulator.client.client import RegionError, begin_stopping_region
-from aurora_lab.moved import keep_old_names, old_names
 
 HOME_FOLDER_NAME = "region"
 """The name of the region's home inside a learner's folder."""
@@ -41,7 +40,6 @@ class NoClassError(Exception):
     """The class or lesson wasn't found. The message says what to do."""
 
 
-@old_names(at="last_attempt_at")
 @dataclass(frozen=True, slots=True)
 class Attempts:
     """A summary of one learner's attempts at one exercise."""
@@ -62,7 +60,6 @@ class Attempts:
         return self.last_seen or self.last_mistake.replace("-", " ")
 
 
-@old_names(at="current_exercise", done="is_done", night="shift")
 @dataclass(frozen=True, slots=True)
 class LearnerStatus:
     name: str
@@ -289,14 +286,3 @@ def _parse_attempts(entry: dict[str, Any]) -> Attempts:
         hints if isinstance(hints, int) else 0,
         str(last.get("seen", "")),
     )
-
-
-keep_old_names(
-    __name__,
-    as_json="teacher_view_json",
-    chosen="select_lesson",
-    end_regions="stop_regions",
-    for_the_room="projector_view_json",
-    homes="learner_homes",
-    look="read_class_status",
-)

@@ -55,7 +55,6 @@ from aurora_lab.course.real_aws.session import (
 from aurora_lab.course.real_aws.teardown import POLL_SECONDS, TEARDOWN_STALL_SECONDS, Teardown
 from aurora_lab.models.price_book import PriceBook, price_book
 from aurora_lab.models.price_list import book_from_price_list
-from aurora_lab.moved import old_names
 
 ENGINE = "aurora-postgresql"
 LAB_POLL_SECONDS = 0.2
@@ -77,7 +76,6 @@ class CallerIdentity:
     arn: str
 
 
-@old_names(look="take_inventory", price="describe_price", remove="remove_resources")
 class RealAws:
     """An AWS account, as used by the optional cells (`lab.aws`) and by the command `aurora-lab aws`."""
 

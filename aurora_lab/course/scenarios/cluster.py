@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.common.timeouts import StallTimeout
@@ -17,7 +17,6 @@ from aurora_lab.course.display.output import print_line
 from aurora_lab.course.display.rows import Rows
 from aurora_lab.course.scenarios.global_database import Document, leave_global_database, wait_for_global_sync
 from aurora_lab.course.scenarios.helpers import CREATE_SECONDS, wait_until_available
-from aurora_lab.course.scenarios.old_names import OLD_NAMES, resolve_old_name
 from aurora_lab.course.scenarios.shown_calls import create_client
 from aurora_lab.course.scenarios.waiting import (
     cluster_progress_probe,
@@ -73,15 +72,6 @@ class LabCluster:
             "lists them, .writer() names the writer, .query('select 1') runs SQL on it, and .delete() deletes the "
             "cluster with its instances. help(...) lists all methods."
         )
-
-    if not TYPE_CHECKING:  # otherwise mypy would accept any attribute
-
-        def __getattr__(self, name: str) -> Any:
-            return resolve_old_name(self, name)
-
-        def __dir__(self) -> list[str]:
-            """Include the old names in tab completion. `help()` looks at the class, so it doesn't list them."""
-            return [*super().__dir__(), *OLD_NAMES]
 
     @cached_property
     def rds(self) -> Any:

@@ -24,7 +24,6 @@ from aurora_lab.course.scenarios.shown_calls import create_client
 from aurora_lab.course.scenarios.waiting import is_permanent_error, query_with_retry, wait_while
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
-from aurora_lab.moved import old_names
 
 if TYPE_CHECKING:
     from psycopg import Connection
@@ -49,7 +48,6 @@ NODE_SYNC_SQL = (
 )
 
 
-@old_names(look="print_state")
 class BackgroundStatement(Thread):
     """A statement that runs in a background thread. `print_state()` prints whether it has been confirmed."""
 
@@ -94,16 +92,6 @@ class BackgroundStatement(Thread):
         print_line(repr(self))
 
 
-@old_names(
-    ask="query",
-    wait_for="wait_until_available",
-    remove="delete_instances",
-    later="run_in_background",
-    load="plot_load",
-    mend="restore_storage",
-    slow="slow_storage_node",
-    rehearse="run_conflict_trials",
-)
 class LabHelpers:
     """A mixin of `lab` with shortcuts for queries, instances, workloads and storage faults."""
 

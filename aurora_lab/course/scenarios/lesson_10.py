@@ -21,7 +21,6 @@ from aurora_lab.course.scenarios.cluster import QUERY_RETRY_SECONDS, LabCluster
 from aurora_lab.course.scenarios.faults import inject_fault
 from aurora_lab.course.scenarios.waiting import query_with_retry
 from aurora_lab.emulator.client import client
-from aurora_lab.moved import keep_old_names
 
 Sell = Callable[[str, str], int]
 """The lesson's `sell(host, fan)`, which returns the seat."""
@@ -347,12 +346,3 @@ def _describe_global_cluster(cluster: LabCluster) -> dict[str, Any]:
 def _primary_cluster_name(global_cluster: Mapping[str, Any]) -> str:
     arns = [item["DBClusterArn"] for item in global_cluster["GlobalClusterMembers"] if item["IsWriter"]]
     return str(arns[0]).rpartition(":")[2] if arns else "nobody"
-
-
-keep_old_names(
-    __name__,
-    evening="run_fan_visits",
-    offices="sell_during_switchover",
-    saturday="sell_until_region_outage",
-    start_over="reset_sales",
-)

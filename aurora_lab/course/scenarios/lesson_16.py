@@ -28,7 +28,6 @@ from aurora_lab.course.scenarios.pizzeria_schema import (
 )
 from aurora_lab.course.scenarios.pizzeria_workloads import CheckoutWork, ScooterTrackingWork, dry_run_work
 from aurora_lab.course.scenarios.waiting import wait_while
-from aurora_lab.moved import keep_old_names
 
 CALL_DELAY_SECONDS = 8.0
 """How long an incident runs before the learner is told about it ("The phone rings"), so that the load plot has data.
@@ -189,9 +188,8 @@ class PizzeriaScenario(Scenario):
 
     def _stop_programs(self) -> None:
         def terminate_sessions() -> None:
-            with suppress(
-                self.cluster.rds.exceptions.DBClusterNotFoundFault
-            ):  # a deleted cluster has no sessions
+            # A deleted cluster has no sessions.
+            with suppress(self.cluster.rds.exceptions.DBClusterNotFoundFault):
                 self.cluster.query(TERMINATE_SESSIONS_SQL, [*PROGRAM_USERS, MIGRATION_PROGRAM])
 
         stop_programs(running_programs(self.cluster.name), terminate_sessions)
@@ -230,14 +228,3 @@ class PizzeriaScenario(Scenario):
             print_line(f"{name}: the new version isn't working. {new_error()}")
         else:
             print_line(f"{name}: the new version is in use.")
-
-
-keep_old_names(
-    __name__,
-    BUILT="aurora_lab.course.scenarios.pizzeria_schema:INDEX_STATUS_SQL",
-    LOOKUPS="aurora_lab.course.scenarios.pizzeria_schema:LOOKUP_COLUMNS",
-    MIGRATION="aurora_lab.course.scenarios.pizzeria_schema:MIGRATION_PROGRAM",
-    PAID_LATE="aurora_lab.course.scenarios.pizzeria_workloads:PAID_LATE_MESSAGE",
-    USERS="aurora_lab.course.scenarios.pizzeria_schema:PROGRAM_USERS",
-    culprit="aurora_lab.course.scenarios.pizzeria_incidents:choose_culprit",
-)

@@ -11,7 +11,6 @@ from aurora_lab.course.display.short_errors import shorten_tracebacks
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError, RegionUnhealthyError
 from aurora_lab.emulator.client.launchers import write_mysql_launchers
-from aurora_lab.moved import old_names
 
 DOWNLOAD_NOTICE_SECONDS = 3.0
 """A request that takes longer than this must be downloading MySQL, so a notice is printed.
@@ -28,7 +27,6 @@ MYSQL_OPTIONAL_MESSAGE = (
 MYSQL_REQUIRED_MESSAGE = "Every exercise of this lesson needs MySQL, but no other lesson does."
 
 
-@old_names(mysql="ensure_mysql")
 class MySqlHelpers:
     """A mixin of `lab` that provides `lab.ensure_mysql()`."""
 

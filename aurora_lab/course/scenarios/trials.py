@@ -20,7 +20,6 @@ from aurora_lab.course.display.output import overwrite_line, print_line
 from aurora_lab.course.scenarios.attempts import summarize_error
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.replays import format_steps, register_replay
-from aurora_lab.moved import old_names
 from aurora_lab.testing.cut_relay import ANSWERED, RELAY_HOST, RESPONSE_LOST, CutRelay, plan_cuts
 
 SEEDS = range(1, 21)
@@ -44,7 +43,6 @@ class CallTimeoutError(BaseException):
     """Raised inside a function that has timed out, to stop it. `except Exception` doesn't catch it."""
 
 
-@old_names(end="final_state", held="passed", slow="is_inconclusive")
 @dataclass(frozen=True, slots=True)
 class TrialResult:
     """The result of one call."""

@@ -11,7 +11,6 @@ from dataclasses import dataclass
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.models import lsn
 from aurora_lab.models.quorum import AURORA_QUORUM
-from aurora_lab.moved import keep_old_names
 
 NODE_NAMES = ("a1", "a2", "b1", "b2", "c1", "c2")
 """Two storage nodes in each of three AZs; the letter names the AZ."""
@@ -86,6 +85,3 @@ def compute_volume_lsns(scls: Iterable[int], record_ends: Iterable[int]) -> tupl
     """
     complete_lsn = lsn.protection_group_complete_lsn(scls)
     return complete_lsn, complete_lsn, lsn.volume_durable_lsn(record_ends, complete_lsn)
-
-
-keep_old_names(__name__, NAMES="NODE_NAMES")

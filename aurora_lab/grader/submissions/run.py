@@ -103,16 +103,14 @@ def grade_submissions(
         submitters: dict[str, Submitter] = {}
         prepared = []
         for stored in store.all_submissions():
-            max_points_by_exercise(
-                stored.lesson
-            )  # fail early if these checks are broken, since the gradebook needs them
+            # Fail early if these checks are broken, since the gradebook needs them.
+            max_points_by_exercise(stored.lesson)
         for number, (file, submitter) in enumerate(
             zip(collected.files, identify_submitters(collected.files, roster), strict=True)
         ):
             previous = None if submitter.name else store.find_previous(file.name)
-            if previous and CATEGORY_FOLDER_PATTERN.fullmatch(
-                previous.student
-            ):  # earlier releases took `late/` for a learner
+            # Grades of earlier releases may have a folder such as `late/` as their learner.
+            if previous and CATEGORY_FOLDER_PATTERN.fullmatch(previous.student):
                 previous = None
             person = (
                 Submitter(previous.student, previous.student_id, previous.feedback) if previous else submitter

@@ -18,7 +18,6 @@ from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.drill import DrillScenario
 from aurora_lab.course.scenarios.helpers import BackgroundStatement
-from aurora_lab.course.scenarios.old_names import RENAMED_METHODS, SCENARIO_METHODS
 
 RESULT_CLASSES = {Card: "card", BackgroundStatement: "statement", Attempts: "attempts"}
 """Other classes that methods return, each with the variable name that stands for an instance."""
@@ -33,7 +32,7 @@ def render() -> Iterator[str]:
         "The import connects a notebook to the local region, and starts the region if necessary. This page lists "
         "[`lab` itself](#the-lab-object), the [cell magics](#cell-magics), [clusters](#clusters), "
         "[scenarios](#scenarios), [other results](#other-results) and [`lab.aws`](#a-real-aws-account). "
-        "An *alias* is another name for the same thing. Many lessons use the aliases."
+        "For a name from an older notebook, see [Old names](old-names.md)."
     )
     yield "## The lab object"
     yield from render_members(Lab, "lab", 3)
@@ -41,7 +40,7 @@ def render() -> Iterator[str]:
     yield "## Clusters"
     yield format_code('cluster = lab.cluster("shop")', "python")
     yield format_docstring(LabCluster.__doc__)
-    yield from render_members(LabCluster, "cluster", 3, _on_cluster(RENAMED_METHODS))
+    yield from render_members(LabCluster, "cluster", 3)
     yield from _render_scenarios()
     yield "## Other results"
     yield "`lab.map` and `lab.bill` return objects that a notebook displays as a picture. Other methods return these."
@@ -70,18 +69,14 @@ def _render_magics() -> Iterator[str]:
 
 def _render_scenarios() -> Iterator[str]:
     yield "## Scenarios"
-    yield (
-        "A scenario has the workload and the faults that a lesson runs on a cluster. A method that has an alias "
-        "such as `cluster.bad_day` can also be called on the cluster, without creating the scenario."
-    )
+    yield "A scenario has the workload and the faults that a lesson runs on a cluster."
     for cls in _find_scenarios():
         yield f"### `{cls.__name__}`"
         yield format_docstring(cls.__doc__)
         yield format_code(
             f"from {cls.__module__} import {cls.__name__}\n\nscenario = {cls.__name__}(cluster)", "python"
         )
-        aliases = SCENARIO_METHODS.get(f"{cls.__module__}:{cls.__name__}", {})
-        yield from render_members(cls, "scenario", 4, _on_cluster(aliases))
+        yield from render_members(cls, "scenario", 4)
 
 
 def _find_scenarios() -> list[type[Scenario]]:
@@ -93,7 +88,3 @@ def _find_scenarios() -> list[type[Scenario]]:
         for value in vars(import_module(name)).values()
         if value in Scenario.__subclasses__() and value.__module__ == name
     ]
-
-
-def _on_cluster(aliases: dict[str, str]) -> dict[str, str]:
-    return {f"cluster.{old}": new for old, new in aliases.items()}

@@ -5,14 +5,14 @@ from __future__ import annotations
 import ast
 import inspect
 import textwrap
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import pairwise
 from typing import Any
 
-from aurora_lab.cli.authoring.reference.markdown import format_code, format_docstring, format_names
-from aurora_lab.moved import find_old_names
+from aurora_lab.cli.authoring.reference.markdown import format_code, format_docstring
+from aurora_lab.compat.hook import find_old_names
 
 MAX_SIGNATURE_WIDTH = 88
 
@@ -38,19 +38,14 @@ def find_members(cls: type) -> list[Member]:
     return [members[name] for name in sorted(members) if not name.startswith("_")]
 
 
-def render_members(
-    cls: type, receiver: str, level: int, old_names: Mapping[str, str] | None = None
-) -> Iterator[str]:
-    """Yield a section for each member, as `receiver.name`. `old_names` maps further aliases to current names."""
-    aliases = {f"{receiver}.{old}": new for old, new in find_old_names(cls).items()} | dict(old_names or {})
+def render_members(cls: type, receiver: str, level: int) -> Iterator[str]:
+    """Yield a section for each member, as `receiver.name`."""
     for member in find_members(cls):
         yield f"{'#' * level} `{receiver}.{member.name}`"
         usage = f"{receiver}.{member.name}{member.signature}"
         if member.signature:
             yield format_code(f"with {usage}:\n    ..." if member.is_context_manager else usage, "python")
         yield format_docstring(member.docstring)
-        if names := [old for old, new in aliases.items() if new == member.name]:
-            yield f"Alias: {format_names(names)}."
 
 
 def _find_functions(cls: type) -> Iterator[Member]:

@@ -4,7 +4,15 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from aurora_lab.cli.authoring.reference import aws_operations, commands, environment, facts, fixtures, lab
+from aurora_lab.cli.authoring.reference import (
+    aws_operations,
+    commands,
+    environment,
+    facts,
+    fixtures,
+    lab,
+    old_names,
+)
 
 COMMAND = "uv run python -m aurora_lab.cli.authoring.reference"
 FOLDER = Path(__file__).resolve().parents[4] / "docs" / "reference"
@@ -15,6 +23,7 @@ PAGES = {
     "environment.md": environment.render,
     "aws-operations.md": aws_operations.render,
     "facts.md": facts.render,
+    "old-names.md": old_names.render,
 }
 
 

@@ -24,7 +24,6 @@ from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.runtime.versions import parse_version
-from aurora_lab.moved import keep_old_names
 
 UNSUPPORTED_ENGINES = """
     custom-oracle-ee custom-oracle-ee-cdb custom-oracle-se2 custom-oracle-se2-cdb custom-sqlserver-ee
@@ -270,10 +269,3 @@ def _format_lifecycles(dates: SupportDates | None) -> list[Document]:
         }
         for name, first, last in periods
     ]
-
-
-keep_old_names(
-    __name__,
-    SERVERLESS="aurora_lab.emulator.controlplane.simple_resources.instance_classes:SERVERLESS_CLASS",
-    instance_class="aurora_lab.emulator.controlplane.simple_resources.instance_classes:vcpus_and_memory",
-)

@@ -28,9 +28,5 @@ def test_members_of_foreign_base_classes_and_old_names_are_left_out() -> None:
     assert list(signatures(BackgroundStatement)) == ["print_state", "run", "state"]
 
 
-def test_old_name_is_listed_as_alias() -> None:
-    assert "Alias: `lab.mend`." in render_members(Lab, "lab", 3)
-
-
 def test_context_manager_is_shown_in_with_statement() -> None:
     assert "```python\nwith aurora.measure():\n    ...\n```" in render_members(Aurora, "aurora", 3)

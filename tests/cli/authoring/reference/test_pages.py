@@ -51,7 +51,7 @@ def walk_commands(command: click.Command, path: str) -> Iterator[tuple[str, clic
 
 
 def find_missing_names(page: str, receiver: str, value: object) -> list[str]:
-    text = read_page(page)
+    text = read_page(page) + read_page("old-names.md")
     return [name for name in dir(value) if not name.startswith("_") and f"`{receiver}.{name}`" not in text]
 
 
@@ -106,6 +106,11 @@ def test_every_name_of_lab_and_its_clusters_is_documented(tmp_path: Path) -> Non
     assert find_missing_names("lab.md", "lab.aws", RealAws) == []
 
 
+def test_old_names_are_listed_only_on_their_own_page() -> None:
+    assert "| `lab.mend` | `lab.restore_storage` |" in read_page("old-names.md")
+    assert "lab.mend" not in read_page("lab.md")
+
+
 def test_every_scenario_and_cell_magic_is_documented() -> None:
     source = "".join(file.read_text(encoding="utf-8") for file in (ROOT / "aurora_lab/course").rglob("*.py"))
     scenarios = re.findall(r"^class (\w+)\(Scenario\)", source, re.MULTILINE)
@@ -139,7 +144,7 @@ def test_every_documented_name_has_a_docstring(name: str) -> None:
     undocumented = [
         heading
         for heading, text in read_sections(name)
-        if "." in heading and not re.sub(r"(?s)```.*?```|Alias: [^\n]*", "", text).strip()
+        if "." in heading and not re.sub(r"(?s)```.*?```", "", text).strip()
     ]
     assert undocumented == []
 

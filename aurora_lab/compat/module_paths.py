@@ -1,4 +1,7 @@
-"""Module paths of earlier releases, for `moved.py`. A package's entry covers its modules that kept their names."""
+"""Old module paths below `aurora_lab`, each with its current one.
+
+A package's entry covers its modules that kept their names. "" stands for a package that is gone.
+"""
 
 MOVED = {
     "cli.bench.driver": "cli.bench.aws_driver",
@@ -105,6 +108,7 @@ MOVED = {
     "course.review": "course.overview.review",
     "course.review_prompt": "course.overview.review_prompt",
     "course.rows": "course.display.rows",
+    "course.scenarios.old_names": "compat.cluster_methods",
     "course.short_errors": "course.display.short_errors",
     "course.solution_fallback": "course.checkpoints.solution_fallback",
     "course.source": "course.formats.lesson_source",
@@ -145,6 +149,8 @@ MOVED = {
     "endpoints.doorway": "emulator.endpoints.connector",
     "endpoints.opening": "emulator.endpoints.handshake",
     "endpoints.pump": "emulator.endpoints.forwarder_process",
+    "moved": "compat.hook",
+    "moved_paths": "compat.module_paths",
     "programs": "testing",
     "programs.aurora": "testing.fixtures.aurora",
     "programs.by_address": "testing.mysql_by_address",

@@ -2,21 +2,28 @@
 
 from __future__ import annotations
 
+import dataclasses
+import os
 import pydoc
 import sys
 from importlib import import_module
+from importlib.machinery import SourceFileLoader
 from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
 
 import aurora_lab
+from aurora_lab.compat.hook import old_names
+from aurora_lab.compat.module_paths import MOVED
+from aurora_lab.compat.names import CLASS_ATTRIBUTES, LOOKS, MODULE_NAMES
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.scenarios.cluster import LabCluster
-from aurora_lab.moved import old_names
-from aurora_lab.moved_paths import MOVED
+from support import ROOT
 from support.commands import run_command
+
+RELEASED_MODULES = Path(__file__).with_name("modules_115121be.txt").read_text(encoding="utf-8").split()
 
 # The names that the releases 0f9fba8, e6aeac2, 361d4cf6 and 0f7fcccb import, keyed by module of aurora_lab. `lab` is
 # left out, because importing it would start a region.
@@ -84,6 +91,89 @@ def test_names_imported_by_released_lessons_and_checks_exist(path: str) -> None:
     assert [name for name in names if not hasattr(module, name)] == []
 
 
+@pytest.mark.slow
+def test_every_module_of_the_newest_release_imports() -> None:
+    """It needs a separate process, because some modules change the process that imports them."""
+    # These are scripts: importing them would run them.
+    names = [name for name in RELEASED_MODULES if not name.endswith(("__main__", "sitecustomize"))]
+    program = "import importlib, sys\nfor name in sys.argv[1:]: importlib.import_module(name)"
+    result = run_command([sys.executable, "-c", program, *names], timeout=300)
+    assert result.returncode == 0, result.stderr
+
+
+def test_every_module_of_the_newest_release_is_found() -> None:
+    assert [name for name in RELEASED_MODULES if not find_spec(name)] == []
+
+
+@pytest.mark.parametrize("path", MODULE_NAMES)
+def test_every_old_name_in_a_module_resolves(path: str) -> None:
+    module = import_module(f"aurora_lab.{path}")
+    assert [old for old in MODULE_NAMES[path] if old in vars(module) or not hasattr(module, old)] == []
+
+
+@pytest.mark.parametrize("path", CLASS_ATTRIBUTES)
+def test_every_old_attribute_has_an_existing_target(path: str) -> None:
+    for name, attributes in CLASS_ATTRIBUTES[path].items():
+        cls = getattr(import_module(f"aurora_lab.{path}"), name)
+        fields = [field.name for field in dataclasses.fields(cls)] if dataclasses.is_dataclass(cls) else []
+        assert {*attributes, *attributes.values()} <= {*dir(cls), *fields}
+
+
+def test_old_path_of_the_hook_keeps_its_names() -> None:
+    from aurora_lab.moved import MovedModuleFinder, current_path, find_old_names, keep_old_names  # noqa: F401
+
+    assert current_path("aurora_lab.view.words") == "aurora_lab.course.views.text_map"
+
+
+def test_hook_imports_only_its_tables() -> None:
+    program = (
+        "import importlib.machinery, sys, __future__; before = set(sys.modules); import aurora_lab\n"
+        "print(*sorted(name.removeprefix('aurora_lab.') for name in sys.modules.keys() - before))"
+    )
+    result = run_command([sys.executable, "-S", "-c", program], cwd=ROOT, check=True)
+    assert result.stdout.split() == [
+        "aurora_lab",
+        "compat",
+        "compat.hook",
+        "compat.module_paths",
+        "compat.names",
+    ]
+
+
+def test_module_with_old_names_keeps_its_loader_and_runs_with_python_m() -> None:
+    program = (
+        "from aurora_lab.models import money; print(type(money.__loader__), type(money.__spec__.loader))"
+    )
+    assert run_command([sys.executable, "-c", program]).stdout.count(SourceFileLoader.__name__) == 2
+    run_command([sys.executable, "-m", "aurora_lab.models.money"], check=True)
+
+
+def test_old_names_work_after_the_package_is_imported_again() -> None:
+    """coverage does this to locate the modules of `--source`."""
+    program = (
+        "import sys, aurora_lab\n"
+        "for name in [name for name in sys.modules if name.startswith('aurora_lab')]: del sys.modules[name]\n"
+        "from aurora_lab.models.money import shown"
+    )
+    assert run_command([sys.executable, "-c", program]).stderr == ""
+
+
+@pytest.mark.parametrize("first_import", ["", "import aurora_lab"])
+def test_old_names_work_in_modules_that_pytest_rewrites(first_import: str, tmp_path: Path) -> None:
+    (tmp_path / "test_old.py").write_text(
+        "import pytest\n"
+        "pytest.register_assert_rewrite('aurora_lab.models.money')\n"
+        "from aurora_lab.models import money\n"
+        "def test_old(): assert money.shown is money.format_money and '@pytest_ar' in vars(money)\n"
+    )
+    program = (
+        f"{first_import}\nimport pytest; raise SystemExit(pytest.main(['-p', 'aurora_lab.grader.plugin']))"
+    )
+    environment = {**os.environ, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTEST_ADDOPTS": ""}
+    result = run_command([sys.executable, "-c", program], cwd=tmp_path, env=environment)
+    assert result.returncode == 0, result.stdout + result.stderr
+
+
 def test_every_old_module_path_has_an_existing_target() -> None:
     assert [old for old, new in MOVED.items() if new and not find_spec(f"aurora_lab.{new}")] == []
 
@@ -149,9 +239,11 @@ def test_check_written_for_looks_py_still_loads(tmp_path: Path) -> None:
     (folder / "looks.py").write_text("BEGIN = 'x = 1'")
     (folder / "e01_old.py").write_text(
         "from aurora_lab.course.exercises import Passed, exercise\n"
-        "from ..looks import cluster_of, number\n"
+        f"from ..looks import {', '.join(LOOKS)}\n"
+        "from ..common import variable_name\n"
         "@exercise('99.1', 'Old', hints=['One.'], wrong={})\n"
         "def check(region, evidence): return Passed(str(number(evidence, 'n')))\n"
     )
     lesson = load_lesson(folder)
     assert (list(lesson.exercises), lesson.setup_cell) == (["99.1"], "x = 1")
+    assert lesson["99.1"].check(None, {"n": "5"}).seen == "5.0"

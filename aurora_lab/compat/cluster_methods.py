@@ -104,3 +104,10 @@ def resolve_old_name(cluster: object, name: str) -> Any:
             return getattr(resolve_name(scenario)(cluster), methods[name])
     # Also reached if a property raised AttributeError. Repeating the lookup raises the original error.
     return object.__getattribute__(cluster, name)
+
+
+def add_old_methods(cls: Any) -> None:
+    """Make the old names work on the instances of `LabCluster`."""
+    cls.__getattr__ = resolve_old_name
+    # Tab completion asks the instance. `help()` looks at the class, so it doesn't list the old names.
+    cls.__dir__ = lambda cluster: [*object.__dir__(cluster), *OLD_NAMES]
