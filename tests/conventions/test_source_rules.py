@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import lzma
 import re
 import subprocess
 import sys
@@ -26,6 +27,11 @@ def project_files(*patterns: str) -> list[Path]:
     else:
         files = [path for path in ROOT.rglob("*") if ".venv" not in path.parts]
     return [path for path in files if path.is_file() and any(path.match(each) for each in patterns)]
+
+
+def read_text(path: Path) -> str:
+    content = path.read_bytes()
+    return (lzma.decompress(content) if path.suffix == ".xz" else content).decode()
 
 
 @pytest.mark.parametrize(
@@ -54,9 +60,19 @@ def test_no_file_contains_registry_host_or_machine_specific_path() -> None:
     violations = [
         f"{path.relative_to(ROOT)}:{number}"
         for path in project_files(
-            "*.py", "*.md", "*.json", "*.toml", "*.ipynb", "*.sh", "*.yml", "*.yaml", "Dockerfile", "run"
+            "*.py",
+            "*.md",
+            "*.json",
+            "*.toml",
+            "*.ipynb",
+            "*.sh",
+            "*.yml",
+            "*.yaml",
+            "*.json.xz",
+            "Dockerfile",
+            "run",
         )
-        for number, line in enumerate(path.read_text(encoding="utf-8").splitlines(), 1)
+        for number, line in enumerate(read_text(path).splitlines(), 1)
         if pattern.search(line)
     ]
     assert not violations

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import lzma
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -87,7 +88,7 @@ def test_wrong_answers_fail_with_their_own_mistakes(
         or result.explanation.partition(" No inbound rule of security group ")[0] != answer.explanation
     ] == []
     if pytestconfig.option.record:
-        recordings.path_of(lesson).write_bytes((tmp_path / "recording.json").read_bytes())
+        recordings.path_of(lesson).write_bytes(lzma.compress((tmp_path / "recording.json").read_bytes()))
 
 
 @pytest.mark.slow

@@ -1,7 +1,7 @@
 """Records what a check reads from a region, and replays it, so that a check can be tested in a millisecond.
 
-A lesson's recording is a JSON file. `cases` has an entry for each answer: its evidence, and the responses to each call
-of the check, in order. They are indexes into `values`, because most answers see the same ones.
+A lesson's recording is compressed JSON. `cases` has an entry for each answer: its evidence, and the responses to each
+call of the check, in order. They are indexes into `values`, because most answers see the same ones.
 """
 
 from __future__ import annotations
@@ -9,6 +9,7 @@ from __future__ import annotations
 import dataclasses
 import hashlib
 import json
+import lzma
 import pkgutil
 import time
 from datetime import datetime
@@ -37,7 +38,7 @@ TYPES = {
 
 
 def path_of(lesson: str) -> Path:
-    return TESTS_FOLDER / "lessons" / "recordings" / f"{lesson}.json"
+    return TESTS_FOLDER / "lessons" / "recordings" / f"{lesson}.json.xz"
 
 
 def digest(source: str) -> str:
@@ -159,7 +160,7 @@ def dumps(cases: dict[str, Case]) -> str:
 def _read(lesson: str) -> Any:
     if not path_of(lesson).exists():
         fail_as_outdated(lesson, f"Lesson {lesson} has no recording.")
-    return json.loads(path_of(lesson).read_text(encoding="utf-8"))
+    return json.loads(lzma.decompress(path_of(lesson).read_bytes()))
 
 
 def load_case(exercise: str, answer: str) -> Case:
