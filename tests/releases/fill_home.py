@@ -1,6 +1,6 @@
 """Fills an earlier release's home with sample data. `release_homes.py` runs it with that release's Python and region.
 
-    python fill_home.py [services] [mysql] [progress]
+    python fill_home.py [services] [mysql] [progress] [migration]
 
 Every home gets the Aurora PostgreSQL clusters `full` and `empty` and the RDS instance `single`. Each argument adds
 what a later release introduced. Only use what those releases offered: this file doesn't run with today's package.
@@ -9,6 +9,7 @@ what a later release introduced. Only use what those releases offered: this file
 from __future__ import annotations
 
 import importlib
+import inspect
 import json
 import os
 import sys
@@ -178,17 +179,95 @@ def create_mysql(rds: Any) -> None:
         cursor.execute(DELETE_ROWS)
 
 
+def create_records() -> None:
+    """A VPC whose group `database` admits the group `app`, the key `alias/own`, the role `own`, the bucket `notes`."""
+    ec2, kms, iam, s3 = map(boto3.client, ("ec2", "kms", "iam", "s3"))
+    vpc = ec2.create_vpc(CidrBlock="10.7.0.0/16")["Vpc"]["VpcId"]
+    for number, zone in enumerate(("us-west-2a", "us-west-2b")):
+        ec2.create_subnet(VpcId=vpc, CidrBlock=f"10.7.{number}.0/24", AvailabilityZone=zone)
+    app, database = (
+        ec2.create_security_group(GroupName=name, Description=name, VpcId=vpc)["GroupId"]
+        for name in ("app", "database")
+    )
+    rule = {"IpProtocol": "tcp", "FromPort": 5432, "ToPort": 5432, "UserIdGroupPairs": [{"GroupId": app}]}
+    ec2.authorize_security_group_ingress(GroupId=database, IpPermissions=[rule])
+
+    key = kms.create_key(Description="own")["KeyMetadata"]["KeyId"]
+    kms.create_alias(AliasName="alias/own", TargetKeyId=key)
+
+    def policy(**statement: Any) -> str:
+        return json.dumps({"Version": "2012-10-17", "Statement": [{"Effect": "Allow", **statement}]})
+
+    trust = policy(Action="sts:AssumeRole", Principal={"Service": "rds.amazonaws.com"})
+    iam.create_role(RoleName="own", AssumeRolePolicyDocument=trust)
+    read_notes = policy(Action="s3:GetObject", Resource="arn:aws:s3:::notes/*")
+    iam.put_role_policy(RoleName="own", PolicyName="read", PolicyDocument=read_notes)
+
+    s3.create_bucket(Bucket="notes", CreateBucketConfiguration={"LocationConstraint": "us-west-2"})
+    s3.put_object(Bucket="notes", Key="plain.txt", Body="Zoë".encode())
+    s3.put_object(
+        Bucket="notes", Key="secret", Body=kms.encrypt(KeyId=key, Plaintext=b"42")["CiphertextBlob"]
+    )
+
+
+def create_items(**login: Any) -> None:
+    with psycopg.connect(**login, autocommit=True) as session:
+        session.execute(CREATE_TABLE)
+        session.execute("INSERT INTO item SELECT i, 'item ' || i FROM generate_series(1, 900) i")
+
+
+def create_express(rds: Any) -> None:
+    """The express cluster `quick` has 900 rows in `postgres.item`."""
+    rds.create_db_cluster(DBClusterIdentifier="quick", Engine=POSTGRESQL, WithExpressConfiguration=True)
+    wait(rds, "db_cluster_available", DBClusterIdentifier="quick")
+    (quick,) = rds.describe_db_clusters(DBClusterIdentifier="quick")["DBClusters"]
+    (writer,) = quick["DBClusterMembers"]
+    wait(rds, "db_instance_available", DBInstanceIdentifier=writer["DBInstanceIdentifier"])
+    host, user = quick["Endpoint"], quick["MasterUsername"]
+    token = rds.generate_db_auth_token(host, quick["Port"], user)
+    create_items(host=host, user=user, password=token, dbname="postgres")
+
+
+def create_replica(rds: Any) -> None:
+    """The RDS instance `old` has 900 rows in `shop.item`, and the unpromoted Aurora replica `moving`."""
+    rds.create_db_instance(
+        DBInstanceIdentifier="old",
+        Engine="postgres",
+        DBName="shop",
+        DBInstanceClass=CLASS,
+        AllocatedStorage=20,
+        BackupRetentionPeriod=1,
+        **LOGIN,
+    )
+    wait(rds, "db_instance_available", DBInstanceIdentifier="old")
+    (old,) = rds.describe_db_instances(DBInstanceIdentifier="old")["DBInstances"]
+    create_items(host=old["Endpoint"]["Address"], user=USER, password=PASSWORD, dbname="shop")
+    rds.create_db_cluster(
+        DBClusterIdentifier="moving", Engine=POSTGRESQL, ReplicationSourceIdentifier=old["DBInstanceArn"]
+    )
+    rds.create_db_instance(
+        DBInstanceIdentifier="moving-1",
+        DBClusterIdentifier="moving",
+        Engine=POSTGRESQL,
+        DBInstanceClass=CLASS,
+    )
+    wait(rds, "db_instance_available", DBInstanceIdentifier="moving-1")
+    wait(rds, "db_cluster_available", DBClusterIdentifier="moving")
+
+
 def record_progress() -> None:
     """Three solved exercises, two of whose review questions were answered."""
     home = importlib.import_module("aurora_lab.region.home").Home(Path(os.environ["AURORA_LAB_HOME"]))
-    progress = importlib.import_module("aurora_lab.course.progress").Progress(home)
-    # The methods' names differ between releases.
+    module = importlib.import_module("aurora_lab.course.progress")
+    # The names differ between releases.
+    progress = (getattr(module, "ProgressLog", None) or module.Progress)(home)
     record_pass = getattr(progress, "record_pass", None) or progress.passed
     record_review = getattr(progress, "record_review", None) or progress.asked
     for exercise in ("17.1", "17.2", "17.3"):
         record_pass(exercise)
-    record_review("17.1", known=False)
-    record_review("17.2", known=True)
+    outcome = "known" if "known" in inspect.signature(record_review).parameters else "is_correct"
+    record_review("17.1", **{outcome: False})
+    record_review("17.2", **{outcome: True})
 
 
 def main(*features: str) -> None:
@@ -204,6 +283,10 @@ def main(*features: str) -> None:
         create_mysql(rds)
     if "progress" in features:
         record_progress()
+    if "migration" in features:
+        create_records()
+        create_express(rds)
+        create_replica(rds)
 
 
 if __name__ == "__main__":

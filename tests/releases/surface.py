@@ -4,7 +4,7 @@
 
 The surface is the commands and options, the methods of `lab`, the pytest options, entry points, environment
 variables, fields of files and JSON responses, exercise ids, and the implemented AWS operations.
-It also runs with earlier releases, so it uses their module paths, which `aurora_lab/moved.py` keeps importable.
+It also runs with earlier releases, so it uses their module paths, which `aurora_lab/compat/` keeps importable.
 A section that can't be read becomes an "error: …" string.
 """
 

@@ -22,19 +22,9 @@ RELEASES = {
     "e6aeac2": ("services",),
     "361d4cf6": ("services", "mysql", "progress"),
     "0f7fcccb": ("services", "mysql", "progress"),
+    "115121be": ("services", "mysql", "progress", "migration"),
 }
 """The released commits, each with the arguments of `releases/fill_home.py` for its home."""
-STORAGE_CODE_PATHS = (
-    *(
-        "aurora_lab/emulator/controlplane/store.py",
-        "aurora_lab/common/home.py",
-        "aurora_lab/emulator/controlplane/schema/documents.py",
-        "aurora_lab/emulator/controlplane/moto/persistence/",
-    ),
-    *("aurora_lab/emulator/dataplane/", "aurora_lab/course/records/progress.py"),
-    *("tests/support/releases/release_homes.py", "tests/releases/fill_home.py"),
-)
-"""The code that reads and writes a home's files."""
 
 
 def releases_with(feature: str) -> list[str]:
@@ -44,7 +34,7 @@ def releases_with(feature: str) -> list[str]:
 def home_marks() -> list[pytest.MarkDecorator]:
     """Return the marks for tests that open a release's home.
 
-    Building a home takes minutes, so they run locally only if storage code has changed. Every CI run includes them.
+    Building a home takes minutes, so they are slow. Every CI run includes them.
     """
     return [
         pytest.mark.user,
