@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 
 import pytest
-from aurora_lab.course.scenarios.old_names import RENAMED_METHODS
 
 from aurora_lab.cli.authoring.outline import (
     COMMANDS_HEADING,
@@ -14,6 +13,7 @@ from aurora_lab.cli.authoring.outline import (
     read_section,
     read_steps,
 )
+from aurora_lab.compat.cluster_methods import RENAMED_METHODS
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats.lesson_source import OPTIONAL_HEADING, REAL_AWS
 from aurora_lab.course.places import find_places

@@ -20,10 +20,7 @@ from support.course.lesson_sources import skip_without_programs
 PLACES = find_places()
 LESSONS = [
     pytest.param("00", marks=pytest.mark.slow(ci=True)),
-    *(
-        pytest.param(number, marks=pytest.mark.slow)
-        for number in ("01", "05", "12", "18")
-    ),
+    *(pytest.param(number, marks=pytest.mark.slow) for number in ("01", "05", "12", "18")),
 ]
 
 pytestmark = pytest.mark.timeout(900)

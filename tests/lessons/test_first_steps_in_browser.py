@@ -81,7 +81,8 @@ def test_prices_on_card_are_not_rendered_as_formula(lesson_page: Page) -> None:
     prediction = find_code_cell(lesson_page, 'lab.predict("05.1"')
     run_cell(lesson_page, prediction, CARD_WITH_PRICES)
     expect_output(
-        find_code_cell(lesson_page, "from aurora_lab.course.display.cards"), "It is $0.225 instead of $0.10 a GB."
+        find_code_cell(lesson_page, "from aurora_lab.course.display.cards"),
+        "It is $0.225 instead of $0.10 a GB.",
     )
 
 

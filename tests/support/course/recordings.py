@@ -14,6 +14,7 @@ import pkgutil
 import time
 from datetime import datetime
 from decimal import Decimal
+from enum import Enum
 from fractions import Fraction
 from functools import cache, partial
 from pathlib import Path
@@ -21,7 +22,7 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.course.region_view import RegionView, SqlError
+from aurora_lab.course.region_view import RegionGoneError, RegionView, SqlError
 from support import TESTS_FOLDER
 
 SOLUTION = "solution"
@@ -29,6 +30,7 @@ SOLUTION = "solution"
 DIAGNOSTICS = ("problems", "security_group_problems", "resources_in_transition")
 """`run_check` calls these after a mistake, outside the recorded check."""
 TYPES = {
+    "RegionGoneError": RegionGoneError,
     "tuple": tuple,
     "set": set,
     "Fraction": Fraction,
@@ -54,6 +56,8 @@ def encode(value: Any) -> Any:
         return list(map(encode, value))
     if isinstance(value, SqlError):
         value = [value.sqlstate, str(value)]
+    elif isinstance(value, Enum):
+        kind, value = f"{type(value).__module__}:{kind}", {"value": value.value}
     elif dataclasses.is_dataclass(value):
         kind = f"{type(value).__module__}:{kind}"
         value = {field.name: encode(getattr(value, field.name)) for field in dataclasses.fields(value)}
@@ -96,7 +100,7 @@ class _ViewProxy:
         arguments = json.dumps(encode([*args, *([kwargs] if kwargs else [])]))[1:-1]
         key = " ".join(f"{self._region} {method}({arguments})".replace("\\n", " ").split())
         response = self._call(key, method, args, kwargs)
-        if isinstance(response, SqlError):
+        if isinstance(response, Exception):
             raise response
         return response
 
@@ -110,7 +114,7 @@ class RecordingView(_ViewProxy):
         view = self._view.in_region(self._region) if self._region else self._view
         try:
             response = getattr(view, method)(*args, **kwargs)
-        except SqlError as error:
+        except (SqlError, RegionGoneError) as error:
             response = error
         self.calls.setdefault(key, []).append(encode(response))
         return response
