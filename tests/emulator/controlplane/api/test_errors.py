@@ -57,7 +57,7 @@ def test_scan_finds_aws_error_calls_in_main_packages() -> None:
         "clusters",
         "rds_instances",
         "parameters",
-        "metadata",
+        "simple_resources",
         "dsql",
     }
 
