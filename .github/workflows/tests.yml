@@ -65,7 +65,7 @@ jobs:
           uv run python -m aurora_lab.emulator.runtime.versions
           uv run python -m aurora_lab.emulator.runtime.mysql.binaries
       - name: The solutions of all lessons pass
-        run: uv run pytest -n 2 tests/lessons/test_lessons.py::test_solutions_pass_with_full_points
+        run: uv run pytest -n 2 tests/lessons/test_lessons.py::test_solution_passes_with_full_points
   ci:
     name: Every test, shard ${{ matrix.shard }}
     runs-on: ubuntu-latest

@@ -56,7 +56,7 @@ def assert_full_points(lesson: str, results: list[Result]) -> None:
         for number, lesson in LESSONS.items()
     ],
 )
-def test_solutions_pass_with_full_points(lesson: str, shared: SharedResources) -> None:
+def test_solution_passes_with_full_points(lesson: str, shared: SharedResources) -> None:
     assert_full_points(lesson, grade_lesson(lesson, shared=shared))
 
 

@@ -9,7 +9,7 @@ import argparse
 import json
 import os
 import re
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Sequence
 from functools import cache
 from typing import Any
@@ -64,7 +64,7 @@ def expected_seconds(item: pytest.Item) -> float:
     if not item.get_closest_marker("slow"):
         return QUICK_TEST_SECONDS
     timeout = item.get_closest_marker("timeout")
-    return (timeout.args[0] if timeout else DEFAULT_TIMEOUT_SECONDS) / 10
+    return (timeout.args[0] if timeout else DEFAULT_TIMEOUT_SECONDS) // 10
 
 
 def work_unit(nodeid: str) -> str:
@@ -118,11 +118,12 @@ def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
 class DurationRecorder:
     def __init__(self) -> None:
         self.seconds: Counter[str] = Counter()
+        self.fixture_seconds: Counter[str] = Counter()
         self.slow: set[str] = set()
         self.not_passed: set[str] = set()
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        self.seconds[report.nodeid] += report.duration
+        (self.seconds if report.when == "call" else self.fixture_seconds)[report.nodeid] += report.duration
         if "slow" in report.keywords:
             self.slow.add(report.nodeid)
         if not report.passed:
@@ -130,10 +131,17 @@ class DurationRecorder:
 
     def pytest_sessionfinish(self) -> None:
         durations = json.loads(DURATIONS_FILE.read_text(encoding="utf-8"))
+        files = defaultdict(list)
         for name in self.seconds.keys() - self.not_passed:
-            durations.pop(name, None)
-            if name in self.slow or self.seconds[name] >= 1:
-                durations[name] = max(1, round(self.seconds[name]))
+            files[name.partition("::")[0]].append(name)
+        for names in files.values():
+            # A shared fixture's time is reported for whichever test happens to come first.
+            fixture_seconds = sum(self.fixture_seconds[name] for name in names) / len(names)
+            for name in names:
+                durations.pop(name, None)
+                seconds = self.seconds[name] + fixture_seconds
+                if name in self.slow or seconds >= 1:
+                    durations[name] = max(1, round(seconds))
         current = {name: seconds for name, seconds in durations.items() if _is_defined(name)}
         DURATIONS_FILE.write_text(json.dumps(current, indent=0, sort_keys=True) + "\n", encoding="utf-8")
 

@@ -6,7 +6,7 @@ The budget is spent by recorded durations and not by the clock, so the same tree
 from __future__ import annotations
 
 import os
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Generator, Sequence
 from functools import cache
 from pathlib import Path
@@ -73,13 +73,17 @@ def _leave_out_slow_tests(config: pytest.Config, items: Sequence[pytest.Item]) -
 
     priorities = {item: priority(_subject(item, mark)) for item, mark in marks.items()}
     left_out = {item: UNCHANGED for item in marks if priorities[item] is None}
-    seconds = {item: scheduling.expected_seconds(item) for item in marks if item not in left_out}
+    # A file's tests are taken together, because the first of them pays for the servers that they share.
+    units = defaultdict(list)
+    for item in marks.keys() - left_out.keys():
+        units[priorities[item], scheduling.work_unit(item.nodeid)].append(item)
+    seconds = {key: sum(map(scheduling.expected_seconds, unit)) for key, unit in units.items()}
     budget = CI_BUDGET_SECONDS if config.option.ci else LOCAL_BUDGET_SECONDS
-    for item in sorted(seconds, key=lambda item: (priorities[item], seconds[item], item.nodeid)):
-        if seconds[item] <= budget:
-            budget -= seconds[item]
+    for key in sorted(units, key=lambda key: (key[0], seconds[key], key[1])):
+        if seconds[key] <= budget:
+            budget -= seconds[key]
         else:
-            left_out[item] = OVER_BUDGET
+            left_out |= dict.fromkeys(units[key], OVER_BUDGET)
     return left_out
 
 
