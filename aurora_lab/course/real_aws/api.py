@@ -30,10 +30,10 @@ from aurora_lab.course.real_aws.ledger import Deployment, format_teardown_comman
 from aurora_lab.course.real_aws.owners import Owner, identify_owner
 from aurora_lab.course.real_aws.permissions import (
     ACTIONS_BY_LESSON,
-    COMMON_ACTIONS,
     AccessReport,
     Principal,
     check_access,
+    common_actions,
     required_actions,
 )
 from aurora_lab.course.real_aws.plan import DEFAULT_BUDGET_DOLLARS, DEFAULT_EXPIRY_HOURS, LessonPlan
@@ -192,13 +192,12 @@ class RealAws:
                 else check_default_vpc(self._client, self.region, self.profile)
             )
             if lesson is not None:
-                actions = required_actions(lesson)
+                actions = required_actions(lesson, express=self.express)
                 return findings + permission_findings(
                     self._check_access(lesson, actions), actions, f"Lesson {lesson}"
                 )
-            findings += permission_findings(
-                self._check_access("05", COMMON_ACTIONS), COMMON_ACTIONS, "Every lesson"
-            )
+            actions = common_actions(express=self.express)
+            findings += permission_findings(self._check_access("05", actions), actions, "Every lesson")
             for number, actions in ACTIONS_BY_LESSON.items():
                 lesson_findings = permission_findings(
                     self._check_access(number, actions), actions, f"Lesson {number}"

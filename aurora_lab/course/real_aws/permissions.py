@@ -27,6 +27,13 @@ COMMON_ACTIONS: Final = (
     "rds:DescribeDBInstances",
 )
 """The actions that every lesson needs to create and delete its cluster."""
+EXPRESS_ACTIONS: Final = (
+    "ec2:DescribeAvailabilityZones",
+    "iam:CreateServiceLinkedRole",
+    "rds:EnableInternetAccessGateway",
+)
+"""The additional prerequisites that the Aurora User Guide lists for express configuration."""
+RDS_SERVICE = "rds.amazonaws.com"
 ACTIONS_BY_LESSON: Final[Mapping[str, tuple[str, ...]]] = {
     "02": ("rds:DescribeEvents", "rds:FailoverDBCluster", "rds:RebootDBInstance"),
     "03": ("rds:FailoverDBCluster",),
@@ -49,8 +56,12 @@ copied.
 SIMULATOR_UNAVAILABLE_CODES: Final = ACCESS_DENIED_CODES | {"NoSuchEntity", "InvalidInput"}
 
 
-def required_actions(lesson: str) -> tuple[str, ...]:
-    return (*COMMON_ACTIONS, *ACTIONS_BY_LESSON.get(lesson, ()))
+def common_actions(*, express: bool) -> tuple[str, ...]:
+    return (*COMMON_ACTIONS, *(EXPRESS_ACTIONS if express else ()))
+
+
+def required_actions(lesson: str, *, express: bool = False) -> tuple[str, ...]:
+    return (*common_actions(express=express), *ACTIONS_BY_LESSON.get(lesson, ()))
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,7 +117,8 @@ def check_access(
 def _simulate_policies(
     iam: Any, principal: Principal, actions: Collection[str], cluster: str, tags: Mapping[str, str]
 ) -> Iterator[dict[str, Any]]:
-    context = {"aws:RequestedRegion": principal.region}
+    # AmazonRDSFullAccess allows a service-linked role only on the condition that it names the service.
+    context = {"aws:RequestedRegion": principal.region, "iam:AWSServiceName": RDS_SERVICE}
     for key, value in tags.items():
         context |= {f"aws:RequestTag/{key}": value, f"aws:ResourceTag/{key}": value}
     entries = [
@@ -129,9 +141,12 @@ def _sample_resource_arn(action: str, principal: Principal, cluster: str) -> str
         return principal.resource_arn(service, f"secret:rds!cluster-{uuid.uuid4()}-AbCdEf")
     if service == "kms":
         return principal.resource_arn(service, f"key/{uuid.uuid4()}")
+    if service == "iam":
+        role = f"role/aws-service-role/{RDS_SERVICE}/AWSServiceRoleForRDS"
+        return f"arn:{principal.arn.split(':')[1]}:iam::{principal.account}:{role}"
     if "DBInstance" in operation:
         return principal.resource_arn("rds", f"db:{cluster}-1")
-    if operation in ("DescribeDBEngineVersions", "DescribeEvents"):
+    if operation in ("DescribeAvailabilityZones", "DescribeDBEngineVersions", "DescribeEvents"):
         return "*"
     return principal.resource_arn("rds", f"cluster:{cluster}")
 
@@ -158,6 +173,7 @@ def _probe_access(
     secret = _sample_resource_arn("secretsmanager:", principal, missing_name)
     cluster = principal.resource_arn("rds", f"cluster:{missing_name}")
     probes: dict[str, Callable[[Any], object]] = {
+        "ec2:DescribeAvailabilityZones": lambda ec2: ec2.describe_availability_zones(),
         "rds:DescribeDBClusters": lambda rds: rds.describe_db_clusters(MaxRecords=20),
         "rds:DescribeDBInstances": lambda rds: rds.describe_db_instances(MaxRecords=20),
         "rds:DescribeEvents": lambda rds: rds.describe_events(MaxRecords=20),

@@ -148,6 +148,40 @@ def test_express_cluster_is_created_without_default_vpc() -> None:
     assert "aurora-lab-05" in account.home.resource_names()
 
 
+@pytest.mark.parametrize(
+    "action",
+    ["rds:EnableInternetAccessGateway", "ec2:DescribeAvailabilityZones", "iam:CreateServiceLinkedRole"],
+)
+def test_permission_for_express_configuration_is_required_only_on_free_plan(action: str) -> None:
+    free, paid = FakeAccount(plan="FREE"), FakeAccount()
+    free.denied = paid.denied = {action}
+    for lesson in ("05", None):
+        (error,) = free.open().run_preflight(lesson).errors
+        assert f"permissions that you lack: {action}. " in error
+        assert paid.open().run_preflight(lesson).errors == ()
+
+
+def test_service_linked_role_is_simulated_for_rds() -> None:
+    account = FakeAccount(plan="FREE")
+    account.open().run_preflight("05")
+    requests = {action: each for each in account.simulation_requests for action in each["ActionNames"]}
+    request = requests["iam:CreateServiceLinkedRole"]
+    context = {entry["ContextKeyName"]: entry["ContextKeyValues"] for entry in request["ContextEntries"]}
+    assert request["ResourceArns"] == [
+        f"arn:aws:iam::{ACCOUNT}:role/aws-service-role/rds.amazonaws.com/AWSServiceRoleForRDS"
+    ]
+    assert context["iam:AWSServiceName"] == ["rds.amazonaws.com"]
+    assert requests["ec2:DescribeAvailabilityZones"]["ResourceArns"] == ["*"]
+
+
+def test_denied_describe_zones_is_detected_without_simulator() -> None:
+    account = FakeAccount(plan="FREE")
+    account.denied = {SIMULATOR, "ec2:DescribeAvailabilityZones"}
+    findings = account.open().run_preflight("05")
+    assert "you lack: ec2:DescribeAvailabilityZones. " in findings.errors[0]
+    assert "rds:EnableInternetAccessGateway" in findings.warnings[0]
+
+
 def test_denied_describe_vpcs_is_only_a_warning(account: FakeAccount) -> None:
     account.denied = {"ec2:DescribeVpcs"}
     create_lesson_05(account)

@@ -168,6 +168,7 @@ class FakeAccount:
             "sts": SimpleNamespace(get_caller_identity=lambda: caller),
             "ec2": SimpleNamespace(
                 describe_regions=self._describe_regions,
+                describe_availability_zones=partial(self._authorize, "ec2:DescribeAvailabilityZones"),
                 describe_vpcs=self._describe_vpcs,
                 describe_subnets=self._describe_subnets,
             ),
