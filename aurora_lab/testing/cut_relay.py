@@ -9,8 +9,9 @@ waits for the response. A connection can break at two points, which the client c
 
 from __future__ import annotations
 
+import errno
 import random
-import select
+import selectors
 import socket
 import threading
 import time
@@ -21,6 +22,8 @@ from dataclasses import dataclass
 
 RELAY_HOST = "127.0.0.1"
 BUFFER_BYTES = 1 << 16
+ACCEPT_RETRY_SECONDS = 0.02
+_LISTENER_GONE_ERRNOS = (errno.EBADF, errno.EINVAL, errno.ENOTSOCK)
 TERMINATE_RECORD_BYTES = 22
 """The length of the TLS record with a client's Terminate message, which gets no response."""
 TLS_HEADER_BYTES = 5
@@ -66,6 +69,7 @@ class CutRelay:
     def __init__(self, backend: tuple[str, int]) -> None:
         self._backend = backend
         self._lock = threading.Lock()
+        self._closed = threading.Event()
         self._cuts: deque[ConnectionCut] = deque()
         self._statements_until_cut = self._refusals_left = 0
         self._refusal_deadline = 0.0
@@ -101,6 +105,7 @@ class CutRelay:
 
     def close(self) -> None:
         """Stop listening and shut down all connections."""
+        self._closed.set()
         with suppress(OSError):
             self._listener.shutdown(socket.SHUT_RDWR)
         self._listener.close()
@@ -111,12 +116,20 @@ class CutRelay:
                 sock.shutdown(socket.SHUT_RDWR)
 
     def _accept_connections(self) -> None:
-        while True:
-            try:
-                client, _ = self._listener.accept()
-            except OSError:
-                return
-            threading.Thread(target=self._handle_connection, args=[client], daemon=True).start()
+        # If nothing accepted on an open listener, clients would connect and then wait forever.
+        with self._listener:
+            while not self._closed.is_set():
+                try:
+                    client, _ = self._listener.accept()
+                except OSError as error:
+                    if error.errno in _LISTENER_GONE_ERRNOS:
+                        return
+                    self._closed.wait(ACCEPT_RETRY_SECONDS)  # a client has given up, or descriptors ran out
+                    continue
+                try:
+                    threading.Thread(target=self._handle_connection, args=[client], daemon=True).start()
+                except RuntimeError:  # no more threads
+                    client.close()
 
     def _handle_connection(self, client: socket.socket) -> None:
         with client, suppress(OSError):
@@ -126,6 +139,8 @@ class CutRelay:
                 for sock in (client, server):
                     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 with self._lock:
+                    if self._closed.is_set():
+                        return
                     self._open_sockets |= {client, server}
                 try:
                     self._forward(client, server)
@@ -135,8 +150,11 @@ class CutRelay:
 
     def _forward(self, client: socket.socket, server: socket.socket) -> None:
         round_trips, awaiting_response, cut = 0, False, None
+        selector = selectors.PollSelector()  # select() fails on descriptors from 1024 on
+        for sock in (client, server):
+            selector.register(sock, selectors.EVENT_READ)
         while True:
-            ready = select.select([client, server], [], [])[0]
+            ready = [key.fileobj for key, _ in selector.select()]
             if client in ready:
                 if not (data := client.recv(BUFFER_BYTES)):
                     return
