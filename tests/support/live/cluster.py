@@ -12,7 +12,6 @@ from typing import Any
 import psycopg
 import pytest
 
-from aurora_lab.common.ports import find_free_port
 from aurora_lab.emulator.dataplane.cluster_servers import EventMessages
 from aurora_lab.emulator.dataplane.plane import ClusterPlane
 from aurora_lab.emulator.dataplane.postgresql_plane import PostgreSqlPlane
@@ -20,6 +19,7 @@ from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 from aurora_lab.emulator.dataplane.types import InstanceSpec, MasterUser, RestoreSource, TopologyRow
 from aurora_lab.emulator.endpoints.certificates import CertificateAuthority
 from aurora_lab.emulator.runtime.base import Runtime
+from support.live.ports import reserve_port
 from support.temp_folders import temporary_server_folder
 from support.waiting import eventually
 
@@ -60,7 +60,7 @@ class DataPlaneCluster:
         self.tls = tls
         self.password = secrets.token_urlsafe(24)
         self.one, self.two, self.three = (
-            InstanceSpec(name, f"db-{secrets.token_hex(8).upper()}", find_free_port())
+            InstanceSpec(name, f"db-{secrets.token_hex(8).upper()}", reserve_port())
             for name in ("one", "two", "three")
         )
         self.plane = self.new_plane()

@@ -9,9 +9,9 @@ from typing import Any
 
 import psycopg
 
-from aurora_lab.common.ports import find_free_port
 from aurora_lab.emulator.runtime.base import Runtime, Server, ServerSpec
 from aurora_lab.emulator.runtime.containers import ContainerRuntime
+from support.live.ports import reserve_port
 
 USER = "rdsadmin"
 INITDB_OPTIONS = (
@@ -50,7 +50,7 @@ class ServerFactory:
 
     def spec(self, name: str, port: int | None = None) -> ServerSpec:
         """Return the spec of a server with a name that is unique to this test. Its data need not exist yet."""
-        return ServerSpec(f"t{self.unique_id}-{name}", self.root, self.root / name, port or find_free_port())
+        return ServerSpec(f"t{self.unique_id}-{name}", self.root, self.root / name, port or reserve_port())
 
     def prepare_primary(self, name: str = "a") -> ServerSpec:
         """Copy the template to a new data directory, and return its server's spec."""

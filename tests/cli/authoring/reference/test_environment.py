@@ -20,19 +20,21 @@ NOT_THE_LABS_ENVIRONMENT = (
     "aurora_lab/cli/bench/failover.py",  # has the source of a sample application
     "aurora_lab/course/formats/lesson_source.py",  # quotes a lesson in a docstring
     "docker/region/examples/",
-    "checks/",  # learners' code, and tests
+    "aurora_lab/compat/",  # quotes learners' code
+    "checks/",  # the same
+    "tests/",
 )
 
 
 @cache
 def read_sources() -> dict[str, str]:
     """Return the text of each tracked source file, by its path."""
-    command = ["git", "ls-files", "aurora_lab", "checks", "docker", ".ci"]
+    command = ["git", "ls-files", "aurora_lab", "checks", "tests", "docker", ".ci"]
     names = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout.splitlines()
     return {
         name: (ROOT / name).read_text(encoding="utf-8", errors="replace")
         for name in names
-        if Path(name).suffix not in (".md", ".so") and ROOT / name != TABLE_FILE and (ROOT / name).is_file()
+        if Path(name).suffix not in (".md", ".so", ".json", ".xz") and ROOT / name != TABLE_FILE and (ROOT / name).is_file()
     }
 
 
@@ -61,7 +63,7 @@ def test_every_declared_variable_is_used_by_code() -> None:
         {"".join(groups) for groups in pattern.findall("\n".join(texts))}
         for texts in (
             sources.values(),
-            (text for name, text in sources.items() if not name.startswith("checks/")),
+            (text for name, text in sources.items() if not name.startswith(("checks/", "tests/"))),
         )
     )
     assert set(DECLARED) - used_anywhere == set(), ADVICE

@@ -123,9 +123,10 @@ def test_mysql_connector_sqlalchemy_and_mysql_cli_connect_by_endpoint_name(
         cursor = connection.cursor()
         cursor.execute("SELECT DATABASE()")
         assert cursor.fetchall() == [("shop",)]
-    for driver in ("pymysql", "mysqlconnector"):
+    # Where Connector/Python has its C extension, that would ask the system's resolver instead of Python's.
+    for driver, options in (("pymysql", ""), ("mysqlconnector", "?use_pure=true")):
         url = f"mysql+{driver}://{MASTER_USERNAME}:{PASSWORD}@{endpoint['host']}:{endpoint['port']}/shop"
-        with create_engine(url).connect() as session:
+        with create_engine(url + options).connect() as session:
             assert session.execute(text("SELECT :word"), {"word": "é'🍕"}).scalar() == "é'🍕"
     # The `mysql` client uses the system's resolver.
     with resolvable_endpoints(endpoint_ip_addresses(region.home), os.environ) as resolution:
