@@ -130,6 +130,11 @@ class Form:
         """Return whether the browser sent a value for a field, which need not have been added yet."""
         return bool(self._posted.get(name))
 
+    def shown_default(self, name: str) -> str | None:
+        """Return the default that a text field had on the user's page, or None if it wasn't there."""
+        shown = self._shown_defaults.get(name)
+        return str(shown[0]) if isinstance(shown, list) and shown else None
+
     def value(self, name: str, default: Any = None) -> Any:
         return self.fields[name].value if name in self.fields else default
 

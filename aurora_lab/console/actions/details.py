@@ -184,19 +184,32 @@ def manage_tags(form: Form, aws: Aws, target: Target) -> Submit:
     database = target.database("cluster", "instance")
     form.heading(f"Manage tags of {database.identifier}", "Save changes", "To remove a tag, clear its key.")
     form.section(columns=2)
-    current = database.document.get("TagList", [])
-    tags = settings.add_tags(form, current)
+    # Only what the user has changed on the page is sent. Someone else may have changed other tags since it was loaded.
+    shown = _shown_tags(form)
+    if shown is None:
+        shown = database.document.get("TagList", [])
+    tags = settings.add_tags(form, shown)
 
     def submit() -> Outcome:
-        if changed := [tag for tag in tags if tag not in current]:
+        if changed := [tag for tag in tags if tag not in shown]:
             aws.call("rds", "add_tags_to_resource", ResourceName=database.arn, Tags=changed)
         keys = {tag["Key"] for tag in tags}
-        if removed := [tag["Key"] for tag in current if tag["Key"] not in keys]:
+        if removed := [tag["Key"] for tag in shown if tag["Key"] not in keys]:
             aws.call("rds", "remove_tags_from_resource", ResourceName=database.arn, TagKeys=removed)
         message = f"Saved the tags of {database.identifier}." if changed or removed else "No tag has changed."
         return Outcome(message, database_url(database, "tags"))
 
     return submit
+
+
+def _shown_tags(form: Form) -> list[Document] | None:
+    """Return the tags that the page was loaded with, or None if it is being loaded now."""
+    if form.shown_default("tag_key_0") is None:
+        return None
+    tags: list[Document] = []
+    while key := form.shown_default(f"tag_key_{len(tags)}"):
+        tags.append({"Key": key, "Value": form.shown_default(f"tag_value_{len(tags)}") or ""})
+    return tags
 
 
 def get_token(form: Form, aws: Aws, target: Target) -> Submit:

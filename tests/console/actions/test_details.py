@@ -51,6 +51,16 @@ def test_tags_are_changed_added_and_removed(console_client: ConsoleClient, fake_
     assert sorted(page.next_page().rows("#tags")) == [["change", "2"], ["keep", "1"], ["new", "3"]]
 
 
+def test_tags_form_leaves_alone_what_changed_since_it_was_loaded(
+    console_client: ConsoleClient, fake_lab: FakeRdsRegion
+) -> None:
+    fake_lab.create_cluster("shop", Tags=[{"Key": key, "Value": "1"} for key in ("a", "b", "c")])
+    first, second = (console_client.get("actions/manage-tags?cluster=shop") for _ in range(2))
+    second.submit({"Key 1": "", "Value 2": "2", "Key 4": "d", "Value 4": "2"})
+    page = first.submit({"Value 3": "3"}).next_page()
+    assert sorted(page.rows("#tags")) == [["b", "2"], ["c", "3"], ["d", "2"]]
+
+
 def test_token_is_for_the_chosen_user(console_client: ConsoleClient, fake_lab: FakeRdsRegion) -> None:
     fake_lab.create_cluster("shop", EnableIAMDatabaseAuthentication=True)
     result = console_client.get("clusters/shop").follow("Get token").submit({"Database user": "ann"})
