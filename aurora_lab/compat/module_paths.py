@@ -139,6 +139,7 @@ MOVED = {
     "course.watch_loop": "course.watch.watch_loop",
     "emulator.controlplane.home": "common.home",
     "emulator.controlplane.metadata": "emulator.controlplane.simple_resources",
+    "emulator.controlplane.notifications.persistence": "emulator.controlplane.moto.persistence.records",
     "emulator.controlplane.rds": "emulator.controlplane.rds_api",
     "emulator.controlplane.resources": "emulator.controlplane.schema",
     "emulator.runtime.disk": "common.disk",

@@ -1,7 +1,7 @@
-"""Evaluates user-created CloudWatch alarms, persists them, and notifies SNS topics of state changes.
+"""Evaluates user-created CloudWatch alarms, and builds the SNS messages for their state changes.
 
-Alarms may watch the region's metrics or custom ones. They are copied to the state file, because moto loses them when
-its process ends. Application Auto Scaling manages its own alarms (see `autoscaling/`).
+Alarms may watch the region's metrics or custom ones. `moto/persistence/cloudwatch.py` stores them, and sends the
+messages once a change is committed. Application Auto Scaling manages its own alarms (see `autoscaling/`).
 
 AWS doesn't fully document state reasons or SNS messages, so their texts and fields follow real messages.
 """
@@ -9,23 +9,16 @@ AWS doesn't fully document state reasons or SNS messages, so their texts and fie
 from __future__ import annotations
 
 import importlib
-import inspect
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from functools import cache
-from typing import Any, ClassVar, Final
+from typing import Any, Final
 
 from aurora_lab.emulator.controlplane.api.models import load_partitions
 from aurora_lab.emulator.controlplane.autoscaling.alarms import MIN_SAMPLE_INTERVAL_SECONDS
 from aurora_lab.emulator.controlplane.notifications.messages import SnsMessage
-from aurora_lab.emulator.controlplane.notifications.persistence import (
-    MotoPersister,
-    json_attributes,
-    persist_moto_resources,
-    restore_moto_resources,
-)
 from aurora_lab.emulator.controlplane.notifications.publisher import EventPublisher
 from aurora_lab.emulator.controlplane.state.clock import LabClock
 from aurora_lab.emulator.controlplane.state.component import ReconcilingComponent
@@ -35,8 +28,6 @@ from aurora_lab.models.metric_alarm import COMPARISON_OPERATORS, evaluate_alarm,
 from aurora_lab.models.target_tracking import AlarmState
 
 ALARM: Final = Kind[Document]("MetricAlarm")
-ACTION_ATTRIBUTES = ("alarm_actions", "ok_actions", "insufficient_data_actions")
-TIMESTAMP_ATTRIBUTES = ("configuration_updated_timestamp", "state_updated_timestamp")
 
 MAX_SUBJECT_LENGTH = 100
 """In characters (API `Publish.Subject`)."""
@@ -55,35 +46,6 @@ MAX_POLL_SECONDS = 5.0
 def user_alarms(backend: Any) -> list[Any]:
     """Return the alarms in moto's CloudWatch backend that don't belong to a scaling policy."""
     return [item for item in backend.alarms.values() if ":scalingPolicy:" not in "".join(item.alarm_actions)]
-
-
-def _dump_alarms(backend: Any) -> Mapping[str, Document]:
-    return {
-        alarm.name: {
-            **json_attributes(alarm),
-            **{name: list(getattr(alarm, name)) for name in ACTION_ATTRIBUTES},
-            **{name: getattr(alarm, name).isoformat() for name in TIMESTAMP_ATTRIBUTES},
-            "dimensions": [
-                {"Name": dimension.name, "Value": dimension.value} for dimension in alarm.dimensions
-            ],
-            "tags": backend.tagger.get_tag_dict_for_resource(alarm.alarm_arn),
-        }
-        for alarm in user_alarms(backend)
-    }
-
-
-def _restore_alarm(backend: Any, document: Document) -> None:
-    put = inspect.unwrap(backend.put_metric_alarm)
-    tags = [{"Key": key, "Value": value} for key, value in document["tags"].items()]
-    params = {name: document[name] for name in inspect.signature(put).parameters if name in document}
-    alarm = put(**{**params, "tags": tags})
-    state = {name: value for name, value in document.items() if name.startswith("state_")}
-    vars(alarm).update(
-        state, **{name: datetime.fromisoformat(document[name]) for name in TIMESTAMP_ATTRIBUTES}
-    )
-
-
-ALARM_PERSISTERS: Final = (MotoPersister(ALARM, _dump_alarms, _restore_alarm),)
 
 
 @dataclass(frozen=True, slots=True)
@@ -241,13 +203,6 @@ class AlarmEvaluator(ReconcilingComponent):
     As on AWS, a state from `SetAlarmState` lasts until the next evaluation.
     """
 
-    before_moto_hooks: ClassVar[Mapping[str, str]] = {
-        "cloudwatch": "aurora_lab.emulator.controlplane.alarms:restore_alarms"
-    }
-    after_moto_hooks: ClassVar[Mapping[str, str]] = {
-        "cloudwatch": "aurora_lab.emulator.controlplane.alarms:persist_alarms"
-    }
-
     def __init__(self, region: RegionState) -> None:
         super().__init__(region, "alarms", RETRY_SECONDS)
         self._started_at = _naive_utc_now()
@@ -287,23 +242,6 @@ class AlarmEvaluator(ReconcilingComponent):
                 "threshold": alarm.threshold,
             }
             alarm.update_state(format_state_reason(alarm, state, datapoints), json.dumps(data), state.value)
-
-
-def restore_alarms(region: RegionState, backend: Any) -> None:
-    """Restore the alarms of the region's previous run. Runs before each CloudWatch request."""
-    restore_moto_resources(ALARM_PERSISTERS, region, backend)
-
-
-def persist_alarms(region: RegionState, backend: Any) -> None:
-    """Store the alarms, and publish their state changes. Runs after each CloudWatch request."""
-    before = backend.persisted[ALARM]
-    persist_moto_resources(ALARM_PERSISTERS, region, backend)
-    for alarm in user_alarms(backend):
-        if alarm.name not in before:
-            region.component(AlarmEvaluator).wake()
-        elif (old_state := before[alarm.name]["state_value"]) != alarm.state_value:
-            for message in state_change_messages(alarm, old_state, region.name, region.account):
-                region.component(EventPublisher).enqueue(message)
 
 
 def _naive_utc_now() -> datetime:

@@ -194,9 +194,6 @@ class PasswordRotator(ReconcilingComponent):
     before_moto_hooks: ClassVar[Mapping[str, str]] = {
         "secretsmanager": "aurora_lab.emulator.controlplane.secrets_manager:sync_secrets_to_moto"
     }
-    after_moto_hooks: ClassVar[Mapping[str, str]] = {
-        "secretsmanager": "aurora_lab.emulator.controlplane.secrets_manager:persist_secrets"
-    }
 
     def __init__(self, region: RegionState) -> None:
         super().__init__(region, "managed passwords", POLL_SECONDS)

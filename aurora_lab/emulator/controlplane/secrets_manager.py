@@ -1,8 +1,7 @@
 """Connects moto's Secrets Manager to the region, and reads database credentials from secrets.
 
-moto loses its secrets when the region stops. Users' own secrets are therefore copied to the state file, so that their
-proxies keep working. Managed secrets are rebuilt from the clusters' documents before each request, and actions that
-only RDS may perform on them are refused (UG `rds-secrets-manager`).
+Users' own secrets are in the state file (`moto/persistence/`). Managed secrets are rebuilt from the clusters'
+documents before each request, and actions that only RDS may perform on them are refused (UG `rds-secrets-manager`).
 """
 
 from __future__ import annotations
@@ -11,9 +10,7 @@ import functools
 import importlib
 import inspect
 import json
-from base64 import b64decode, b64encode
-from collections.abc import Callable, Mapping
-from functools import partial
+from collections.abc import Callable
 from typing import Any, Final
 
 from aurora_lab.emulator.controlplane.managed_passwords import (
@@ -22,18 +19,11 @@ from aurora_lab.emulator.controlplane.managed_passwords import (
     list_managed_secrets,
     next_rotation_time,
 )
-from aurora_lab.emulator.controlplane.notifications.persistence import (
-    MotoPersister,
-    json_attributes,
-    persist_moto_resources,
-    restore_moto_resources,
-)
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind
 
 RDS_OWNING_SERVICE = "rds"
 """The `owning_service` of managed secrets. They aren't persisted, because they derive from cluster documents."""
-BINARY_FIELD = "secret_binary"
 SECRET: Final = Kind[Document]("Secret")
 
 RDS_ONLY_METHODS = (
@@ -48,48 +38,8 @@ ARN_SUFFIX_LENGTH = len("-a1B2c3")
 """Secrets Manager appends such a suffix to the name in an ARN. Services also accept the ARN without it."""
 
 
-def _dump_secrets(backend: Any) -> Mapping[str, Document]:
-    # A secret replicated from another Region has no versions of its own.
-    local = [secret for secret in backend.secrets.values() if "versions" in vars(secret)]
-    return {
-        secret.arn: {
-            **json_attributes(secret),
-            "tags": secret.tags and list(secret.tags),
-            "versions": _dump_versions(secret),
-        }
-        for secret in local
-        if secret.owning_service != RDS_OWNING_SERVICE
-    }
-
-
-def _dump_versions(secret: Any) -> Document:
-    """Return a secret's versions, with binary values encoded as base64."""
-    versions: Document = json.loads(
-        json.dumps(secret.versions, default=lambda value: b64encode(value).decode())
-    )
-    return versions
-
-
-def _restore_secret(backend: Any, document: Document) -> None:
-    models = importlib.import_module("moto.secretsmanager.models")
-    secret = models.FakeSecret(backend.account_id, backend.region_name, document["name"], {}, "")
-    vars(secret).update(document)
-    for version in secret.versions.values():
-        if version.get(BINARY_FIELD):
-            version[BINARY_FIELD] = b64decode(version[BINARY_FIELD])
-    backend.secrets[secret.name] = secret
-
-
-SECRET_PERSISTERS: Final = (MotoPersister(SECRET, _dump_secrets, _restore_secret),)
-restore_secrets, persist_secrets = (
-    partial(restore_moto_resources, SECRET_PERSISTERS),
-    partial(persist_moto_resources, SECRET_PERSISTERS),
-)
-
-
 def sync_secrets_to_moto(region: RegionState, backend: Any) -> None:
-    """Restore users' secrets in moto, and update the managed secrets of this Region's clusters."""
-    restore_secrets(region, backend)
+    """Update the managed secrets of this Region's clusters in moto."""
     if "rotate_secret" not in vars(backend):
         _intercept_managed_secrets(region, backend)
     managed_secrets = {secret.name: secret for secret in list_managed_secrets(region)}

@@ -68,7 +68,8 @@ def start_served_region(
     get_backend = importlib.import_module("moto.backends").get_backend
     with start_region(folder) as region:
         for service in MOTO_SERVICES:
-            get_backend(service)[region.account][region.name].reset()
+            for _, _, backend in get_backend(service).iter_backends():
+                backend.reset()
         _forget_persisted_services()
         server = start_http_server(HttpApplications(region, "fake", lambda: "", lambda: None).app)
         try:

@@ -11,7 +11,7 @@ import inspect
 import logging
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, nullcontext
 from functools import partial
 from pkgutil import resolve_name
 from typing import TYPE_CHECKING, Any, Final
@@ -22,6 +22,7 @@ from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpResponse
 from aurora_lab.emulator.controlplane.api.errors import AwsError, not_implemented_error
 from aurora_lab.emulator.controlplane.api.long_polling import LongPollSlots
 from aurora_lab.emulator.controlplane.autoscaling.alarms import ScalingAlarm
+from aurora_lab.emulator.controlplane.moto.version import require_tested_moto
 from aurora_lab.emulator.controlplane.notifications.eventbridge import patch_eventbridge
 from aurora_lab.emulator.controlplane.security_groups.ec2 import patch_default_vpc_ids
 from aurora_lab.emulator.controlplane.state.metrics import NAMESPACE, MetricBuffer, MetricSample
@@ -48,14 +49,21 @@ DOWNSTREAM_SERVICES: Final[Mapping[str, Sequence[str]]] = {"sns": ("sqs",), "eve
 """The services that each service delivers messages to. moto needs them to be loaded first."""
 
 PERSISTERS: Final = {
+    "cloudwatch": "aurora_lab.emulator.controlplane.moto.persistence.cloudwatch:open_persister",
     "ec2": "aurora_lab.emulator.controlplane.moto.persistence.ec2:open_persister",
+    "events": "aurora_lab.emulator.controlplane.moto.persistence.events:open_persister",
     "iam": "aurora_lab.emulator.controlplane.moto.persistence.iam:open_persister",
     "kms": "aurora_lab.emulator.controlplane.moto.persistence.kms:open_persister",
     "logs": "aurora_lab.emulator.controlplane.moto.persistence.logs:open_persister",
     "s3": "aurora_lab.emulator.controlplane.moto.persistence.s3:open_persister",
+    "secretsmanager": "aurora_lab.emulator.controlplane.moto.persistence.secretsmanager:open_persister",
+    "sns": "aurora_lab.emulator.controlplane.moto.persistence.sns:open_persister",
+    "sqs": "aurora_lab.emulator.controlplane.moto.persistence.sqs:open_persister",
 }
 GLOBAL_SERVICES: Final = ("iam", "s3")
 """All Regions share one backend of these services, and so one persister."""
+REPLICATED_SERVICES: Final = ("secretsmanager",)
+"""These are restored in all Regions at once, because a replica is stored with its primary."""
 
 RELATED_SERVICES: Final[Mapping[str, Mapping[str, str]]] = {
     "ec2": {"kms": "kms:Key", "iam": "iam:InstanceProfile"},
@@ -138,9 +146,9 @@ class MotoMount:
     def locked_backend(self, service: str) -> Iterator[Any]:
         """Yield moto's backend for a service in this Region, for direct access under the lock."""
         with self._locked_app(service):
-            if persister := self._find_persister(service):
-                persister.mark_all()
-            yield self._get_backend(service)
+            persister = self._find_persister(service)
+            with persister.transaction() if persister else nullcontext():
+                yield self._get_backend(service)
 
     @contextmanager
     def _locked_app(self, service: str) -> Iterator[WSGIApplication]:
@@ -156,10 +164,10 @@ class MotoMount:
                 self._before_hooks[service](self._get_backend(service))
             try:
                 yield app
-            finally:  # A request that fails may have changed something first.
-                for name in (service, *RELATED_SERVICES.get(service, ())):
+            finally:  # A request that fails may have changed another service first.
+                for name in (*DOWNSTREAM_SERVICES.get(service, ()), *RELATED_SERVICES.get(service, ())):
                     if persister := self._find_persister(name):
-                        persister.save()
+                        persister.flush()
             if service in self._after_hooks:
                 self._after_hooks[service](self._get_backend(service))
             self._lock.notify_all()
@@ -196,6 +204,7 @@ class MotoMount:
 
     def _load_app(self, service: str) -> WSGIApplication:
         if service not in self._apps:
+            require_tested_moto()
             from aurora_lab.emulator.controlplane.moto import patches  # noqa: PLC0415 - not needed at start-up
 
             module = importlib.import_module("moto.moto_server.werkzeug_app")
@@ -219,6 +228,8 @@ class MotoMount:
                 )
             elif service == "cloudwatch":
                 patches.patch_cloudwatch(self._get_backend("cloudwatch"))
+            elif service == "s3":
+                resolve_name("aurora_lab.emulator.controlplane.moto.s3_patches:patch_s3")()
             elif service == "sqs":
                 patches.patch_sqs(self._get_backend("sqs"), self._lock, self._long_poll_slots)
             elif service == "sns":
@@ -231,9 +242,14 @@ class MotoMount:
         return self._apps[service]
 
     def _restore(self, service: str, app: WSGIApplication) -> None:
-        if self._persist_in is not None and service in PERSISTERS and self._find_persister(service) is None:
-            persister = resolve_name(PERSISTERS[service])(self._persist_in, self._get_backend(service), app)
-            self._persisters[self._persister_key(service)] = persister
+        if self._persist_in is None or service not in PERSISTERS:
+            return
+        for region in (
+            self._persist_in.regions.all() if service in REPLICATED_SERVICES else [self._persist_in]
+        ):
+            if (key := _persister_key(service, region.name)) not in self._persisters:
+                backend = self._get_backend(service, region.name)
+                self._persisters[key] = resolve_name(PERSISTERS[service])(region, backend, app)
 
     def _restore_related(self, service: str) -> None:
         if (region := self._persist_in) is None:
@@ -244,11 +260,8 @@ class MotoMount:
                 with self._locked_app(related):
                     log.debug("restored %s for %s", related, service)
 
-    def _persister_key(self, service: str) -> tuple[str, str]:
-        return service, "" if service in GLOBAL_SERVICES else self._region
-
     def _find_persister(self, service: str) -> Persister | None:
-        return self._persisters.get(self._persister_key(service))
+        return self._persisters.get(_persister_key(service, self._region))
 
     def _get_backend(self, service: str, region: str = "") -> Any:
         region = region or self._region
@@ -256,6 +269,10 @@ class MotoMount:
         account_backends = backends[self._account]
         # Resources that belong to no Region are stored under their partition.
         return account_backends[region if region in account_backends.regions else "aws"]
+
+
+def _persister_key(service: str, region: str) -> tuple[str, str]:
+    return service, "" if service in GLOBAL_SERVICES else region
 
 
 def _metric_value_fields(sample: MetricSample) -> dict[str, Any]:

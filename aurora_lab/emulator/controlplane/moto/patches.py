@@ -182,7 +182,6 @@ def patch_sqs(backend: Any, lock: threading.Condition, long_poll_slots: LongPoll
 
 def patch_sns(backend: Any) -> None:
     """Make SNS reject requests that moto accepts but never delivers, and skip deleted queues as AWS does."""
-    missing_queue_error = importlib.import_module("moto.sqs.exceptions").QueueDoesNotExist
     subscribe = backend.subscribe
 
     @functools.wraps(subscribe)
@@ -190,15 +189,7 @@ def patch_sns(backend: Any) -> None:
         if protocol != "sqs":
             raise not_implemented_error(f"The protocol {protocol} of Subscribe (topics deliver to sqs only)")
         subscription = subscribe(topic_arn, endpoint, protocol)
-        deliver = type(subscription).publish
-
-        def publish(*args: Any, **kwargs: Any) -> None:
-            with suppress(missing_queue_error):
-                deliver(subscription, *args, **kwargs)
-
-        subscription.publish = publish
-        # All subscriptions sign with one key, as on AWS. Generating a key takes half a second.
-        subscription.private_key = functools.partial(type(subscription).private_key, None)
+        patch_subscription(subscription)
         return subscription
 
     def validate_publish_request(params: dict[str, Any]) -> None:
@@ -207,6 +198,18 @@ def patch_sns(backend: Any) -> None:
 
     backend.subscribe = subscribe_queue
     backend.publish = with_validation(validate_publish_request, backend.publish)
+
+
+def patch_subscription(subscription: Any) -> None:
+    missing_queue_error = importlib.import_module("moto.sqs.exceptions").QueueDoesNotExist
+
+    def publish(*args: Any, **kwargs: Any) -> None:
+        with suppress(missing_queue_error):
+            type(subscription).publish(subscription, *args, **kwargs)
+
+    subscription.publish = publish
+    # All subscriptions sign with one key, as on AWS. Generating a key takes half a second.
+    subscription.private_key = functools.partial(type(subscription).private_key, None)
 
 
 def with_validation(

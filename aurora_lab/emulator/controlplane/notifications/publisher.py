@@ -11,9 +11,9 @@ from __future__ import annotations
 
 import threading
 from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from contextlib import AbstractContextManager
-from typing import Any, ClassVar
+from typing import Any
 
 from aurora_lab.emulator.controlplane.notifications.eventbridge import put_on_default_bus
 from aurora_lab.emulator.controlplane.notifications.messages import (
@@ -41,16 +41,6 @@ class EventPublisher(ReconcilingComponent):
     """The only thread that publishes to SNS and EventBridge."""
 
     action_classes = ("aurora_lab.emulator.controlplane.notifications.actions:SubscriptionActions",)
-    before_moto_hooks: ClassVar[Mapping[str, str]] = {
-        "sqs": "aurora_lab.emulator.controlplane.notifications.persistence:restore_queues",
-        "sns": "aurora_lab.emulator.controlplane.notifications.persistence:restore_topics",
-        "events": "aurora_lab.emulator.controlplane.notifications.persistence:restore_rules",
-    }
-    after_moto_hooks: ClassVar[Mapping[str, str]] = {
-        "sqs": "aurora_lab.emulator.controlplane.notifications.persistence:persist_queues",
-        "sns": "aurora_lab.emulator.controlplane.notifications.persistence:persist_topics",
-        "events": "aurora_lab.emulator.controlplane.notifications.persistence:persist_rules",
-    }
 
     def __init__(self, region: RegionState) -> None:
         super().__init__(region, "notifications", POLL_SECONDS)

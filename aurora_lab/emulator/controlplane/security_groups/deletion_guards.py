@@ -1,8 +1,7 @@
 """Keeps EC2 from deleting resources that a database or a proxy uses.
 
 On AWS, their network interfaces block deletion (EC2 API `DeleteSecurityGroup`, `DeleteSubnet`, `DeleteVpc`). Here
-moto serves EC2, and doesn't know about databases. Deletions are recorded, so that RDS can tell a deleted id from a
-made-up one.
+moto serves EC2, and doesn't know about databases.
 """
 
 from __future__ import annotations
@@ -21,7 +20,6 @@ from aurora_lab.emulator.controlplane.schema.documents import (
 )
 from aurora_lab.emulator.controlplane.schema.shapes import DBProxyEndpoint
 from aurora_lab.emulator.controlplane.simple_resources.subnets import (
-    DELETED_EC2_RESOURCE,
     get_subnet_group,
     subnet_group_name,
 )
@@ -40,9 +38,6 @@ def install_deletion_guards(region: RegionState, backend: Any) -> None:
         backend.delete_vpc,
     )
 
-    def record_deletion(resource_id: str) -> None:
-        region.store.put(DELETED_EC2_RESOURCE, resource_id, {"Id": resource_id})
-
     def guarded_delete_group(name: str | None = None, group_id: str | None = None) -> None:
         group = backend.get_security_group_by_name_or_id(group_id or name)
         if group is not None and group.name == DEFAULT_GROUP_NAME:
@@ -55,17 +50,13 @@ def install_deletion_guards(region: RegionState, backend: Any) -> None:
         ):
             raise errors.DependencyViolationError(f"resource {group.id} has a dependent object")
         delete_group(name, group_id)
-        if group is not None:
-            record_deletion(group.id)
 
     def guarded_delete_subnet(subnet_id: str) -> Any:
         if subnet_id in subnet_ids_in_use(region):
             raise errors.DependencyViolationError(
                 f"The subnet '{subnet_id}' has dependencies and cannot be deleted."
             )
-        subnet = delete_subnet(subnet_id)
-        record_deletion(subnet_id)
-        return subnet
+        return delete_subnet(subnet_id)
 
     def guarded_delete_vpc(vpc_id: str) -> Any:
         groups = list(backend.groups.get(vpc_id, {}).values())
@@ -77,12 +68,9 @@ def install_deletion_guards(region: RegionState, backend: Any) -> None:
         # call.
         backend.delete_security_group = delete_group
         try:
-            vpc = delete_vpc(vpc_id)
+            return delete_vpc(vpc_id)
         finally:
             backend.delete_security_group = guarded_delete_group
-        for resource in (vpc, *groups):
-            record_deletion(resource.id)
-        return vpc
 
     backend.delete_security_group, backend.delete_subnet, backend.delete_vpc = (
         guarded_delete_group,

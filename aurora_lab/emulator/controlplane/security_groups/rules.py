@@ -13,7 +13,7 @@ import ipaddress
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from typing import Any, ClassVar
+from typing import Any
 
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE, Instance, Proxy
 from aurora_lab.emulator.controlplane.simple_resources.subnets import (
@@ -195,13 +195,6 @@ def _describe_source(rule: Mapping[str, Any]) -> str:
 
 class SecurityGroupComponent(Component):
     """Makes endpoints unreachable if their security groups block them. moto serves the EC2 API (see `ec2.py`)."""
-
-    before_moto_hooks: ClassVar[Mapping[str, str]] = {
-        "ec2": "aurora_lab.emulator.controlplane.security_groups.ec2:restore_security_groups"
-    }
-    after_moto_hooks: ClassVar[Mapping[str, str]] = {
-        "ec2": "aurora_lab.emulator.controlplane.security_groups.ec2:persist_groups_and_subnets"
-    }
 
     def open(self) -> None:
         """Forget the EC2 instances of the previous run, which moto kept only in memory."""

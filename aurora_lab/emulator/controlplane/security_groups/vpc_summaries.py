@@ -6,11 +6,10 @@ import importlib
 from collections.abc import Iterable, Mapping
 from typing import Any, Final, TypeVar
 
-from aurora_lab.emulator.controlplane.notifications.persistence import store_document_changes
 from aurora_lab.emulator.controlplane.security_groups.deletion_guards import DEFAULT_GROUP_NAME
 from aurora_lab.emulator.controlplane.simple_resources.subnets import EC2_SECURITY_GROUP, VPC_SUMMARY
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.store import Document, Kind
+from aurora_lab.emulator.controlplane.store import Document, Kind, Store
 
 T = TypeVar("T")
 
@@ -52,6 +51,18 @@ def store_vpc_summaries(region: RegionState, backend: Any, groups: Iterable[Docu
     if current != stored:
         store_document_changes(region.store, VPC_SUMMARY, stored, current)
         region.publish_changes()
+
+
+def store_document_changes(
+    store: Store, kind: Kind[Document], before: Mapping[str, Document], after: Mapping[str, Document]
+) -> None:
+    """Apply the difference between `before` and `after`, both by id, to the stored documents of a kind."""
+    with store.transaction():
+        for name in before.keys() - after.keys():
+            store.delete(kind, name)
+        for name, document in after.items():
+            if before.get(name) != document:
+                store.put(kind, name, document)
 
 
 def keep_unrestored(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from types import SimpleNamespace
 from typing import Any, Final
 
@@ -12,10 +13,21 @@ from aurora_lab.emulator.controlplane.moto.persistence.ec2_gateways import (
     PREFIX_LIST,
     tagged_type,
 )
+from aurora_lab.emulator.controlplane.moto.persistence.ec2_security_groups import SECURITY_GROUP_TYPE
 from aurora_lab.emulator.controlplane.moto.persistence.fields import read_fields, write_fields
-from aurora_lab.emulator.controlplane.moto.persistence.records import Persister, RecordPersister
-from aurora_lab.emulator.controlplane.security_groups.ec2 import restore_security_groups
-from aurora_lab.emulator.controlplane.security_groups.vpc_summaries import VPC_RECORD
+from aurora_lab.emulator.controlplane.moto.persistence.records import Changes, Persister, RecordPersister
+from aurora_lab.emulator.controlplane.security_groups.deletion_guards import install_deletion_guards
+from aurora_lab.emulator.controlplane.security_groups.ec2 import store_network_summaries
+from aurora_lab.emulator.controlplane.security_groups.vpc_summaries import (
+    SUBNET_RECORD,
+    VPC_RECORD,
+    add_rule_to_new_default_groups,
+)
+from aurora_lab.emulator.controlplane.simple_resources.subnets import (
+    DEFAULT_SECURITY_GROUP,
+    DELETED_EC2_RESOURCE,
+    EC2_SECURITY_GROUP,
+)
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document
 
@@ -76,7 +88,10 @@ DHCP_OPTIONS: Final = (
 
 
 def open_persister(region: RegionState, backend: Any, _app: Any) -> Persister:
-    restore_security_groups(region, backend)  # Network interfaces refer to them.
+    install_deletion_guards(region, backend)
+    stored_groups = region.store.view(EC2_SECURITY_GROUP)
+    if DEFAULT_SECURITY_GROUP in stored_groups:
+        del backend.groups[backend.default_vpc.id][DEFAULT_SECURITY_GROUP]
     # AWS's prefix lists are stored at EC2's first use, and the default VPC with them. From then on, the records
     # replace moto's defaults, whose ids are random and which the user may have changed or deleted.
     default_vpc_id = backend.default_vpc.id
@@ -90,11 +105,34 @@ def open_persister(region: RegionState, backend: Any, _app: Any) -> Persister:
             backend.managed_prefix_lists,
         ):
             defaults.clear()
-    persister = RecordPersister(region.store, backend, RECORD_TYPES)
+    persister = RecordPersister(
+        region,
+        backend,
+        RECORD_TYPES,
+        prepare=partial(add_rule_to_new_default_groups, region, backend),
+        on_save=partial(_inform_rds, region, backend),
+    )
     # A default VPC that couldn't be restored still has its record, and keeps its groups.
     if default_vpc_id not in backend.vpcs and default_vpc_id not in region.store.view(VPC_RECORD):
         backend.groups.pop(default_vpc_id, None)
+    # Earlier releases committed a VPC before its default group, and may have been killed in between.
+    for vpc_id in backend.vpcs.keys() - {group.get("VpcId") for group in stored_groups.values()}:
+        if not backend.groups.get(vpc_id):
+            backend.create_security_group(
+                "default", "default VPC security group", vpc_id=vpc_id, is_default=True
+            )
+    persister.flush()
     return persister
+
+
+def _inform_rds(region: RegionState, backend: Any, changes: Changes) -> None:
+    for (kind, name), (_, record) in changes.items():
+        if kind == EC2_SECURITY_GROUP:
+            region.publish_changes()
+        if record is None and kind in (EC2_SECURITY_GROUP, SUBNET_RECORD, VPC_RECORD):
+            # RDS accepts a made-up id, but not a deleted one.
+            region.store.put(DELETED_EC2_RESOURCE, name, {"Id": name})
+    store_network_summaries(region, backend)
 
 
 def _dump_dhcp_options(options: Any) -> Document:
@@ -134,10 +172,6 @@ def _load_vpc(backend: Any, record: Document) -> None:
     backend.vpcs[vpc.id] = vpc
     if vpc.is_default:
         backend.default_vpc = vpc
-    has_unrestored_group = any(group["VpcId"] == vpc.id for group in backend.unrestored_groups.values())
-    if not backend.groups.get(vpc.id) and not has_unrestored_group:
-        # Security groups are committed after their VPC, and the region was killed in between.
-        backend.create_security_group("default", "default VPC security group", vpc_id=vpc.id, is_default=True)
 
 
 def _load_cidr_block(item: Document) -> Document:
@@ -260,6 +294,7 @@ def _load_acl(backend: Any, record: Document) -> None:
 
 
 RECORD_TYPES: Final = (
+    SECURITY_GROUP_TYPE,
     tagged_type(
         "DhcpOptions",
         ("DhcpOptionsId",),

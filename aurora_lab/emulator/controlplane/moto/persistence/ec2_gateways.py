@@ -100,9 +100,10 @@ def tagged_type(
         return {**dump(model), "Tags": backend.tags.get(model.id, {})}
 
     def load_with_tags(backend: Any, record: Document) -> None:
+        tags = record["Tags"]
         load(backend, record)
-        if record["Tags"]:
-            backend.tags[record.get("AllocationId") or record[handles[0]]] = record["Tags"]
+        if tags:
+            backend.tags[record.get("AllocationId") or record[handles[0]]] = tags
 
     return RecordType(Kind(f"ec2:{name}"), handles, collect, dump_with_tags, load_with_tags)
 

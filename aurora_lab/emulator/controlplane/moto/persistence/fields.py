@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import copy
+import json
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Any
 
+from aurora_lab.emulator.controlplane.moto.persistence.records import POSITION
 from aurora_lab.emulator.controlplane.store import Document
 
 Fields = Mapping[str, str]
@@ -25,6 +28,22 @@ def write_fields(model: Any, record: Document, fields: Fields) -> None:
     for field, attribute in fields.items():
         if field in record:
             setattr(model, attribute, copy.deepcopy(record[field]))
+
+
+def read_open_fields(model: Any) -> Document:
+    """Return the attributes that are JSON scalars or objects, for a model on which clients can set any attribute."""
+    fields: Document = {}
+    for name, value in vars(model).items():
+        if isinstance(value, dict):
+            with suppress(TypeError):
+                fields[name] = json.loads(json.dumps(value))
+        elif value is None or isinstance(value, str | int | float):
+            fields[name] = value
+    return fields
+
+
+def write_open_fields(model: Any, record: Document, exclude: Iterable[str] = ()) -> None:
+    vars(model).update({name: record[name] for name in record if name not in (POSITION, *exclude)})
 
 
 def dump_time(value: datetime | float) -> str:

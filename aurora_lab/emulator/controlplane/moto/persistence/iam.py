@@ -54,7 +54,7 @@ GROUP_FIELDS: Final = {"GroupId": "id", "GroupName": "name", "Path": "path"}
 
 
 def open_persister(region: RegionState, backend: Any, _app: Any) -> Persister:
-    return RecordPersister(region.regions.first.store, backend, RECORD_TYPES)
+    return RecordPersister(region.regions.first, backend, RECORD_TYPES)
 
 
 def _collect_policies(backend: Any) -> dict[str, Any]:
@@ -181,14 +181,21 @@ def _dump_group(backend: Any, group: Any) -> Document:
 def _load_group(backend: Any, record: Document) -> None:
     group = models.Group(backend.account_id, backend.region_name, record["GroupName"])
     write_fields(group, record, GROUP_FIELDS)
-    _load_identity(backend, group, record)
     group.users = [backend.users[name] for name in record["UserNames"]]
+    _load_identity(backend, group, record)
     backend.groups[group.name] = group
 
 
 RECORD_TYPES: Final = (
     RecordType(Kind("iam:Policy"), ("Arn",), _collect_policies, _dump_policy, _load_policy),
-    RecordType(Kind("iam:Role"), ("RoleId", "RoleName"), lambda iam: iam.roles, _dump_role, _load_role),
+    RecordType(
+        Kind("iam:Role"),
+        ("RoleId", "RoleName"),
+        lambda iam: iam.roles,
+        _dump_role,
+        _load_role,
+        unique_name="RoleName",
+    ),
     RecordType(
         Kind("iam:InstanceProfile"),
         ("InstanceProfileName",),

@@ -56,7 +56,7 @@ ASYMMETRIC_SPECS: Final = ("RSA_", "ECC_", "SM2", "ML_DSA_")
 
 def open_persister(region: RegionState, backend: Any, _app: Any) -> Persister:
     _store_replicas(region, backend)
-    return RecordPersister(region.store, backend, (KEY,))
+    return RecordPersister(region, backend, (KEY,), regional_backends=models.kms_backends[region.account])
 
 
 def _store_replicas(region: RegionState, backend: Any) -> None:
@@ -126,10 +126,10 @@ def _load_key(backend: Any, record: Document) -> None:
     for item in record["Grants"]:
         grant = key.grants[item["GrantId"]] = models.Grant(key.id, "", "", [], {}, "")
         write_fields(grant, item, GRANT_FIELDS)
-    backend.keys[key.id] = key
     for alias in record["Aliases"]:
         key.aliases[alias] = models.Alias(backend.account_id, backend.region_name, alias, key)
     backend.tagger.tags[key.id] = record["Tags"]
+    backend.keys[key.id] = key
 
 
 def _dump_private_key(key: Any) -> str:

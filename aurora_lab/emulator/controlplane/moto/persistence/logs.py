@@ -27,7 +27,7 @@ METRIC_FILTER_FIELDS: Final = ("filterName", "filterPattern", "metricTransformat
 
 
 def open_persister(region: RegionState, backend: Any, _app: Any) -> Persister:
-    return RecordPersister(region.store, backend, RECORD_TYPES)
+    return RecordPersister(region, backend, RECORD_TYPES)
 
 
 def _dump_group(backend: Any, group: Any) -> Document:
@@ -47,13 +47,17 @@ def _load_group(backend: Any, record: Document) -> None:
     name = record["LogGroupName"]
     backend.ensure_log_group(name)
     group = backend.groups[name]
-    write_fields(group, record, GROUP_FIELDS)
-    group.creation_time = load_time(record["CreationTime"], group.creation_time)
-    for item in record["MetricFilters"]:
-        backend.put_metric_filter(
-            item["filterName"], item["filterPattern"], name, item["metricTransformations"]
-        )
-    backend.tagger.tags[group.arn] = record["Tags"]
+    try:
+        write_fields(group, record, GROUP_FIELDS)
+        group.creation_time = load_time(record["CreationTime"], group.creation_time)
+        backend.tagger.tags[group.arn] = record["Tags"]
+        for item in record["MetricFilters"]:
+            backend.put_metric_filter(
+                item["filterName"], item["filterPattern"], name, item["metricTransformations"]
+            )
+    except Exception:
+        del backend.groups[name]  # It would be stored in place of the record.
+        raise
 
 
 def _collect_streams(backend: Any) -> dict[str, Any]:
@@ -70,9 +74,13 @@ def _dump_stream(_backend: Any, stream: Any) -> Document:
 
 
 def _load_stream(backend: Any, record: Document) -> None:
-    backend.ensure_log_stream(record["LogGroupName"], record["LogStreamName"])
-    stream = backend.groups[record["LogGroupName"]].streams[record["LogStreamName"]]
-    stream.creation_time = load_time(record["CreationTime"], stream.creation_time)
+    group, name, created = (
+        backend.groups[record["LogGroupName"]],
+        record["LogStreamName"],
+        record["CreationTime"],
+    )
+    backend.ensure_log_stream(group.name, name)
+    group.streams[name].creation_time = load_time(created, group.streams[name].creation_time)
 
 
 def _dump_policy(_backend: Any, policy: Any) -> Document:

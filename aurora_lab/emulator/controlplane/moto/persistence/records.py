@@ -6,21 +6,30 @@ only these are compared with their records:
 - resources that have appeared or disappeared
 - resources that have a *handle* in the request: an id, name or ARN by which a request can refer to them
 - resources that share a handle with one that has changed, such as the route tables of a VPC that got a new range
+
+The same resources are saved in an undo log before the request, and rolled back if moto refuses it or the commit fails.
 """
 
 from __future__ import annotations
 
-import io
 import json
 import logging
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol
-from urllib.parse import parse_qsl
 
 from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpResponse
-from aurora_lab.emulator.controlplane.store import Document, Kind, Store
+from aurora_lab.emulator.controlplane.moto.persistence.requests import iter_strings, summarize_request
+from aurora_lab.emulator.controlplane.moto.persistence.undo import UndoLog
+from aurora_lab.emulator.controlplane.moto.persistence.unrestored import (
+    keep_replaced_record,
+    report_unrestored,
+    unrestored_error,
+)
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import Document, Kind
 
 if TYPE_CHECKING:
     from _typeshed.wsgi import WSGIEnvironment
@@ -28,9 +37,14 @@ if TYPE_CHECKING:
 log = logging.getLogger(__name__)
 
 POSITION = "Position"
-"""The field that orders records by creation, so that lists have the same order after a restart."""
+"""The field that orders records by creation, so that lists have the same order after a restart.
+
+Earlier releases didn't write it for all kinds. Records without it come first.
+"""
 
 RecordKey = tuple[Kind[Document], str]
+Changes = Mapping[RecordKey, tuple[Document | None, Document | None]]
+"""Each changed record, before and after. None means that the resource didn't or doesn't exist."""
 RequestHandler = Callable[["WSGIEnvironment"], HttpResponse]
 
 
@@ -38,13 +52,13 @@ class Persister(Protocol):
     """Keeps one of moto's backends in the state file. The caller holds moto's lock."""
 
     def serve(self, environ: WSGIEnvironment, handler: RequestHandler) -> HttpResponse:
-        """Pass a request to `handler`, and mark what it may have changed."""
+        """Pass a request to `handler` and commit its changes. Undo them if it is refused or the commit fails."""
 
-    def mark_all(self) -> None:
-        """Mark everything as possibly changed, because the backend is used without a request."""
+    def transaction(self) -> AbstractContextManager[None]:
+        """Like `serve`, for a block that uses the backend directly and may change anything."""
 
-    def save(self) -> None:
-        """Commit the changes. If that fails, they are either undone or tried again by the next call."""
+    def flush(self) -> None:
+        """Commit what a request to another service has changed here."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,60 +74,162 @@ class RecordType:
     """Returns the record for a backend and one of its objects."""
     load: Callable[[Any, Document], None]
     """Recreates a record's object in a backend."""
+    upgrade: Callable[[Any, Document], Document] = lambda _backend, record: record
+    """Returns the record with the handles that earlier releases didn't store."""
+    unique_name: str = ""
+    """A field besides the id that no two resources share. A new resource with that name replaces an unrestored one."""
 
 
 class RecordPersister:
-    """A `Persister` for a service whose requests are form data or JSON."""
+    """A `Persister` for a service whose requests are form data, JSON or CBOR."""
 
-    def __init__(self, store: Store, backend: Any, types: Sequence[RecordType]) -> None:
-        """Restore the stored records. A type may refer to the types before it."""
-        self._store, self._backend = store, backend
+    def __init__(
+        self,
+        region: RegionState,
+        backend: Any,
+        types: Sequence[RecordType],
+        *,
+        prepare: Callable[[], None] = lambda: None,
+        on_save: Callable[[Changes], None] | None = None,
+        implied_names: Collection[str] = (),
+        regional_backends: Any = None,
+    ) -> None:
+        """Restore the stored records. A type may refer to the types before it.
+
+        `prepare` runs before resources are compared with their records, and `on_save` in the transaction that stores
+        them. `implied_names` are handles that requests may leave out. `regional_backends` has the service's backend
+        for each Region, if a request can change a Region that it names.
+        """
+        self._store, self._home, self._backend = region.store, region.home, backend
+        self._prepare, self._on_save = prepare, on_save
+        self._implied_names, self._regional_backends = frozenset(implied_names), regional_backends
         self._types = {record_type.kind: record_type for record_type in types}
         self._stored: dict[Kind[Document], dict[str, Document]] = {kind: {} for kind in self._types}
         self._by_handle: dict[str, set[RecordKey]] = {}
+        self._unrestored: dict[RecordKey, Document] = {}
         self._marked: set[RecordKey] = set()
-        self._unreadable: set[RecordKey] = set()
+        self._is_behind = True
+        """Whether there may be unsaved changes that can't be undone, such as moto's default resources."""
+        self._undo: UndoLog | None = None
         self._next_position = 0
         for record_type in types:
             self._restore(record_type)
 
     def _restore(self, record_type: RecordType) -> None:
-        id_field = next(iter(record_type.handles))
-        for record in sorted(self._store.all(record_type.kind), key=lambda record: record[POSITION]):
-            self._next_position = max(self._next_position, record[POSITION] + 1)
+        kind, id_field = record_type.kind, next(iter(record_type.handles))
+        for stored in sorted(self._store.all(kind), key=_position):
+            self._next_position = max(self._next_position, _position(stored) + 1)
+            record = stored
             try:
+                record = record_type.upgrade(self._backend, stored)
+                key = kind, record[id_field]
                 record_type.load(self._backend, json.loads(json.dumps(record)))
-            except Exception:
-                # The record stays in the state file, and the others are restored. It may contain key material.
-                log.exception("could not restore the %s %s", record_type.kind, record[id_field])
+            except Exception as error:
+                key = kind, str(record.get(id_field, "without an id"))
+                self._unrestored[key] = record
+                report_unrestored(self._home, _describe(key), error)
             else:
-                self._remember((record_type.kind, record[id_field]), record)
+                self._remember(key, record)
 
     def serve(self, environ: WSGIEnvironment, handler: RequestHandler) -> HttpResponse:
-        for value in _parameter_values(environ):
-            # KMS accepts the ARN of a key or an alias in place of its id.
-            resource = value.split(":", 5)[-1]
-            for handle in (value, resource.removeprefix("key/"), value.removesuffix(":*")):
-                self._marked.update(self._by_handle.get(handle, ()))
-        return handler(environ)
+        request = summarize_request(environ)
+        names = request.names | self._implied_names
+        named = {key for name in names for key in self._by_handle.get(name, ())}
+        if request.is_read:
+            response = handler(environ)
+            self._marked |= named
+            self.flush()
+        else:
+            with self._transaction(named, names):
+                response = handler(environ)
+                if response.status >= 400:
+                    self._roll_back()
+        if response.status >= 400:
+            unknown = [name for name in request.names if name not in self._by_handle]
+            for key, record in self._unrestored.items():
+                if any(record.get(field) in unknown for field in self._types[key[0]].handles):
+                    raise unrestored_error(_describe(key))
+        return response
 
-    def mark_all(self) -> None:
-        self._marked.update((kind, name) for kind, records in self._stored.items() for name in records)
+    def transaction(self) -> AbstractContextManager[None]:
+        everything = {(kind, name) for kind, records in self._stored.items() for name in records}
+        return self._transaction(everything, ())
 
-    def save(self) -> None:
-        if changes := self._find_changes():
-            with self._store.transaction():
-                for (kind, name), record in changes.items():
-                    if record is None:
-                        self._store.delete(kind, name)
-                    else:
-                        self._store.put(kind, name, record)
-            for key, record in changes.items():
-                self._remember(key, record)
-        self._marked.clear()
+    @contextmanager
+    def _transaction(self, keys: set[RecordKey], names: Collection[str]) -> Iterator[None]:
+        if self._is_behind:
+            self._save()
+        self._undo = self._start_undo_log(keys, names)
+        try:
+            yield
+            self._marked |= keys
+            self._save()
+        except BaseException:
+            self._roll_back()
+            raise
 
-    def _find_changes(self) -> dict[RecordKey, Document | None]:
-        """Return the new record of each changed resource, or None if it was deleted."""
+    def _start_undo_log(self, keys: set[RecordKey], names: Collection[str]) -> UndoLog:
+        undo = UndoLog()
+        undo.save_backend(self._backend, names)
+        if self._regional_backends is not None:
+            for name in set(self._regional_backends.regions).intersection(names):
+                undo.save_backend(self._regional_backends[name])
+        keys = keys | self._related((kind, self._stored[kind].get(name)) for kind, name in keys)
+        models = {kind: self._types[kind].collect(self._backend) for kind in {kind for kind, _ in keys}}
+        for kind, name in keys:
+            undo.save_model(models[kind].get(name))
+        return undo
+
+    def _roll_back(self) -> None:
+        if self._undo is not None:
+            self._undo.roll_back()
+            self._undo = None
+
+    def flush(self) -> None:
+        """A failure is only logged, so that reads work on a full disk. The next request tries again."""
+        try:
+            self._save()
+        except Exception as error:
+            self._is_behind = True
+            log.warning("could not store %s yet: %s", ", ".join(self._types), type(error).__name__)
+
+    def _save(self) -> None:
+        self._prepare()
+        changes = self._find_changes()
+        if not changes and self._on_save is None:
+            self._committed(changes)
+            return
+        with self._store.transaction():
+            # This callback comes first, so that the failure of another one undoes nothing that is stored.
+            self._store.after_commit(partial(self._committed, changes))
+            for (kind, name), (_, record) in changes.items():
+                for _, replaced in self._replaced_by((kind, name), record):
+                    keep_replaced_record(self._store, kind, replaced)
+                if record is None:
+                    self._store.delete(kind, name)
+                else:
+                    self._store.put(kind, name, record)
+            if self._on_save is not None:
+                self._on_save(changes)
+
+    def _committed(self, changes: Changes) -> None:
+        self._undo, self._is_behind, self._marked = None, False, set()
+        for key, (_, record) in changes.items():
+            for replaced in self._replaced_by(key, record):
+                del self._unrestored[replaced]
+            self._remember(key, record)
+
+    def _replaced_by(self, key: RecordKey, record: Document | None) -> list[RecordKey]:
+        """Return the unrestored records whose id or name this one takes."""
+        field = self._types[key[0]].unique_name
+        return [
+            other
+            for other, unrestored in self._unrestored.items()
+            if other == key
+            or (other[0] == key[0] and field and record and unrestored.get(field) == record[field])
+        ]
+
+    def _find_changes(self) -> Changes:
         models = {kind: record_type.collect(self._backend) for kind, record_type in self._types.items()}
         queue = list(self._marked)
         for kind, current in models.items():
@@ -121,31 +237,32 @@ class RecordPersister:
             if current.keys() != stored.keys():
                 queue += [(kind, name) for name in stored.keys() - current.keys()]
                 queue += [(kind, name) for name in current if name not in stored]
-        changes: dict[RecordKey, Document | None] = {}
-        for key in (queue := list(dict.fromkeys(queue))):
+        queue, queued = list(dict.fromkeys(queue)), set(queue)
+        changes = {}
+        for key in queue:
             kind, name = key
             old = self._stored[kind].get(name)
-            try:
-                new = self._dump(kind, models[kind][name], old) if name in models[kind] else None
-            except (AttributeError, KeyError, TypeError):
-                # moto has changed. Fail the request that made this resource, but keep the service usable.
-                if key in self._unreadable:
-                    continue
-                self._unreadable.add(key)
-                raise
+            new = self._dump(kind, models[kind][name], old) if name in models[kind] else None
             if new != old:
-                changes[key] = new
-                handles = self._handles(kind, old) | self._handles(kind, new)
-                related = {other for handle in handles for other in self._by_handle.get(handle, ())}
-                queue.extend(related.difference(queue))  # The loop continues with them.
+                changes[key] = old, new
+                related = self._related([(kind, old), (kind, new)]) - queued
+                queued |= related
+                queue.extend(related)  # The loop continues with them.
         return changes
+
+    def _related(self, records: Iterable[tuple[Kind[Document], Document | None]]) -> set[RecordKey]:
+        handles = {handle for kind, record in records for handle in self._handles(kind, record)}
+        return {key for handle in handles for key in self._by_handle.get(handle, ())}
 
     def _dump(self, kind: Kind[Document], model: Any, old: Document | None) -> Document:
         # Copy the record, because it shares lists and dictionaries with moto's object.
         record: Document = json.loads(json.dumps(self._types[kind].dump(self._backend, model)))
         if old is None:
+            record[POSITION] = self._next_position
             self._next_position += 1
-        return {**record, POSITION: self._next_position - 1 if old is None else old[POSITION]}
+        elif POSITION in old:
+            record[POSITION] = old[POSITION]
+        return record
 
     def _remember(self, key: RecordKey, record: Document | None) -> None:
         kind, name = key
@@ -159,30 +276,13 @@ class RecordPersister:
                 self._by_handle.setdefault(handle, set()).add(key)
 
     def _handles(self, kind: Kind[Document], record: Document | None) -> set[str]:
-        return {text for field, text in _strings(record) if field in self._types[kind].handles}
+        return {text for field, text in iter_strings(record) if field in self._types[kind].handles}
 
 
-def peek_body(environ: WSGIEnvironment) -> bytes:
-    """Return a request's body, and leave it readable for moto."""
-    body: bytes = environ["wsgi.input"].read(int(environ.get("CONTENT_LENGTH") or 0))
-    environ["wsgi.input"] = io.BytesIO(body)
-    return body
+def _position(record: Document) -> int:
+    position = record.get(POSITION)
+    return position if isinstance(position, int) else -1
 
 
-def _parameter_values(environ: WSGIEnvironment) -> list[str]:
-    body = peek_body(environ).decode(errors="replace")
-    with suppress(ValueError, RecursionError):
-        return [text for _, text in _strings(json.loads(body))]
-    return [value for _, value in parse_qsl(f"{environ.get('QUERY_STRING', '')}&{body}")]
-
-
-def _strings(value: Any, field: str = "") -> Iterator[tuple[str, str]]:
-    """Yield each string in a JSON value, with the name of the innermost field that contains it."""
-    if isinstance(value, str):
-        yield field, value
-    elif isinstance(value, dict):
-        for name, item in value.items():
-            yield from _strings(item, name)
-    elif isinstance(value, list):
-        for item in value:
-            yield from _strings(item, field)
+def _describe(key: RecordKey) -> str:
+    return f"the {key[0]} {key[1]}"

@@ -9,9 +9,9 @@ from __future__ import annotations
 
 import functools
 import json
-import logging
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 from unittest.mock import patch
@@ -28,17 +28,27 @@ from aurora_lab.emulator.controlplane.moto.persistence.fields import (
     write_fields,
 )
 from aurora_lab.emulator.controlplane.moto.persistence.kinds import BUCKET
-from aurora_lab.emulator.controlplane.moto.persistence.records import Persister, RequestHandler, peek_body
+from aurora_lab.emulator.controlplane.moto.persistence.records import Persister, RequestHandler
+from aurora_lab.emulator.controlplane.moto.persistence.requests import peek_body
+from aurora_lab.emulator.controlplane.moto.persistence.s3_uploads import store_uploads_in
+from aurora_lab.emulator.controlplane.moto.persistence.undo import UndoLog
+from aurora_lab.emulator.controlplane.moto.persistence.unrestored import (
+    keep_replaced_record,
+    report_unrestored,
+    unrestored_error,
+)
+from aurora_lab.emulator.controlplane.moto.s3_content import PartFile
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.store import Document, Kind, Store
+from aurora_lab.emulator.controlplane.store import Document, Kind
 
 if TYPE_CHECKING:
     from _typeshed.wsgi import WSGIEnvironment
 
-log = logging.getLogger(__name__)
-
 OBJECT_VERSION: Final = Kind[Document]("s3:ObjectVersion")
 """Their ids are ascending numbers of equal length, so the store returns an object's versions oldest first."""
+
+REPLACED_BUCKET = "ReplacedBucket"
+"""Marks the versions of an unrestored bucket whose name a new bucket has taken."""
 
 BUCKET_FIELDS: Final = {
     "Name": "name",
@@ -74,15 +84,20 @@ CONFIGURATIONS: Final = frozenset(
 
 
 def open_persister(region: RegionState, backend: Any, app: Any) -> Persister:
-    first = region.regions.first
-    return S3Persister(first.store, first.home.objects_folder, backend, app)
+    return S3Persister(region.regions.first, backend, app)
 
 
 class S3Persister:
     """A `Persister` that sees which buckets and objects a request uses, by wrapping the backend's methods."""
 
-    def __init__(self, store: Store, folder: Path, backend: Any, app: Any) -> None:
-        self._store, self._folder, self._backend = store, folder, backend
+    def __init__(self, region: RegionState, backend: Any, app: Any) -> None:
+        self._store, self._home, self._backend = region.store, region.home, backend
+        self._folder = region.home.objects_folder
+        self._unrestored_buckets: set[str] = set()
+        self._unrestored_objects: set[tuple[str, str]] = set()
+        self._undo: UndoLog | None = None
+        self._deferred: list[Callable[[], None]] = []
+        """What can't be undone, and so waits for the commit."""
         self._configurations: dict[str, dict[str, str]] = {}
         """By bucket and query string."""
         self._ids: dict[Any, str] = {}
@@ -95,6 +110,7 @@ class S3Persister:
         self._previous_versions: dict[tuple[str, str], list[Any]] = {}
         """The committed versions of each object that has changed since, by bucket and key."""
         self._restore(app)
+        store_uploads_in(self._folder, backend)
         backend.get_bucket = self._marking_bucket(backend.get_bucket)
         backend.create_bucket = self._marking_bucket(backend.create_bucket)
         backend.get_object = self._marking_result(backend.get_object)
@@ -105,21 +121,24 @@ class S3Persister:
         for record in sorted(self._store.all(BUCKET), key=lambda record: record.get("CreationDate", "")):
             try:
                 self._load_bucket(record)
-            except Exception:
-                # The bucket and its objects stay in the state file, and the others are restored.
-                log.exception("could not restore the bucket %s", record["Name"])
+            except Exception as error:
+                self._unrestored_buckets.add(record["Name"])
+                report_unrestored(self._home, f"the bucket {record['Name']}", error)
                 models.s3_backends.bucket_accounts.pop(record["Name"], None)  # Its constructor took the name.
             else:
                 self._send_configurations(app, record)  # moto refuses Object Lock once there are objects.
         versions = self._store.all(OBJECT_VERSION)
         for record in versions:
             self._last_id = int(record["Id"])
+            if record["Bucket"] in self._unrestored_buckets or record.get(REPLACED_BUCKET):
+                continue
             try:
-                self._ids[s3_objects.load_version(self._backend, record, self._folder / record["Id"])] = (
-                    record["Id"]
-                )
-            except Exception:
-                log.exception("could not restore s3://%s/%s", record["Bucket"], record["Key"])
+                version = s3_objects.load_version(self._backend, record, self._folder / record["Id"])
+            except Exception as error:
+                self._unrestored_objects.add((record["Bucket"], record["Key"]))
+                report_unrestored(self._home, f"s3://{record['Bucket']}/{record['Key']}", error)
+            else:
+                self._ids[version] = record["Id"]
         ids = {record["Id"] for record in versions}
         for path in self._folder.glob("[0-9]*"):
             if path.name not in ids:
@@ -145,9 +164,8 @@ class S3Persister:
                     continue
                 response = app.test_client().put(f"/{record['Name']}?{query}", data=document.encode())
                 if response.status_code >= 300:
-                    log.error(
-                        "could not restore the %s of bucket %s: %s", query, record["Name"], response.text
-                    )
+                    subject = f"the {query} configuration of the bucket {record['Name']}"
+                    report_unrestored(self._home, subject, ValueError(response.status))
 
     def _dump_bucket(self, bucket: Any) -> Document:
         return {
@@ -163,6 +181,9 @@ class S3Persister:
         def wrapper(*args: Any, **kwargs: Any) -> Any:
             bucket = method(*args, **kwargs)
             self._marked_buckets[bucket.name] = None
+            if self._undo is not None:
+                self._undo.save_model(bucket, skip=bucket.keys)
+                self._undo.save_entry(self._backend.tagger.tags, bucket.arn)
             return bucket
 
         return wrapper
@@ -171,8 +192,9 @@ class S3Persister:
         @functools.wraps(method)
         def wrapper(bucket_name: str, *args: Any, **kwargs: Any) -> Any:
             version = method(bucket_name, *args, **kwargs)
-            if version in self._ids:  # Older versions of moto may return one part of an object.
+            if version in self._ids:
                 self._marked_versions[version] = bucket_name
+                self._save_for_undo(version)
             return version
 
         return wrapper
@@ -184,6 +206,8 @@ class S3Persister:
         def wrapper(bucket_name: str, key_name: str, *args: Any, **kwargs: Any) -> Any:
             objects = self._backend.get_bucket(bucket_name).keys
             before = set(objects.getlist(key_name, ()))
+            for version in before if len(before) == 1 else ():  # moto removes the tags of what it replaces.
+                self._save_for_undo(version)
             self._previous_versions.setdefault((bucket_name, key_name), list(objects.getlist(key_name, ())))
             try:
                 return method(bucket_name, key_name, *args, **kwargs)
@@ -191,10 +215,38 @@ class S3Persister:
                 after = set(objects.getlist(key_name, ()))
                 self._removed_versions |= before - after
                 self._marked_versions.update(dict.fromkeys(after - before, bucket_name))
+                for version in after - before:
+                    self._save_for_undo(version)
 
         return wrapper
 
+    def _save_for_undo(self, version: Any) -> None:
+        if self._undo is not None and isinstance(version, models.FakeKey):
+            self._undo.save_entry(self._backend.tagger.tags, version.arn)
+            if version in self._ids:
+                self._undo.save_model(version)
+
     def serve(self, environ: WSGIEnvironment, handler: RequestHandler) -> HttpResponse:
+        if environ["REQUEST_METHOD"] in ("GET", "HEAD"):
+            try:
+                response = handler(environ)
+            finally:
+                self._clear_marks()
+        else:
+            with self._transaction():
+                response = self._serve_change(environ, handler)
+                if response.status >= 400:
+                    self._roll_back()
+        if response.status == 404:
+            path = environ.get("PATH_INFO", "").encode("latin-1").decode(errors="replace")
+            bucket, _, key = path.lstrip("/").partition("/")
+            if bucket in self._unrestored_buckets:
+                raise unrestored_error(f"the bucket {bucket}")
+            if (bucket, key) in self._unrestored_objects:
+                raise unrestored_error(f"s3://{bucket}/{key}")
+        return response
+
+    def _serve_change(self, environ: WSGIEnvironment, handler: RequestHandler) -> HttpResponse:
         method, query = (
             environ["REQUEST_METHOD"],
             parse_qs(environ.get("QUERY_STRING", ""), keep_blank_values=True),
@@ -209,33 +261,73 @@ class S3Persister:
         bucket = bucket or next(iter(self._marked_buckets), "")
         if response.status < 300 and bucket in self._backend.buckets:
             name = f"{subresource}&{urlencode({'id': query['id'][0]})}" if "id" in query else subresource
-            configurations = self._configurations.setdefault(bucket, {})
+            configurations = self._configurations[bucket] = dict(self._configurations.get(bucket, {}))
             if method == "PUT":
                 configurations[name] = document
             else:
                 configurations.pop(name, None)
         return response
 
-    def mark_all(self) -> None:
-        """Mark the buckets, whose tags can be removed without a wrapped method. Objects need no marks."""
-        self._marked_buckets.update(dict.fromkeys(self._backend.buckets))
+    @contextmanager
+    def transaction(self) -> Iterator[None]:
+        with self._transaction():
+            for name in self._backend.buckets:
+                self._backend.get_bucket(name)  # Their tags can be removed without a wrapped method.
+            yield
 
-    def save(self) -> None:
+    @contextmanager
+    def _transaction(self) -> Iterator[None]:
+        self._undo = UndoLog()
+        for container in (self._backend.buckets, self._configurations, models.s3_backends.bucket_accounts):
+            self._undo.save_container(container)
+        try:
+            with (
+                self._deferring(notifications, "send_event"),
+                self._deferring(models.FakeMultipart, "dispose"),
+                self._deferring(PartFile, "close"),
+            ):
+                yield
+        except BaseException:
+            self._roll_back()
+            raise
+        self.flush()
+
+    def _deferring(self, owner: Any, name: str) -> Any:
+        function = getattr(owner, name)
+
+        def defer(*args: Any, **kwargs: Any) -> None:
+            self._deferred.append(functools.partial(function, *args, **kwargs))
+
+        return patch.object(owner, name, defer)
+
+    def flush(self) -> None:
+        """A failure undoes the changes, because content that is only in memory can't wait for a later request."""
         try:
             self._save()
-        except Exception:
-            # Otherwise an object that doesn't fit on the disk would fail every later request, even a deletion.
-            self._roll_back_objects()
+        except BaseException:
+            self._roll_back()
             raise
-        finally:
-            self._marked_versions, self._removed_versions, self._previous_versions = {}, set(), {}
+        deferred = self._deferred
+        self._clear_marks()
+        for call in deferred:
+            call()
 
-    def _roll_back_objects(self) -> None:
+    def _roll_back(self) -> None:
+        for version in self._marked_versions:
+            if version not in self._ids:
+                version.multipart = None  # Disposing of the version would dispose of its upload, too.
         for (bucket, key), versions in self._previous_versions.items():
             objects = self._backend.buckets[bucket].keys
             objects.setlist(key, versions)
             if not versions:
                 objects.pop(key)
+        if self._undo is not None:
+            self._undo.roll_back()
+        self._clear_marks()
+
+    def _clear_marks(self) -> None:
+        self._marked_buckets, self._marked_versions, self._previous_versions = {}, {}, {}
+        self._removed_versions, self._deferred, self._undo = set(), [], None
 
     def _save(self) -> None:
         versions = {
@@ -264,11 +356,18 @@ class S3Persister:
                 **s3_objects.dump_version(self._backend, bucket_name, version),
             }
         records.update({(OBJECT_VERSION, name): None for name in removed_ids})
-        self._commit(records)
+        try:
+            self._commit(records)
+        except BaseException:
+            for path in contents.values():
+                path.unlink(missing_ok=True)
+            raise
         self._ids.update(new_ids)
         for version in self._removed_versions:
             self._ids.pop(version, None)
-        self._marked_buckets = {}
+        self._unrestored_buckets -= self._marked_buckets.keys()
+        self._unrestored_objects -= self._previous_versions.keys()
+        self._undo, self._previous_versions = None, {}
         for version, path in contents.items():
             s3_objects.release_content(version, path)
         for name in removed_ids:
@@ -283,6 +382,7 @@ class S3Persister:
             return
         if not self._folder.exists():
             self._folder.mkdir(mode=0o700)
+        if not self._ids:
             _flush_folder(self._folder.parent)
         try:
             for version, path in contents.items():
@@ -302,10 +402,18 @@ class S3Persister:
         if changes:
             with self._store.transaction():
                 for (kind, name), record in changes.items():
+                    if kind == BUCKET and name in self._unrestored_buckets:
+                        self._keep_replaced_bucket(name)
                     if record is None:
                         self._store.delete(kind, name)
                     else:
                         self._store.put(kind, name, record)
+
+    def _keep_replaced_bucket(self, name: str) -> None:
+        keep_replaced_record(self._store, BUCKET, name)
+        for record in self._store.all(OBJECT_VERSION):
+            if record["Bucket"] == name:
+                self._store.put(OBJECT_VERSION, record["Id"], {**record, REPLACED_BUCKET: True})
 
 
 def _set_logging_unchecked(bucket: Any, configuration: Any, _backend: Any) -> None:

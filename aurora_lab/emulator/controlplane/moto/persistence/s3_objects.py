@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
@@ -16,6 +17,8 @@ from aurora_lab.emulator.controlplane.moto.persistence.fields import (
     read_fields,
     write_fields,
 )
+from aurora_lab.emulator.controlplane.moto.s3_content import ContentFile, JoinedParts
+from aurora_lab.emulator.controlplane.moto.s3_patches import forget_parts
 from aurora_lab.emulator.controlplane.store import Document
 
 OBJECT_FIELDS: Final = {
@@ -33,40 +36,24 @@ OBJECT_FIELDS: Final = {
     "ChecksumType": "checksum_type",
     "ChecksumParts": "checksum_parts",
 }
+BLOCK_BYTES = 1 << 20
 GRANTEE_FIELDS: Final = {"ID": "id", "URI": "uri", "DisplayName": "display_name"}
-
-
-class ContentFile:
-    """Replaces moto's buffer for an object's content. It holds neither the content nor an open file."""
-
-    def __init__(self, path: Path, start: int, size: int) -> None:
-        self._path, self._start, self._size, self._offset = path, start, size, 0
-
-    def seek(self, offset: int) -> None:
-        self._offset = offset
-
-    def read(self, size: int = -1) -> bytes:
-        with self._path.open("rb") as file:
-            file.seek(self._start + self._offset)
-            remaining = self._size - self._offset
-            data = file.read(remaining if size < 0 else min(size, remaining))
-        self._offset += len(data)
-        return data
-
-    def close(self) -> None:
-        """Do nothing: the file is removed only after the object's deletion is committed."""
 
 
 def is_delete_marker(version: Any) -> bool:
     return isinstance(version, models.FakeDeleteMarker)
 
 
-def write_content(version: Any, path: Path) -> None:
-    """Write a new version's content to a private file, and flush it."""
+def write_content(version: Any, path: Path, *, flush: bool = True) -> None:
+    """Write the content of a new version or part to a private file."""
+    content = version._value_buffer
     with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
-        file.write(version.value)
+        for buffer in content.buffers if isinstance(content, JoinedParts) else [content]:
+            buffer.seek(0)
+            shutil.copyfileobj(buffer, file, BLOCK_BYTES)
         file.flush()
-        os.fsync(file.fileno())
+        if flush:
+            os.fsync(file.fileno())
 
 
 def release_content(version: Any, path: Path) -> None:
@@ -77,7 +64,7 @@ def release_content(version: Any, path: Path) -> None:
     version.__deepcopy__ = partial(_copy_without_content, version)
     if version.multipart:
         version.multipart.dispose()
-        version.multipart = _load_upload(version, _dump_upload(version.multipart), path)
+        version.multipart = _load_upload(version, _dump_upload(version.multipart))
 
 
 def _copy_without_content(version: Any, _memo: object) -> Any:
@@ -140,11 +127,7 @@ def dump_version(backend: Any, bucket: str, version: Any) -> Document:
 
 
 def _dump_upload(upload: Any) -> Document:
-    # Older versions of moto don't record which parts the object was completed with.
-    sizes = getattr(upload, "completed_part_sizes", None) or [
-        upload.parts[part].size for part in upload.partlist
-    ]
-    return {"UploadId": upload.id, "PartSizes": sizes}
+    return {"UploadId": upload.id, "PartSizes": upload.completed_part_sizes}
 
 
 def load_version(backend: Any, record: Document, path: Path) -> Any:
@@ -168,29 +151,23 @@ def _load_object(backend: Any, record: Document, path: Path) -> Any:
         record["Key"], b"", etag=record["ETag"], bucket_name=record["Bucket"], **owner
     )
     write_fields(version, record, OBJECT_FIELDS)
+    if path.stat().st_size != version.size:
+        raise ValueError("The object's file is incomplete.")
     release_content(version, path)
     version.checksum_value, version.acl = record["Checksum"], load_acl(record["Grants"])
     version.metadata.clear()
     version.metadata.update(record["Headers"])
     version._expiry = record["RestoreExpiryDate"] and load_time(record["RestoreExpiryDate"])
-    if record["Upload"]:
-        version.last_modified = load_time(record["LastModified"])  # The parts show it, too.
-        version.multipart = _load_upload(version, record["Upload"], path)
+    if record["Upload"] and "-" not in record["ETag"]:
+        forget_parts(version)  # Earlier releases stored a copy with the parts and checksum of its source.
+    elif record["Upload"]:
+        version.multipart = _load_upload(version, record["Upload"])
     return version
 
 
-def _load_upload(version: Any, record: Document, path: Path) -> Any:
+def _load_upload(version: Any, record: Document) -> Any:
     owner: dict[str, Any] = {"account_id": version.account_id, "region_name": version.region_name}
     upload: Any = models.FakeMultipart(version.name, version.metadata, **owner)
     upload.id, upload.completed_part_sizes = record["UploadId"], record["PartSizes"]
     upload.partlist = list(range(1, len(record["PartSizes"]) + 1))
-    # Older versions of moto serve a part from an object of its own.
-    if not hasattr(upload, "get_part_range"):
-        start = 0
-        for number, size in enumerate(record["PartSizes"], 1):
-            part = upload.set_part(number, b"")
-            part._value_buffer.close()
-            part._value_buffer, part.contentsize = ContentFile(path, start, size), size
-            part.last_modified = version.last_modified
-            start += size
     return upload

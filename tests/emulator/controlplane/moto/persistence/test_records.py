@@ -4,15 +4,20 @@ from __future__ import annotations
 
 import io
 import sqlite3
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import closing
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
+from aurora_lab.common.home import Home
 from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpResponse
+from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.moto.persistence.records import RecordPersister, RecordType
+from aurora_lab.emulator.controlplane.moto.persistence.unrestored import REPLACED_RECORD
+from aurora_lab.emulator.controlplane.startup_notices import pop_startup_notices
 from aurora_lab.emulator.controlplane.store import Document, Kind, Store
 
 ITEM = Kind[Document]("test:Item")
@@ -23,7 +28,8 @@ class Backend:
         self.items: dict[str, Document] = {}
         self.dumped: list[str] = []
         item_type = RecordType(ITEM, ("Id",), lambda _: self.items, Backend.dump, Backend.load)
-        self.persister = RecordPersister(store, self, [item_type])
+        region: Any = SimpleNamespace(store=store, home=Home(store.path.parent))
+        self.persister = RecordPersister(region, self, [item_type])
 
     def dump(self, item: Document) -> Document:
         self.dumped.append(item["Id"])
@@ -32,13 +38,13 @@ class Backend:
     def load(self, record: Document) -> None:
         self.items[record["Id"]] = {"Id": record["Id"], "Size": int(record["Size"])}
 
-    def request(self, body: bytes) -> None:
+    def request(self, body: bytes, change: Callable[[], object] = dict, status: int = 200) -> None:
         def handler(environ: Any) -> HttpResponse:
             assert environ["wsgi.input"].read() == body
-            return HttpResponse(200, b"", {})
+            change()
+            return HttpResponse(status, b"", {})
 
         self.persister.serve({"wsgi.input": io.BytesIO(body), "CONTENT_LENGTH": str(len(body))}, handler)
-        self.persister.save()
 
 
 @pytest.fixture
@@ -53,17 +59,15 @@ def test_request_compares_only_the_resource_that_it_names(store: Store, body: by
     backend.items.update({f"i-{index}": {"Id": f"i-{index}", "Size": 1} for index in range(100)})
     backend.request(b"")
     backend.dumped.clear()
-    backend.items["i-7"]["Size"] = 2
-    backend.request(body)
+    backend.request(body, lambda: backend.items["i-7"].update(Size=2))
     assert backend.dumped == ["i-7"]
     assert list(Backend(store).items.items()) == list(backend.items.items())
 
 
-def test_failed_commit_is_retried_by_the_next_request(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_failed_commit_is_undone_and_reads_go_on(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
     backend = Backend(store)
     backend.items["a"] = {"Id": "a", "Size": 1}
     backend.request(b"")
-    backend.items["a"]["Size"] = 2
 
     def fail(*_: object) -> None:
         raise sqlite3.OperationalError("database or disk is full")
@@ -71,14 +75,26 @@ def test_failed_commit_is_retried_by_the_next_request(store: Store, monkeypatch:
     with monkeypatch.context() as patch:
         patch.setattr(store, "put", fail)
         with pytest.raises(sqlite3.OperationalError):
-            backend.request(b"Id=a")
-    backend.request(b"")
-    assert Backend(store).items["a"]["Size"] == 2
+            backend.request(b"Id=a", lambda: backend.items["a"].update(Size=2))
+        # A read may create a resource, as KMS does for an AWS managed key.
+        backend.request(b"Action=GetItem", lambda: backend.items.update(b={"Id": "b", "Size": 1}))
+    backend.request(b"Id=a")
+    assert Backend(store).items == backend.items == {name: {"Id": name, "Size": 1} for name in "ab"}
 
 
-def test_record_that_cannot_be_restored_stays_stored(store: Store) -> None:
-    store.put(ITEM, "bad", {"Id": "bad", "Size": "large", "Position": 0})
+def test_record_that_cannot_be_restored_is_reported_without_its_content_and_never_lost(
+    store: Store, caplog: pytest.LogCaptureFixture
+) -> None:
+    damaged = {"Id": "bad", "Size": "hunter2", "Position": 0}
+    store.put(ITEM, "bad", damaged)
     store.put(ITEM, "good", {"Id": "good", "Size": 1, "Position": 1})
     backend = Backend(store)
-    backend.request(b"Id=bad")
-    assert (list(backend.items), len(store.all(ITEM))) == (["good"], 2)
+    with pytest.raises(AwsError, match="could not restore the test:Item bad"):
+        backend.request(b"Id=bad", status=404)
+    assert (list(backend.items), store.get(ITEM, "bad")) == (["good"], damaged)
+    (notice,) = pop_startup_notices(Home(store.path.parent))
+    assert all("test:Item bad" in text and "hunter2" not in text for text in (notice, caplog.text))
+
+    backend.request(b"Id=bad", lambda: backend.items.update(bad={"Id": "bad", "Size": 2}))
+    backend.request(b"Id=bad", status=404)
+    assert store.all(REPLACED_RECORD) == [{"Kind": ITEM, "Id": "bad", "Record": damaged}]

@@ -179,7 +179,7 @@ def test_bucket_that_cannot_be_restored_stays_stored_and_others_work(
     restartable.restart()
     s3 = restartable.client("s3")
     assert [item["Name"] for item in s3.list_buckets()["Buckets"]] == ["other"]
-    with pytest.raises(ClientError, match="NoSuchBucket"):
+    with pytest.raises(ClientError, match="could not restore the bucket shop"):
         s3.delete_bucket(**BUCKET)
     assert "could not restore the bucket shop" in caplog.text
     caplog.clear()
