@@ -27,6 +27,8 @@ from aurora_lab.emulator.client.launchers import configure_shell_clients
 from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
 from aurora_lab.emulator.controlplane.store import StateFileError
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.package_cache import packages_folder
+from aurora_lab.emulator.runtime.progress_bar import watch_progress
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -104,7 +106,12 @@ def _start_with_spinner(start: Callable[[client.ProgressCallback], RegionInfo]) 
     """Start a region, and show its progress if standard error is a terminal."""
     if not sys.stderr.isatty():
         return start(lambda _step: None)
-    with make_console(stderr=True).status("Starting the region …") as spinner:
+    from rich.markup import escape  # noqa: PLC0415 - slow, and only needed in a terminal
+
+    with (
+        make_console(stderr=True).status("Starting the region …") as spinner,
+        watch_progress(packages_folder(), "postgresql-", lambda bar: spinner.update(escape(bar))),
+    ):
         return start(lambda step: spinner.update(f"Starting the region: {step} …"))
 
 

@@ -18,6 +18,7 @@ from aurora_lab.common.home import Home
 from aurora_lab.common.timeouts import wait_or_raise
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import endpoint_ip_addresses, endpoint_socket_addresses
+from aurora_lab.emulator.runtime.progress_bar import download_heartbeat
 from aurora_lab.testing.temporary_region import (
     aws_client,
     psycopg_options,
@@ -191,7 +192,9 @@ class ProgramCluster:
 
         `what` describes the condition in the error message.
         """
-        wait_or_raise(condition, what, seconds, POLL_SECONDS, self.progress_snapshot)
+        wait_or_raise(
+            condition, what, seconds, POLL_SECONDS, lambda: (self.progress_snapshot(), download_heartbeat())
+        )
 
     def wait_until_healthy(self, seconds: float = READY_TIMEOUT_SECONDS) -> None:
         """Wait until `is_healthy` is true. Raise TimeoutError after `seconds` without progress."""

@@ -29,6 +29,7 @@ from aurora_lab.emulator.controlplane.schema.documents import REGION
 from aurora_lab.emulator.controlplane.state.identity import load_identity
 from aurora_lab.emulator.controlplane.store import Store
 from aurora_lab.emulator.endpoints import names
+from aurora_lab.emulator.runtime.progress_bar import download_heartbeat
 from aurora_lab.testing.cluster import READY_TIMEOUT_SECONDS, Login, ProgramCluster, create_parameter_group
 
 API_PORT, WRITER_PORT, READER_PORT = 4566, 5432, 5433
@@ -141,6 +142,7 @@ def create_cluster(cluster: ProgramCluster, cluster_parameters: Mapping[str, str
         f"{cluster.name} is available",
         READY_TIMEOUT_SECONDS,
         POLL_SECONDS,
+        download_heartbeat,
     )
     cluster.wait_until_healthy()
     if len(login.password) >= MIN_PASSWORD_LENGTH:

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.emulator.client import launchers
-from aurora_lab.emulator.runtime import conda_forge, installer, package_cache
+from aurora_lab.emulator.runtime import package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 
 
@@ -17,13 +17,9 @@ def find_or_install_aws_cli_v2(folder: Path) -> str:
     """Return this machine's AWS CLI 2, or install conda-forge's into `folder`. Skip the test if neither works."""
     if installed := launchers.find_aws_cli(os.environ):
         return installed
-    library, tree = folder / "library", folder / "tree"
+    tree = folder / "tree"
     try:
-        installer.download_package(package_cache.RATTLER_PACKAGE, library)
-        paths = map(str, (library, folder, tree, tree))
-        installer.run_installer(
-            [sys.executable, "-I", conda_forge.__file__, *paths, "awscli 2.*"], "awscli", folder
-        )
+        package_cache.install_conda_packages(["awscli 2.*"], folder, tree)
     except RuntimeUnavailableError as error:
         pytest.skip(f"AWS CLI v2 isn't installed and can't be downloaded: {error}")
     return str(tree / "bin" / "aws")

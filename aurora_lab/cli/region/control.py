@@ -16,6 +16,7 @@ from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.launchers import configure_shell_clients
 from aurora_lab.emulator.controlplane.startup_notices import pop_startup_notices
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
+from aurora_lab.emulator.runtime.progress_bar import download_progress
 
 
 @click.command("start")
@@ -62,6 +63,8 @@ def status_command(as_json: bool, region: str | None) -> None:
     from aurora_lab.cli.region.status_tables import print_status  # noqa: PLC0415 - slow import
 
     print_status(state, context.make_console())
+    if bar := download_progress():
+        click.echo(bar, err=True)
 
 
 @click.command("events")

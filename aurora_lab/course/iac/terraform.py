@@ -28,6 +28,7 @@ from aurora_lab.course.iac import terraform_download
 from aurora_lab.course.iac.terraform_download import AWS_PROVIDER, OPENTOFU
 from aurora_lab.emulator.client.environment import is_connected_to_region
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.downloads import NoBuildError
 
 PROGRAM_NAMES = ("tofu", "terraform")
 OLDEST_VERSION = (1, 6)
@@ -88,8 +89,8 @@ class Terraform:
 def ensure_terraform(*, use_own: bool = True, allow_registry: bool = False) -> Terraform:
     """Return a Terraform with the AWS provider, and download what is missing. Raises RuntimeUnavailableError.
 
-    Without `use_own`, the program is always the pinned OpenTofu. `allow_registry` matters only where conda-forge has
-    no build: the user's own program then gets the provider from its registry.
+    Without `use_own`, the program is always conda-forge's OpenTofu. `allow_registry` matters only on systems without
+    pinned builds: the program then gets the provider from its registry.
     """
     own = find_own_program(os.environ) if use_own else None
     if not terraform_download.has_build():
@@ -98,18 +99,26 @@ def ensure_terraform(*, use_own: bool = True, allow_registry: bool = False) -> T
                 "This needs OpenTofu and the AWS provider from conda-forge, which the lab has only for Linux on "
                 "x86-64. Use such a machine."
             )
-        if own is None:
-            raise RuntimeUnavailableError(
-                "The lab can download OpenTofu only for Linux on x86-64. Install OpenTofu "
-                "(https://opentofu.org/docs/intro/install/; on a Mac, `brew install opentofu`) or Terraform, version "
-                f"{'.'.join(map(str, OLDEST_VERSION))} or later, so that it is on the PATH. Then start the lab again."
-            )
-        return Terraform(*own, mirror=None)
+        return Terraform(*(own or _download_unpinned_opentofu()), mirror=None)
     if own is not None:
         (provider,) = terraform_download.ensure_packages([AWS_PROVIDER])
         return Terraform(*own, mirror=provider / "plugins")
     opentofu, provider = terraform_download.ensure_packages([OPENTOFU, AWS_PROVIDER])
     return Terraform(opentofu / "bin" / "tofu", OPENTOFU.title.replace(" ", " v"), provider / "plugins")
+
+
+def _download_unpinned_opentofu() -> tuple[Path, str]:
+    advice = (
+        "Install OpenTofu (https://opentofu.org/docs/intro/install/; on a Mac, `brew install opentofu`) or Terraform, "
+        f"version {'.'.join(map(str, OLDEST_VERSION))} or later, so that it is on the PATH. Then start the lab again."
+    )
+    try:
+        program = terraform_download.ensure_unpinned_opentofu() / "bin" / "tofu"
+    except NoBuildError as error:
+        raise NoBuildError(f"conda-forge has no OpenTofu for this system. {advice}") from error
+    if not (version := _probe_version(program, os.environ)):
+        raise RuntimeUnavailableError(f"{program} doesn't run on this machine. {advice}")
+    return program, version
 
 
 def find_own_program(environ: Mapping[str, str]) -> tuple[Path, str] | None:
@@ -151,13 +160,17 @@ def _without_settings(environ: Mapping[str, str]) -> dict[str, str]:
 
 
 def main() -> int:
+    """Return 1 if a download fails. A package that this system lacks is no failure, so that an image still builds."""
     try:
-        sys.stdout.write(
-            f"{ensure_terraform(use_own=False).version} and {AWS_PROVIDER.title} are installed\n"
-        )
+        terraform = ensure_terraform(use_own=False, allow_registry=True)
     except RuntimeUnavailableError as error:
         sys.stderr.write(f"{error}\n")
-        return 1
+        return 0 if isinstance(error, NoBuildError) else 1
+    sys.stdout.write(
+        f"{terraform.version} and {AWS_PROVIDER.title} are installed\n"
+        if terraform.mirror
+        else f"{terraform.version} is installed. On this system, `terraform init` downloads the AWS provider.\n"
+    )
     return 0
 
 

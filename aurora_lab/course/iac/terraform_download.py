@@ -5,24 +5,21 @@ from __future__ import annotations
 import os
 import platform
 import shutil
-import subprocess
 import sys
-from collections.abc import Callable, Sequence
-from contextlib import suppress
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from filelock import FileLock
 
-from aurora_lab.common.timeouts import StallTimeout
-from aurora_lab.course.display.output import overwrite_line, print_line
-from aurora_lab.emulator.runtime import conda_forge, installer, ownership, package_cache
+from aurora_lab.course.display.output import print_line
+from aurora_lab.emulator.runtime import installer, package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.downloads import MEGABYTE, NoBuildError, download_folder, stored_bytes
+from aurora_lab.emulator.runtime.progress_bar import show_progress
 
-MEGABYTE = 1_000_000
-STALL_SECONDS = 120.0
-POLL_SECONDS = 0.5
-BAR_WIDTH = 30
+UNPINNED_OPENTOFU = "opentofu 1.*"
+"""The package for systems without pinned builds. The channel's index has its checksum."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,9 +35,7 @@ class Package:
 
     def find(self) -> Path | None:
         """Return the package's folder if it has been downloaded. Root's downloads are shared with all users."""
-        caches = (package_cache.cache_folder(), package_cache.SHARED_CACHE)
-        folders = (cache / "packages" / self.name for cache in caches)
-        return next((folder for folder in folders if os.access(folder, os.R_OK | os.X_OK)), None)
+        return _find_folder(self.name)
 
 
 OPENTOFU = Package(
@@ -59,6 +54,13 @@ AWS_PROVIDER = Package(
 )
 
 
+def _find_folder(name: str) -> Path | None:
+    folders = (
+        cache / "packages" / name for cache in (package_cache.cache_folder(), package_cache.SHARED_CACHE)
+    )
+    return next((folder for folder in folders if os.access(folder, os.R_OK | os.X_OK)), None)
+
+
 def has_build() -> bool:
     """Return whether conda-forge has the pinned packages for this machine."""
     return (sys.platform, platform.machine()) == ("linux", "x86_64")
@@ -66,10 +68,11 @@ def has_build() -> bool:
 
 def ensure_packages(packages: Sequence[Package]) -> list[Path]:
     """Return the packages' folders. Announce and download the missing ones. Raise RuntimeUnavailableError."""
-    store = package_cache.cache_folder() / "packages"
+    store = package_cache.packages_folder()
     if missing := [package for package in packages if package.find() is None]:
         titles = " and ".join(package.title for package in missing)
-        download_bytes = sum(package.archive_bytes for package in missing)
+        resumed_bytes = sum(stored_bytes(download_folder(store / package.name)) for package in missing)
+        download_bytes = max(0, sum(package.archive_bytes for package in missing) - resumed_bytes)
         disk_bytes = sum(package.unpacked_bytes for package in missing)
         try:
             package_cache.create_parent_folders(store / missing[0].name)
@@ -83,7 +86,11 @@ def ensure_packages(packages: Sequence[Package]) -> list[Path]:
                 f"{disk_bytes / MEGABYTE:,.0f} MB on disk in {store}. This happens only once."
             )
             for package in missing:
-                with FileLock(store / f".{package.name}.lock"):  # another process may be downloading it
+                # Another process may be downloading it.
+                with (
+                    show_progress(store, package.name, sys.stdout),
+                    FileLock(store / f".{package.name}.lock"),
+                ):
                     if package.find() is None:
                         _install(package, store / package.name)
         except OSError as error:
@@ -91,78 +98,42 @@ def ensure_packages(packages: Sequence[Package]) -> list[Path]:
     return [package.find() or store / package.name for package in packages]
 
 
-def format_progress(package: Package, received_bytes: int) -> str:
-    filled = BAR_WIDTH * min(received_bytes, package.archive_bytes) // package.archive_bytes
-    amount = f"{received_bytes / MEGABYTE:3.0f} of {package.archive_bytes / MEGABYTE:.0f} MB"
-    return f"[{'#' * filled:<{BAR_WIDTH}}] {amount}, {package.title}"
+def ensure_unpinned_opentofu() -> Path:
+    """Return the folder of OpenTofu on a system without pinned builds. Raise RuntimeUnavailableError."""
+    target = package_cache.packages_folder() / f"opentofu-{sys.platform}-{platform.machine()}"
+    if folder := _find_folder(target.name):
+        return folder
+    try:
+        package_cache.create_parent_folders(target)
+        with (
+            show_progress(target.parent, target.name, sys.stdout),
+            FileLock(target.with_name(f".{target.name}.lock")),
+        ):
+            if not target.is_dir():
+                with package_cache.staging_folder(target) as staging:
+                    package_cache.install_conda_packages([UNPINNED_OPENTOFU], staging, target)
+                    package_cache.make_world_readable(staging / "tree")
+                    (staging / "tree").rename(target)
+    except NoBuildError:
+        raise
+    except (OSError, RuntimeUnavailableError) as error:
+        raise RuntimeUnavailableError(
+            f"The download of OpenTofu failed ({error}). {installer.download_advice()}, or install OpenTofu yourself."
+        ) from error
+    return target
 
 
 def _install(package: Package, target: Path) -> None:
-    package_cache.remove_stale_staging(target)
-    staging = ownership.staging_path(target)
-    staging.mkdir()
     try:
-        _download(package, staging)
-        tree = staging / package.name
-        _add_opentofu_registry(tree / "plugins")
-        package_cache.make_world_readable(tree)
-        tree.rename(target)
+        with package_cache.staging_folder(target) as staging:
+            path, tree = f"linux-64/{package.name}.conda", staging / "tree"
+            archive = package_cache.PinnedArchive(path, package.sha256, package.archive_bytes)
+            package_cache.unpack_conda_archive(archive, package.title, staging, target)
+            _add_opentofu_registry(tree / "plugins")
+            package_cache.make_world_readable(tree)
+            tree.rename(target)
     except RuntimeUnavailableError as error:
-        raise RuntimeUnavailableError(
-            f"The download of {package.title} failed ({error}). {installer.download_advice()}."
-        ) from error
-    finally:
-        shutil.rmtree(staging, ignore_errors=True)
-
-
-def _download(package: Package, staging: Path) -> None:
-    """Download, verify and unpack a package into `staging`, under its name."""
-    library, archive = staging / "library", staging / f"{package.name}.conda"
-    installer.download_package(package_cache.RATTLER_PACKAGE, library)
-    pin = f"linux-64/{archive.name}={package.sha256}"
-    command = [sys.executable, "-I", conda_forge.__file__, "--pinned", library, staging, staging, pin]
-
-    def report_progress() -> int:
-        overwrite_line(format_progress(package, _stored_bytes(archive)))
-        return _stored_bytes(archive, *(staging / package.name).rglob("*"))
-
-    try:
-        _run_while_progressing(list(map(str, command)), report_progress)
-        report_progress()
-    finally:
-        print_line("")
-
-
-def _run_while_progressing(command: list[str], progress: Callable[[], int]) -> None:
-    """Run a command until it exits or stalls. A fixed time limit would be too short for a slow connection."""
-    timeout = StallTimeout(STALL_SECONDS)
-    with ownership.popen_owned(
-        command,
-        env={**os.environ, **ownership.owner_environment()},
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.DEVNULL,
-        stderr=subprocess.PIPE,
-        text=True,
-        errors="replace",
-    ) as process:
-        try:
-            while not timeout.expired(progress()):
-                with suppress(subprocess.TimeoutExpired):
-                    _, errors = process.communicate(timeout=POLL_SECONDS)
-                    if process.returncode:
-                        raise RuntimeUnavailableError(" ".join(errors.split())[:400] or "no reason given")
-                    return
-        finally:
-            process.kill()
-    raise RuntimeUnavailableError(f"nothing arrived for {STALL_SECONDS:.0f} seconds")
-
-
-def _stored_bytes(*files: Path) -> int:
-    total = 0
-    for file in files:
-        with suppress(FileNotFoundError):
-            total += file.stat().st_size
-    return total
+        raise RuntimeUnavailableError(f"{error}. {installer.download_advice()}.") from error
 
 
 def _add_opentofu_registry(mirror: Path) -> None:

@@ -29,6 +29,7 @@ from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.formats.answer_insertion import BLOCK
 from aurora_lab.emulator.client.client import NOT_RUNNING_MESSAGE, RegionError
+from aurora_lab.emulator.runtime.progress_bar import download_heartbeat
 
 POLL_SECONDS = 0.25
 REQUEST_TIMEOUT_SECONDS = 30
@@ -89,7 +90,9 @@ def wait_for_skipped_calls(home: Home, skipped: list[SkippedCalls]) -> Card:
     code = "\n".join(calls.code for calls in skipped)
     timeout, busy = StallTimeout(WAIT_TIMEOUT_SECONDS), tuple[Database, ...]()
     with suppress(RegionError, KeyboardInterrupt):
-        while (busy := _transitioning_databases(home, code)) and not timeout.expired(busy):
+        while (busy := _transitioning_databases(home, code)) and not timeout.expired(
+            (busy, download_heartbeat())
+        ):
             time.sleep(POLL_SECONDS)
     explanation = (
         "These calls weren't sent again. A grader runs them in a new region. To send them here, too, delete the "

@@ -16,6 +16,8 @@ from aurora_lab.emulator.client.environment import activation_change
 from aurora_lab.emulator.client.launchers import configure_shell_clients
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.binaries import client_bin_folder
+from aurora_lab.emulator.runtime.package_cache import packages_folder
+from aurora_lab.emulator.runtime.progress_bar import show_progress
 from aurora_lab.testing.resolver import install_resolver
 
 OUTDATED_REGION_WARNING = (
@@ -34,7 +36,8 @@ def connect_to_region(home: Home, environ: MutableMapping[str, str]) -> RegionIn
     disconnect_from_account(environ)
     running = client.inspect_running_region(home)
     if running is None:
-        info = client.start_region(home, progress=lambda step: print_to_stderr(f"{step} ..."))
+        with show_progress(packages_folder(), "postgresql-", sys.stderr):
+            info = client.start_region(home, progress=lambda step: print_to_stderr(f"{step} ..."))
     elif running.age is ReleaseAge.EARLIER and not running.connections:
         print_to_stderr(running.upgrade_message)
         info = client.upgrade_region(home)

@@ -2,23 +2,20 @@
 
 from __future__ import annotations
 
+import sys
 from contextlib import suppress
-from threading import Timer
 
 from aurora_lab.common.home import Home
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.display.short_errors import shorten_tracebacks
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.client.client import RegionError, RegionUnhealthyError
+from aurora_lab.emulator.client.client import RegionError, RegionUnhealthyError, RegionUnresponsiveError
 from aurora_lab.emulator.client.launchers import write_mysql_launchers
+from aurora_lab.emulator.runtime.package_cache import packages_folder
+from aurora_lab.emulator.runtime.progress_bar import download_heartbeat, show_progress
 
-DOWNLOAD_NOTICE_SECONDS = 3.0
-"""A request that takes longer than this must be downloading MySQL, so a notice is printed.
-
-The request returns sooner if MySQL is already installed or there is no network.
-"""
-DOWNLOAD_TIMEOUT_SECONDS = 600.0
-DOWNLOADING_MESSAGE = "Downloading MySQL, about 60 MB. This happens only once."
+REQUEST_TIMEOUT_SECONDS = 600.0
+"""A request that times out is sent again if the download is still running."""
 MYSQL_OPTIONAL_MESSAGE = (
     "There's no MySQL server for this, so just read on: the cells with `if mysql:` will do nothing, and no exercise "
     "needs them."
@@ -44,22 +41,26 @@ class MySqlHelpers:
         if info is not None and not info.token:
             # A submission is being graded. The grader downloads MySQL only for lessons that need it.
             return needed
-        notice = Timer(DOWNLOAD_NOTICE_SECONDS, print_line, [DOWNLOADING_MESSAGE])
-        notice.start()
         try:
-            version = client.call_lab_api(self._home, "mysql", {}, seconds=DOWNLOAD_TIMEOUT_SECONDS)[
-                "version"
-            ]
+            with show_progress(packages_folder(), "mysql-", sys.stdout):
+                version = _request_mysql(self._home)
         except RegionUnhealthyError as error:
             print_line(f"{error} {MYSQL_REQUIRED_MESSAGE}" if needed else MYSQL_OPTIONAL_MESSAGE)
             return False
         except RegionError as error:
             print_line(str(error))
             return False
-        finally:
-            notice.cancel()
         with suppress(PermissionError):  # the home may belong to another user
             self._home.programs_folder.mkdir(exist_ok=True)
             write_mysql_launchers(self._home.programs_folder)
         print_line(f"MySQL {version} is ready.")
         return True
+
+
+def _request_mysql(home: Home) -> str:
+    while True:
+        try:
+            return str(client.call_lab_api(home, "mysql", {}, seconds=REQUEST_TIMEOUT_SECONDS)["version"])
+        except RegionUnresponsiveError as error:
+            if not isinstance(error.__cause__, TimeoutError) or not download_heartbeat():
+                raise

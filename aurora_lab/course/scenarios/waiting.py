@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import sys
 from collections.abc import Callable, Hashable
 from datetime import UTC, datetime
 from time import monotonic, sleep
@@ -11,6 +12,7 @@ from typing import Any
 from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.display.rows import Rows, fetch_last_result
+from aurora_lab.emulator.runtime.progress_bar import ProgressLine, download_heartbeat, download_progress
 
 ProgressProbe = Callable[[], Hashable]
 
@@ -40,22 +42,26 @@ def poll_while_pending(
     progress: ProgressProbe = lambda: None,
     report_after: float | None = None,
 ) -> str:
-    """Wait while `pending_reason()` returns a message. A new message also counts as progress.
+    """Wait while `pending_reason()` returns a message. A new message or a download also counts as progress.
 
     Return "" as soon as nothing is pending, or the last message after `seconds` without progress.
     """
-    timeout, last_progress, reported = StallTimeout(seconds), None, ""
+    timeout, last_progress, heartbeat, reported = StallTimeout(seconds), None, 0.0, ""
     started_at = probed_at = monotonic()
     silent_seconds = REPORT_AFTER_SECONDS if report_after is None else report_after
+    bar = ProgressLine(sys.stderr)
     while reason := pending_reason():
         if (now := monotonic()) > probed_at + PROGRESS_POLL_SECONDS:
-            last_progress, probed_at = progress(), now
-        if timeout.expired((reason, last_progress)):
+            last_progress, heartbeat, probed_at = progress(), download_heartbeat(), now
+            bar.draw(download_progress() if reported else "")
+        if timeout.expired((reason, last_progress, heartbeat)):
             break
         if reason != reported and now >= started_at + silent_seconds:
             reported = reason
+            bar.draw("")
             print_line(f"Waiting: {reason}")
         sleep(POLL_SECONDS)
+    bar.draw("")
     return reason
 
 

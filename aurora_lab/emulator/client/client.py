@@ -27,11 +27,11 @@ from aurora_lab.common.timeouts import StallTimeout, wait_until
 from aurora_lab.emulator.controlplane.orphans import stop_orphans
 from aurora_lab.emulator.controlplane.release import region_code_digest
 from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
-from aurora_lab.emulator.runtime.package_cache import cache_folder
 from aurora_lab.emulator.runtime.processes import is_alive
+from aurora_lab.emulator.runtime.progress_bar import download_heartbeat
 
 START_STALL_SECONDS = 180.0
-"""The stall timeout for a region's start, which may have to download PostgreSQL first."""
+"""The stall timeout for a region's start. It doesn't run during a download."""
 WATCHDOG_POLL_SECONDS = 1.0
 """How often to check whether a starting region makes progress."""
 STOP_TIMEOUT_SECONDS = 90.0
@@ -159,7 +159,7 @@ def start_region(
         raise RegionError(
             f"The home {home.folder} cannot be created ({error.strerror}). Choose another one with --home."
         ) from error
-    while not timeout.expired(_downloaded_bytes()):
+    while not timeout.expired(download_heartbeat()):
         try:
             info = find_running_region(home)
         except RegionUnresponsiveError as error:
@@ -315,16 +315,6 @@ def launch_subprocess(
     return _Subprocess(process)
 
 
-def _downloaded_bytes() -> int:
-    """Return the size of all package downloads in progress, by any region."""
-    total = 0
-    for download in cache_folder().glob("packages/.*.new-*"):
-        for folder, _, files in os.walk(download):
-            with contextlib.suppress(OSError):  # the files are being moved
-                total += sum(Path(folder, name).lstat().st_size for name in files)
-    return total
-
-
 def _launch_and_wait(
     home: Home, arguments: Sequence[str], launcher: Launcher, progress: ProgressCallback
 ) -> bool:
@@ -349,7 +339,7 @@ def _launch_and_wait(
         """Kill a region that stalls during its start, so that the caller doesn't hang with it."""
         timeout = StallTimeout(START_STALL_SECONDS)
         while not startup_done.wait(WATCHDOG_POLL_SECONDS):
-            if timeout.expired((step, _downloaded_bytes())):
+            if timeout.expired((step, download_heartbeat())):
                 process.kill()
                 return
 

@@ -20,6 +20,7 @@ from pathlib import Path
 
 from aurora_lab.emulator.runtime import installer, package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.downloads import DownloadInterruptedError
 from aurora_lab.emulator.runtime.extensions import patch_extensions, patch_fingerprint
 
 BIN_VARIABLE = "AURORA_LAB_PG_BIN"
@@ -123,6 +124,8 @@ def default_binaries() -> Binaries:
             return ensure_downloaded_binaries(version)
         except RuntimeUnavailableError as error:
             errors.append(error)
+            if isinstance(error, DownloadInterruptedError):
+                break
     package_cache.record_download_failure()
     raise errors[0]
 

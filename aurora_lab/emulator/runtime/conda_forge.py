@@ -1,24 +1,31 @@
-"""Installs packages from conda-forge. It is a standalone script, because only it needs py-rattler.
+"""Installs packages from conda-forge. It runs in a child process, because only it needs py-rattler.
 
-    python -I conda_forge.py LIBRARY CACHE FOLDER FINAL PACKAGE ...
-    python -I conda_forge.py --pinned LIBRARY CACHE FOLDER PLATFORM/ARCHIVE=SHA256 ...
+    python -m aurora_lab.emulator.runtime.conda_forge STAGING DOWNLOADS install FINAL PACKAGE ...
+    python -m aurora_lab.emulator.runtime.conda_forge STAGING DOWNLOADS unpack PLATFORM/ARCHIVE SHA256 SIZE
 
-LIBRARY is the folder with py-rattler. The packages are installed into FOLDER, which is later renamed to FINAL. FINAL
-is written into the packages as their prefix, and PostgreSQL finds its time zones there.
+STAGING/library has py-rattler. Archives are kept in the folder DOWNLOADS, and the result is STAGING/installed.
 
-With `--pinned`, exactly these archives are downloaded into CACHE, verified, and unpacked into FOLDER.
+`install` resolves the packages' dependencies. It writes FINAL into them as their prefix, because the result is later
+renamed to it, and PostgreSQL finds its time zones there. `unpack` takes exactly one archive, and reads no index.
 
-Mirrors and proxies are taken from pixi's configuration, $CONDA_CHANNEL_ALIAS and $HTTPS_PROXY.
+Every request goes through py-rattler's client. So mirrors, proxies, certificates and credentials are taken from
+pixi's configuration, $CONDA_CHANNEL_ALIAS, $HTTPS_PROXY and $SSL_CERT_FILE.
 """
 
 from __future__ import annotations
 
-import hashlib
-import importlib
+import asyncio
 import os
+import re
 import sys
+from importlib import import_module
 from pathlib import Path
+from time import monotonic
 from typing import Any
+
+from aurora_lab.emulator.runtime import transfer
+from aurora_lab.emulator.runtime.downloads import POLL_SECONDS, NoBuildError
+from aurora_lab.emulator.runtime.transfer import Archive, Downloader, RequestError, ResponseWriter
 
 PREFIX_LENGTH = 255
 """The length of the placeholder prefix that conda's packages are compiled with.
@@ -26,6 +33,7 @@ PREFIX_LENGTH = 255
 A copy of PostgreSQL's folder works only with a prefix of this length, because PostgreSQL compares the prefix with its
 own location using a length computed at compile time. The prefix is padded with slashes.
 """
+_HTTP_STATUS = re.compile(r"HTTP status \w+ error \((\d{3})")
 
 
 def export_proxy_settings(http: str | None, https: str | None, no_proxy: list[str]) -> None:
@@ -36,69 +44,87 @@ def export_proxy_settings(http: str | None, https: str | None, no_proxy: list[st
         os.environ.update({name: value for name, value in settings.items() if value})
 
 
-def load_settings() -> tuple[Any, Any]:
-    """Return py-rattler's configuration and the channel conda-forge, with the user's mirrors and proxies."""
-    import rattler  # noqa: PLC0415 - only importable once LIBRARY is on sys.path
+class CondaForge:
+    """The channel, as the user's mirrors and proxies present it."""
 
-    config = rattler.Config.load_from_default_locations("pixi")
-    export_proxy_settings(config.proxy_http, config.proxy_https, config.proxy_non_proxy_hosts)
-    alias = os.environ.get("CONDA_CHANNEL_ALIAS")
-    return config, rattler.Channel("conda-forge", rattler.ChannelConfig(alias) if alias else None)
+    def __init__(self, staging: Path, downloads: Path) -> None:
+        sys.path.insert(0, str(staging / "library"))
+        self._rattler = rattler = import_module("rattler")
+        self._streaming = import_module("rattler.package_streaming")
+        self._staging, self._downloads = staging, downloads
+        self._config = config = rattler.Config.load_from_default_locations("pixi")
+        export_proxy_settings(config.proxy_http, config.proxy_https, config.proxy_non_proxy_hosts)
+        alias = os.environ.get("CONDA_CHANNEL_ALIAS")
+        self._channel = rattler.Channel("conda-forge", rattler.ChannelConfig(alias) if alias else None)
+        self._client = rattler.Client.from_config(config)
+        self._downloader = Downloader(downloads, lambda *request: asyncio.run(self._get(*request)))
+
+    def unpack(self, path: str, sha256: str, size: str) -> None:
+        (file,) = self._downloader.fetch(
+            [Archive(f"{self._channel.base_url}{path}", path, sha256, int(size))]
+        )
+        self._streaming.extract(file, self._staging / "installed")
+
+    def install(self, final_prefix: str, *packages: str) -> None:
+        records = asyncio.run(self._solve(list(packages)))
+        # py-rattler itself reads a channel on disk, and verifies an old package by its MD5.
+        remote = [record for record in records if record.sha256 and not record.url.startswith("file:")]
+        files = self._downloader.fetch(
+            [
+                Archive(record.url, record.file_name, record.sha256.hex(), record.size or 0)
+                for record in remote
+            ]
+        )
+        for record, file in zip(remote, files, strict=True):
+            record.url = file.absolute().as_uri()
+        asyncio.run(
+            self._rattler.install(
+                records,
+                self._staging / "installed",
+                alternative_target_prefix=final_prefix.ljust(PREFIX_LENGTH, "/"),
+                cache_dir=self._staging / "packages",
+                show_progress=False,
+                config=self._config,
+            )
+        )
+
+    async def _solve(self, packages: list[str]) -> Any:
+        rattler = self._rattler
+        try:
+            return await rattler.solve(
+                [self._channel],
+                packages,
+                gateway=rattler.Gateway.from_config(self._config, cache_dir=self._downloads / "index"),
+                virtual_packages=rattler.VirtualPackage.detect(),
+            )
+        except Exception as error:
+            if "Cannot solve" in str(error):
+                raise NoBuildError(str(error)) from error
+            raise
+
+    async def _get(self, url: str, headers: dict[str, str], writer: ResponseWriter) -> None:
+        # Only a client can have headers. Requests without any share one, and with it a connection.
+        client = self._rattler.Client.from_config(self._config, headers=headers) if headers else self._client
+        request = asyncio.create_task(self._streaming.download_to_writer(client, url, writer))
+        received, received_at = 0, monotonic()
+        while not request.done():
+            if writer.received != received:
+                received, received_at = writer.received, monotonic()
+            elif monotonic() - received_at > transfer.READ_TIMEOUT_SECONDS:
+                raise RequestError("timed out")  # `asyncio.run` cancels the request
+            await asyncio.wait([request], timeout=POLL_SECONDS)
+        if error := request.exception():
+            status = _HTTP_STATUS.search(str(error))
+            raise RequestError(error, int(status[1]) if status else 0)
 
 
-async def unpack_pinned(cache: str, folder: str, *pins: str) -> None:
-    import rattler  # noqa: PLC0415 - only importable once LIBRARY is on sys.path
-
-    config, channel = load_settings()
-    streaming = importlib.import_module("rattler.package_streaming")
-    client = rattler.Client.from_config(config)
-    for pin in pins:
-        name, _, expected = pin.partition("=")
-        archive = Path(cache, Path(name).name)
-        with archive.open("w+b") as file:
-            await streaming.download_to_writer(client, f"{channel.base_url}{name}", file)
-            file.seek(0)
-            if (actual := hashlib.file_digest(file, "sha256").hexdigest()) != expected:
-                raise ValueError(f"{archive.name} is damaged: its SHA-256 is {actual}, not {expected}")
-        streaming.extract(archive, Path(folder, archive.stem))
-
-
-async def install_packages(cache: str, folder: str, final_prefix: str, *packages: str) -> None:
-    import rattler  # noqa: PLC0415 - only importable once LIBRARY is on sys.path
-
-    config, channel = load_settings()
-    records = await rattler.solve(
-        [channel],
-        list(packages),
-        gateway=rattler.Gateway.from_config(config, cache_dir=Path(cache, "index")),
-        virtual_packages=rattler.VirtualPackage.detect(),
-    )
-    await rattler.install(
-        records,
-        folder,
-        alternative_target_prefix=final_prefix.ljust(PREFIX_LENGTH, "/"),
-        cache_dir=Path(cache, "packages"),
-        show_progress=False,
-        config=config,
-    )
-
-
-def main(*arguments: str) -> None:
-    import asyncio  # noqa: PLC0415 - slow, and every `aurora-lab` command imports this module
-
-    is_pinned = arguments[0] == "--pinned"
-    library, *rest = arguments[1:] if is_pinned else arguments
-    sys.path.insert(0, library)
-    message = ""
-    try:
-        asyncio.run(unpack_pinned(*rest) if is_pinned else install_packages(*rest))
-    except Exception as error:
-        message = str(error) or repr(error)
-    sys.stderr.write(message)
-    sys.stderr.flush()
-    # Skip interpreter shutdown, which sometimes crashes because py-rattler's threads are still running.
-    os._exit(1 if message else 0)
+def main(staging: str, downloads: str, action: str, *arguments: str) -> None:
+    channel = CondaForge(Path(staging), Path(downloads))
+    if action == "unpack":
+        channel.unpack(*arguments)
+    else:
+        channel.install(*arguments)
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    transfer.run_and_exit(lambda: main(*sys.argv[1:]))

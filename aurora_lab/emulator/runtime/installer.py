@@ -1,29 +1,48 @@
-"""Downloads PyPI packages with the user's uv or pip, so that their settings, such as a company index, apply."""
+"""Downloads PyPI packages by the settings of the user's uv or pip, such as a company index.
+
+Neither installer keeps an unfinished download. So the installer only locates the wheel, `transfer.py` fetches it, and
+the installer unpacks it. If that takes settings that only the installer has, such as a login, it fetches the wheel too.
+"""
 
 from __future__ import annotations
 
 import importlib.util
+import json
 import os
+import re
 import shutil
-import subprocess
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from functools import partial
 from pathlib import Path
+from typing import NamedTuple
+from urllib.parse import unquote, urlsplit
 
-from aurora_lab.emulator.runtime import ownership
+from aurora_lab.common.environment import PYTHON_COMMAND
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.downloads import (
+    ARCHIVES_FOLDER,
+    DownloadInterruptedError,
+    download_folder,
+    reset_progress,
+    run_download,
+)
 
 WHEEL_PYTHON_VERSION = "3.12"
 """The Python version to request wheels for.
 
 Some packages require at least this version, but the lab only uses files from them that don't depend on it.
 """
-INSTALL_TIMEOUT_SECONDS = 300.0
+MIN_LOCATING_PIP = (25, 3)
+"""Earlier versions download a wheel even for a dry run."""
+_WHEEL_OPTIONS = ("--python-version", WHEEL_PYTHON_VERSION, "--no-deps", "--only-binary", ":all:")
 _INSTALLER_ENVIRONMENT = {
     "UV_PYTHON_DOWNLOADS": "never",
     "UV_NO_CACHE": "1",  # a cache wouldn't help, because nothing is downloaded twice
     "UV_HTTP_RETRIES": "1",  # without a network, three retries take ten seconds per package
     "PIP_RETRIES": "1",
+    "PIP_RESUME_RETRIES": "50",  # only for a download that has begun
     # Override settings that are meant for installing into an environment. pip refuses `--target` if PIP_USER or
     # PIP_REQUIRE_VIRTUALENV is on.
     "PIP_USER": "0",
@@ -33,41 +52,93 @@ _INSTALLER_ENVIRONMENT = {
 }
 
 
-def download_package(package: str, folder: Path) -> None:
-    """Unpack a PyPI package, such as `name==1.0`, into a folder. Raises RuntimeUnavailableError."""
-    options = ["--quiet", "--target", str(folder), "--python-version", WHEEL_PYTHON_VERSION, "--no-deps"]
-    run_installer(
-        [*_installer_command(), "install", *options, "--only-binary", ":all:", package],
-        package,
-        folder.parent,
+_Run = Callable[[Sequence[str]], str]
+
+
+class _Wheel(NamedTuple):
+    url: str
+    sha256: str
+    size: int
+
+
+def download_package(package: str, folder: Path, downloads: Path | None = None) -> None:
+    """Unpack a PyPI package, such as `name==1.0`, into a folder. Raises RuntimeUnavailableError.
+
+    An interrupted download is resumed by the next call with the same `downloads` folder.
+    """
+    installer, staging, downloads = _installer_command(), folder.parent, downloads or download_folder(folder)
+    run = partial(
+        run_download, title=package, staging=staging, folder=downloads, environment=_INSTALLER_ENVIRONMENT
     )
+    install = [*installer, "install", "--quiet", *_WHEEL_OPTIONS, "--target", str(folder)]
+    requirements = staging / "requirements.txt"
+    requirements.write_text(package, encoding="utf-8")
+    reset_progress(downloads)
+    wheels = _locate_wheels(installer, requirements, run)
+    if wheels and not _needs_installers_connection(installer, run):
+        url, sha256, size = wheels[0]
+        name = Path(unquote(urlsplit(url).path)).name
+        fetch = [*PYTHON_COMMAND, "-m", "aurora_lab.emulator.runtime.transfer"]
+        try:
+            run([*fetch, str(downloads), url, name, sha256, str(size)])
+            run([*install, str(downloads / ARCHIVES_FOLDER / name)])
+        except DownloadInterruptedError:
+            raise
+        except RuntimeUnavailableError:
+            pass  # the installer may have the login or the certificate that was missing
+        else:
+            return
+    reset_progress(downloads)
+    hashes = "".join(f" --hash=sha256:{wheel.sha256}" for wheel in wheels)
+    requirements.write_text(package + hashes, encoding="utf-8")
+    run([*install, *(["--require-hashes"] if wheels else []), "--requirement", str(requirements)])
+
+
+def _is_uv(installer: Sequence[str]) -> bool:
+    return len(installer) == 2 and installer[1] == "pip"
+
+
+def _locate_wheels(installer: Sequence[str], requirements: Path, run: _Run) -> list[_Wheel]:
+    """Return the wheels that suit this machine, or none if the installer can't name their URLs and hashes."""
+    import tomllib  # noqa: PLC0415 - slow, and every `aurora-lab` command imports this module
+
+    with suppress(RuntimeUnavailableError, LookupError, ValueError):
+        if _is_uv(installer):
+            lock = run([*installer, "compile", *_WHEEL_OPTIONS, "--format", "pylock.toml", str(requirements)])
+            return [
+                _Wheel(wheel["url"], wheel["hashes"]["sha256"], wheel.get("size", 0))
+                for wheel in tomllib.loads(lock)["packages"][0]["wheels"]
+            ]
+        version = re.findall(r"\d+", run([*installer, "--version"]))[:2]
+        if tuple(map(int, version)) >= MIN_LOCATING_PIP:
+            dry_run = ["--dry-run", "--ignore-installed", "--report", "-", "--requirement", str(requirements)]
+            report = json.loads(run([*installer, "install", "--quiet", *_WHEEL_OPTIONS, *dry_run]))
+            wheel = report["install"][0]["download_info"]
+            return [_Wheel(wheel["url"], wheel["archive_info"]["hashes"]["sha256"], 0)]
+    return []
+
+
+def _needs_installers_connection(installer: Sequence[str], run: _Run) -> bool:
+    """Whether the user has set a proxy that urllib would bypass: it reads only $http_proxy and $https_proxy."""
+    if os.environ.get("all_proxy") or os.environ.get("ALL_PROXY"):  # noqa: SIM112 - both spellings are in use
+        return True
+    if not _is_uv(installer):
+        return ".proxy=" in run([*installer, "config", "list"])
+    folders = [
+        os.environ.get("XDG_CONFIG_HOME") or os.path.expanduser("~/.config"),  # noqa: PTH111 - there may be no home
+        *(os.environ.get("XDG_CONFIG_DIRS") or "/etc/xdg").split(":"),
+        "/etc",
+    ]
+    for file in (os.environ.get("UV_CONFIG_FILE", ""), *(f"{folder}/uv/uv.toml" for folder in folders)):
+        with suppress(OSError):
+            if re.search(rb"https?-proxy\W*=", Path(file).read_bytes()):
+                return True
+    return False
 
 
 def run_installer(command: Sequence[str], package: str, folder: Path) -> None:
-    """Run a command that installs `package`. Raise RuntimeUnavailableError with its output if it fails."""
-    try:
-        with ownership.popen_owned(
-            command,
-            cwd=folder,  # avoids picking up a project's installer settings
-            env={**os.environ, **_INSTALLER_ENVIRONMENT, **ownership.owner_environment()},
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE,
-            text=True,
-            errors="replace",
-            umask=0o022,
-        ) as process:
-            try:
-                stdout, stderr = process.communicate(timeout=INSTALL_TIMEOUT_SECONDS)
-            finally:
-                process.kill()
-    except (OSError, subprocess.TimeoutExpired) as error:
-        raise RuntimeUnavailableError(f"{package} could not be fetched: {error}") from error
-    if process.returncode:
-        lines = [line.strip()[:200] for line in (stderr or stdout).splitlines() if line.strip()]
-        # The first lines name the URL, and the last line names the cause.
-        summary = ", ".join([*lines[:2], *lines[2:][-1:]])
-        raise RuntimeUnavailableError(f"{package} could not be fetched: {summary or 'no reason given'}")
+    """Run a command of uv or pip that installs `package` below `folder`. Raises RuntimeUnavailableError."""
+    run_download(command, package, folder, download_folder(folder / "installer"), _INSTALLER_ENVIRONMENT)
 
 
 def has_installer() -> bool:

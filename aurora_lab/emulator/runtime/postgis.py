@@ -14,7 +14,6 @@ from __future__ import annotations
 
 import hashlib
 import os
-import shutil
 import threading
 from collections.abc import Callable
 from contextlib import suppress
@@ -22,8 +21,9 @@ from pathlib import Path
 
 from filelock import FileLock
 
-from aurora_lab.emulator.runtime import installer, ownership, package_cache
+from aurora_lab.emulator.runtime import installer, package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.downloads import NoBuildError
 from aurora_lab.emulator.runtime.folder_watcher import FolderWatcher
 
 POSTGIS_VERSIONS = {17: "3.6.0", 18: "3.6.3"}
@@ -82,6 +82,10 @@ class PostgisUnavailableError(RuntimeUnavailableError):
     def __init__(self, message: str, detail: object) -> None:
         super().__init__(message)
         self.detail = " ".join(str(detail).split())
+
+
+class NoPostgisBuildError(PostgisUnavailableError, NoBuildError):
+    """conda-forge has no PostGIS for this system, as for Linux on ARM."""
 
 
 def server_environment() -> dict[str, str]:
@@ -145,10 +149,7 @@ def ensure_postgis(major: int) -> Path:
 
 
 def _download_postgis(major: int, target: Path) -> None:
-    package_cache.remove_stale_staging(target)
-    staging = ownership.staging_path(target)
-    staging.mkdir()
-    try:
+    with package_cache.staging_folder(target) as staging:
         _install_packages(major, staging, target)
         full_tree, pruned_tree = staging / "tree", staging / "kept"
         for file in [path for pattern in _REQUIRED_FILES for path in full_tree.glob(pattern)]:
@@ -159,8 +160,6 @@ def _download_postgis(major: int, target: Path) -> None:
         package_cache.deduplicate_libraries(pruned_tree, target.parent)
         package_cache.make_world_readable(pruned_tree)
         pruned_tree.rename(target)
-    finally:
-        shutil.rmtree(staging, ignore_errors=True)
 
 
 def _install_packages(major: int, staging: Path, target: Path) -> None:
@@ -168,7 +167,7 @@ def _install_packages(major: int, staging: Path, target: Path) -> None:
         f"conda-forge has no PostGIS for PostgreSQL {major} on this system: use another version or system"
     )
     if major not in POSTGIS_VERSIONS:
-        raise PostgisUnavailableError(
+        raise NoPostgisBuildError(
             no_build_message,
             f"PostGIS is available for PostgreSQL {' and '.join(map(str, POSTGIS_VERSIONS))}.",
         )
@@ -176,6 +175,8 @@ def _install_packages(major: int, staging: Path, target: Path) -> None:
     packages = (f"postgis =={POSTGIS_VERSIONS[major]}", f"postgresql {major}.*", "sqlite >=3.45")
     try:
         package_cache.install_conda_packages(packages, staging, target)
+    except NoBuildError as error:
+        raise NoPostgisBuildError(no_build_message, error) from error
     except RuntimeUnavailableError as error:
         message = (
             f"PostGIS for PostgreSQL {major} is not on this machine yet, and could not be fetched from "
@@ -185,9 +186,7 @@ def _install_packages(major: int, staging: Path, target: Path) -> None:
             message = "PostGIS is not on this machine yet, and fetching it needs uv or pip: install uv, and try again"
         if "No space left" in str(error):
             message = f"the disk that holds {target.parent} has no room for PostGIS: free 1 GB, and try again"
-        raise PostgisUnavailableError(
-            no_build_message if "Cannot solve" in str(error) else message, error
-        ) from error
+        raise PostgisUnavailableError(message, error) from error
 
 
 def _mark_extensions_trusted(folder: Path, version: str) -> None:

@@ -11,10 +11,12 @@ import sys
 from collections.abc import Callable
 from functools import partial
 
-from aurora_lab.emulator.runtime import postgis, versions
+from aurora_lab.emulator.runtime import package_cache, postgis, versions
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.downloads import NoBuildError
 from aurora_lab.emulator.runtime.mysql import binaries as mysql
 from aurora_lab.emulator.runtime.mysql.versions import MYSQL_VERSIONS
+from aurora_lab.emulator.runtime.progress_bar import show_progress
 
 
 def download_tasks() -> dict[str, Callable[[], object]]:
@@ -36,11 +38,14 @@ def download_tasks() -> dict[str, Callable[[], object]]:
 
 
 def main() -> int:
-    """Try every download, and return 1 if any failed."""
+    """Try every download, and return 1 if any failed. An optional package that this system lacks is no failure."""
     status = 0
     for name, fetch in download_tasks().items():
         try:
-            fetch()
+            with show_progress(package_cache.packages_folder(), "", sys.stderr):
+                fetch()
+        except NoBuildError:
+            sys.stdout.write(f"{name} is skipped: conda-forge doesn't have it for this system\n")
         except RuntimeUnavailableError as error:
             detail = f" ({error.detail})" if isinstance(error, postgis.PostgisUnavailableError) else ""
             sys.stderr.write(f"{name} is missing: {error}{detail}\n")

@@ -19,6 +19,7 @@ from aurora_lab.emulator.runtime.binaries import (
     prepare_binaries,
     system_candidates,
 )
+from aurora_lab.emulator.runtime.downloads import DownloadInterruptedError
 from aurora_lab.emulator.runtime.package_cache import POSTGRES_SOURCES, find_cached_postgres
 
 UNLISTED_VERSIONS = ("15.18", "16.14")
@@ -61,6 +62,8 @@ def ensure_binaries(version: str) -> Binaries:
             return ensure_downloaded_binaries(candidate)
         except RuntimeUnavailableError as error:
             reasons.append(str(error))
+            if isinstance(error, DownloadInterruptedError):
+                break
     if local:
         return local[-1]
     raise RuntimeUnavailableError(reasons[:2][-1])

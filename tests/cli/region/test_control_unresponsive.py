@@ -139,7 +139,7 @@ def test_start_does_not_time_out_while_download_progresses(
     byte_counts = iter(range(50))
     monkeypatch.setattr(client, "WATCHDOG_POLL_SECONDS", 0.001)
     monkeypatch.setattr(client, "START_STALL_SECONDS", 0.02)
-    monkeypatch.setattr(client, "_downloaded_bytes", lambda: next(byte_counts, 50))
+    monkeypatch.setattr(client, "download_heartbeat", lambda: next(byte_counts, 50))
     with pytest.raises(client.RegionError, match="exited before it was ready"):
         client.start_region(home, launcher=lambda *_: NeverReadyProcess())
     assert next(byte_counts, None) is None

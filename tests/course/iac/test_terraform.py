@@ -5,14 +5,17 @@ from __future__ import annotations
 import subprocess
 from collections.abc import Sequence
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
 from aurora_lab.common.home import DUMMY_KEY
 from aurora_lab.course.iac import terraform_download
-from aurora_lab.course.iac.terraform import Terraform, ensure_terraform, find_own_program
+from aurora_lab.course.iac.terraform import Terraform, ensure_terraform, find_own_program, main
 from aurora_lab.course.iac.terraform_download import AWS_PROVIDER, OPENTOFU, Package
+from aurora_lab.emulator.runtime import package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.downloads import NoBuildError
 
 CONNECTED = {
     "AWS_ACCESS_KEY_ID": DUMMY_KEY,
@@ -63,14 +66,32 @@ def test_old_or_broken_program_is_replaced_by_opentofu(
     assert requested == [OPENTOFU, AWS_PROVIDER]
 
 
-def test_without_a_build_only_an_own_program_with_its_registry_works(
+def test_without_pinned_builds_the_provider_comes_from_its_registry(
     requested: list[Package], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.setattr(terraform_download, "has_build", lambda: False)
+    monkeypatch.setattr(package_cache, "cache_folder", lambda: tmp_path / "cache")
+    monkeypatch.setattr(package_cache, "SHARED_CACHE", tmp_path / "cache")
+    monkeypatch.setattr(
+        package_cache, "install_conda_packages", Mock(side_effect=NoBuildError("no candidates"))
+    )
     with pytest.raises(RuntimeUnavailableError, match="Install OpenTofu"):
         ensure_terraform(allow_registry=True)
-    write_program(tmp_path / "tofu", "echo OpenTofu v1.10.0")
-    assert ensure_terraform(allow_registry=True).mirror is None
+    assert main() == 0, "an image builds without it"
+    monkeypatch.setattr(
+        package_cache, "install_conda_packages", Mock(side_effect=RuntimeUnavailableError("offline"))
+    )
+    assert main() == 1
+
+    def install(_packages: object, staging: Path, _target: Path) -> None:
+        (staging / "tree").mkdir()
+        write_program(staging / "tree/bin/tofu", "echo OpenTofu v1.11.0")
+
+    monkeypatch.setattr(package_cache, "install_conda_packages", install)
+    downloaded = ensure_terraform(allow_registry=True)
+    assert (downloaded.version, downloaded.mirror) == ("OpenTofu v1.11.0", None)
+    own = write_program(tmp_path / "tofu", "echo OpenTofu v1.10.0")
+    assert ensure_terraform(allow_registry=True) == Terraform(own, "OpenTofu v1.10.0", None)
     with pytest.raises(RuntimeUnavailableError, match="only for Linux on x86-64"):
         ensure_terraform()
     assert requested == []

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.course.iac.terraform_download import Package, ensure_packages
-from aurora_lab.emulator.runtime import installer, package_cache
+from aurora_lab.emulator.runtime import package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 
 PROVIDER = Package(
@@ -35,21 +35,20 @@ def extract(archive, folder):
 
 @pytest.fixture(autouse=True)
 def store(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Path:
-    def download_package(_package: str, folder: Path) -> None:
+    def download_package(_package: str, folder: Path, _downloads: Path) -> None:
         (folder / "rattler").mkdir(parents=True)
         (folder / "rattler/__init__.py").write_text(FAKE_RATTLER)
         (folder / "rattler/package_streaming.py").write_text(FAKE_STREAMING)
 
-    monkeypatch.setattr(installer, "download_package", download_package)
+    monkeypatch.setattr(package_cache, "download_package", download_package)
     monkeypatch.setattr(package_cache, "cache_folder", lambda: tmp_path / "cache")
     return tmp_path / "cache/packages"
 
 
-def test_download_is_announced_shows_progress_and_happens_once(capsys: pytest.CaptureFixture[str]) -> None:
+def test_download_is_announced_and_happens_once(capsys: pytest.CaptureFixture[str]) -> None:
     (folder,) = ensure_packages([PROVIDER])
-    announcement, *_, last_bar = capsys.readouterr().out.splitlines()
+    announcement = capsys.readouterr().out.splitlines()[0]
     assert "a provider from conda-forge: 2 MB, and 5 MB on disk" in announcement
-    assert last_bar == f"[{'#' * 30}]   2 of 2 MB, a provider"
     assert (folder / "plugins/registry.opentofu.org/provider").read_text() == "program"
     assert ensure_packages([PROVIDER]) == [folder]
     assert capsys.readouterr().out == ""

@@ -20,6 +20,7 @@ from support.fakes.clock import FakeClock
 
 @pytest.fixture
 def clock(monkeypatch: pytest.MonkeyPatch) -> FakeClock:
+    monkeypatch.setattr(waiting, "download_heartbeat", lambda: 0.0)  # another test may be downloading
     return FakeClock(monkeypatch, waiting)
 
 
@@ -46,6 +47,15 @@ def test_stalled_wait_raises_with_status_and_advice(
 def test_progress_probe_extends_wait_with_unchanged_status(clock: FakeClock) -> None:
     assert poll_while_pending(lambda: "Not yet.", 10, lambda: min(clock.now, 100) // 5) == "Not yet."
     assert 100 <= clock.now <= 115
+
+
+def test_download_extends_wait_and_shows_its_bar(
+    clock: FakeClock, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(waiting, "download_heartbeat", lambda: clock.now if clock.now < 900 else 0.0)
+    monkeypatch.setattr(waiting, "download_progress", lambda: "1 of 9 MB")
+    assert poll_while_pending(lambda: "It is creating." if clock.now < 905 else "", 10) == ""
+    assert capsys.readouterr().err == f"\r1 of 9 MB\r{' ' * 9}\r"
 
 
 def test_query_with_retry_returns_rows_or_raises_last_error(

@@ -11,8 +11,8 @@ import pytest
 
 from aurora_lab.emulator.dataplane import upgrade_checks
 from aurora_lab.emulator.runtime import package_cache, postgis, rdsutils
-from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.binaries import find_binaries
+from aurora_lab.emulator.runtime.downloads import NoBuildError
 from support.live.cluster import MASTER, DataPlaneCluster, wait_until
 from support.temp_folders import temporary_server_folder
 
@@ -115,7 +115,7 @@ def test_failed_postgis_fetch_reports_reason_and_leaves_no_files(
     assert upgrade_checks.try_fetch_postgis(servers, cluster.runtime) == [diagnostics.message_primary]
 
     def no_build(*_: object) -> None:
-        raise RuntimeUnavailableError("Cannot solve the request because of: No candidates were found")
+        raise NoBuildError("Cannot solve the request because of: No candidates were found")
 
     monkeypatch.setattr(package_cache, "install_conda_packages", no_build)
     assert "conda-forge has no PostGIS for PostgreSQL" in str(

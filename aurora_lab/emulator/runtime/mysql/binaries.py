@@ -23,6 +23,7 @@ from filelock import FileLock
 from aurora_lab.emulator.runtime import installer, ownership, package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.binaries import Binaries
+from aurora_lab.emulator.runtime.downloads import NoBuildError
 from aurora_lab.emulator.runtime.mysql.libraries import find_compiled_library
 from aurora_lab.emulator.runtime.mysql.versions import (
     DEFAULT_VERSION,
@@ -87,7 +88,7 @@ def ensure_mysql_binaries(version: str) -> Binaries:
 
     Raises RuntimeUnavailableError.
     """
-    reasons = []
+    reasons, has_build = [], True
     if configured := configured_binaries():
         if parse_version(major_version(configured.version)) >= parse_version(major_version(version)):
             return configured
@@ -96,15 +97,17 @@ def ensure_mysql_binaries(version: str) -> Binaries:
         return _probe_binaries(_ensure_downloaded(version) / "bin", "conda-forge")
     except RuntimeUnavailableError as error:
         reasons.append(str(error))
+        has_build = not isinstance(error, NoBuildError)
     for folder in _system_folders():
         with suppress(RuntimeUnavailableError):
             binaries = _probe_binaries(folder, str(folder))
             if major_version(binaries.version) == major_version(version):
                 return binaries
             reasons.append(f"{folder} has MySQL {binaries.version}")
-    raise RuntimeUnavailableError(
+    advice = installer.download_advice() if has_build else "Use another version or system"
+    raise (RuntimeUnavailableError if has_build else NoBuildError)(
         f"Aurora MySQL needs MySQL {major_version(version)}, which isn't on this machine ({'; '.join(reasons)}). "
-        f"{installer.download_advice()}, or install MySQL and set {BIN_VARIABLE} to the folder with `mysqld`."
+        f"{advice}, or install MySQL and set {BIN_VARIABLE} to the folder with `mysqld`."
     )
 
 
@@ -190,24 +193,17 @@ def _ensure_downloaded(version: str) -> Path:
     if target.is_dir():
         return target
     try:
-        for folder in (target.parent.parent, target.parent):
-            folder.mkdir(mode=0o755, parents=True, exist_ok=True)
-            folder.chmod(0o755)
+        package_cache.create_parent_folders(target)
         with FileLock(target.with_name(f".{target.name}.lock")):  # another process may be downloading it
             if target.is_dir():
                 return target
-            package_cache.remove_stale_staging(target)
-            staging = ownership.staging_path(target)
-            staging.mkdir()
-            try:
+            with package_cache.staging_folder(target) as staging:
                 packages = (f"mysql-server {mysql_version}.*", f"mysql-client {mysql_version}.*")
                 package_cache.install_conda_packages(packages, staging, target)
                 tree = staging / "tree"
                 _remove_unused_files(tree)
                 package_cache.make_world_readable(tree)
                 tree.rename(target)
-            finally:
-                shutil.rmtree(staging, ignore_errors=True)
             return target
     except OSError as error:
         raise RuntimeUnavailableError(
