@@ -11,6 +11,8 @@ COPY aurora_lab /source/aurora_lab
 COPY docker/region /source/docker/region
 RUN python3 -m venv /opt/aurora-lab \
     && /opt/aurora-lab/bin/pip install --no-cache-dir /source/docker/region \
+    # Ubuntu's image already has a user 1000.
+    && if id 1000 >/dev/null 2>&1; then userdel --remove "$(id -un 1000)"; fi \
     && useradd --uid 1000 aurora \
     && install -d -o aurora /templates
 ENV PATH=/opt/aurora-lab/bin:$PATH
@@ -23,7 +25,8 @@ from aurora_lab.emulator.runtime.embedded import EmbeddedRuntime; Template(Embed
 
 FROM ${BASE}
 # Python's images come without its compiled library, which the region's user could not store: each start would compile it.
-RUN useradd --create-home --uid 1000 aurora && install -d -o aurora /data \
+RUN if id 1000 >/dev/null 2>&1; then userdel --remove "$(id -un 1000)"; fi \
+    && useradd --create-home --uid 1000 aurora && install -d -o aurora /data \
     && python3 -m compileall -q -x 'test|lib2to3' "$(python3 -c 'import sysconfig; print(sysconfig.get_path("stdlib"))')"
 COPY --from=build /opt /opt
 COPY --from=build /var/lib/aurora-lab /var/lib/aurora-lab

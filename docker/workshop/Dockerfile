@@ -13,6 +13,8 @@ FROM ${BASE}
 RUN apt-get update \
     && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends tini tzdata less nano libreadline8 \
     && rm -rf /var/lib/apt/lists/* \
+    # Ubuntu's image already has a user 1000.
+    && if id 1000 >/dev/null 2>&1; then userdel --remove "$(id -un 1000)"; fi \
     && useradd --create-home --uid 1000 --shell /bin/bash learner
 
 COPY pyproject.toml README.md LICENSE /tmp/source/
@@ -26,9 +28,20 @@ RUN python3 -m venv /tmp/uv \
     && cd /tmp/source \
     && UV_PROJECT_ENVIRONMENT=/opt/aurora-lab UV_PYTHON_DOWNLOADS=never /tmp/uv/bin/uv sync \
         --no-cache --no-default-groups --group workshop --no-editable --compile-bytecode --python "$(command -v python3)" \
-    # PostgreSQL, MySQL and PostGIS in every version: the image has no installer, and may have no network.
-    && UV=/tmp/uv/bin/uv UV_CACHE_DIR=/tmp/uv/cache /opt/aurora-lab/bin/python -m aurora_lab.emulator.runtime.prefetch \
+    # The lab needs uv to download what the image lacks.
+    && install /tmp/uv/bin/uv /usr/local/bin/uv \
     && rm -rf /tmp/uv /tmp/source
+
+# PostgreSQL, MySQL and PostGIS in every version that this processor has: a container may have no network.
+RUN /opt/aurora-lab/bin/python -m aurora_lab.emulator.runtime.prefetch
+
+# OpenTofu and its AWS provider, for lesson 21. They take 1.5 GB. With TERRAFORM=no, the lesson downloads them.
+ARG TERRAFORM=yes
+RUN case "$TERRAFORM" in \
+        yes) /opt/aurora-lab/bin/python -m aurora_lab.course.iac.terraform ;; \
+        no) ;; \
+        *) echo "TERRAFORM must be yes or no, not $TERRAFORM." >&2; exit 1 ;; \
+    esac
 
 ENV PATH=/opt/aurora-lab/bin:$PATH LANG=C.UTF-8 SHELL=/bin/bash
 USER learner

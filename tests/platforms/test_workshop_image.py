@@ -72,8 +72,9 @@ def test_postgis_works_offline_on_postgresql_17_and_18() -> None:
     assert run_offline(POSTGIS).split() == ["5", "5"]
 
 
-def test_solved_mysql_lesson_earns_all_points_offline() -> None:
-    script = "aurora-lab grade --cell-seconds 180 --report grades /solutions/18_*.ipynb >&2; cat grades/grades.json"
-    (graded,) = json.loads(run_offline(script))
+@pytest.mark.parametrize("lesson", ["18", "21"], ids=["MySQL", "Terraform"])
+def test_solved_lesson_earns_all_points_offline(lesson: str) -> None:
+    grade = f"aurora-lab grade --cell-seconds 180 --report grades /solutions/{lesson}_*.ipynb >&2"
+    (graded,) = json.loads(run_offline(f"{grade}; cat grades/grades.json"))
     assert [(item["item"], item["seen"]) for item in graded["exercises"] if not item["passed"]] == []
     assert graded["points"] == graded["of"] > 0
