@@ -7,8 +7,10 @@ the grader, once. The grader forwards their connections to the region and nowher
 from __future__ import annotations
 
 import contextlib
+import errno
 import socket
 import threading
+import time
 from collections.abc import Callable, Collection, Sequence
 from pathlib import Path
 
@@ -19,6 +21,8 @@ MAX_CONNECTIONS = 200
 TIMEOUT_SECONDS = 30.0
 """How long the sandbox's init process may take to pass its sockets, and the region to accept a connection."""
 CHUNK_BYTES = 1 << 16
+ACCEPT_RETRY_SECONDS = 0.02
+_TRANSIENT_ERRNOS = (errno.ECONNABORTED, errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM)
 
 
 class NetworkBridge:
@@ -65,9 +69,16 @@ class NetworkBridge:
             init_connection.sendall(b"1")
 
     def _accept_connections(self, listener: socket.socket, backend: Address) -> None:
-        with contextlib.suppress(OSError):
+        # If nothing accepted on an open listener, clients would connect and then wait forever.
+        with listener, contextlib.suppress(OSError):
             while True:
-                client, _ = listener.accept()
+                try:
+                    client, _ = listener.accept()
+                except OSError as error:
+                    if error.errno not in _TRANSIENT_ERRNOS:
+                        return
+                    time.sleep(ACCEPT_RETRY_SECONDS)
+                    continue
                 if not self._connection_slots.acquire(blocking=False):
                     _shutdown_and_close(client)
                     continue
