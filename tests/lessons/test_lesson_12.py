@@ -1,4 +1,4 @@
-"""Tests the GitHub Actions workflow that lesson 12 shows, and the check of its branch."""
+"""Tests the GitHub Actions workflow that lesson 12 shows, and the checks of its branch and its loans."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from botocore.stub import Stubber
 
 from aurora_lab.course.exercises import Mistake, Pending, load_lesson
 from aurora_lab.course.places import find_places
+from support.course.replay import Edits, replay_edited
 
 
 def workflow_script(action: str) -> str:
@@ -60,3 +61,33 @@ def test_branch_check_waits_only_for_a_branch_that_can_become_available(
     with pytest.raises(Mistake) as raised:
         load_lesson(find_places().checks_path("12"))["12.8"].check(region, {})
     assert isinstance(raised.value, Pending) == is_pending
+
+
+def without_loans(*numbers: int) -> Edits:
+    return {'"library-1", "select number': lambda rows: [row for row in rows if row[0] not in numbers]}
+
+
+@pytest.mark.parametrize(
+    ("edits", "mistake"),
+    [
+        (without_loans(*range(41, 61)), "too-few"),
+        (without_loans(60), "too-few"),
+        (without_loans(61), "new-ones-lost"),
+        (without_loans(80), "new-ones-lost"),
+        ({"number, extract": lambda rows: [*rows, (81, rows[0][1])]}, ""),
+        ({"number, extract": lambda rows: [(81 if n == 80 else n, at) for n, at in rows]}, "new-ones-lost"),
+        (
+            {"from diary": lambda _: [(1e9,)], "number, extract": lambda rows: [(n, 1e9) for n, _ in rows]},
+            "made-up",
+        ),
+        ({"from diary": lambda _: [(None,)]}, "no-friday"),
+        (
+            {'"library-1", "select number, book': lambda rows: [(1, "Other", rows[0][2]), *rows[1:]]},
+            "constant",
+        ),
+        ({'cluster("library-friday")': lambda _: None}, ""),
+        ({'cluster("library-friday")': lambda cluster: cluster | {"DBClusterMembers": []}}, ""),
+    ],
+)
+def test_every_loan_must_be_back_unchanged(edits: Edits, mistake: str) -> None:
+    assert replay_edited("12.2", edits).name == mistake

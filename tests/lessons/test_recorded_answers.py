@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-import time
-
 import pytest
-import time_machine
 
-from aurora_lab.common import timeouts
 from aurora_lab.course.checking import verdicts
 from aurora_lab.course.exercises import Exercise, load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.grader.items import UNTOUCHED
 from support.course import recordings
+from support.course.replay import replay
 
 PLACES = find_places()
 EXERCISES = [
@@ -21,16 +18,6 @@ EXERCISES = [
     for exercise in load_lesson(PLACES.checks_path(number)).exercises.values()
 ]
 each_exercise = pytest.mark.parametrize("exercise", EXERCISES, ids=lambda exercise: exercise.id)
-
-
-def replay(exercise: Exercise, case: recordings.Case) -> verdicts.Verdict:
-    """Run the check at the time of the recording, on a clock that only its sleeps advance."""
-    with time_machine.travel(case.at, tick=False) as clock, pytest.MonkeyPatch.context() as patch:
-        for module in (time, timeouts, verdicts):
-            patch.setattr(module, "sleep", clock.shift)
-        for module in (time, timeouts):
-            patch.setattr(module, "monotonic", time.time)
-        return verdicts.run_check(exercise, recordings.ReplayView(exercise.lesson, case.calls), case.evidence)
 
 
 @each_exercise

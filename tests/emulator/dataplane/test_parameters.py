@@ -4,18 +4,70 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import partial
+from types import SimpleNamespace
+from typing import Any
 
 import psycopg
 import pytest
 
-from aurora_lab.emulator.dataplane.parameters import filter_parameters
+from aurora_lab.emulator.dataplane.parameters import effective_limits, filter_parameters
 from aurora_lab.emulator.dataplane.types import InstanceSpec, ParameterError
 from aurora_lab.emulator.runtime import rdsutils
+from support.fakes.bare_region import PG_SETTINGS
 from support.live.cluster import DataPlaneCluster, on_each_runtime, wait_until
+
+METADATA: Any = SimpleNamespace(settings=PG_SETTINGS, preload=rdsutils.NAME, libraries={"auto_explain"})
 
 
 def show(cluster: DataPlaneCluster, instance: InstanceSpec, name: str) -> str:
     return str(cluster.query_value(instance, f"SELECT current_setting('{name}')"))
+
+
+@pytest.mark.parametrize(
+    ("name", "valid", "invalid"),
+    [
+        ("log_min_duration_statement", "-1", "-2"),
+        ("log_min_duration_statement", "2147483647", "2147483648"),
+        ("cursor_tuple_fraction", "0", "-0.1"),
+        ("cursor_tuple_fraction", "1e0", "1.1"),
+        ("work_mem", "1 MB", "1"),
+        ("WORK_MEM", "0x100", "0x"),
+        ("jit", " ON ", "2"),
+        ("IntervalStyle", "ISO_8601", "iso"),
+        ("huge_pages", "yes", "maybe"),
+        ("application_name", "a b", "a\nb"),
+        ("extension.setting", "a b", "a\nb"),
+    ],
+)
+def test_values_are_valid_up_to_their_limits(name: str, valid: str, invalid: str) -> None:
+    assert filter_parameters(METADATA, {name: valid}) == ({name: valid}, {})
+    accepted, errors = filter_parameters(METADATA, {name: invalid})
+    assert (accepted, list(errors)) == ({}, [name])
+
+
+@pytest.mark.parametrize(
+    "name", ["unknown", "a.b.c", "block_size", "hba_file", "archive_command", "recovery_target_name"]
+)
+def test_unknown_and_reserved_names_are_dropped_without_error(name: str) -> None:
+    assert filter_parameters(METADATA, {name: "1"}) == ({}, {})
+
+
+@pytest.mark.parametrize(
+    ("name", "expected"),
+    [
+        ("shared_preload_libraries", f"{rdsutils.NAME},auto_explain"),
+        ("session_preload_libraries", "auto_explain"),
+    ],
+)
+def test_library_list_keeps_installed_libraries_and_reports_missing_ones(name: str, expected: str) -> None:
+    accepted, errors = filter_parameters(METADATA, {name: f'missing, "auto_explain",,{rdsutils.NAME}'})
+    assert accepted == {name: expected}
+    assert errors[name].endswith("does not have missing.")
+
+
+def test_limits_follow_numeric_parameters_except_max_wal_senders() -> None:
+    parameters = {"max_connections": " 7 ", "max_worker_processes": "many", "max_wal_senders": "1"}
+    assert effective_limits(parameters) == effective_limits({}) | {"max_connections": 7}
 
 
 def test_dynamic_parameter_applies_without_restart(shared_cluster: DataPlaneCluster) -> None:

@@ -75,6 +75,34 @@ def test_page_size_limits_match_aws_documentation(
     assert (paginator.min_size, paginator.max_size, paginator.default_size) == limits
 
 
+@pytest.mark.parametrize(
+    ("count", "sizes"),
+    [(0, [0]), (20, [20]), (21, [20, 1]), (39, [20, 19]), (40, [20, 20]), (41, [20, 20, 1])],
+)
+def test_only_pages_before_the_last_have_a_marker(count: int, sizes: list[int]) -> None:
+    paginator = find_paginator("rds", "DescribeDBClusters")
+    assert paginator is not None
+    pages = [paginator.slice_output({"DBClusters": [{}] * count}, 20 * n, 20) for n in range(len(sizes))]
+    assert [len(page["DBClusters"]) for page in pages] == sizes
+    assert ["Marker" in page for page in pages] == [True] * (len(sizes) - 1) + [False]
+
+
+@pytest.mark.parametrize(("valid", "invalid"), [(20, 19), (100, 101)])
+def test_page_size_limits_are_inclusive(valid: int, invalid: int) -> None:
+    paginator = find_paginator("rds", "DescribeDBClusters")
+    assert paginator is not None
+    assert paginator.requested_range({"MaxRecords": valid}) == (0, valid)
+    with pytest.raises(InvalidInputError):
+        paginator.requested_range({"MaxRecords": invalid})
+
+
+@pytest.mark.parametrize("output", [{}, {"DBClusters": [{}] * 30, "Marker": "of the provider"}])
+def test_output_without_list_or_with_marker_is_unchanged(output: dict[str, Any]) -> None:
+    paginator = find_paginator("rds", "DescribeDBClusters")
+    assert paginator is not None
+    assert paginator.slice_output(output, 0, 20) == output
+
+
 def test_corrupt_marker_or_marker_of_other_operation_is_rejected() -> None:
     clusters, instances = (
         find_paginator("rds", "DescribeDBClusters"),

@@ -63,6 +63,14 @@ def messages(call: BareRegionClient, **params: Any) -> list[str]:
         ({"StartTime": "2026-11-23T11:50:00Z"}, [FAILED_OVER]),
         ({"EndTime": ago(minutes=10)}, [INSTANCE]),
         ({"EndTime": ago(minutes=10), "Duration": 5}, []),
+        ({"EndTime": ago(minutes=28), "Duration": 5}, [INSTANCE]),
+        ({"EndTime": ago(days=2, minutes=-60)}, [CREATED]),
+        ({"EndTime": ago(days=2, minutes=-61)}, []),
+        ({"EndTime": ago(days=15)}, []),
+        ({"StartTime": ago(minutes=30), "EndTime": ago(minutes=30)}, [INSTANCE]),
+        ({"StartTime": "2026-11-23T11:50:00"}, [FAILED_OVER]),
+        ({"Duration": 1}, [FAILED_OVER]),
+        ({"EventCategories": []}, [INSTANCE, FAILED_OVER]),
         ({"SourceType": "db-cluster"}, [FAILED_OVER]),
         ({"SourceType": "db-cluster", "SourceIdentifier": "C1", "Duration": 4320}, [CREATED, FAILED_OVER]),
         ({"SourceType": "db-instance", "SourceIdentifier": "c1"}, []),
@@ -90,6 +98,19 @@ def test_describe_events_rejects_invalid_parameters(
     call_rds: BareRegionClient, params: dict[str, Any], code: str
 ) -> None:
     assert expect_error(call_rds, "DescribeEvents", **params)[0] == code
+
+
+@pytest.mark.usefixtures("history")
+def test_event_has_its_source_categories_and_date(call_rds: BareRegionClient) -> None:
+    (event,) = call_rds("DescribeEvents", Duration=5)["Events"]
+    assert event.pop("SourceArn").endswith(":c1")
+    assert datetime.fromisoformat(str(event.pop("Date"))) == ago(minutes=1)
+    assert event == {
+        "SourceIdentifier": "c1",
+        "SourceType": "db-cluster",
+        "Message": FAILED_OVER,
+        "EventCategories": ["failover"],
+    }
 
 
 def test_api_model_documents_default_duration_of_60_minutes(call_rds: BareRegionClient) -> None:

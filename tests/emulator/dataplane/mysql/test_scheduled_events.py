@@ -1,0 +1,47 @@
+"""Tests which status an event gets after a replay, without a server. `test_replay.py` uses a real one."""
+
+from __future__ import annotations
+
+from unittest.mock import Mock
+
+import pytest
+
+from aurora_lab.emulator.dataplane.mysql.scheduled_events import (
+    DISABLED,
+    ENABLED,
+    REPLICA_SIDE_DISABLED,
+    EventStatusTracker,
+)
+
+
+@pytest.mark.parametrize(
+    ("in_backup", "statements", "has_run", "clause"),
+    [
+        (ENABLED, ["ALTER EVENT e DISABLE"], False, "DISABLE"),
+        (DISABLED, ["ALTER EVENT E ENABLE"], False, "ENABLE"),
+        (DISABLED, ["ALTER EVENT e COMMENT 'x'"], False, "DISABLE"),
+        (DISABLED, ["ALTER EVENT e RENAME TO f", "ALTER EVENT f RENAME TO e"], False, "DISABLE"),
+        (DISABLED, ["CREATE EVENT IF NOT EXISTS e DO DO 1"], False, "DISABLE"),
+        (DISABLED, ["DROP EVENT e", "CREATE EVENT e DO DO 1"], False, "ENABLE"),
+        (DISABLED, ["DROP DATABASE shop", "CREATE EVENT e DO DO 1"], False, "ENABLE"),
+        (DISABLED, ["DROP DATABASE Shop", "CREATE EVENT IF NOT EXISTS e DO DO 1"], False, "DISABLE"),
+        (ENABLED, ["ALTER EVENT e COMMENT 'x'"], True, "DISABLE"),
+        (ENABLED, ["ALTER EVENT e DISABLE ON SLAVE"], False, None),
+    ],
+)
+def test_event_gets_the_status_that_it_had_on_the_writer(
+    in_backup: str, statements: list[str], has_run: bool, clause: str | None
+) -> None:
+    cursor = Mock()
+    cursor.fetchall.side_effect = [
+        [(0,)],  # lower_case_table_names
+        [("shop", "e", in_backup)],
+        [("shop", "e", REPLICA_SIDE_DISABLED, "app@%", "utf8mb4", "utf8mb4_bin", has_run)],
+        [(b"the encoded statement",)],
+    ]
+    tracker = EventStatusTracker(cursor)
+    for statement in statements:
+        tracker.track_statement("shop", statement)
+    tracker.restore_statuses(0.0)
+    altered = [each.args[1][0] for each in cursor.execute.mock_calls if "CONVERT(%s" in str(each.args[0])]
+    assert altered == ([f"ALTER DEFINER = `app`@`%` EVENT `shop`.`e` {clause}"] if clause else [])

@@ -1,0 +1,125 @@
+"""Tests when incidents are skipped, what they inject, and that they undo it, on a mock of a cluster."""
+
+from __future__ import annotations
+
+import random
+from unittest.mock import Mock, call
+
+import pytest
+
+from aurora_lab.testing.cluster import Login
+from aurora_lab.testing.drill import incidents
+from aurora_lab.testing.drill.incidents import IncidentContext, UnsupportedIncidentError
+
+INCIDENTS = {incident.name: incident for incident in incidents.INCIDENTS}
+PASSWORD, SECRET, TOKEN = Login("app", "password"), Login("app", "", secret="arn"), Login("app", "")
+
+
+@pytest.fixture
+def lab_api(monkeypatch: pytest.MonkeyPatch) -> Mock:
+    monkeypatch.setattr(incidents.client, "call_lab_api", mock := Mock())
+    monkeypatch.setattr(incidents.client, "region_status", lambda _: {"replica_lag_ms": 20})
+    return mock
+
+
+@pytest.fixture
+def cluster(lab_api: Mock, monkeypatch: pytest.MonkeyPatch) -> Mock:
+    monkeypatch.setattr(incidents, "FAULT_HOLD_SECONDS", 0)
+    monkeypatch.setattr(incidents, "KEEPALIVE_SECONDS", 0)
+    monkeypatch.setattr(incidents, "seconds_until_keepalives", lambda *_: [60])
+    cluster = Mock(endpoint="host", lab_api=lab_api)
+    cluster.name = "shop"
+    cluster.writer_and_readers.return_value = ("shop-2", ["shop-1", "shop-3"])
+    cluster.endpoint_addresses.return_value = {"host": "127.0.0.1"}
+    cluster.status.return_value = {"instances": [{"id": "shop-1", "az": "a"}, {"id": "shop-2", "az": "b"}]}
+    return cluster
+
+
+def inject(name: str, cluster: Mock, recorder: Mock | None = None) -> IncidentContext:
+    context = IncidentContext(cluster, recorder or Mock(), random.Random(0))
+    with INCIDENTS[name].inject(context):
+        return context
+
+
+@pytest.mark.parametrize(
+    ("name", "login", "advice"),
+    [
+        ("token", PASSWORD, "--sign-in token"),
+        ("token", SECRET, "--sign-in token"),
+        ("password", PASSWORD, "--sign-in secret"),
+        ("password", TOKEN, "--sign-in secret"),
+    ],
+)
+def test_credential_incident_is_skipped_for_other_sign_in(
+    cluster: Mock, name: str, login: Login, advice: str
+) -> None:
+    cluster.login = login
+    with pytest.raises(UnsupportedIncidentError, match=advice):
+        inject(name, cluster)
+    assert cluster.rds.mock_calls == cluster.lab_api.mock_calls == []
+
+
+def test_token_incident_expires_tokens_and_ends_sessions(cluster: Mock) -> None:
+    cluster.login = TOKEN
+    inject("token", cluster, recorder := Mock())
+    cluster.lab_api.assert_called_once_with(cluster.home, "expire-tokens", {})
+    recorder.terminate_sessions.assert_called_once_with()
+
+
+def test_password_incident_rotates_secret_and_ends_sessions(cluster: Mock) -> None:
+    cluster.login = SECRET
+    inject("password", cluster, recorder := Mock())
+    cluster.rds.modify_db_cluster.assert_called_once_with(
+        DBClusterIdentifier="shop", RotateMasterUserPassword=True, ApplyImmediately=True
+    )
+    recorder.terminate_sessions.assert_called_once_with()
+
+
+@pytest.mark.parametrize(
+    ("name", "faults"),
+    [
+        ("old-names", ["dns shop keep", "dns shop undo"]),
+        ("vanish", ["instance shop-2 vanish", "instance shop-2 undo"]),
+        ("az", ["az b kill", "az b undo"]),
+        ("reader", ["instance shop-1 kill", "instance shop-3 kill"]),
+    ],
+)
+def test_fault_hits_its_target_and_is_undone_even_if_interrupted(
+    cluster: Mock, name: str, faults: list[str]
+) -> None:
+    with (
+        pytest.raises(InterruptedError),
+        INCIDENTS[name].inject(IncidentContext(cluster, Mock(), random.Random(0))),
+    ):
+        raise InterruptedError
+    assert [" ".join(each.args) for each in cluster.inject_fault.mock_calls] == faults
+
+
+@pytest.mark.parametrize("reader_sessions", [0, 1])
+def test_lag_is_restored_and_noted_only_if_program_uses_a_reader(cluster: Mock, reader_sessions: int) -> None:
+    cluster.execute_as_admin.side_effect = [[[0]], [[reader_sessions]]]
+    assert bool(inject("lag", cluster).note) == bool(reader_sessions)
+    assert cluster.lab_api.mock_calls == [
+        call(cluster.home, "replica-lag", {"milliseconds": lag}) for lag in (5000, 20)
+    ]
+
+
+def test_cut_is_skipped_if_no_write_was_interrupted(cluster: Mock) -> None:
+    with pytest.raises(UnsupportedIncidentError, match="writes so rarely"):
+        inject("cut", cluster, Mock(interrupt_transaction=lambda: False))
+
+
+def test_upgrade_takes_newest_minor_version_and_is_skipped_without_one(cluster: Mock) -> None:
+    targets = [
+        {"EngineVersion": version, "IsMajorVersionUpgrade": version == "18.1"}
+        for version in ("17.9", "17.10", "18.1")
+    ]
+    cluster.rds.describe_db_clusters.return_value = {"DBClusters": [{"EngineVersion": "17.5"}]}
+    cluster.rds.describe_db_engine_versions.return_value = {
+        "DBEngineVersions": [{"ValidUpgradeTarget": targets}]
+    }
+    inject("upgrade", cluster)
+    assert cluster.rds.modify_db_cluster.call_args.kwargs["EngineVersion"] == "17.10"
+    del targets[:2]
+    with pytest.raises(UnsupportedIncidentError, match="no newer minor version"):
+        inject("upgrade", cluster)
