@@ -133,7 +133,8 @@ class FakePlane:
         """Do nothing, because no step of a fake takes long."""
 
     def export_image(self, target: Path, _until: float | None = None) -> None:
-        if self.writer is None or not self.is_running(self.writer):
+        # A cluster whose instances are deleted still has its volume, from which a final snapshot is taken.
+        if self.writer is not None and not self.is_running(self.writer):
             raise NotReachableError("The writer does not run.")
         self.exported.append(target)
 
