@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Sequence
+import unicodedata
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -14,7 +16,17 @@ from aurora_lab.course.checking.verdicts import CHECK_CRASHED, REGION_GONE, TOO_
 from aurora_lab.grader.grade import Result
 from aurora_lab.grader.lesson_info import describe_name_mismatch, extra_exercise_ids, format_points_breakdown
 
-OPTIONAL_FIELDS = ("content", "late", "graded", "place", "feedback", "newer", "contains")
+OPTIONAL_FIELDS = (
+    "content",
+    "late",
+    "graded",
+    "place",
+    "feedback",
+    "newer",
+    "contains",
+    "assignment",
+    "partners",
+)
 """Fields of a submission that are missing in reports of earlier releases."""
 ENVIRONMENT_DEPENDENT_VERDICTS = (REGION_GONE, "database-refused")
 """Verdicts that may be wrong in reports of earlier releases.
@@ -81,6 +93,10 @@ class Submission:
     """The lesson that its cells belong to, if `--lesson` named another one."""
     partial: Sequence[Result] = ()
     """The results of a run in which the grader itself failed. They don't count as grades and aren't stored."""
+    assignment: str = ""
+    """The lesson that was known before grading. For a file that can't be read, it is the rest of the class's."""
+    partners: Sequence[Sequence[str]] = ()
+    """The name and id of each other member, if the platform lists it as a group's submission."""
 
     @property
     def points(self) -> int:
@@ -94,6 +110,11 @@ class Submission:
     def lesson(self) -> str:
         """The lesson's number, or "" if it was not graded."""
         return self.results[0].lesson if self.results else ""
+
+    @property
+    def expected_lesson(self) -> str:
+        """The lesson that it was submitted for, graded or not, or "" if that is unknown."""
+        return self.lesson or self.assignment
 
     @property
     def without_extras(self) -> Submission:
@@ -258,20 +279,28 @@ def format_junit(submissions: Sequence[Submission]) -> str:
 
 
 def format_markdown(
-    submissions: Sequence[Submission], changes: Sequence[Sequence[str]] = (), summary: Iterable[str] = ()
+    submissions: Sequence[Submission],
+    changes: Sequence[Sequence[str]] = (),
+    summary: Iterable[str] = (),
+    name_owner: Callable[[Submission], str] = lambda submission: submission.student,
 ) -> str:
-    """Return the lines of `summary`, a table of all submissions, and the results of each.
+    """Return the lines of `summary`, a table of all submissions by learner, and the results of each.
 
     `changes` has a row for each adjustment by the teacher: learner, exercise, points and reason.
     """
-    lines = ["# Grades", "", *summary, "| notebook | points |", "|---|---|"]
-    for submission in submissions:
+    entries = _label_submissions(submissions, name_owner)
+    lines = ["# Grades", "", *summary, "## Files", "", "| learner | file | points |", "|---|---|---|"]
+    for owner, file, submission in entries:
         points = (
             "not graded"
             if submission.trouble
             else f"{submission.points} of {submission.max_points}{submission.points_breakdown}"
         )
-        lines.append(f"| {escape_markdown(submission.name)} | {points} |")
+        lines.append(format_table_row(owner, file, points))
+    sandboxes = Counter(submission.sandbox for submission in submissions if submission.sandbox)
+    for sandbox, count in sandboxes.most_common():
+        share = f" ({count} of the files)" if len(sandboxes) > 1 else ""
+        lines += ["", f"Graded {escape_markdown(sandbox)}{share}."]
     if changes:
         lines += [
             "",
@@ -280,11 +309,10 @@ def format_markdown(
             "| learner | exercise | points | reason |",
             "|---|---|---|---|",
         ]
-        lines += [
-            f"| {' | '.join(escape_markdown(' '.join(cell.split())) for cell in line)} |" for line in changes
-        ]
-    for submission in submissions:
-        lines += ["", f"## {escape_markdown(submission.name)}", ""]
+        lines += [format_table_row(*line) for line in changes]
+    for owner, file, submission in entries:
+        heading = " ".join((f"{owner}: {file}" if owner else file).split())
+        lines += ["", f"## {escape_markdown(heading)}", ""]
         lines += [escape_markdown(submission.trouble)] if submission.trouble else []
         lines += (
             [f"A newer file could not be graded: {escape_markdown(submission.newer)}"]
@@ -303,9 +331,42 @@ def format_markdown(
             )
             if not result.passed and result.explanation:
                 lines.append(f"  {escape_markdown(result.explanation)}")
-        if submission.sandbox:
-            lines += ["", f"Graded {escape_markdown(submission.sandbox)}."]
     return "\n".join(lines) + "\n"
+
+
+def _label_submissions(
+    submissions: Sequence[Submission], name_owner: Callable[[Submission], str]
+) -> list[tuple[str, str, Submission]]:
+    """Return each submission with its owner and file name, sorted. A file gets its folders only if it needs them."""
+    shorten = path_shortener([submission.name for submission in submissions])
+    named = [(name_owner(submission), Path(submission.name).name, submission) for submission in submissions]
+    counts = Counter(entry[:2] for entry in named)
+    entries = [
+        (owner, file if owner and counts[owner, file] == 1 else shorten(submission.name), submission)
+        for owner, file, submission in named
+    ]
+    return sorted(entries, key=lambda entry: (not entry[0], name_sort_key(entry[0]), name_sort_key(entry[1])))
+
+
+def path_shortener(paths: Sequence[str]) -> Callable[[str], str]:
+    """Return a function that cuts one of `paths` down to its file and folder, or as many folders as make it unique."""
+
+    def endings(path: str) -> list[str]:
+        parts = path.split("/")
+        return ["/".join(parts[-count:]) for count in range(2, len(parts) + 1)]
+
+    counts = Counter(ending for path in set(paths) for ending in endings(path))
+    return lambda path: next((ending for ending in endings(path) if counts[ending] == 1), path)
+
+
+def name_sort_key(name: str) -> tuple[str, str]:
+    """Sort without regard to case and accents."""
+    letters = unicodedata.normalize("NFKD", name.casefold())
+    return "".join(letter for letter in letters if not unicodedata.combining(letter)), name
+
+
+def format_table_row(*cells: str) -> str:
+    return f"| {' | '.join(escape_markdown(' '.join(cell.split())) for cell in cells)} |"
 
 
 def escape_markdown(text: str) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import sys
 from dataclasses import dataclass
+from datetime import datetime
 from pathlib import Path
 
 import click
@@ -24,17 +25,24 @@ from aurora_lab.grader.submissions.autograder import (
     autograder_results_path,
     write_autograder_results,
 )
+from aurora_lab.grader.submissions.column_maxima import parse_points
 from aurora_lab.grader.submissions.csv_tables import TableError
 from aurora_lab.grader.submissions.discovery import TooManyFilesError
 from aurora_lab.grader.submissions.grade_store import GradeStore, GradeStoreError
-from aurora_lab.grader.submissions.gradebook import GradebookOptions
-from aurora_lab.grader.submissions.gradebook_columns import match_lesson_columns
+from aurora_lab.grader.submissions.gradebook import GradebookOptions, lesson_titles
 from aurora_lab.grader.submissions.learners import LearnerIndex
+from aurora_lab.grader.submissions.matching import describe_matches
 from aurora_lab.grader.submissions.mismatches import merged_attempt_warnings, wrong_lesson_warnings
 from aurora_lab.grader.submissions.outliers import LessonOutlier, find_lesson_outliers
 from aurora_lab.grader.submissions.results import write_class_results
 from aurora_lab.grader.submissions.roster import Roster, RosterError, read_roster
-from aurora_lab.grader.submissions.run import GradingSummary, grade_submissions
+from aurora_lab.grader.submissions.run import (
+    GradingSummary,
+    PreparedRun,
+    grade_submissions,
+    mark_late_files,
+    prepare_run,
+)
 from aurora_lab.grader.submissions.scoring import BEST_ATTEMPT, LAST_ATTEMPT
 from aurora_lab.grader.submissions.similarity import find_similar_submissions
 from aurora_lab.grader.submissions.teams import Teams, read_teams
@@ -138,6 +146,22 @@ def _parse_pass_mark(_context: click.Context, _parameter: click.Parameter, text:
         "number)."
     ),
 )
+@click.option(
+    "--out-of",
+    "maxima",
+    multiple=True,
+    metavar="LESSON=NUMBER",
+    help="The maximum of a lesson's column, to which points are scaled (default: what the roster says).",
+)
+@click.option(
+    "--due",
+    type=click.DateTime(["%Y-%m-%d %H:%M", "%Y-%m-%dT%H:%M", "%Y-%m-%d %H:%M%z", "%Y-%m-%dT%H:%M%z"]),
+    metavar="TIME",
+    help="The deadline, such as 2026-12-01T18:00, for exports that have times but don't mark late work.",
+)
+@click.option(
+    "--dry-run", is_flag=True, help="Only match files, learners and columns. Grade and write nothing."
+)
 @click.option("--overwrite", is_flag=True, help="Also overwrite points that others have entered.")
 @click.option(
     "--adjustments",
@@ -178,6 +202,9 @@ def grade_command(
     need: PassMark,
     roster: Path | None,
     columns: tuple[str, ...],
+    maxima: tuple[str, ...],
+    due: datetime | None,
+    dry_run: bool,
     overwrite: bool,
     adjustments: Path | None,
     teams_file: Path | None,
@@ -194,7 +221,10 @@ def grade_command(
     if missing := [path for path in notebooks if not path.exists()]:
         raise CommandError(f"There is no notebook {missing[0]}.")
     _validate_option_dependencies(
-        report, roster, adjustments, needs_roster=bool(seed or columns or overwrite or teams_file)
+        bool(report or dry_run),
+        roster,
+        adjustments,
+        needs_roster=bool(seed or columns or maxima or overwrite or teams_file),
     )
     if jobs and scheduler_address:
         click.echo("--jobs doesn't apply with --on: each worker uses all of its own CPUs.", err=True)
@@ -207,24 +237,35 @@ def grade_command(
         teams = Teams(report, class_roster)
         members = read_teams(teams_file, class_roster) if teams_file and class_roster else None
         column_names = dict(map(_parse_column, columns))
-        if class_roster:
-            # Report a bad column before grading, not after.
-            match_lesson_columns(class_roster, {}, (), column_names)
-        try:
-            graded = grade_submissions(
-                notebooks,
-                grades,
-                options,
-                jobs or default_job_count(),
-                on_result=_print_grade,
-                notify=lambda message: click.echo(message, err=True),
-                scheduler_address=scheduler_address,
-                reports=report,
-                roster=class_roster,
-                seed=seed,
+        column_maxima = dict(map(_parse_maximum, maxima))
+        with prepare_run(
+            notebooks, grades, lesson=lesson, reports=report, roster=class_roster, seed=seed
+        ) as run:
+            if not run.files and not platform:
+                raise CommandError(
+                    f"{notebooks[0]} contains no notebook of a lesson, such as 05_hands_on_psql.ipynb."
+                )
+            if members is not None:
+                teams.set_teams(run.lessons, members)
+            gradebook_options = GradebookOptions(column_names, run.lessons, overwrite, column_maxima)
+            announced = _announce_matches(
+                run, grades, class_roster, teams=teams, options=gradebook_options, folder=report, due=due
             )
-        finally:
-            grades.save()
+            if dry_run:
+                return
+            teams.save()
+            try:
+                graded = grade_submissions(
+                    run,
+                    grades,
+                    options,
+                    jobs or default_job_count(),
+                    on_result=_print_grade,
+                    notify=lambda message: click.echo(message, err=True),
+                    scheduler_address=scheduler_address,
+                )
+            finally:
+                grades.save()
     except (RosterError, GradeStoreError, TooManyFilesError, DistributedGradingError) as error:
         raise CommandError(str(error)) from error
     except SandboxError as error:
@@ -235,42 +276,20 @@ def grade_command(
         )
         click.echo(f"Stopped.{resume_hint}", err=True)
         sys.exit(EXIT_INTERRUPTED)
-    if not graded.submissions and not graded.skipped and not platform:
-        raise CommandError(
-            f"{notebooks[0]} contains no notebook of a lesson, such as 05_hands_on_psql.ipynb."
-        )
-    _print_notes(*(f"Left out: {name}: {reason}." for name, reason in graded.skipped.items()))
-    is_complete = not graded.skipped and not any(item.trouble for item in graded.submissions)
-    submitted, all_learners = (
-        LearnerIndex(graded.submissions, class_roster),
-        LearnerIndex(grades.all_submissions(), class_roster),
-    )
-    assigned_lessons, outliers = find_lesson_outliers(submitted)
-    current_names = {
-        stored.name for item in graded.submissions if (stored := grades.find_previous(item.name))
-    }
-    _print_notes(
-        *wrong_lesson_warnings(submitted),
-        *merged_attempt_warnings(all_learners, current_names),
-        *_withdrawn_grade_notes(grades, current_names),
-    )
-    if members is not None:
-        teams.set_teams(assigned_lessons, members)
-    _print_notes(
-        *dict.fromkeys(outlier.teacher_message() for outlier in outliers),
-        *teams.describe_team_sizes(assigned_lessons),
-    )
-    _report_similar_submissions(assigned_lessons, all_learners, teams, graded, report, has_seed=bool(seed))
+    is_complete = not run.skipped and not any(item.trouble for item in graded.submissions)
+    outliers = _report_suspicious_files(run, graded, grades, class_roster, teams, report=report)
     if report is not None:
         is_complete &= _write_reports(
             report,
             grades.all_submissions(),
             class_roster,
-            GradebookOptions(column_names, assigned_lessons, overwrite),
+            gradebook_options,
             attempt=attempt,
             adjustments=adjustments,
             teams=teams,
             outliers=outliers,
+            left_out=run.left_out,
+            announced=announced,
         )
     if platform:
         _write_platform_results(platform, graded)
@@ -281,6 +300,73 @@ def grade_command(
     _print_notes(*(need.format_shortfall(item) for item in below_pass_mark if item.results))
     if below_pass_mark or not is_complete:
         sys.exit(1)
+
+
+def _announce_matches(
+    run: PreparedRun,
+    grades: GradeStore,
+    roster: Roster | None,
+    *,
+    teams: Teams,
+    options: GradebookOptions,
+    folder: Path | None,
+    due: datetime | None,
+) -> set[str]:
+    """Print how files, learners and columns match, and return the messages. Raise RosterError or CommandError."""
+    without_due = mark_late_files(run, roster, options.columns, due and due.astimezone())
+    current = [item.submission for item in run.files]
+    if without_due and len(without_due) == sum(not item.trouble for item in current):
+        raise CommandError(
+            "--due applies to none of these files, because their platform marks late work itself or gives no times. "
+            "It needs the export of Blackboard or Gradescope, or GitHub Classroom's grades as the roster."
+        )
+    replaced = {stored.place for item in current if (stored := grades.find_previous(item.name))}
+    earlier = [
+        item
+        for item in grades.all_submissions()
+        if item.place not in replaced and (item.student or item.results)
+    ]
+    _print_notes(*(f"Left out: {name}: {reason}." for name, reason in run.skipped.items()))
+    messages = set()
+    for message in describe_matches(current, earlier, roster, teams=teams, options=options, folder=folder):
+        _print_notes(message)
+        messages.add(message)
+    if without_due:
+        _print_notes(f"--due doesn't apply to: {', '.join(without_due)}.")
+    return messages
+
+
+def _report_suspicious_files(
+    run: PreparedRun,
+    graded: GradingSummary,
+    grades: GradeStore,
+    roster: Roster | None,
+    teams: Teams,
+    *,
+    report: Path | None,
+) -> list[LessonOutlier]:
+    """Warn of wrong lessons, merged attempts and similar work. Return the submissions of a wrong lesson."""
+    submitted, all_learners = (
+        LearnerIndex(graded.submissions, roster),
+        LearnerIndex(grades.all_submissions(), roster),
+    )
+    assigned_lessons, outliers = find_lesson_outliers(submitted)
+    current_names = {
+        stored.name for item in graded.submissions if (stored := grades.find_previous(item.name))
+    }
+    _print_notes(
+        *wrong_lesson_warnings(submitted),
+        *merged_attempt_warnings(all_learners, current_names),
+        *_withdrawn_grade_notes(grades, current_names),
+    )
+    _print_notes(
+        *dict.fromkeys(outlier.teacher_message() for outlier in outliers),
+        *teams.describe_team_sizes(assigned_lessons),
+    )
+    _report_similar_submissions(
+        assigned_lessons, all_learners, teams, run, report, has_seed=run.variants is not None
+    )
+    return outliers
 
 
 def _withdrawn_grade_notes(grades: GradeStore, current: set[str]) -> list[str]:
@@ -294,13 +380,13 @@ def _withdrawn_grade_notes(grades: GradeStore, current: set[str]) -> list[str]:
 
 
 def _validate_option_dependencies(
-    report: Path | None, roster: Path | None, adjustments: Path | None, *, needs_roster: bool
+    has_output: bool, roster: Path | None, adjustments: Path | None, *, needs_roster: bool
 ) -> None:
-    if (roster or adjustments) and not report:
+    if (roster or adjustments) and not has_output:
         raise CommandError("Also specify a folder with --report, for the gradebook and the feedback.")
     if needs_roster and not roster:
         raise CommandError(
-            "--seed, --teams, --column and --overwrite need the class roster, too: --roster FILE."
+            "--seed, --teams, --column, --out-of and --overwrite need the class roster, too: --roster FILE."
         )
     if adjustments and not adjustments.exists():
         raise CommandError(f"There is no file {adjustments}.")
@@ -316,8 +402,10 @@ def _write_reports(
     adjustments: Path | None,
     teams: Teams,
     outliers: list[LessonOutlier],
+    left_out: dict[str, str],
+    announced: set[str],
 ) -> bool:
-    """Write the feedback and the gradebook, and print notes. Return whether there were no problems."""
+    """Write the feedback and the gradebook, and print the notes that are new. Return whether there were no problems."""
     remarks = {outlier.content_hash: outlier.learner_message() for outlier in outliers}
     try:
         result = write_class_results(
@@ -329,10 +417,12 @@ def _write_reports(
             adjustments_file=adjustments,
             teams=teams,
             remarks=remarks,
+            left_out=left_out,
         )
     except TableError as error:
         raise CommandError(f"{error} The grades are saved. Run the same command again to resume.") from error
-    _print_notes(*result.notes, *result.errors, f"The grades are in {folder}.")
+    notes = [note for note in result.notes if note not in announced]
+    _print_notes(*notes, *result.errors, f"The grades are in {folder}.")
     return not result.errors
 
 
@@ -345,7 +435,7 @@ def _report_similar_submissions(
     lessons: set[str],
     learners: LearnerIndex,
     teams: Teams,
-    graded: GradingSummary,
+    run: PreparedRun,
     folder: Path | None,
     *,
     has_seed: bool,
@@ -358,7 +448,7 @@ def _report_similar_submissions(
         submissions = [item for item in learners.submissions if item.lesson == lesson]
         by_author = [(teams.find_team(item) or learners.learner_for(item).name, item) for item in submissions]
         similarities = (
-            find_similar_submissions(lesson, by_author, graded.fingerprints) if len(by_author) > 1 else []
+            find_similar_submissions(lesson, by_author, run.fingerprints) if len(by_author) > 1 else []
         )
         text = "\n".join(
             [
@@ -395,6 +485,15 @@ def _parse_column(text: str) -> tuple[str, str]:
     if not equals or not name.strip() or not lesson.strip().isdecimal():
         raise CommandError(f"--column {text} is not of the form LESSON=NAME, such as 05=Homework.")
     return lesson.strip().zfill(2), name.strip()
+
+
+def _parse_maximum(text: str) -> tuple[str, float]:
+    lesson, _, number = text.partition("=")
+    if not lesson.strip().isdecimal() or not (maximum := parse_points(number)):
+        raise CommandError(f"--out-of {text} is not of the form LESSON=NUMBER, such as 05=20.")
+    if (lesson := lesson.strip().zfill(2)) not in lesson_titles():
+        raise CommandError(f"--out-of {text}: there is no lesson {lesson}.")
+    return lesson, maximum
 
 
 def _print_grade(submission: Submission, is_cached: bool) -> None:

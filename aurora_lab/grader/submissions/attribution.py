@@ -6,8 +6,10 @@
     Blackboard    Lesson 05_asmith_attempt_2026-12-01-18-00-00_05_hands_on_psql.ipynb
     Brightspace   4711-815 - Ann Smith - Dec 1, 2026 600 PM/05_hands_on_psql.ipynb
     Sakai         Smith, Ann(asmith)/Submission attachment(s)/05_hands_on_psql.ipynb
+    Gradescope    submission_4711/05_hands_on_psql.ipynb, which submission_metadata.yml lists
+    Classroom     lesson-05-asmith/05_hands_on_psql.ipynb
     a workshop    learners/ann/aurora-lab/05_hands_on_psql.ipynb
-    others        ann/05_hands_on_psql.ipynb; Gradescope's export has submission_4711/…
+    others        ann/05_hands_on_psql.ipynb
 
 If several parts of a path match, the outermost one counts, because the platform didn't choose the names below it.
 """
@@ -17,21 +19,30 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import replace
+from datetime import datetime
 from functools import cache
 from itertools import pairwise
 from pathlib import Path, PurePosixPath
 
 from aurora_lab.course.places import find_places
-from aurora_lab.grader.submissions.discovery import REGION_FOLDER, WORKSPACE_FOLDER, SubmittedFile
+from aurora_lab.grader.submissions.discovery import (
+    REGION_FOLDER,
+    WORKSPACE_FOLDER,
+    CollectedFiles,
+    SubmittedFile,
+)
 from aurora_lab.grader.submissions.folder_layout import assign_learner_folders
+from aurora_lab.grader.submissions.github_classroom import identify_repository_owners
+from aurora_lab.grader.submissions.gradescope import GradescopeSubmission
 from aurora_lab.grader.submissions.roster import Roster, Submitter
 
 FEEDBACK_FILE = "feedback.html"
 MOODLE_PATTERN = re.compile(r"(?P<name>.+?)_(?P<id>\d+)_assignsubmission_\w+")
 CANVAS_PATTERN = re.compile(r"(?P<name>[^_]+)(?P<late>_[^\W\d_a-z]+)?_(?P<id>\d+)_(?P<file>\d{3,})_.+")
 ILIAS_PATTERN = re.compile(r"(?P<last>.+)_(?P<first>[A-Z][^_]*)_(?P<id>[^_]+|[a-z].*)_(?P<number>\d+)")
-BLACKBOARD_PATTERN = re.compile(r".+?_(?P<id>.+)_attempt_\d{4}(?:-\d\d){5}(?:_.*|\..*)?")
+BLACKBOARD_PATTERN = re.compile(r".+?_(?P<id>.+)_attempt_(?P<time>\d{4}(?:-\d\d){5})(?:_.*|\..*)?")
 BRIGHTSPACE_PATTERN = re.compile(r"\d+-\d+ - (?P<name>.+?) - .+")
 SAKAI_PATTERN = re.compile(r"(?P<name>[^,()]+, [^()]+?) ?\((?P<id>[^()\s]{3,})\)")
 CLASS_FOLDER_PATTERN = re.compile(
@@ -48,12 +59,69 @@ def identify_submitters(files: Sequence[SubmittedFile], roster: Roster | None = 
     """Return who submitted each file. The name is empty if the path doesn't show it."""
     folders = _find_learner_folders(files)
     submitters = [
-        _identify_by_platform(file, roster)
-        or (_identify_by_roster(file, roster) if roster else None)
-        or _submitter_from_folder(folders[number])
-        for number, file in enumerate(files)
+        known or _submitter_from_folder(folder)
+        for known, folder in zip(_identify_by_name(files, roster), folders, strict=True)
     ]
     return _strip_group_prefixes(submitters, roster) if roster else submitters
+
+
+def identify_other_files(
+    collected: CollectedFiles, submitters: Sequence[Submitter], roster: Roster | None
+) -> list[tuple[SubmittedFile, Submitter]]:
+    """Return each skipped file with its owner, and one companion file of each learner who has nothing else.
+
+    `submitters` are those of the notebooks. They are identified first, so that a stray file can't change them.
+    """
+    notebooks, skipped, companions = collected.files, collected.skipped_files, collected.companions
+    if not skipped and not companions:
+        return []
+    by_folder = {
+        folder: submitter
+        for file, submitter in zip(notebooks, submitters, strict=True)
+        for folder in Path(file.name).parents
+        if submitter.name and _strip_zip_suffix(folder.name) == submitter.name
+    }
+    folders = dict(
+        zip((file.name for file in skipped), _find_learner_folders([*skipped, *notebooks]), strict=False)
+    )
+    others = [*skipped, *companions]
+    owners = [
+        known
+        or next((by_folder[folder] for folder in Path(file.name).parents if folder in by_folder), None)
+        # Only a platform or the roster can tell `bo/screenshot.png` from `pictures/map.png`.
+        or _submitter_from_folder(folders.get(file.name, ""))
+        for file, known in zip(others, _identify_by_name([*others, *notebooks], roster), strict=False)
+    ]
+    if roster:
+        owners = _strip_group_prefixes([*owners, *submitters], roster)
+    pairs = list(zip(others, owners, strict=False))
+    seen = {identity(person, roster) for person in (*submitters, *owners[: len(skipped)])}
+    lone = {
+        key: (file, owner)
+        for file, owner in pairs[len(skipped) :]
+        if owner.name and (key := identity(owner, roster)) not in seen
+    }
+    return [*pairs[: len(skipped)], *lone.values()]
+
+
+def identity(submitter: Submitter, roster: Roster | None) -> int | tuple[str, str]:
+    """Return a value that is equal for the files of one person in one download."""
+    row = roster.find_row(submitter) if roster else None
+    return (submitter.name, submitter.id) if row is None else row
+
+
+def _identify_by_name(files: Sequence[SubmittedFile], roster: Roster | None) -> list[Submitter | None]:
+    """Return each file's submitter if a platform or the roster names them."""
+    repository_owners = identify_repository_owners(
+        [(*file.root.parts[-2:], *_folder_names(file)) for file in files], roster
+    )
+    return [
+        _identify_by_platform(file, roster)
+        or repository_owner
+        or _identify_by_workshop_home(file)
+        or (_identify_by_roster(file, roster) if roster else None)
+        for file, repository_owner in zip(files, repository_owners, strict=True)
+    ]
 
 
 def _strip_group_prefixes(submitters: Sequence[Submitter], roster: Roster) -> list[Submitter]:
@@ -83,27 +151,57 @@ def moodle_feedback_path(name: str, number: str) -> str:
     return f"moodle/{name.replace('_', ' ')}_{number}_assignsubmission_file/{FEEDBACK_FILE}"
 
 
+def is_canvas_file(file: SubmittedFile) -> bool:
+    submitter = _identify_by_platform(file, None)
+    return is_marked_late(file) or bool(submitter and submitter.feedback_path.startswith("canvas/"))
+
+
 def is_marked_late(file: SubmittedFile) -> bool:
     """Return whether Canvas marked the file as late."""
-    return any(match["late"] for part in _path_parts(file) if (match := CANVAS_PATTERN.fullmatch(part)))
+    parts = [part for part in _path_parts(file) if not BLACKBOARD_PATTERN.fullmatch(part)]
+    return not file.gradescope and any(
+        match["late"] for part in parts if (match := CANVAS_PATTERN.fullmatch(part))
+    )
+
+
+def find_submission_time(file: SubmittedFile) -> datetime | None:
+    """Return the time that Gradescope or Blackboard recorded. Blackboard's is taken as this machine's local time."""
+    for part in _path_parts(file):
+        if file.gradescope is None and (match := BLACKBOARD_PATTERN.fullmatch(part)):
+            with suppress(ValueError, OverflowError):
+                return datetime.strptime(match["time"], "%Y-%m-%d-%H-%M-%S").astimezone()
+    return file.gradescope.created_at if file.gradescope else None
 
 
 def _identify_by_platform(file: SubmittedFile, roster: Roster | None) -> Submitter | None:
     for part in (*file.root.parts, *_path_parts(file)):
         if match := MOODLE_PATTERN.match(part):
             return Submitter(match["name"], match["id"], moodle_feedback_path(match["name"], match["id"]))
-    zip_name = file.root.name if file.root.suffix.lower() == ".zip" else ""
+        if file.gradescope and part == file.gradescope.folder:
+            break
+    # Blackboard's zip, gradebook_COURSE_ASSIGNMENT_TIME.zip, can look like one of Canvas's files.
+    is_learner_zip = file.root.suffix.lower() == ".zip" and not file.root.name.startswith("gradebook_")
+    zip_name = file.root.name if is_learner_zip else ""
     for part in (zip_name, *_path_parts(file)):
+        if file.gradescope and file.gradescope.folder in (part, file.root.name):
+            return _submitter_from_gradescope(file.gradescope, roster)
+        if match := BLACKBOARD_PATTERN.fullmatch(part):
+            return _parse_blackboard_name(match["id"], roster)
         # Skip folders, which may be named like `course_12_2026_handed_in`. `_find_learner_folders` handles them.
         if ("." in part or part == _path_parts(file)[-1]) and (match := CANVAS_PATTERN.fullmatch(part)):
             return _submitter_from_canvas_match(match)
-        if match := BLACKBOARD_PATTERN.fullmatch(part):
-            return _parse_blackboard_name(match["id"], roster)
-        if match := BRIGHTSPACE_PATTERN.fullmatch(part):
-            return Submitter(match["name"])
-        if match := SAKAI_PATTERN.fullmatch(part):
-            return Submitter(match["name"], match["id"])
-    return _identify_by_workshop_home(file)
+        if match := BRIGHTSPACE_PATTERN.fullmatch(part) or SAKAI_PATTERN.fullmatch(part):
+            return Submitter(match["name"], match.groupdict().get("id", ""))
+    return None
+
+
+def _submitter_from_gradescope(submission: GradescopeSubmission, roster: Roster | None) -> Submitter:
+    members = []
+    for member in submission.submitters:
+        ids = [value for key in ("sid", "email") if (value := member.get(key))] or [""]
+        known = (value for value in ids if roster and roster.find_row(Submitter("", value)) is not None)
+        members.append((member.get("name") or ids[-1], next(known, ids[0])))
+    return Submitter(*members[0], partners=tuple(members[1:]))
 
 
 def _identify_by_workshop_home(file: SubmittedFile) -> Submitter | None:
@@ -117,9 +215,10 @@ def _identify_by_workshop_home(file: SubmittedFile) -> Submitter | None:
 
 def _identify_by_roster(file: SubmittedFile, roster: Roster) -> Submitter | None:
     """Return the first name in the path that is in the roster, trying folders before the file's name."""
+    own_folder = [file.root.parent.name] if _is_explicit_file(file) else []
     candidates = map(
         _submitter_from_folder,
-        (_strip_zip_suffix(file.root.name), *_folder_names(file), *_names_in_file_name(file)),
+        (_strip_zip_suffix(file.root.name), *_folder_names(file), *_names_in_file_name(file), *own_folder),
     )
     return next((submitter for submitter in candidates if roster.find_row(submitter) is not None), None)
 

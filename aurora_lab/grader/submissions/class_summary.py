@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from aurora_lab.grader.grade import Result
-from aurora_lab.grader.report import escape_markdown, exercise_title
+from aurora_lab.grader.report import exercise_title, format_table_row, name_sort_key
 from aurora_lab.grader.submissions.grade_store import is_same_file
 from aurora_lab.grader.submissions.gradebook import format_points
-from aurora_lab.grader.submissions.learners import LearnerIndex
+from aurora_lab.grader.submissions.learners import Learner, LearnerIndex
+from aurora_lab.grader.submissions.outliers import find_rare_lessons
 from aurora_lab.grader.submissions.scoring import FinalGrade
 
 MAX_PRINTED_EXERCISES = 3
@@ -59,8 +60,7 @@ def format_most_missed(missed: Sequence[MissedExercise]) -> list[str]:
     return [f"Most missed: {'; '.join(top)}. grades.md has the common mistakes."] if top else []
 
 
-def format_class_summary(grades: Sequence[FinalGrade], missed: Sequence[MissedExercise]) -> Iterator[str]:
-    """Yield the lines of Markdown that open `grades.md`."""
+def format_missed_exercises(missed: Sequence[MissedExercise]) -> Iterator[str]:
     if missed:
         yield from ("## What most learners missed", "")
         yield "| exercise | missed by | wrong | not answered | most common mistake |"
@@ -68,14 +68,48 @@ def format_class_summary(grades: Sequence[FinalGrade], missed: Sequence[MissedEx
         for item in missed:
             mistake = item.common_mistake and f"{item.common_mistake_count}×: {item.common_mistake}"
             count = f"{item.wrong + item.unanswered} of {item.learners}"
-            yield _format_row(item.title, count, str(item.wrong), str(item.unanswered), mistake)
+            yield format_table_row(item.title, count, str(item.wrong), str(item.unanswered), mistake)
         yield ""
-    if grades:
-        yield from ("## Learners", "", "| learner | lesson | points |", "|---|---|---|")
-        for grade in grades:
-            points = f"{format_points(grade.points)} of {grade.attempt.of}"
-            yield _format_row(grade.student, grade.attempt.lesson, points)
-        yield from ("", "## Files", "")
+
+
+def format_learners(
+    learners: LearnerIndex,
+    grades: Sequence[FinalGrade],
+    marks: Mapping[tuple[int | None, str], str],
+    shorten: Callable[[str], str],
+) -> Iterator[str]:
+    """Yield a table of everyone who is in the roster or submitted a file.
+
+    `marks` has the gradebook's cells by row and lesson. `shorten` abbreviates a path that stands in for a name.
+    """
+    rows: dict[tuple[Learner, str], str] = {}
+    for grade in grades:
+        late = ", late" if grade.attempt.late else ""
+        learner = Learner(grade.student, grade.learner_key, grade.row)
+        rows[learner, grade.attempt.lesson] = f"{format_points(grade.points)} of {grade.attempt.of}{late}"
+    for submission in learners.submissions:
+        rows.setdefault((learners.learner_for(submission), submission.expected_lesson), "not graded")
+    lessons = [lesson for _, lesson in rows if lesson]
+    for lesson in set(lessons) - find_rare_lessons(lessons) or {""}:
+        for learner in learners.without_submission(lesson):
+            rows.setdefault((learner, lesson), "no submission")
+    if not rows:
+        return
+    width = 4 if learners.roster else 3
+    yield from ("## Learners", "", format_table_row(*("learner", "lesson", "points", "gradebook")[:width]))
+    yield "|---" * width + "|"
+    table = [
+        (
+            shorten(learner.name) if learner.key[0] == "file" else learner.name,
+            lesson,
+            points,
+            "not in the roster" if learner.row is None else marks.get((learner.row, lesson), ""),
+        )
+        for (learner, lesson), points in rows.items()
+    ]
+    for cells in sorted(table, key=lambda cells: (name_sort_key(cells[0]), cells[1])):
+        yield format_table_row(*cells[:width])
+    yield ""
 
 
 def _summarize(results: Sequence[Result]) -> MissedExercise:
@@ -86,7 +120,3 @@ def _summarize(results: Sequence[Result]) -> MissedExercise:
     return MissedExercise(
         exercise_title(results[0]), len(results), len(wrong), len(failed) - len(wrong), mistake, count
     )
-
-
-def _format_row(*cells: str) -> str:
-    return f"| {' | '.join(escape_markdown(' '.join(cell.split())) for cell in cells)} |"

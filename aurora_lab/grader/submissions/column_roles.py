@@ -30,6 +30,7 @@ class ColumnRole(StrEnum):
     ID = "id"
 
 
+EXPORT_KEYWORDS = {kind: frozenset(words.split()) for kind, words in KEYWORDS["export"].items()}
 ROLE_BY_HEADER = {word: role for role in ColumnRole for word in KEYWORDS["person"][role].split()}
 
 
@@ -38,6 +39,11 @@ def normalize_text(text: str) -> str:
     letters = unicodedata.normalize("NFKC", text).casefold().translate(LETTER_REPLACEMENTS)
     decomposed = unicodedata.normalize("NFKD", letters)
     return "".join(letter for letter in decomposed if letter.isalnum())
+
+
+def is_keyword(text: str, kind: str) -> bool:
+    """Return whether a whole cell or header is listed under `kind` in the table `export` of words.toml."""
+    return normalize_text(text) in EXPORT_KEYWORDS[kind]
 
 
 def detect_column_roles(header: Sequence[str]) -> list[ColumnRole | None]:

@@ -5,7 +5,8 @@
     any other that holds a notebook           a notebook, since browsers and mail programs change suffixes
     *.py with cells and checks                a lesson as text, as `aurora-lab watch --text` writes it
     *.zip                                     opened, as is one level of nested zips
-    README.md, data.csv, a picture …          ignored, since such files often accompany a notebook
+    submission_metadata.yml                   Gradescope's list of submitters
+    README.md, data.csv, a picture …          companions, which matter only if their owner submitted nothing else
 
 A lesson as text and a zip are also recognized without a suffix, or with .bin or .txt. Symlinks and all other
 files are skipped and reported with the reason.
@@ -28,6 +29,7 @@ from typing import IO
 from zipfile import BadZipFile, ZipFile, ZipInfo
 
 from aurora_lab.course.formats.notebooks import MAX_NOTEBOOK_BYTES
+from aurora_lab.grader.submissions.gradescope import METADATA_FILE, GradescopeSubmission, read_metadata
 
 MAX_FILES = 20_000
 """The limit per run, including the files in zips."""
@@ -36,7 +38,7 @@ NOTEBOOK_NAME_PATTERN = re.compile(r"\.ipynb(?:\.txt|\.json| ?\(\d+\))?$", re.IG
 IGNORED_SUFFIXES = frozenset(
     {
         *("md", "txt", "csv", "tsv", "json", "xml", "py", "sql", "sh", "css", "js", "log"),
-        *("yml", "yaml", "toml", "cfg", "ini", "png", "jpg", "jpeg", "gif", "svg"),
+        *("yml", "yaml", "toml", "cfg", "ini", "png", "jpg", "jpeg", "gif", "svg", "lock"),
     }
 )
 """Suffixes of files that often accompany a notebook."""
@@ -47,6 +49,7 @@ IPYNB, TEXT, ZIP = "ipynb", "py", "zip"
 JUNK_NAMES = frozenset({"__macosx", "thumbs.db", "desktop.ini", "node_modules", "__pycache__"})
 WORKSPACE_FOLDER, REGION_FOLDER = "aurora-lab", "region"
 """The folders in a learner's home directory on a workshop's hub."""
+LINK_REASON = "it is a link, which may point anywhere"
 ZIP_UTF8_FLAG = 0x800
 """Set on a zip member whose name is in UTF-8."""
 
@@ -61,13 +64,22 @@ class SubmittedFile:
     """The path relative to `root`."""
     root: Path = Path()
     """The absolute path of the argument in which it was found: a folder, a zip or the file itself."""
+    gradescope: GradescopeSubmission | None = None
+    skip_reason: str = ""
+    """Why it isn't a submission that can be graded. If set, `path` may not exist."""
 
 
 @dataclass(slots=True)
 class CollectedFiles:
     files: list[SubmittedFile] = field(default_factory=list)
-    skipped: dict[str, str] = field(default_factory=dict)
-    """The reason for each skipped file, by name. Any of them may be someone's work."""
+    skipped_files: list[SubmittedFile] = field(default_factory=list)
+    """Any of these may be someone's work."""
+    companions: list[SubmittedFile] = field(default_factory=list)
+
+    @property
+    def skipped(self) -> dict[str, str]:
+        """The reason for each skipped file, by name."""
+        return {file.name: file.skip_reason for file in self.skipped_files}
 
 
 class TooManyFilesError(Exception):
@@ -88,28 +100,55 @@ class _Collector:
         self._reports = reports.absolute() if reports else None
         self._collected = CollectedFiles()
         self._file_count = self._unzipped_bytes = 0
+        self._root = Path()
+        self._gradescope: dict[Path, dict[str, GradescopeSubmission]] = {}
+        """The submissions that each export lists, by the export's folder."""
 
     def collect(self, paths: Iterable[Path]) -> CollectedFiles:
         for path in paths:
-            files, self._collected.files = self._collected.files, []
+            self._root = path.absolute()
+            # The arguments may be folders inside an export, as with `export/*`.
+            if (metadata := path.parent / METADATA_FILE).is_file():
+                self._read_metadata(self._file(metadata, METADATA_FILE), partial(metadata.open, "rb"))
             if path.is_dir():
                 for file in self._walk(path):
-                    self._collect_file(str(file), file, str(file.relative_to(path)))
+                    self._collect_file(self._file(file, str(file.relative_to(path))))
             elif (kind := _detect_file_kind(path)) == ZIP:
-                self._collect_zip(str(path), path, nested=False)
-            else:
+                self._collect_zip(self._file(path, ""), path, nested=False)
+            elif path.name != METADATA_FILE:
                 # A file that was named explicitly is a submission, whatever it looks like.
-                self._add(SubmittedFile(str(path), path, path.name), kind)
-            root = path.absolute()
-            self._collected.files = files + [replace(file, root=root) for file in self._collected.files]
+                self._add(self._file(path, path.name), kind)
+        if self._gradescope:
+            for files in (self._collected.files, self._collected.skipped_files, self._collected.companions):
+                files[:] = [replace(file, gradescope=self._find_in_metadata(file)) for file in files]
         return self._collected
+
+    def _file(self, path: Path, relative_path: str) -> SubmittedFile:
+        return SubmittedFile(str(path), path, relative_path, self._root)
+
+    def _read_metadata(self, file: SubmittedFile, open_file: Callable[[], IO[bytes]]) -> None:
+        if (folder := Path(file.name).parent) not in self._gradescope:
+            self._gradescope[folder] = {}
+            try:
+                with open_file() as stream:
+                    self._gradescope[folder] = read_metadata(stream)
+            except (OSError, ValueError, zlib.error) as error:
+                self._skip(file, f"this list of submitters cannot be read ({error}); export it again")
+
+    def _find_in_metadata(self, file: SubmittedFile) -> GradescopeSubmission | None:
+        """Return the entry of the outermost list, because a learner may have uploaded one, too."""
+        path = Path(file.name)
+        entries = (
+            self._gradescope.get(item.parent, {}).get(item.name) for item in (*path.parents[::-1], path)
+        )
+        return next(filter(None, entries), None)
 
     def _walk(self, top: Path) -> Iterator[Path]:
         for folder, subfolders, names in os.walk(top):
             current = Path(folder)
             for name in sorted(subfolders):
-                if (current / name).is_symlink() and not _is_junk(name):
-                    self._skip(str(current / name), "it is a link, which may point anywhere")
+                if (link := current / name).is_symlink() and not _is_junk(name):
+                    self._skip(self._file(link, str(link.relative_to(top))), LINK_REASON)
             if WORKSPACE_FOLDER in subfolders and REGION_FOLDER in subfolders:
                 # In a workshop home, only the workspace is the learner's work.
                 subfolders[:] = [WORKSPACE_FOLDER]
@@ -127,24 +166,33 @@ class _Collector:
                 f"There are more than {MAX_FILES:,} files. Specify a folder that contains only the submissions."
             )
 
-    def _skip(self, name: str, reason: str) -> None:
-        self._collected.skipped[name] = reason
+    def _skip(self, file: SubmittedFile, reason: str) -> None:
+        self._collected.skipped_files.append(replace(file, skip_reason=reason))
 
-    def _collect_file(self, name: str, path: Path, relative_path: str) -> None:
+    def _skip_other_file(self, file: SubmittedFile) -> None:
+        suffix = file.path.suffix.lower().removeprefix(".")
+        if suffix in IGNORED_SUFFIXES or file.path.name == "LICENSE":
+            self._collected.companions.append(replace(file, skip_reason="no notebook came with it"))
+        else:
+            self._skip(file, _skip_reason(suffix))
+
+    def _collect_file(self, file: SubmittedFile) -> None:
         """Collect a file, or record why it is skipped."""
         self._count_file()
-        suffix = path.suffix.lower().removeprefix(".")
+        path = file.path
         if path.is_symlink():
-            if suffix not in IGNORED_SUFFIXES:
-                self._skip(name, "it is a link, which may point anywhere")
+            if path.suffix.lower().removeprefix(".") not in IGNORED_SUFFIXES:
+                self._skip(file, LINK_REASON)
         elif not path.is_file():
-            self._skip(name, "it is not a regular file")
+            self._skip(file, "it is not a regular file")
+        elif path.name == METADATA_FILE:
+            self._read_metadata(file, partial(path.open, "rb"))
         elif (kind := _detect_file_kind(path)) == ZIP:
-            self._collect_zip(name, path, nested=False, relative_path=relative_path)
+            self._collect_zip(file, path, nested=False)
         elif kind:
-            self._add(SubmittedFile(name, path, relative_path), kind)
-        elif suffix not in IGNORED_SUFFIXES:
-            self._skip(name, _skip_reason(suffix))
+            self._add(file, kind)
+        else:
+            self._skip_other_file(file)
 
     def _add(self, file: SubmittedFile, kind: str) -> None:
         if kind == TEXT and file.path.suffix.lower() != ".py":  # the reader chooses the format by the suffix
@@ -154,9 +202,10 @@ class _Collector:
             )
         self._collected.files.append(file)
 
-    def _collect_zip(
-        self, name: str, source: Path | IO[bytes], *, nested: bool, relative_path: str = ""
-    ) -> None:
+    def _collect_zip(self, zip_file: SubmittedFile, source: Path | IO[bytes], *, nested: bool) -> None:
+        count_before = self._file_count
+        # A zip that is an argument has no path below the root.
+        as_file = replace(zip_file, relative_path=zip_file.relative_path or self._root.name)
         try:
             with ZipFile(source) as archive:
                 for member in archive.infolist():
@@ -165,13 +214,17 @@ class _Collector:
                         continue
                     self._count_file()
                     file = SubmittedFile(
-                        f"{name}/{member_name}",
+                        f"{zip_file.name}/{member_name}",
                         Path(member_name),
-                        f"{relative_path}/{member_name}".lstrip("/"),
+                        f"{zip_file.relative_path}/{member_name}".lstrip("/"),
+                        self._root,
                     )
                     self._collect_zip_member(archive, member, file, nested=nested)
         except (BadZipFile, OSError, EOFError, NotImplementedError, RuntimeError, ValueError) as error:
-            self._skip(name, f"the zip cannot be read ({error})")
+            self._skip(as_file, f"the zip cannot be read ({error})")
+        else:
+            if self._file_count == count_before:
+                self._skip(as_file, "the zip is empty")
 
     def _collect_zip_member(
         self, archive: ZipFile, member: ZipInfo, file: SubmittedFile, *, nested: bool
@@ -183,23 +236,26 @@ class _Collector:
                 or suffix in ("json", "py")
                 or suffix not in IGNORED_SUFFIXES
             ):
-                self._skip(name, "it is password-protected")
+                self._skip(file, "it is password-protected")
+            return
+        if file.path.name == METADATA_FILE and member.file_size <= MAX_UNZIPPED_BYTES - self._unzipped_bytes:
+            self._unzipped_bytes += member.file_size
+            self._read_metadata(file, partial(archive.open, member))
             return
         if not (kind := _detect_kind(file.path, partial(archive.open, member))):
-            if suffix not in IGNORED_SUFFIXES:
-                self._skip(name, _skip_reason(suffix))
+            self._skip_other_file(file)
             return
         limit = MAX_NOTEBOOK_BYTES if kind != ZIP else MAX_UNZIPPED_BYTES - self._unzipped_bytes
         with archive.open(member) as opened:
             content = opened.read(min(limit, member.file_size) + 1)
         self._unzipped_bytes += len(content)
         if len(content) > limit or self._unzipped_bytes > MAX_UNZIPPED_BYTES:
-            self._skip(name, "it is too large")
+            self._skip(file, "it is too large")
         elif kind == ZIP:
             if nested:
-                self._skip(name, "it is a zip that is nested too deeply")
+                self._skip(file, "it is a zip that is nested too deeply")
             else:
-                self._collect_zip(name, BytesIO(content), nested=True, relative_path=file.relative_path)
+                self._collect_zip(file, BytesIO(content), nested=True)
         else:
             path = self._scratch / f"unpacked-{self._file_count}.{kind}"
             path.write_bytes(content)
@@ -244,7 +300,7 @@ def _detect_kind(name: Path, open_file: Callable[[], IO[bytes]]) -> str:
 
 def _skip_reason(suffix: str) -> str:
     if suffix in ("html", "htm", "pdf"):
-        return "it can't be run; ask for the .ipynb file"
+        return "it can't be run; the .ipynb file is needed"
     if suffix in ("rar", "7z", "gz", "tgz", "tar", "xz", "bz2"):
         return "only zip archives are supported; unpack it first"
     return "it is not a notebook"

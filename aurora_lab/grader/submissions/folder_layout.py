@@ -5,6 +5,7 @@ Some examples of paths, and whom they are attributed to:
 ann/00.ipynb                            ann
 ann/old/00.ipynb                        ann, a second attempt
 late/kim/00.ipynb, late/lee/00.ipynb    kim and lee
+first/ann/00.ipynb, late/kim/00.ipynb   ann and kim
 late/max.ipynb                          no learner's folder, so the file name decides, as in a flat folder
 """
 
@@ -34,6 +35,12 @@ WORK_FOLDER_PATTERN = re.compile(
     re.IGNORECASE,
 )
 """Matches a folder in which one learner organizes their own work."""
+BATCH_FOLDER_PATTERN = re.compile(
+    r"(?:(?:round|wave|set|upload|export|regular|normal|rest|remaining|extra|more|initial|before|after|due|deadline"
+    rf"|inbox|canvas|moodle|blackboard|runde|erste|zweite){_NUMBER}[ _-]*){{1,3}}",
+    re.IGNORECASE,
+)
+"""Matches a folder that is named after one collection of submissions."""
 
 
 def assign_learner_folders(
@@ -58,7 +65,13 @@ def assign_learner_folders(
         holds_several_learners = (
             len(learner_names) > 1 and all(subpaths.values()) and not could_be_one_learner(list(subpaths))
         )
-        if CATEGORY_FOLDER_PATTERN.fullmatch(top_folder) or holds_several_learners:
+        # Nobody is called `first`, so the name below it is the learner's. A number may be an id, though.
+        is_batch = (
+            any(map(str.isalpha, top_folder))
+            and bool(WORK_FOLDER_PATTERN.fullmatch(top_folder) or BATCH_FOLDER_PATTERN.fullmatch(top_folder))
+            and not all(map(_is_generic, subfolders))
+        )
+        if CATEGORY_FOLDER_PATTERN.fullmatch(top_folder) or holds_several_learners or is_batch:
             nested = assign_learner_folders(subpaths, could_be_one_learner)
             folders |= {
                 number: "" if WORK_FOLDER_PATTERN.fullmatch(name) else name for number, name in nested.items()

@@ -7,7 +7,7 @@ import json
 import os
 import threading
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from datetime import datetime
 from functools import cache
@@ -139,6 +139,17 @@ class GradeStore:
             if monotonic() >= self._next_write:
                 self._write()
             return stored
+
+    def forget_removed_files(self, paths: Sequence[Path], names: Collection[str]) -> None:
+        """Forget the files below `paths` that aren't in `names`, if they have neither an owner nor any grades."""
+        with self._lock:
+            roots = {Path(self._relative_path(str(path))) for path in paths}
+            current = set(map(self._relative_path, names))
+            for path, item in list(self._by_path.items()):
+                is_stray = not (item.student or item.results or item.earlier or item.partial)
+                if is_stray and path not in current and not roots.isdisjoint(Path(path).parents):
+                    del self._by_path[path]
+                    self._is_saved = False
 
     def save(self) -> None:
         """Write any unsaved grades. Raise OSError."""

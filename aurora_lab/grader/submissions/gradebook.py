@@ -2,7 +2,7 @@
 
 `grades.csv` has a row for each exercise, and one for each adjustment to a whole lesson. `gradebook.csv` is the roster
 with a column for each lesson, so that the platform can import its own export again. Cells that someone else has
-filled in are left unchanged.
+filled in are left unchanged. Points are scaled to the column's maximum.
 """
 
 from __future__ import annotations
@@ -14,16 +14,17 @@ from dataclasses import dataclass, field
 from itertools import compress
 from pathlib import Path
 
+from aurora_lab.course.places import find_places, read_catalog
+from aurora_lab.course.shift.record import SHIFT_LESSON_NUMBER, SHIFT_TITLE
 from aurora_lab.grader.lesson_info import extra_exercise_ids
-from aurora_lab.grader.submissions.column_roles import normalize_text
+from aurora_lab.grader.submissions.column_maxima import parse_points, read_column_maximum
+from aurora_lab.grader.submissions.column_roles import is_keyword, normalize_text
 from aurora_lab.grader.submissions.csv_tables import DEFAULT_DIALECT, CsvDialect
 from aurora_lab.grader.submissions.gradebook_columns import match_lesson_columns
 from aurora_lab.grader.submissions.outliers import find_rare_lessons
-from aurora_lab.grader.submissions.roster import Roster
+from aurora_lab.grader.submissions.roster import Roster, RosterError
 from aurora_lab.grader.submissions.scoring import FinalGrade
 
-POINTS_POSSIBLE_LABEL = "points possible"
-"""The first cell of the row in which Canvas lists each assignment's maximum points."""
 END_OF_LINE_COLUMN = "endoflineindicator"
 EMPTY_CELL_VALUES = ("", "-", "–")
 """How platforms write a missing grade."""
@@ -34,6 +35,8 @@ ENTERED_POINTS_FILE = "entered.json"
 
 In the platform's next export, this distinguishes the grader's own points from those that someone else entered.
 """
+MAXIMA_FILE = "maxima.json"
+"""Records `--out-of` by lesson. Every run enters all lessons again, so it must use the same scales."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,6 +47,33 @@ class GradebookOptions:
     """The lessons that the class submitted in this run."""
     overwrite: bool = False
     """Whether to replace cells that someone else has filled in."""
+    maxima: Mapping[str, float] = field(default_factory=dict)
+    """The teacher's maximum for a lesson's column, which beats the roster's."""
+
+
+@dataclass(frozen=True, slots=True)
+class ColumnPlan:
+    """Where a lesson's points go, and on which scale."""
+
+    column: int | None
+    """None for a new column."""
+    name: str
+    lesson_points: int
+    maximum: float | None
+    """None if it is unknown."""
+    note: str
+
+    def scale(self, points: float) -> float:
+        if self.maximum is None or not self.lesson_points:
+            return points
+        return round(points * self.maximum / self.lesson_points, 2)
+
+
+@dataclass(slots=True)
+class GradebookResult:
+    notes: list[str] = field(default_factory=list)
+    marks: dict[tuple[int | None, str], str] = field(default_factory=dict)
+    """What the gradebook now says, by roster row and lesson."""
 
 
 def write_grades_csv(path: Path, grades: Sequence[FinalGrade]) -> None:
@@ -65,40 +95,47 @@ def write_grades_csv(path: Path, grades: Sequence[FinalGrade]) -> None:
     write_csv(path, [list(compress(row, included_columns)) for row in rows])
 
 
-def write_gradebook(
-    path: Path,
-    roster: Roster,
-    grades: Sequence[FinalGrade],
-    titles: Mapping[str, str],
-    options: GradebookOptions | None = None,
-) -> list[str]:
-    """Write the roster with a column of points for each lesson, and return notes for the teacher.
+def lesson_titles() -> dict[str, str]:
+    titles = {entry.number: entry.title for entry in read_catalog(find_places().lessons)}
+    return titles | {SHIFT_LESSON_NUMBER: SHIFT_TITLE}
 
-    `titles` maps lesson numbers to titles. Raise OSError or RosterError.
+
+def plan_columns(
+    roster: Roster,
+    lesson_points: Mapping[str, int],
+    options: GradebookOptions,
+    folder: Path | None,
+    titles: Mapping[str, str] | None = None,
+) -> dict[str, ColumnPlan]:
+    """Find the column and scale for each lesson. Raise RosterError if a column's scale is unclear.
+
+    `lesson_points` has each lesson's maximum, or 0 if only grading will tell. `folder` is the reports folder.
     """
-    options = options or GradebookOptions()
-    book = _Gradebook(roster, _read_entered_points(path.parent / ENTERED_POINTS_FILE))
-    lessons = sorted({grade.attempt.lesson for grade in grades if grade.row is not None})
-    columns = match_lesson_columns(roster, titles, lessons, options.columns, options.current_lessons)
-    # Platforms create an assignment for each new column, so avoid needless ones.
-    unassigned = find_rare_lessons(grade.attempt.lesson for grade in grades) - {
-        *options.current_lessons,
-        *book.entered,
-    }
-    notes = []
-    for lesson in lessons:
+    titles = lesson_titles() if titles is None else titles
+    columns = match_lesson_columns(roster, titles, lesson_points, options.columns, options.current_lessons)
+    stored_maxima = _read_maxima(folder)
+    plans = {}
+    for lesson, points in sorted(lesson_points.items()):
         column = columns.matched.get(lesson)
-        if column is None and lesson in unassigned:
-            notes.append(
-                f"Lesson {lesson} gets no column, because very few learners submitted it. To add a column, "
-                "grade that lesson's files in a separate run."
-            )
-            continue
+        name = f"{lesson} {titles.get(lesson, 'lesson')}" if column is None else roster.header[column]
+        try:
+            stated = None if column is None else read_column_maximum(roster, column)
+        except ValueError as error:
+            if lesson not in (*options.maxima, *stored_maxima):
+                raise RosterError(
+                    f"The column “{name}” for lesson {lesson} {error}. Change it on the platform and export the "
+                    f"roster again, or give the number for a perfect notebook: --out-of {lesson}=NUMBER."
+                ) from error
+            stated = None
+        maximum = options.maxima.get(lesson) or stated or stored_maxima.get(lesson)
         if column is None:
-            column = book.add_column(f"{lesson} {titles.get(lesson, 'lesson')}")
-            notes.append(f"Lesson {lesson} gets a new column, “{book.header[column]}”.")
+            notes = [f"Lesson {lesson} gets a new column, “{name}”."]
+            maximum = maximum or points or None
         else:
-            notes.append(f"Lesson {lesson} goes into the column “{book.header[column]}”.")
+            notes = [f"Lesson {lesson} goes into the column “{name}”."]
+        notes.append(_describe_scale(lesson, points, maximum))
+        if stated and stated != maximum:
+            notes.append(f"That maximum is from --out-of. The roster says {format_points(stated)}.")
         if candidates := columns.ambiguous.get(lesson):
             notes.append(
                 f"Several columns match it: {', '.join(candidates)}. To use one of them, add --column "
@@ -108,23 +145,78 @@ def write_gradebook(
             notes.append(
                 f"Its points include the extras, {', '.join(sorted(extras))}. grades.csv lists them separately."
             )
-        lesson_grades = [grade for grade in grades if grade.attempt.lesson == lesson]
-        book.set_points_possible(column, max(grade.attempt.of for grade in lesson_grades))
-        conflicts = [
-            book.enter_points(column, grade, overwrite=options.overwrite)
-            for grade in lesson_grades
-            if grade.row is not None
-        ]
-        if any(conflicts):
-            notes.append(
-                "These existing grades were kept (add --overwrite to replace them): "
-                f"{'; '.join(filter(None, conflicts))}."
+        plans[lesson] = ColumnPlan(column, name, points, maximum, " ".join(notes))
+    return plans
+
+
+def _describe_scale(lesson: str, points: int, maximum: float | None) -> str:
+    if maximum is None:
+        out_of = f", out of {points}" if points else ""
+        return (
+            f"The roster gives no maximum for it, so points are entered as earned{out_of}. "
+            f"If it has another maximum, add --out-of {lesson}=NUMBER."
+        )
+    text = f"Its maximum is {format_points(maximum)}"
+    if maximum == points:
+        return f"{text}, like the lesson's."
+    example = f": {points} of {points} is entered as {format_points(maximum)}" if points else ""
+    return f"{text}, so points are scaled{example}."
+
+
+def write_gradebook(
+    path: Path,
+    roster: Roster,
+    grades: Sequence[FinalGrade],
+    titles: Mapping[str, str] | None = None,
+    options: GradebookOptions | None = None,
+) -> GradebookResult:
+    """Write the roster with a column of points for each lesson.
+
+    `titles` maps lesson numbers to titles. Raise OSError or RosterError.
+    """
+    options = options or GradebookOptions()
+    book = _Gradebook(roster, _read_entered_points(path.parent / ENTERED_POINTS_FILE))
+    lesson_points = {
+        lesson: max(grade.attempt.of for grade in grades if grade.attempt.lesson == lesson)
+        for lesson in {grade.attempt.lesson for grade in grades if grade.row is not None}
+    }
+    # Platforms create an assignment for each new column, so avoid needless ones.
+    unassigned = find_rare_lessons(grade.attempt.lesson for grade in grades) - {
+        *options.current_lessons,
+        *book.entered,
+    }
+    result = GradebookResult()
+    for lesson, plan in plan_columns(roster, lesson_points, options, path.parent, titles).items():
+        if plan.column is None and lesson in unassigned:
+            result.notes.append(
+                f"Lesson {lesson} gets no column, because very few learners submitted it. To add a column, "
+                "grade that lesson's files in a separate run."
+            )
+            continue
+        result.notes.append(plan.note)
+        column = book.add_column(plan.name) if plan.column is None else plan.column
+        book.set_points_possible(column, plan.maximum or plan.lesson_points)
+        conflicts = []
+        for grade in grades:
+            if grade.attempt.lesson != lesson or grade.row is None:
+                continue
+            mark = format_points(plan.scale(grade.points))
+            if kept := book.enter_points(column, grade, plan, overwrite=options.overwrite):
+                conflicts.append(f"{grade.student} has {kept} in the gradebook but earned {mark}")
+            out_of = f" of {format_points(plan.maximum)}" if plan.maximum else ""
+            result.marks[grade.row, lesson] = f"{kept} (kept)" if kept else f"{mark}{out_of}"
+        if conflicts:
+            result.notes.append(
+                f"These existing grades were kept (add --overwrite to replace them): {'; '.join(conflicts)}."
             )
     write_csv(path, [list(map(escape_formula, book.header)), *book.rows], roster.dialect)
     (path.parent / ENTERED_POINTS_FILE).write_text(
         json.dumps(book.entered, indent=1) + "\n", encoding="utf-8"
     )
-    return notes
+    if options.maxima:
+        maxima = {**_read_maxima(path.parent), **options.maxima}
+        (path.parent / MAXIMA_FILE).write_text(json.dumps(maxima, indent=1) + "\n", encoding="utf-8")
+    return result
 
 
 class _Gradebook:
@@ -147,29 +239,40 @@ class _Gradebook:
             row.insert(index, "")
         return index
 
-    def set_points_possible(self, column: int, points: int) -> None:
+    def set_points_possible(self, column: int, points: float) -> None:
         """Enter a lesson's maximum points, if the roster has Canvas's row for them."""
-        for row in self.rows:
-            if row[0].strip().casefold() == POINTS_POSSIBLE_LABEL:
-                row[column] = row[column] or str(points)
+        for row in self._roster.maxima_rows:
+            if not self.rows[row][column].strip():
+                self.rows[row][column] = format_points(points).replace(".", self._decimal_mark)
 
-    def enter_points(self, column: int, grade: FinalGrade, *, overwrite: bool) -> str:
-        """Write a learner's points into each of their rows. Return a note if someone else's points were kept."""
+    def enter_points(self, column: int, grade: FinalGrade, plan: ColumnPlan, *, overwrite: bool) -> str:
+        """Write a learner's points into each of their rows. Return someone else's points if they were kept."""
         assert grade.row is not None
-        points, foreign_values = format_points(grade.points), []
+        points, foreign_values = format_points(plan.scale(grade.points)), []
         written = self.entered.setdefault(grade.attempt.lesson, {}).setdefault(
             self._roster.stable_id(grade.row), []
         )
-        known_points = set(map(float, written)) or set(grade.attempt_points)
+        known_points = set(map(float, written)) or set(map(plan.scale, grade.attempt_points))
         for row in self._roster.rows_of_same_person(grade.row):
             cell = self.rows[row][column]
-            if cell.strip() in EMPTY_CELL_VALUES or overwrite or _parse_points(cell) in known_points:
+            if overwrite or self._is_ungraded(row, plan.column) or parse_points(cell) in known_points:
                 self.rows[row][column] = points.replace(".", self._decimal_mark)
                 written += [points] if points not in written else []
-            elif _parse_points(cell) != grade.points:
+            elif parse_points(cell) != plan.scale(grade.points):
                 foreign_values.append(cell.strip())
-        conflict = " and ".join(dict.fromkeys(foreign_values))
-        return f"{grade.student} has {conflict} in the gradebook but earned {points}" if conflict else ""
+        return " and ".join(dict.fromkeys(foreign_values))
+
+    def _is_ungraded(self, row: int, column: int | None) -> bool:
+        cell = self._roster.cell(row, column)
+        if column is None or cell in EMPTY_CELL_VALUES or is_keyword(cell, "ungraded"):
+            return True
+        # Gradescope and GitHub Classroom export 0 for work that nobody has graded. Only Gradescope has a status.
+        status = self._roster.cell(row, self._roster.find_companion_column(column, "status"))
+        return (
+            parse_points(cell) == 0
+            and is_keyword(self.header[column], "points")
+            and (not status or is_keyword(status, "ungraded"))
+        )
 
 
 def _detect_decimal_mark(roster: Roster) -> str:
@@ -196,10 +299,17 @@ def escape_formula(value: str) -> str:
     return f"'{value}" if value[:1] in FORMULA_PREFIXES and not is_harmless else value
 
 
-def _parse_points(cell: str) -> float | None:
-    """Parse `2`, `2.00` or `2,00`. Return None for anything else."""
-    match = re.fullmatch(r"\s*(\d+)(?:[.,](\d+))?\s*", cell)
-    return float(f"{match[1]}.{match[2] or 0}") if match else None
+def _read_maxima(folder: Path | None) -> dict[str, float]:
+    if folder is None or not (path := folder / MAXIMA_FILE).exists():
+        return {}
+    try:
+        return {
+            lesson: float(value) for lesson, value in json.loads(path.read_text(encoding="utf-8")).items()
+        }
+    except (OSError, ValueError, TypeError, AttributeError) as error:
+        raise RosterError(
+            f"{path} cannot be read ({error}). Remove that file, and give each maximum again with --out-of."
+        ) from error
 
 
 def _read_entered_points(path: Path) -> dict[str, dict[str, list[str]]]:

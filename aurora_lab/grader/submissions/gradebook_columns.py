@@ -3,9 +3,9 @@
 The rules, in order of priority:
 
     --column 05=NAME              the teacher's choice
+    Grade, Total Score            the points in an export of one assignment, if this run has one lesson
     Hands-on with psql (102)      the lesson's title, unless the column is for something else, such as a quiz
     Lesson 05 (98765)             the lesson's number, if only one column has it
-    Grade                         the grade column of Moodle's worksheet, which covers one assignment
 """
 
 from __future__ import annotations
@@ -14,7 +14,8 @@ import re
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 
-from aurora_lab.grader.submissions.column_roles import KEYWORDS, normalize_text
+from aurora_lab.grader.submissions.column_maxima import TYPED_PATTERN
+from aurora_lab.grader.submissions.column_roles import KEYWORDS, is_keyword, normalize_text
 from aurora_lab.grader.submissions.roster import Roster, RosterError
 
 PLATFORM_SUFFIX_PATTERN = re.compile(
@@ -46,7 +47,9 @@ def match_lesson_columns(
     """
     result = LessonColumns()
     header = {
-        number: name for number, name in enumerate(roster.header) if name and roster.roles[number] is None
+        number: name
+        for number, name in enumerate(roster.header)
+        if name and roster.roles[number] is None and not _is_detail(name)
     }
     for lesson, name in column_names.items():
         matches = [
@@ -56,6 +59,17 @@ def match_lesson_columns(
             available = ", ".join(header.values())
             raise RosterError(f"The roster has no column “{name}” for lesson {lesson}. It has: {available}.")
         result.matched[lesson] = matches[0]
+    own_column = roster.assignment_column if len(current_lessons) == 1 else None
+    if own_column is not None and own_column not in result.matched.values():
+        # Without a stated maximum, it may be a teacher's list that has a column for the lesson, too.
+        lesson = min(current_lessons)
+        is_named = any(
+            score(name, lesson, titles.get(lesson, ""))
+            for name in header.values()
+            for score in (_score_by_title, _score_by_number)
+        )
+        if not is_named or roster.find_companion_column(own_column, "maximum") is not None:
+            result.matched.setdefault(lesson, own_column)
     for score_column in (_score_by_title, _score_by_number):
         for lesson in sorted(set(lessons) - {*result.matched, *result.ambiguous}):
             unmatched_columns = [number for number in header if number not in result.matched.values()]
@@ -69,13 +83,12 @@ def match_lesson_columns(
                 result.matched[lesson] = columns[0]
             elif columns:
                 result.ambiguous[lesson] = [header[number] for number in columns]
-    unmatched = [lesson for lesson in current_lessons if lesson not in result.matched]
-    grade_columns = [
-        number for number, name in header.items() if _has_keyword([normalize_text(name)], "grade")
-    ]
-    if roster.is_moodle_worksheet and len(unmatched) == len(current_lessons) == 1 and grade_columns:
-        result.matched[unmatched[0]] = grade_columns[0]
     return result
+
+
+def _is_detail(name: str) -> bool:
+    """Return whether a column describes another one, as Gradescope's `Lesson 05 - Max Points` does."""
+    return any(is_keyword(name.rpartition(" - ")[2], kind) for kind in ("maximum", "lateness", "time"))
 
 
 def _score_by_title(name: str, _lesson: str, title: str) -> int:
@@ -107,7 +120,8 @@ def _score_by_number(name: str, lesson: str, _title: str) -> int:
 
 
 def _column_words(name: str) -> list[str]:
-    return [normalize_text(word) for word in re.findall(r"\w+", PLATFORM_SUFFIX_PATTERN.sub("", name))]
+    name = TYPED_PATTERN.sub("", PLATFORM_SUFFIX_PATTERN.sub("", name))  # `(10 points)` isn't lesson 10
+    return [normalize_text(word) for word in re.findall(r"\w+", name)]
 
 
 def _has_keyword(words: Iterable[str], kind: str) -> bool:

@@ -45,6 +45,14 @@ class LearnerIndex:
         """Return all learners who have submitted something."""
         return list({learner.key: learner for learner in self._by_location.values()}.values())
 
+    def without_submission(self, lesson: str) -> list[Learner]:
+        """Return the people in the roster who have no file for a lesson. A file of an unknown lesson may be it."""
+        rows = {
+            self.learner_for(item).row for item in self.submissions if item.expected_lesson in ("", lesson)
+        }
+        people = self.roster.person_rows() if self.roster else []
+        return [self.learner_in_row(row) for row in people if row not in rows]
+
     def all_names(self) -> list[str]:
         """Return the names of all learners, including those without submissions."""
         rows = self.roster.person_rows() if self.roster else []
@@ -107,6 +115,6 @@ def _find_ambiguous_names(submissions: Sequence[Submission]) -> set[str]:
     """
     ids: defaultdict[tuple[str, str], set[str]] = defaultdict(set)
     for submission in submissions:
-        if submission.lesson:
-            ids[normalize_text(submission.student), submission.lesson].add(submission.student_id)
+        if submission.expected_lesson:
+            ids[normalize_text(submission.student), submission.expected_lesson].add(submission.student_id)
     return {name for (name, _), student_ids in ids.items() if len(student_ids - {""}) > 1}

@@ -4,12 +4,20 @@ from __future__ import annotations
 
 import re
 import unicodedata
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from pathlib import Path
 
 from aurora_lab.course.formats.own_words import derive_learner_key
-from aurora_lab.grader.submissions.column_roles import ColumnRole, detect_column_roles, normalize_text
+from aurora_lab.grader.submissions.column_roles import (
+    KEYWORDS,
+    ColumnRole,
+    detect_column_roles,
+    is_keyword,
+    normalize_text,
+)
 from aurora_lab.grader.submissions.csv_tables import DEFAULT_DIALECT, CsvDialect, TableError, read_csv_table
 
 KEY_ID_COLUMNS = frozenset(
@@ -73,6 +81,8 @@ class Submitter:
     """The id on the learning platform."""
     feedback_path: str = ""
     """The destination of the feedback page, such as `moodle/…`: the platform's name, then a path in its zip."""
+    partners: tuple[tuple[str, str], ...] = ()
+    """The name and id of each other member, if the platform lists it as a group's submission."""
 
 
 class Roster:
@@ -91,7 +101,12 @@ class Roster:
         self._by_id: dict[str, set[int]] = {}
         self._by_name: dict[str, set[int]] = {}
         self._rows_by_first_row: dict[int, list[int]] = {}
+        self._companion_columns: dict[tuple[int, str], int | None] = {}
+        self.maxima_rows = [number for number in range(len(rows)) if self._is_maxima_row(number)]
+        """The rows that give each column's maximum, such as Canvas's "Points Possible"."""
         for number in range(len(rows)):
+            if number in self.maxima_rows:
+                continue
             names = name_variants(self.display_name(number))
             same_name_rows = sorted({row for name in names for row in self._by_name.get(name, ())})
             first = next((row for row in same_name_rows if self._have_same_ids(row, number)), number)
@@ -118,11 +133,49 @@ class Roster:
         """Return all rows of the person whose first row is `row`. Platforms export one per section or group."""
         return self._rows_by_first_row[row]
 
-    @property
+    def cell(self, row: int, column: int | None) -> str:
+        """Return a cell without padding, or "" if there is none."""
+        return "" if column is None else "".join(self.rows[row][column : column + 1]).strip()
+
+    def find_column(self, kind: str) -> int | None:
+        """Return the first column whose header is a keyword of `kind`."""
+        return next((number for number, name in enumerate(self.header) if is_keyword(name, kind)), None)
+
+    @cached_property
+    def assignment_column(self) -> int | None:
+        """The column for the points, if this is an export of one assignment rather than of a whole gradebook."""
+        if self.is_moodle_worksheet or self.find_column("maximum") is not None:
+            grade_words = KEYWORDS["gradebook"]["grade"].split()
+            grades = (
+                number for number, name in enumerate(self.header) if normalize_text(name) in grade_words
+            )
+            return next(grades, self.find_column("points"))
+        return None
+
+    def find_companion_column(self, column: int, kind: str) -> int | None:
+        """Return the column that has a detail about `column`, such as `Homework - Max Points` for `Homework`."""
+        if (column, kind) not in self._companion_columns:
+            prefix = f"{self.header[column]} - "
+            named = (
+                number
+                for number, name in enumerate(self.header)
+                if name.startswith(prefix) and is_keyword(name.removeprefix(prefix), kind)
+            )
+            default = self.find_column(kind) if column == self.assignment_column else None
+            self._companion_columns[column, kind] = next(named, default)
+        return self._companion_columns[column, kind]
+
+    @cached_property
     def is_moodle_worksheet(self) -> bool:
         """Whether this is Moodle's grading worksheet for one assignment, in which everyone has a participant number."""
-        cells = [self._cells_with_role(number, ColumnRole.ID)[:1] for number in range(len(self.rows))]
-        return sum(bool(cell and PARTICIPANT_PATTERN.fullmatch(cell[0])) for cell in cells) > len(cells) / 2
+        # User names such as `asmith12` look alike, but don't share one word.
+        words = Counter(
+            cell[: match.start(1)]
+            for row in range(len(self.rows))
+            for cell in self._cells_with_role(row, ColumnRole.ID)
+            if (match := PARTICIPANT_PATTERN.fullmatch(cell))
+        )
+        return max(words.values(), default=0) > len(self.rows) / 2
 
     def person_rows(self) -> list[int]:
         """Return the first row of each person. If some rows have an id, those without one aren't people."""
@@ -147,6 +200,17 @@ class Roster:
     def variant_key(self, row: int, seed: str) -> str:
         """Return the key that selects the personalized course of the person in a row."""
         return derive_learner_key(seed, variant_identity(self.header, self.rows[row]))
+
+    def _is_maxima_row(self, row: int) -> bool:
+        # Canvas indents the label in every language.
+        labels = {
+            cell.strip()
+            for cell in self.rows[row]
+            if is_keyword(cell, "maximum")
+            or (cell.startswith("    ") and cell.strip() and "ID" in self.header)
+        }
+        ids = set(self._cells_with_role(row, ColumnRole.ID))
+        return len(labels) == 1 and ids <= labels
 
     def _cells_with_role(self, row: int, role: ColumnRole) -> list[str]:
         cells = zip(self.roles, self.rows[row], strict=False)

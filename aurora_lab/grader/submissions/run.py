@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import re
 import tempfile
-from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 from pathlib import Path
 
@@ -22,10 +23,14 @@ from aurora_lab.grader.distributed import grade_on_dask
 from aurora_lab.grader.grade import GradeOptions
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.sandbox.factory import create_sandbox
-from aurora_lab.grader.submissions.attribution import identify_submitters, is_marked_late
+from aurora_lab.grader.submissions.attribution import identify_other_files, identify_submitters, identity
 from aurora_lab.grader.submissions.discovery import SubmittedFile, collect_submissions
 from aurora_lab.grader.submissions.folder_layout import CATEGORY_FOLDER_PATTERN
 from aurora_lab.grader.submissions.grade_store import GradeStore, content_hash, grading_digest
+from aurora_lab.grader.submissions.gradebook import lesson_titles
+from aurora_lab.grader.submissions.gradebook_columns import match_lesson_columns
+from aurora_lab.grader.submissions.lateness import decide_lateness
+from aurora_lab.grader.submissions.outliers import find_rare_lessons
 from aurora_lab.grader.submissions.roster import Roster, Submitter
 from aurora_lab.grader.submissions.scoring import max_points_by_exercise
 from aurora_lab.grader.submissions.similarity import extract_fingerprints
@@ -41,35 +46,56 @@ CONFLICT_MARKER_PATTERN = re.compile(r"^(?:<{7}|>{7})(?: |$)", re.MULTILINE)
 @dataclass(frozen=True, slots=True)
 class GradingSummary:
     submissions: list[Submission]
-    skipped: dict[str, str]
-    """The reason for each skipped file, by name."""
     failed: list[str]
     """The names of the submissions on which the grader itself failed, through no fault of the learner."""
-    fingerprints: dict[str, set[bytes]]
+
+
+@dataclass(slots=True)
+class PreparedFile:
+    file: SubmittedFile
+    submitter: Submitter
+    submission: Submission
+    is_cached: bool = False
+    copy: Path | None = None
+    """The file to grade, or None if it has grades or can't be graded."""
+
+
+@dataclass(slots=True)
+class PreparedRun:
+    """The files of a run, with their owners and lessons. Nothing has been graded or stored yet."""
+
+    paths: Sequence[Path]
+    variants: ClassVariants | None
+    files: list[PreparedFile] = field(default_factory=list)
+    """The notebooks, and the other files of those who submitted no notebook."""
+    left_out: dict[str, str] = field(default_factory=dict)
+    """The reason for each file that came with a notebook and isn't one, by name."""
+    lessons: set[str] = field(default_factory=set)
+    """The lessons that the class submitted."""
+    fingerprints: dict[str, set[bytes]] = field(default_factory=dict)
     """Each file's fingerprints for `similarity.py`, by content hash."""
 
+    @property
+    def skipped(self) -> dict[str, str]:
+        """The reason for each file that isn't a notebook, by name."""
+        alone = {item.file.name: item.file.skip_reason for item in self.files if item.file.skip_reason}
+        return alone | self.left_out
 
-def grade_submissions(
-    paths: Iterable[Path],
+
+@contextmanager
+def prepare_run(
+    paths: Sequence[Path],
     store: GradeStore,
-    options: GradeOptions,
-    jobs: int,
     *,
-    on_result: Callable[[Submission, bool], None],
-    notify: Callable[[str], None],
-    scheduler_address: str = "",
+    lesson: str = "",
     reports: Path | None = None,
     roster: Roster | None = None,
     seed: str = "",
-) -> GradingSummary:
-    """Grade every submission in the given files, folders and zips.
+) -> Iterator[PreparedRun]:
+    """Read every submission in the given files, folders and zips. Unpacked files last until the context ends.
 
-    With `scheduler_address`, the workers of that Dask scheduler do the grading. If the learners got personalized
-    lessons, `roster` and `seed` must be the ones that were passed to `handout`. `on_result` is called with each
-    submission and whether its grades were reused. After Ctrl-C, `store` has the results so far.
-
-    Raise TooManyFilesError, SandboxError or DistributedGradingError. If a lesson's checks are broken, raise
-    CheckLoadError before anything is graded or stored.
+    If the learners got personalized lessons, `roster` and `seed` must be the ones that were passed to `handout`.
+    Raise TooManyFilesError, or CheckLoadError if a lesson's checks are broken.
     """
     clean_up_orphans()
     with tempfile.TemporaryDirectory(
@@ -77,80 +103,159 @@ def grade_submissions(
     ) as name:
         scratch = Path(name)
         collected = collect_submissions(paths, scratch, reports)
-        submissions: dict[str, Submission] = {}
-        to_grade: dict[str, Submission] = {}
-        fingerprints: dict[str, set[bytes]] = {}
-
-        def store_result(graded: Submission, is_cached: bool) -> None:
-            stored = store.add(graded)
-            if graded.trouble and stored.results:
-                graded = replace(graded, trouble=f"{graded.trouble} The previous grades are kept.")
-            submissions[graded.name] = graded
-            on_result(graded, is_cached)
-
-        def on_graded(graded: Submission) -> None:
-            submission = to_grade[graded.name]
-            results = (
-                variants.flag_classmate_names(submitters[submission.name], graded.results)
-                if variants
-                else graded.results
-            )
-            store_result(
-                replace(submission, sandbox=graded.sandbox, results=results, trouble=graded.trouble), False
-            )
-
-        variants = ClassVariants(find_places(), roster, seed) if roster and seed else None
-        submitters: dict[str, Submitter] = {}
-        prepared = []
+        run = PreparedRun(paths, ClassVariants(find_places(), roster, seed) if roster and seed else None)
         for stored in store.all_submissions():
             # Fail early if these checks are broken, since the gradebook needs them.
             max_points_by_exercise(stored.lesson)
-        for number, (file, submitter) in enumerate(
-            zip(collected.files, identify_submitters(collected.files, roster), strict=True)
-        ):
+        submitters = identify_submitters(collected.files, roster)
+        for number, (file, submitter) in enumerate(zip(collected.files, submitters, strict=True)):
             previous = None if submitter.name else store.find_previous(file.name)
             # Grades of earlier releases may have a folder such as `late/` as their learner.
             if previous and CATEGORY_FOLDER_PATTERN.fullmatch(previous.student):
                 previous = None
-            person = (
-                Submitter(previous.student, previous.student_id, previous.feedback) if previous else submitter
+            person = _stored_submitter(previous) if previous else submitter
+            is_cached, submission, copy = _prepare_submission(
+                file,
+                person,
+                store,
+                scratch / str(number),
+                variants=run.variants,
+                lesson=lesson,
+                fingerprints=run.fingerprints,
             )
-            submitters[file.name] = person
-            copy_folder = scratch / str(number)
-            prepared.append(
-                _prepare_submission(
-                    file,
-                    person,
-                    store,
-                    copy_folder,
-                    variants=variants,
-                    lesson=options.lesson,
-                    fingerprints=fingerprints,
-                )
-            )
-        for is_cached, submission, path in prepared:
-            if path is None:
-                store_result(submission, is_cached)
+            run.files.append(PreparedFile(file, person, submission, is_cached, copy))
+        have_notebook = {identity(item.submitter, roster) for item in run.files if item.submitter.name}
+        for file, owner in identify_other_files(collected, submitters, roster):
+            if identity(owner, roster) in have_notebook:
+                run.left_out[file.name] = file.skip_reason
             else:
-                submissions[submission.name] = to_grade[str(path)] = submission
-
-        if to_grade and scheduler_address:
-            grade_on_dask(scheduler_address, [Path(path) for path in to_grade], options, on_graded, notify)
-        elif to_grade:
-            sandbox = create_sandbox(options.sandbox)
-            sandbox.close()
-            notify(f"Each notebook is graded {sandbox.description}.")
-            options = replace(options, sandbox=sandbox.level)
-
-            def on_retry(paths: Sequence[Path]) -> None:
-                names = ", ".join(to_grade[str(path)].name for path in paths)
-                notify(
-                    f"These notebooks timed out and will be retried one at a time with longer timeouts: {names}."
+                trouble = f"{file.skip_reason[0].upper()}{file.skip_reason[1:]}."
+                run.files.append(
+                    PreparedFile(file, owner, replace(_new_submission(file, owner), trouble=trouble))
                 )
+        _assign_lessons(run, store, roster, lesson)
+        yield run
 
-            grade_notebooks([Path(path) for path in to_grade], options, jobs, on_graded, on_retry)
-        failed = [submission.name for submission in to_grade.values() if submissions[submission.name].trouble]
-        return GradingSummary(list(submissions.values()), collected.skipped, failed, fingerprints)
+
+def _assign_lessons(run: PreparedRun, store: GradeStore, roster: Roster | None, default_lesson: str) -> None:
+    """Find the lessons that the class submitted. If there is only one, unreadable files were meant for it."""
+    submitted = {
+        (identity(item.submitter, roster) if item.submitter.name else item.file.name, lesson)
+        for item in run.files
+        if (lesson := item.submission.expected_lesson)
+    }
+    lessons = [lesson for _, lesson in submitted]
+    run.lessons = set(lessons) - find_rare_lessons(lessons)
+    fallback = default_lesson or (min(run.lessons) if len(run.lessons) == 1 else "")
+    for item in run.files:
+        previous = store.find_previous(item.file.name)
+        lesson = item.submission.expected_lesson or fallback or (previous.expected_lesson if previous else "")
+        item.submission = replace(item.submission, assignment=lesson)
+
+
+def mark_late_files(
+    run: PreparedRun, roster: Roster | None, column_names: Mapping[str, str], due: datetime | None
+) -> list[str]:
+    """Set each submission's `late`, and return the files for which `due` decides nothing. Raise RosterError.
+
+    Where nothing is known, an unchanged file stays as an earlier run marked it.
+    """
+    lessons = {item.submission.assignment for item in run.files} - {""}
+    columns = (
+        match_lesson_columns(roster, lesson_titles(), lessons, column_names, run.lessons).matched
+        if roster
+        else {}
+    )
+    unaffected = []
+    for item in run.files:
+        row = roster.find_row(item.submitter) if roster else None
+        late, used_due = decide_lateness(item.file, roster, row, columns.get(item.submission.assignment), due)
+        if late is not None:
+            item.submission = replace(item.submission, late=late)
+        if due and not used_due and not item.submission.trouble:
+            unaffected.append(item.file.name)
+    return unaffected
+
+
+def grade_submissions(
+    run: PreparedRun,
+    store: GradeStore,
+    options: GradeOptions,
+    jobs: int,
+    *,
+    on_result: Callable[[Submission, bool], None],
+    notify: Callable[[str], None],
+    scheduler_address: str = "",
+) -> GradingSummary:
+    """Grade and store a run's submissions.
+
+    With `scheduler_address`, the workers of that Dask scheduler do the grading. `on_result` is called with each
+    notebook's submission and whether its grades were reused. After Ctrl-C, `store` has the results so far.
+
+    Raise SandboxError or DistributedGradingError.
+    """
+    submissions: dict[str, Submission] = {}
+    to_grade: dict[str, PreparedFile] = {}
+
+    def store_result(graded: Submission, is_cached: bool) -> None:
+        stored = store.add(graded)
+        if graded.trouble and stored.results:
+            graded = replace(graded, trouble=f"{graded.trouble} The previous grades are kept.")
+        submissions[graded.name] = graded
+        on_result(graded, is_cached)
+
+    def on_graded(graded: Submission) -> None:
+        item = to_grade[graded.name]
+        results = (
+            run.variants.flag_classmate_names(item.submitter, graded.results)
+            if run.variants
+            else graded.results
+        )
+        store_result(
+            replace(item.submission, sandbox=graded.sandbox, results=results, trouble=graded.trouble), False
+        )
+
+    store.forget_removed_files(run.paths, [item.file.name for item in run.files])
+    for item in run.files:
+        if item.file.skip_reason:
+            store.add(item.submission)
+        elif item.copy is None:
+            store_result(item.submission, item.is_cached)
+        else:
+            submissions[item.file.name], to_grade[str(item.copy)] = item.submission, item
+
+    if to_grade and scheduler_address:
+        grade_on_dask(scheduler_address, [Path(path) for path in to_grade], options, on_graded, notify)
+    elif to_grade:
+        sandbox = create_sandbox(options.sandbox)
+        sandbox.close()
+        notify(f"Each notebook is graded {sandbox.description}.")
+        options = replace(options, sandbox=sandbox.level)
+
+        def on_retry(paths: Sequence[Path]) -> None:
+            names = ", ".join(to_grade[str(path)].file.name for path in paths)
+            notify(
+                f"These notebooks timed out and will be retried one at a time with longer timeouts: {names}."
+            )
+
+        grade_notebooks([Path(path) for path in to_grade], options, jobs, on_graded, on_retry)
+    failed = [item.file.name for item in to_grade.values() if submissions[item.file.name].trouble]
+    return GradingSummary(list(submissions.values()), failed)
+
+
+def _stored_submitter(submission: Submission) -> Submitter:
+    partners = tuple((name, student_id) for name, student_id in submission.partners)
+    return Submitter(submission.student, submission.student_id, submission.feedback, partners)
+
+
+def _new_submission(file: SubmittedFile, submitter: Submitter) -> Submission:
+    return Submission(
+        file.name,
+        student=submitter.name,
+        student_id=submitter.id,
+        feedback=submitter.feedback_path,
+        partners=submitter.partners,
+    )
 
 
 def _prepare_submission(
@@ -167,13 +272,7 @@ def _prepare_submission(
 
     Add the file's entry to `fingerprints`. Raise CheckLoadError.
     """
-    submission = Submission(
-        file.name,
-        student=submitter.name,
-        student_id=submitter.id,
-        late=is_marked_late(file),
-        feedback=submitter.feedback_path,
-    )
+    submission = _new_submission(file, submitter)
     try:
         stat = file.path.stat()
         content = file.path.read_bytes() if stat.st_size <= notebooks.MAX_NOTEBOOK_BYTES else b""
@@ -204,7 +303,7 @@ def _prepare_submission(
         cached = replace(
             cached, student=submission.student, student_id=submission.student_id, feedback=submission.feedback
         )
-        return True, replace(cached, late=submission.late, content=submission.content), None
+        return True, replace(cached, partners=submission.partners, content=submission.content), None
     if read_error:
         return False, replace(submission, trouble=read_error), None
     max_points_by_exercise(lesson_number)  # report broken checks now, not after other files have been graded
@@ -212,7 +311,10 @@ def _prepare_submission(
     copy_folder.mkdir()
     copy = copy_folder / submission_file_name(lesson_number, key)
     copy.write_bytes(notebooks.dumps(notebook).encode() if _is_text_lesson(file.path) else content)
-    return False, replace(submission, digest=grading_digest(content + key.encode(), lesson_number)), copy
+    previous = store.find_previous(file.name)
+    was_late = previous is not None and previous.content == submission.content and previous.late
+    digest = grading_digest(content + key.encode(), lesson_number)
+    return False, replace(submission, digest=digest, assignment=lesson_number, late=was_late), copy
 
 
 def _describe_read_error(file: SubmittedFile, content: bytes, error: NotebookError) -> str:

@@ -71,27 +71,35 @@ class Teams:
             ) from error
 
     def set_teams(self, lessons: Iterable[str], members: TeamMembers) -> None:
-        """Set and store the teams of `lessons`. Raise OSError."""
-        assert self._folder is not None
         self._members |= dict.fromkeys(lessons, members)
         self._build_indexes()
+
+    def save(self) -> None:
+        """Store the teams, if there are any. Raise OSError."""
+        if self._folder is None or not self._members:
+            return
+        self._folder.mkdir(parents=True, exist_ok=True)
         (self._folder / TEAMS_FILE).write_text(json.dumps(self._members, indent=1) + "\n", encoding="utf-8")
 
     def find_team(self, submission: Submission) -> str:
         """Return a submission's team, or "" if none. It may be submitted under a member's name or the team's."""
         if (row := self._find_row(submission.student, submission.student_id)) is not None:
-            return self._by_row.get((submission.lesson, row), "")
-        return self._by_name.get((submission.lesson, normalize_text(submission.student)), "")
+            return self._by_row.get((submission.expected_lesson, row), "")
+        return self._by_name.get((submission.expected_lesson, normalize_text(submission.student)), "")
 
     def copies_for_members(self, submission: Submission) -> list[Submission]:
-        """Return a copy of the submission for each member of its team."""
-        if not (team := self.find_team(submission)):
+        """Return a copy of the submission for each member of its team, or of the group that the platform lists."""
+        members: Sequence[Sequence[str]]
+        if team := self.find_team(submission):
+            submitter_row = self._find_row(submission.student, submission.student_id)
+            members = sorted(
+                self._members[submission.expected_lesson][team],
+                key=lambda member: self._find_row(*member) != submitter_row,
+            )
+        elif submission.partners:
+            team, members = "group", [(submission.student, submission.student_id), *submission.partners]
+        else:
             return [submission]
-        submitter_row = self._find_row(submission.student, submission.student_id)
-        members = sorted(
-            self._members[submission.lesson][team],
-            key=lambda member: self._find_row(*member) != submitter_row,
-        )
         return [
             replace(
                 submission,

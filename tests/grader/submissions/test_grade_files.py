@@ -65,7 +65,7 @@ def test_canvas_gradebook_gets_best_or_last_attempt_and_escapes_formulas(tmp_pat
     write_gradebook(tmp_path / "back.csv", roster, grades, {"05": "Hands on with psql"})
     lines = list(csv.reader((tmp_path / "back.csv").read_text(encoding="utf-8-sig").splitlines()))
     assert lines[0] == CANVAS.splitlines()[0].split(",")
-    assert [line[5] for line in lines[1:]] == ["10", "2", "3", ""]
+    assert [line[5] for line in lines[1:]] == ["10", "6.67", "3", ""]
     assert lines[4][0] == "'=2+5, Bo"
     assert [item.student for item in grades if item.row is None] == ["nobody"]
     last = compute_final_grades(LearnerIndex(submissions, roster), LAST_ATTEMPT)

@@ -45,10 +45,11 @@ def test_column_with_lesson_title_is_preferred_to_quiz_with_lesson_number(graded
         ([f"Quiz: {TITLE} (9)", "Lesson 00"], 1),
         (["Lesson 00", f"00 {TITLE}"], 1),
         ([f"Assignment: {TITLE} (Percentage)", f"Assignment: {TITLE} (Real)"], 1),
-        ([f"{TITLE} [Total Pts: 10 Score] |98765"], 0),
-        ([f"{TITLE} Points Grade <Numeric MaxPoints:10>"], 0),
-        ([f"{TITLE} Text Grade <Text>", f"{TITLE} Points Grade <Numeric MaxPoints:10>"], 1),
+        ([f"{TITLE} [Total Pts: 6 Score] |98765"], 0),
+        ([f"{TITLE} Points Grade <Numeric MaxPoints:6>"], 0),
+        ([f"{TITLE} Text Grade <Text>", f"{TITLE} Points Grade <Numeric MaxPoints:6>"], 1),
         (["Homework 00", "Project 00"], None),
+        (["Lesson 00 - Max Points", "Lesson 00", "Lesson 00 - Lateness (H:M:S)"], 1),
         (["00.1 Ask the version", "Week of 2026-00-12"], None),
     ],
 )
@@ -113,7 +114,7 @@ def test_column_option_selects_column_and_rejects_unknown_name(graded_class: Gra
     gradebook, _ = graded_class.grade_with_roster(
         CANVAS.replace("17", "").replace("12,", ","), "--column", "0=quiz 00 (88)"
     )
-    assert [row[5] for row in gradebook[2:]] == ["3", "5"]
+    assert [row[5] for row in gradebook[2:]] == ["10", "16.67"]
     result = graded_class.grade("--roster", "roster.csv", "--column", "00=Homework")
     assert result.exit_code == 1
     assert (

@@ -4,17 +4,20 @@ from __future__ import annotations
 
 import csv
 import os
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+import pytest
 from click.testing import CliRunner
 from click.testing import Result as CliResult
 
 from aurora_lab.cli.main import main
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.places import find_places
-from aurora_lab.grader.grade import Result
+from aurora_lab.grader import batch
+from aurora_lab.grader.grade import BatchResult, GradeOptions, Result
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.submissions.attribution import identify_submitters, is_marked_late
 from aurora_lab.grader.submissions.discovery import collect_submissions
@@ -52,6 +55,26 @@ def write_answered_notebook(folder: Path, lesson: str, answers: Mapping[str, str
     folder.mkdir(parents=True, exist_ok=True)
     (folder / original.name).write_text(notebooks.dumps(notebook), encoding="utf-8")
     return folder / original.name
+
+
+def scored_notebook(solved: int) -> str:
+    """Return lesson 00 with a cell that tells `stub_grading` how many exercises pass."""
+    notebook = notebooks.read(find_places().notebook_path("00"))
+    notebook.cells[-1].source += f"\n# solved: {solved}"
+    return notebooks.dumps(notebook)
+
+
+def stub_grading(monkeypatch: pytest.MonkeyPatch, sandbox: str = "") -> None:
+    """Grade each `scored_notebook` without a kernel or a region."""
+
+    def grade_batch(paths: Sequence[Path], _options: GradeOptions) -> BatchResult:
+        counts = [re.findall(r"# solved: (\d+)", path.read_text(encoding="utf-8"))[0] for path in paths]
+        return BatchResult(
+            results=tuple(make_results("00", int(count)) for count in counts), sandbox=sandbox, output=""
+        )
+
+    monkeypatch.setattr(batch, "grade_batch", grade_batch)
+    monkeypatch.setattr(batch, "sharing", lambda *_: batch.nullcontext(batch.NOTHING_SHARED))
 
 
 @dataclass

@@ -1,0 +1,54 @@
+"""Finds the owners of GitHub Classroom's repositories, which are named ASSIGNMENT-USER or ASSIGNMENT-TEAM.
+
+Both halves may have hyphens. `gh classroom clone student-repos` puts the repositories in ASSIGNMENT-submissions/,
+which gives the assignment's name. Elsewhere, it is the prefix that leaves most of the roster's user names.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+
+from aurora_lab.grader.submissions.roster import Roster, Submitter
+
+CLONE_FOLDER_SUFFIX = "-submissions"
+
+
+def identify_repository_owners(
+    paths: Sequence[Sequence[str]], roster: Roster | None
+) -> list[Submitter | None]:
+    """Return the owner for each path, which is a list of folders, or None if it isn't in such a repository."""
+    column = roster.find_column("github") if roster else None
+    users = {
+        user: Submitter(roster.display_name(row), roster.stable_id(row))
+        for row in (roster.person_rows() if roster else ())
+        if roster and (user := roster.cell(row, column).casefold())
+    }
+    folders = {folder for path in paths for folder in path}
+    prefixes = Counter(
+        prefix for folder in folders for prefix, rest in _splits(folder) if rest.casefold() in users
+    )
+
+    def find_owner(path: Sequence[str]) -> str:
+        for parent, folder in pairwise(path):
+            prefix = f"{parent.removesuffix(CLONE_FOLDER_SUFFIX)}-"
+            if parent.endswith(CLONE_FOLDER_SUFFIX) and folder.startswith(prefix):
+                return folder.removeprefix(prefix)
+        owners = [
+            folder if folder.casefold() in users else max(splits, key=lambda split: prefixes[split[0]])[1]
+            for folder in path
+            if (splits := [split for split in _splits(folder) if split[0] in prefixes])
+            or folder.casefold() in users
+        ]
+        # An outer folder, such as `lesson-00-late`, may have the prefix, too.
+        return next((owner for owner in owners if owner.casefold() in users), "".join(owners[-1:]))
+
+    return [
+        users.get(owner.casefold(), Submitter(owner)) if owner else None for owner in map(find_owner, paths)
+    ]
+
+
+def _splits(folder: str) -> Iterator[tuple[str, str]]:
+    if not folder.endswith(CLONE_FOLDER_SUFFIX):
+        yield from ((folder[:at], folder[at + 1 :]) for at, letter in enumerate(folder) if letter == "-")
