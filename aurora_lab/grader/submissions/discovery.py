@@ -109,7 +109,7 @@ class _Collector:
             self._root = path.absolute()
             # The arguments may be folders inside an export, as with `export/*`.
             if (metadata := path.parent / METADATA_FILE).is_file():
-                self._read_metadata(self._file(metadata, METADATA_FILE), partial(metadata.open, "rb"))
+                self._read_metadata(self._file(metadata, METADATA_FILE))
             if path.is_dir():
                 for file in self._walk(path):
                     self._collect_file(self._file(file, str(file.relative_to(path))))
@@ -126,11 +126,11 @@ class _Collector:
     def _file(self, path: Path, relative_path: str) -> SubmittedFile:
         return SubmittedFile(str(path), path, relative_path, self._root)
 
-    def _read_metadata(self, file: SubmittedFile, open_file: Callable[[], IO[bytes]]) -> None:
+    def _read_metadata(self, file: SubmittedFile, open_member: Callable[[], IO[bytes]] | None = None) -> None:
         if (folder := Path(file.name).parent) not in self._gradescope:
             self._gradescope[folder] = {}
             try:
-                with open_file() as stream:
+                with open_member() if open_member else file.path.open("rb") as stream:
                     self._gradescope[folder] = read_metadata(stream)
             except (OSError, ValueError, zlib.error) as error:
                 self._skip(file, f"this list of submitters cannot be read ({error}); export it again")
@@ -186,7 +186,7 @@ class _Collector:
         elif not path.is_file():
             self._skip(file, "it is not a regular file")
         elif path.name == METADATA_FILE:
-            self._read_metadata(file, partial(path.open, "rb"))
+            self._read_metadata(file)
         elif (kind := _detect_file_kind(path)) == ZIP:
             self._collect_zip(file, path, nested=False)
         elif kind:
