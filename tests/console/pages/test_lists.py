@@ -24,7 +24,7 @@ def test_default_group_is_cut_and_has_nothing_to_edit(console_client: ConsoleCli
 
 def test_events_are_filtered_by_source(console_client: ConsoleClient, fake_lab: FakeRdsRegion) -> None:
     fake_lab.create_cluster("shop", 2)
-    assert {row[1] for row in console_client.get("events?q=shop-2").rows("#events")} == {"shop-2"}
+    assert {row[1] for row in console_client.get("events?q=shop-1").rows("#events")} == {"shop-1"}
 
 
 def test_newest_events_come_first_and_older_rows_keep_their_ids() -> None:
