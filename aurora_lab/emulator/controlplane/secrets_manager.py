@@ -115,16 +115,18 @@ def _intercept_managed_secrets(region: RegionState, backend: Any) -> None:
         version_id = backend._from_client_request_token(params.get("client_request_token"))
         rules = params.get("rotation_rules") or secret.rotation_rules
         try:
-            rotator.set_schedule(secret, days_between_rotations(rules), rules)
+            days = days_between_rotations(rules)
         except ValueError as error:
             raise errors.InvalidParameterException(str(error)) from None
         moto_secret = backend.secrets.get(secret.name)
-        if not params.get("rotate_immediately", True):
-            return moto_secret.to_short_dict()
-        if not rotator.rotate(secret.cluster):
+        is_immediate = params.get("rotate_immediately", True)
+        if is_immediate and not rotator.rotate(secret.cluster):
             raise errors.InvalidRequestException(
                 f"DB cluster {secret.cluster} isn't available. Wait until it is, then rotate the secret."
             )
+        rotator.set_schedule(secret, days, rules)  # Only now, because a refused call must change nothing.
+        if not is_immediate:
+            return moto_secret.to_short_dict()
         # The version is added under this id once the cluster has the new password.
         moto_secret.pending_version_id = version_id
         return moto_secret.to_short_dict(version_id=version_id)

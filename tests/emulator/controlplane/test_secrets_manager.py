@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import json
 from pathlib import Path
+from typing import Any
 
 import pytest
+from botocore.exceptions import ClientError
 
 from aurora_lab.emulator.controlplane.secrets_manager import SecretNotFoundError, read_secret_credentials
 from support.fakes.served_region import start_served_region
+from support.waiting import eventually
 
 
 def test_secrets_and_their_versions_survive_region_restart(tmp_path: Path) -> None:
@@ -38,3 +41,23 @@ def test_secrets_and_their_versions_survive_region_restart(tmp_path: Path) -> No
         secrets.delete_secret(SecretId="shop", ForceDeleteWithoutRecovery=True)
         with pytest.raises(SecretNotFoundError):
             read_secret_credentials(after.region, "shop")
+
+
+def test_refused_rotation_keeps_the_schedule(tmp_path: Path) -> None:
+    with start_served_region(tmp_path) as served:
+        rds, secrets, shop = served.rds, served.boto_client("secretsmanager"), {"DBClusterIdentifier": "shop"}
+        served.region.create_cluster("shop")
+        rds.modify_db_cluster(**shop, ManageMasterUserPassword=True, ApplyImmediately=True)
+
+        def describe() -> Any:
+            return rds.describe_db_clusters(**shop)["DBClusters"][0]
+
+        eventually(
+            lambda: describe()["Status"] == "available" and "MasterUserSecret" in describe(),
+            "it has a secret",
+        )
+        secret = {"SecretId": describe()["MasterUserSecret"]["SecretArn"]}
+        rds.stop_db_cluster(**shop)
+        with pytest.raises(ClientError, match="isn't available"):
+            secrets.rotate_secret(**secret, RotationRules={"AutomaticallyAfterDays": 30})
+        assert secrets.describe_secret(**secret)["RotationRules"] == {"AutomaticallyAfterDays": 7}
