@@ -49,6 +49,8 @@ def grade_with_adjustments(graded_class: GradedClass, lines: str) -> tuple[list[
         ("late,,50%,half\nBo Lee,00.6,1,right too", ["3", "3", ""]),
         ("everybody,00.6,1,unclear", ["4", "6", ""]),
         ("everybody,00.6,1,unclear\nAnn Smith,00.6,0,no", ["3", "6", ""]),
+        ("Ann Smith,,100%,agreed\neverybody,00,50%,too easy", ["3", "2.5", ""]),
+        ("everybody,00,50%,too easy\neverybody,,100%,as usual", ["1.5", "2.5", ""]),
         ("Ann Smith,00,50%,with Bo\nAnn Smith,00.6,1,yes", ["2", "5", ""]),
         ("Ann Smith,00.5,1,a\nAnn Smith,00.5,0,b", ["3", "5", ""]),
         ("Ann Smith,0.5,1,as Excel has it", ["4", "5", ""]),

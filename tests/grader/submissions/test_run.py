@@ -21,6 +21,16 @@ def read_report(graded_class: GradedClass, name: str) -> str:
     return (graded_class.folder / "grades" / name).read_text(encoding="utf-8")
 
 
+@pytest.mark.parametrize(("points", "core", "extras"), [(0, 0, 0), (3, 3, 0), (8, 7, 1)])
+def test_maxima_of_core_and_extras_are_independent_of_the_points(
+    graded_class: GradedClass, points: int, core: int, extras: int
+) -> None:
+    graded_class.submit("ann/work.ipynb", points, "01")
+    graded_class.grade_with_roster("Name\nann\n")
+    (stored,) = json.loads(read_report(graded_class, "grades.json"))
+    assert (stored["core"], stored["extras"]) == ({"points": core, "of": 7}, {"points": extras, "of": 2})
+
+
 def test_reports_show_core_and_extra_points_separately(graded_class: GradedClass) -> None:
     graded_class.submit("ann/work.ipynb", 7, "01")
     gradebook, output = graded_class.grade_with_roster("Name\nann\n")
