@@ -35,7 +35,7 @@ def target() -> Iterator[TortureTarget]:
         yield shared_target
 
 
-@pytest.mark.slow
+@pytest.mark.slow(ci=True)
 @pytest.mark.timeout(300 + 15 * FAULTS)
 def test_random_faults_lose_no_acknowledged_write(target: TortureTarget) -> None:
     seed = int(os.environ.get("AURORA_LAB_SEED", random.randrange(1 << 30)))

@@ -14,6 +14,7 @@ from support.scripts.mutants import mutant_target_factory
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
 
+@pytest.mark.slow(ci=True)
 @pytest.mark.parametrize(
     ("engine", "expected"),
     [

@@ -62,7 +62,7 @@ class Workload:
             pass  # The region was killed. Only the steps acknowledged so far are checked.
 
 
-@pytest.mark.slow
+@pytest.mark.slow(ci=True)
 def test_region_killed_at_random_moments_keeps_acknowledged_resources() -> None:
     rng = seeded_random()
     with start_local_region() as region:

@@ -107,7 +107,7 @@ def caller(cluster: DataPlaneCluster) -> Iterator[KillableCaller]:
         yield killable_caller
 
 
-@pytest.mark.slow
+@pytest.mark.slow(ci=True)
 @on_each_runtime
 def test_every_operation_can_be_retried_after_caller_is_killed(
     cluster: DataPlaneCluster, caller: KillableCaller

@@ -113,7 +113,7 @@ def test_point_in_time_restore_has_rows_committed_until_target_time(
     assert restore_and_verify(embedded_cluster_factory, cluster, export_folder / "now", time.time()) == [3]
 
 
-@pytest.mark.slow
+@pytest.mark.slow(ci=True)
 def test_wal_archiving_continues_across_failover(
     cluster: DataPlaneCluster, embedded_cluster_factory: ClusterFactory, export_folder: Path
 ) -> None:
@@ -224,7 +224,7 @@ def test_storage_nodes_retain_segments_until_wal_archiving_has_copied_them(
     assert set(archive.segment_names()) >= finished
 
 
-@pytest.mark.slow
+@pytest.mark.slow(ci=True)
 def test_restore_from_corrupt_wal_fails_and_leaves_no_volume(
     cluster: DataPlaneCluster, embedded_cluster_factory: ClusterFactory, export_folder: Path
 ) -> None:

@@ -34,7 +34,9 @@ def read_sources() -> dict[str, str]:
     return {
         name: (ROOT / name).read_text(encoding="utf-8", errors="replace")
         for name in names
-        if Path(name).suffix not in (".md", ".so", ".json", ".xz") and ROOT / name != TABLE_FILE and (ROOT / name).is_file()
+        if Path(name).suffix not in (".md", ".so", ".json", ".xz")
+        and ROOT / name != TABLE_FILE
+        and (ROOT / name).is_file()
     }
 
 

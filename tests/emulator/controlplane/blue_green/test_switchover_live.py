@@ -372,7 +372,7 @@ def test_switchover_is_canceled_on_timeout_and_can_be_retried(region: LocalRegio
     delete_deployment(region, identifier)
 
 
-@pytest.mark.slow
+@pytest.mark.slow(ci=True)
 def test_region_killed_during_blue_green_switchover_loses_no_acknowledged_write() -> None:
     rng = seeded_random()
     with start_local_region() as region:

@@ -47,7 +47,7 @@ def test_point_in_time_restore_recovers_dropped_table(region: LocalRegion) -> No
     )
 
 
-@pytest.mark.slow
+@pytest.mark.slow(ci=True)
 def test_copied_and_final_snapshots_restore_after_cluster_is_deleted(region: LocalRegion) -> None:
     rds = region.rds
     name = region.create_cluster(instances=1, DatabaseName="shop", StorageEncrypted=True)

@@ -157,7 +157,7 @@ def test_failover_and_point_in_time_restore_work_after_major_upgrade(region: Loc
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.slow(ci=True)
 @on_each_runtime
 def test_minor_upgrade_updates_all_instances_without_losing_writes(region: LocalRegion) -> None:
     name = region.create_cluster(2, EngineVersion="17")

@@ -138,7 +138,7 @@ def has_replicated(region: LocalRegion, replica: str) -> bool:
         return False
 
 
-@pytest.mark.slow
+@pytest.mark.slow(ci=True)
 def test_killed_single_az_primary_restarts_in_place_without_data_loss(region: LocalRegion) -> None:
     name = create_rds_instance(region)
     server_port = instance_lab_status(region, name)["server_port"]

@@ -47,7 +47,7 @@ def test_snapshots_of_primary_and_replica_restore_their_rows(embedded_region: Lo
     assert _count_rows(region, name) == 10
 
 
-@pytest.mark.slow
+@pytest.mark.slow(ci=True)
 def test_point_in_time_restore_recovers_rows_from_before_and_after_failover(
     embedded_region: LocalRegion,
 ) -> None:

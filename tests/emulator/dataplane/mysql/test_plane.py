@@ -150,7 +150,7 @@ def _refuse_link(*_arguments: object, **_options: object) -> None:
     raise OSError(errno.EPERM, os.strerror(errno.EPERM))
 
 
-@pytest.mark.slow
+@pytest.mark.slow(ci=True)
 def test_backtrack_moves_volume_back_and_forward_within_backup_window(mysql_cluster: MySqlCluster) -> None:
     mysql_cluster.start(readers=1)
     moments = []
