@@ -17,8 +17,7 @@ _RESTORE = (
     'restored = lab.cluster("bikes-before")\nrestored.add_instance()\n'
 )
 _COPY_ALL = (
-    # In this order, a duplicate key comes before the deleted rows, however few reports there are.
-    'for row in restored.query("select * from report order by bike desc"):\n'
+    'for row in restored.query("select * from report"):\n'
     '    bikes.query("insert into report values (%s, %s, %s, %s, %s)", *row)\n'
 )
 _START_OVER = 'lab.cluster("bikes-before").delete()\nfleet.delete_by_mistake(report)\n'

@@ -30,6 +30,8 @@ DUPLICATE_PERIOD, DUPLICATE_OFFSET = 10, 3
 """In every ten reports, the one at this offset is sent twice."""
 RECOVERY_SECONDS = 10.0
 """Stall timeout for a failover, and for a client that pauses between attempts to reach the new writer."""
+MIN_REPORTS_BEFORE_MISTAKE = 16
+"""Two of each of the eight bikes, so that the `delete` spares some, however slow the machine is."""
 MARKERS = ("o", "x", "^", "s")
 TABLES_SQL = (
     """create table if not exists report (
@@ -86,6 +88,7 @@ class BikeRentalScenario(Scenario):
         """Send reports, run a wrong `delete`, and send 40 more. The table `diary` records the time of the `delete`."""
         with self._sending_reports(report):
             time.sleep(1.5)
+            poll_while_pending(self._too_few_reports_reason, RECOVERY_SECONDS)
         time.sleep(1.2)  # so that a restore to one second before the `delete` has every report
         delete = MISTAKEN_DELETE_SQL.format(vehicle=self._vehicle)
         ((last,),) = self._rows(RECORD_MISTAKE_SQL.format(vehicle=self._vehicle), delete)
@@ -160,6 +163,10 @@ class BikeRentalScenario(Scenario):
             lambda: "No failover yet." if self.cluster.writer() == writer else "", RECOVERY_SECONDS
         )
         time.sleep(0.5)
+
+    def _too_few_reports_reason(self) -> str:
+        ((count,),) = self._rows("select count(*) from report")
+        return "" if count >= MIN_REPORTS_BEFORE_MISTAKE else f"Only {count} reports have arrived."
 
     def _pending_report_reason(self) -> str:
         ((has_arrived,),) = self._rows("select count(distinct taken_by) > 1 from report")
