@@ -13,10 +13,7 @@ from aurora_lab.course.real_aws.api import RealAws
 
 def render() -> Iterator[str]:
     yield "# Old names"
-    yield (
-        "Notebooks of earlier releases use these names, and they keep working. [The `lab` API](lab.md) describes the "
-        "current ones."
-    )
+    yield "These names keep working as aliases. [The `lab` API](lab.md) describes the current ones."
     rows = (f"| `{old}` | `{new}` |" for old, new in sorted(_find_names()))
     yield "\n".join(["| old name | current name |", "|---|---|", *rows])
 
