@@ -111,7 +111,7 @@ def test_solution_fallback_deletes_answer_variables_not_needed_later() -> None:
     """The check of 10.5 also reads `receipts`, which stays, because a given cell sets it."""
     for number, hidden_names in {
         "10.6": ["visits", "lost"],
-        "11.4": ["happy", "trial"],
+        "11.4": ["trial", "happy"],
         "16.4": ["cause_1", "cause_2", "cause_3"],
     }.items():
         lesson = load_lesson(PLACES.checks_path(number[:2]))
