@@ -133,6 +133,8 @@ class FakePlane:
         """Do nothing, because no step of a fake takes long."""
 
     def export_image(self, target: Path, _until: float | None = None) -> None:
+        if not self.volume:
+            raise ClusterError("There is no volume.")
         # A cluster whose instances are deleted still has its volume, from which a final snapshot is taken.
         if self.writer is not None and not self.is_running(self.writer):
             raise NotReachableError("The writer does not run.")
