@@ -6,6 +6,7 @@ import json
 import os
 import re
 import shlex
+import signal
 import socket
 import sys
 from pathlib import Path
@@ -120,7 +121,8 @@ def test_compose_command_serves_lessons_and_exits_cleanly_on_stop(container_skip
         assert url.startswith(f"http://127.0.0.1:{port}/lab/tree/Home.md")
         assert "us-west-2" in run_in_kernel(lab, "!aurora-lab status")
         container.stop(timeout=60)
-        assert container.wait()["StatusCode"] == 0, container.logs().decode()
+        # Like every command, it reports the signal. An engine that had to kill it would report SIGKILL.
+        assert container.wait()["StatusCode"] == 128 + signal.SIGTERM, container.logs().decode()
     finally:
         container.remove(force=True)
         client.close()
