@@ -130,17 +130,20 @@ def test_folder_without_git_has_no_changes(tmp_path: Path) -> None:
     assert changed_files(tmp_path) == [set(), set(), set()]
 
 
+@pytest.mark.slow(ci=True)
 def test_unchanged_code_gets_only_quick_tests_and_in_ci_the_guarantees(clone: Path) -> None:
     assert selected(clone) == {"quick"}
     assert selected(clone, "--ci") == {"quick", "guarantee"}
 
 
+@pytest.mark.slow(ci=True)
 def test_change_adds_the_nearest_slow_tests_that_fit_the_budget(clone: Path) -> None:
     commit(clone, MODULE)
     assert selected(clone) == {"quick", "own", "neighbor"}
     assert selected(clone, "--ci") == {"quick", "guarantee", "own", "neighbor", "long_neighbor"}
 
 
+@pytest.mark.slow(ci=True)
 def test_last_lines_say_what_workers_left_out(clone: Path) -> None:
     commit(clone, MODULE)
     assert (
@@ -153,6 +156,7 @@ def test_named_file_runs_with_its_slow_tests(clone: Path) -> None:
     assert selected(clone, "tests/console/test_app.py") == {"other", "guarantee"}
 
 
+@pytest.mark.slow(ci=True)
 def test_shards_together_have_every_test_once_and_balance_durations(clone: Path) -> None:
     shards = [selected(clone, "--all", f"--shard={number}/2") for number in (1, 2)]
     assert shards == [{"own"}, {"quick", "neighbor", "long_neighbor", "other", "guarantee"}]

@@ -11,6 +11,7 @@ from aurora_lab.grader.fresh_region import GRADING_SCALE, fresh_region
 from aurora_lab.testing.cluster import create_cluster
 
 
+@pytest.mark.slow(ci=True)
 def test_grading_region_rejects_create_extension_postgis() -> None:
     if rdsutils.find_compiled_library(rdsutils.MAJORS[0]) is None:
         pytest.skip("there is no rdsutils for this system")

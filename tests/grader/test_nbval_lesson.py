@@ -101,6 +101,7 @@ def test_shift_notebook_is_rejected_with_grade_command_hint(tmp_path: Path) -> N
     assert "Use: aurora-lab grade " in output
 
 
+@pytest.mark.slow(ci=True)
 @pytest.mark.parametrize(
     ("path", "command"),
     [(SOLVED, f"pytest --nbval-lax {SOLVED}"), (PLACES.checks_path("05"), "aurora-lab points 05")],

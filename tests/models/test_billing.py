@@ -262,6 +262,7 @@ def test_format_money_rounds_half_up_to_cents(amount: str, text: str) -> None:
     assert format_money(Fraction(amount)) == text
 
 
+@pytest.mark.slow(ci=True)
 @settings(deadline=None)  # parallel tests compete for the CPU
 @given(GLOBAL_USAGES, st.lists(HOURS, min_size=3, max_size=3).map(sorted))
 def test_bill_equals_sum_of_bills_of_its_subperiods(usage: ClusterUsage, hours: list[Fraction]) -> None:
@@ -311,6 +312,7 @@ def test_longer_period_never_lowers_bill(usage: ClusterUsage, end: Fraction, ext
     assert bill(BOOK, usage, 0, end + extra).total >= bill(BOOK, usage, 0, end).total
 
 
+@pytest.mark.slow(ci=True)
 @settings(deadline=None)
 @given(CLUSTER_USAGES, HOURS)
 def test_empty_period_or_empty_cluster_costs_zero(usage: ClusterUsage, hour: Fraction) -> None:

@@ -6,6 +6,8 @@ import re
 from pathlib import Path
 from xml.etree import ElementTree
 
+import pytest
+
 from aurora_lab.cli.authoring import animation
 from aurora_lab.course.places import find_places
 
@@ -19,6 +21,7 @@ def frame_texts(svg: str) -> list[str]:
     return [" ".join(filter(None, (text.strip() for text in frame.itertext()))) for frame in frames]
 
 
+@pytest.mark.slow(ci=True)
 def test_animation_shows_writer_change_and_ends_with_card() -> None:
     first, *_, last = frame_texts(animation.render_animation(PLACES))
     writer = re.search(r"cluster endpoint → (\S+)", first)

@@ -47,6 +47,7 @@ def test_random_faults_lose_no_acknowledged_write(target: TortureTarget) -> None
     assert report.restores[1:2] == ["from a snapshot"]
 
 
+@pytest.mark.slow(ci=True)
 def test_apply_fault_returns_false_for_already_killed_node_or_instance(target: TortureTarget) -> None:
     for kind, name in ("storage-node", "a1"), ("instance", target.writer_and_readers()[0]):
         assert target.apply_fault(kind, name, "kill")

@@ -5,6 +5,8 @@ from __future__ import annotations
 import json
 import sys
 
+import pytest
+
 from support.commands import run_command
 
 SETUP_CELL = """
@@ -71,6 +73,7 @@ def test_missing_resource_gets_advice_only_if_its_deletion_has_run_before() -> N
     assert "has run before" in second
 
 
+@pytest.mark.slow(ci=True)
 def test_failed_shell_cell_shows_its_own_error_without_traceback() -> None:
     _, failed, python, other = run_cells(
         "from aurora_lab.course.display.error_advice import shorten_script_tracebacks\nshorten_script_tracebacks()",
@@ -87,6 +90,7 @@ def test_failed_shell_cell_shows_its_own_error_without_traceback() -> None:
     assert "Traceback" in other
 
 
+@pytest.mark.slow(ci=True)
 def test_psycopg_and_parameter_errors_show_no_library_frames() -> None:
     database, parameter, python_error = run_cells(
         "psycopg.connect('host=127.0.0.1 port=1 connect_timeout=2')",

@@ -35,6 +35,7 @@ def test_outage_test_delays_second_fault_until_new_writer_has_report(
     assert steps == ["az", "az", *[False] * polls_without_report, True, "instance"]
 
 
+@pytest.mark.slow(ci=True)
 @pytest.mark.parametrize(("name", "column"), [("bikes", "bike"), ("canoes", "canoe"), ("test-1", "bike")])
 def test_column_is_named_as_in_learners_variant(
     monkeypatch: pytest.MonkeyPatch, name: str, column: str

@@ -95,6 +95,7 @@ def test_sales_resume_after_unfixed_incident_ends(shop: Shop) -> None:
         eventually(shop.is_selling, "all sellers are making sales again", TIMEOUT_SECONDS)
 
 
+@pytest.mark.slow(ci=True)
 def test_killed_session_and_blocking_index_build_are_collateral_damage(shop: Shop) -> None:
     now = [time.monotonic()]
     noticed = "every seller has made a sale since the previous incident ended"

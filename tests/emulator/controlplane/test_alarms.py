@@ -63,6 +63,7 @@ def test_custom_metric_alarm_notifies_on_alarm_and_on_ok(served_region: ServedRe
     assert put_data_and_receive({"Value": 3})["NewStateValue"] == "OK"
 
 
+@pytest.mark.slow(ci=True)
 def test_rds_metric_alarm_notifies_and_auto_scaling_adds_reader(served_region: ServedRegion) -> None:
     region, name = served_region.region, served_region.region.create_cluster("shop")
     topic, queue = served_region.create_subscribed_topic("crowded")
@@ -109,6 +110,7 @@ def test_set_alarm_state_notifies_unless_actions_are_disabled(served_region: Ser
     assert json.loads(notification["Message"])["NewStateReason"] == "heard"
 
 
+@pytest.mark.slow(ci=True)
 def test_alarms_keep_state_and_tags_after_region_restart(tmp_path: Path) -> None:
     with start_served_region(tmp_path) as before:
         topic, _ = before.create_subscribed_topic("kept")

@@ -7,6 +7,8 @@ import json
 import sys
 from pathlib import Path
 
+import pytest
+
 from aurora_lab.common.home import Home
 from aurora_lab.emulator.runtime.package_cache import cache_folder
 from support.commands import run_command
@@ -58,6 +60,7 @@ def count_statements(file: str) -> int:
     )
 
 
+@pytest.mark.slow(ci=True)
 def test_startup_defers_heavy_imports_and_stays_within_code_limit(server_folder: Path) -> None:
     home = Home(server_folder / "home")
     modules_at_startup(home)  # the first start may have to create a template

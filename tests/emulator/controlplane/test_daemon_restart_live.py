@@ -116,6 +116,7 @@ def delete_cluster_if_exists(region: LocalRegion, name: str) -> None:
     )
 
 
+@pytest.mark.slow(ci=True)
 def test_restarted_region_adopts_running_servers() -> None:
     with start_local_region() as region:
         name = region.create_cluster(instances=2)

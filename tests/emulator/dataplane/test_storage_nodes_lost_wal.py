@@ -46,6 +46,7 @@ def assert_healthy(cluster: DataPlaneCluster) -> None:
     assert not cluster.plane.backup.archive.has_gap()
 
 
+@pytest.mark.slow(ci=True)
 def test_nodes_are_rebuilt_when_wal_they_need_is_gone(
     cluster: DataPlaneCluster, embedded_cluster_factory: ClusterFactory, export_folder: Path
 ) -> None:
@@ -67,6 +68,7 @@ def test_nodes_are_rebuilt_when_wal_they_need_is_gone(
         assert other.query_value(other.one, "SELECT count(*) FROM late") == 3 * ROWS + 1
 
 
+@pytest.mark.slow(ci=True)
 def test_failed_upgrade_keeps_wal_that_lagging_nodes_need(
     cluster: DataPlaneCluster, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -84,6 +86,7 @@ def test_failed_upgrade_keeps_wal_that_lagging_nodes_need(
     assert not [record for record in caplog.records if "was rebuilt from the WAL" in record.message]
 
 
+@pytest.mark.slow(ci=True)
 def test_base_backup_with_other_system_identifier_counts_as_gap_and_is_replaced(
     cluster: DataPlaneCluster,
 ) -> None:

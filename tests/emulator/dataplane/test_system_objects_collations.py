@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from support.live.cluster import DATABASE, DataPlaneCluster, shared_on_each_runtime, wait_until
 
 COMPRESSION_SQL = "SELECT DISTINCT pg_column_compression(x) FROM long"
@@ -39,6 +41,7 @@ def index_filenodes(cluster: DataPlaneCluster) -> dict[str, int]:
     }
 
 
+@pytest.mark.slow(ci=True)
 def test_changed_icu_version_rebuilds_only_icu_indexes_once(cluster: DataPlaneCluster) -> None:
     cluster.start()
     cluster.query(cluster.one, 'CREATE TABLE person (id int, name text COLLATE "de-x-icu" PRIMARY KEY)')

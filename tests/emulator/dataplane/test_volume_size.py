@@ -7,9 +7,12 @@ import os
 import struct
 from pathlib import Path
 
+import pytest
+
 from aurora_lab.emulator.dataplane.volume_size import PAGE_BYTES, PageCounter, fingerprint_volume
 
 
+@pytest.mark.slow(ci=True)
 def test_clone_counts_only_pages_changed_since_fork_lsn(tmp_path: Path) -> None:
     def pages(*lsns: int) -> bytes:
         return b"".join(struct.pack("=II", 0, position).ljust(PAGE_BYTES, b"x") for position in lsns)

@@ -57,6 +57,7 @@ def restore_and_verify(
         return rows
 
 
+@pytest.mark.slow(ci=True)
 def test_restore_succeeds_when_shutdown_checkpoint_spans_two_segments(
     cluster: DataPlaneCluster,
     embedded_cluster_factory: ClusterFactory,
@@ -336,6 +337,7 @@ def test_large_volume_rolls_its_single_base_backup_forward(
     )
 
 
+@pytest.mark.slow(ci=True)
 def test_large_base_backup_before_wal_gap_is_deleted_before_new_one_is_taken(
     cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -358,6 +360,7 @@ def test_large_base_backup_before_wal_gap_is_deleted_before_new_one_is_taken(
     assert not archive.has_gap()
 
 
+@pytest.mark.slow(ci=True)
 def test_large_rds_instance_defers_new_base_backup_until_bulk_load_ends(
     cluster: DataPlaneCluster,
     embedded_cluster_factory: ClusterFactory,
@@ -405,6 +408,7 @@ def test_large_rds_instance_defers_new_base_backup_until_bulk_load_ends(
     assert restored_rows(embedded_cluster_factory, cluster, export_folder) == [*[1] * 12, 2]
 
 
+@pytest.mark.slow(ci=True)
 @pytest.mark.parametrize("has_reflinks", [False, True])
 def test_idle_volume_gets_new_base_backup_so_restore_replays_little_wal(
     cluster: DataPlaneCluster,

@@ -185,6 +185,7 @@ def test_reconnecting_program_passes_failover_and_cut(tmp_path: Path) -> None:
     assert outcomes["failover"]["gap"] < outcomes["failover"]["away"] + 5
 
 
+@pytest.mark.slow(ci=True)
 def test_program_that_exits_on_failover_fails_drill_and_junit_report(tmp_path: Path) -> None:
     junit = tmp_path / "drill.xml"
     code, output, errors = run_drill(tmp_path, NEVER_RECONNECTS, "--only", "failover", "--junit", str(junit))

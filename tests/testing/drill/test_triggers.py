@@ -274,6 +274,7 @@ def test_write_to_attached_partition_is_recorded_once_for_parent_table(
     ]
 
 
+@pytest.mark.slow(ci=True)
 def test_recorder_changes_neither_query_results_nor_pg_dump(
     shared_cluster: ProgramCluster, cluster: ProgramCluster
 ) -> None:
@@ -326,6 +327,7 @@ def test_recorder_counts_statements_and_drops_extension_on_stop(shared_cluster: 
     )
 
 
+@pytest.mark.slow(ci=True)
 def test_recorder_detects_lost_rows_without_superuser(shared_cluster: ProgramCluster) -> None:
     """On AWS, the drill only has the program's login."""
     with fresh_database(shared_cluster, ClusterWithoutSuperuser) as cluster, cluster.connect() as program:
@@ -434,6 +436,7 @@ class WithoutEventTriggers(ClusterWithoutSuperuser):
         return super().execute_as_admin(instance, sql, *values)
 
 
+@pytest.mark.slow(ci=True)
 def test_heartbeat_finds_new_tables_without_event_triggers(shared_cluster: ProgramCluster) -> None:
     with fresh_database(shared_cluster, WithoutEventTriggers) as cluster, cluster.connect() as session:
         triggers.install_recorder(cluster)

@@ -18,6 +18,7 @@ def _reader_resource_id(region: FakeRegion, name: str) -> str:
     return str(instance["DbiResourceId"])
 
 
+@pytest.mark.slow(ci=True)
 def test_reader_failing_health_check_leaves_endpoints_until_repaired(
     fake_region: FakeRegion, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -5,6 +5,8 @@ from __future__ import annotations
 import json
 from typing import Any
 
+import pytest
+
 from support.live.region import MASTER_USERNAME, PASSWORD, LocalRegion, expect_aws_error
 
 COLUMNS = {
@@ -35,6 +37,7 @@ UNSUPPORTED_TYPES = {
 }
 
 
+@pytest.mark.slow(ci=True)
 def test_column_metadata_matches_aws_and_unsupported_types_are_rejected(
     fast_clock_region: LocalRegion,
 ) -> None:

@@ -286,6 +286,7 @@ def test_transaction_is_limited_to_3000_rows_and_one_ddl_statement(cluster: Dsql
     assert cluster.query("SELECT to_regclass('t1')") == [(None,)]
 
 
+@pytest.mark.slow(ci=True)
 def test_transaction_older_than_five_minutes_is_aborted(fast_clock_region: LocalRegion) -> None:
     cluster = DsqlCluster(fast_clock_region)
     cluster.query(*ACCOUNTS_SQL)
@@ -346,6 +347,7 @@ def test_sigv4_verification_accepts_token_parameters_in_any_order(cluster: DsqlC
         assert cluster.query("SELECT 1", password=token) == [(1,)]
 
 
+@pytest.mark.slow(ci=True)
 def test_aws_cli_psql_and_psql_command_work_with_dsql_cluster(cluster: DsqlCluster) -> None:
     environment = cluster.region.environment()
 
@@ -366,6 +368,7 @@ def test_aws_cli_psql_and_psql_command_work_with_dsql_cluster(cluster: DsqlClust
     assert "balance|integer" in run(*lab_psql, "\\d account")
 
 
+@pytest.mark.slow(ci=True)
 def test_api_creates_idempotently_tags_and_honors_deletion_protection(region: LocalRegion) -> None:
     delete_dsql_clusters(region)
     api = region.boto_client("dsql")
@@ -409,6 +412,7 @@ def test_region_view_reports_transaction_outcomes_and_queries_cluster(cluster: D
         view.query_dsql(cluster.identifier, "SELECT nothing")
 
 
+@pytest.mark.slow(ci=True)
 def test_killed_region_keeps_commits_and_discards_open_transaction(cluster: DsqlCluster) -> None:
     region = cluster.region
     cluster.query("UPDATE account SET balance = 42 WHERE id = 1")

@@ -23,6 +23,7 @@ def lab() -> Iterator[LocalRegion]:
         yield region
 
 
+@pytest.mark.slow(ci=True)
 def test_secondary_replicates_reports_lag_and_rejects_writes(lab: LocalRegion) -> None:
     database = GlobalDatabase(lab)
     database.add_secondary(instance=False)

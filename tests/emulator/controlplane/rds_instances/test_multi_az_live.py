@@ -31,6 +31,7 @@ from support.live.write_checker import WriteChecker
 STARTED, COMPLETED = "Multi-AZ instance failover started.", "Multi-AZ instance failover completed."
 
 
+@pytest.mark.slow(ci=True)
 @on_each_runtime
 def test_standby_is_synchronous_in_other_az_and_has_no_endpoint(region: LocalRegion) -> None:
     name = create_rds_instance(region, MultiAZ=True)
@@ -55,6 +56,7 @@ def known_endpoints(region: LocalRegion) -> list[str]:
     return [word.strip(" ,.;\n") for word in refusal.split() if ".rds.amazonaws.com" in word]
 
 
+@pytest.mark.slow(ci=True)
 def test_commit_waits_for_standby_but_not_for_read_replica(region: LocalRegion) -> None:
     name = create_rds_instance(region, MultiAZ=True)
     replica = create_read_replica(region, name)
@@ -104,6 +106,7 @@ def test_forced_failover_keeps_endpoint_and_swaps_primary_and_standby(region: Lo
     assert admin_query(region, name, "SELECT count(*) FROM kept", standby=True) == [[2]]
 
 
+@pytest.mark.slow(ci=True)
 @on_each_runtime
 def test_killed_primary_fails_over_without_data_loss_and_replica_follows(region: LocalRegion) -> None:
     name = create_rds_instance(region, MultiAZ=True)

@@ -51,6 +51,7 @@ def test_master_user_can_create_trigger(shared_mysql_cluster: MySqlCluster) -> N
     assert shared_mysql_cluster.query_value(shared_mysql_cluster.one, "SELECT i FROM watched") == 2
 
 
+@pytest.mark.slow(ci=True)
 def test_replica_promotion_under_load_loses_no_acknowledged_commit(mysql_cluster: MySqlCluster) -> None:
     mysql_cluster.start(readers=1)
     acknowledged, stop = 0, threading.Event()
@@ -107,6 +108,7 @@ def test_interrupted_replica_promotion_is_completed_by_new_plane(
     )
 
 
+@pytest.mark.slow(ci=True)
 def test_removing_last_instance_keeps_data_for_next_writer(mysql_cluster: MySqlCluster) -> None:
     mysql_cluster.start()
     mysql_cluster.query(mysql_cluster.one, INSERT_SQL)
@@ -466,6 +468,7 @@ def test_writer_keeps_binlog_files_for_retention_hours(mysql_cluster: MySqlClust
     assert prune_and_list() == [3]
 
 
+@pytest.mark.slow(ci=True)
 def test_named_time_zones_work_in_convert_tz_and_as_parameter(mysql_cluster: MySqlCluster) -> None:
     mysql_cluster.start()
     convert_sql = "SELECT CONVERT_TZ('2026-07-01 12:00:00', 'UTC', 'US/Eastern')"
