@@ -23,9 +23,9 @@ TEST_FILES = {
     "console/test_app.py": {"other": "slow", "guarantee": "slow(ci=True)"},
 }
 DURATIONS = {
-    "tests/emulator/dataplane/test_wal_archive.py::test_own": 400,
-    "tests/emulator/dataplane/test_readers.py::test_neighbor": 50,
-    "tests/emulator/dataplane/test_readers.py::test_long_neighbor": 100,
+    "tests/emulator/dataplane/test_wal_archive.py::test_own": 200,
+    "tests/emulator/dataplane/test_readers.py::test_neighbor": 30,
+    "tests/emulator/dataplane/test_readers.py::test_long_neighbor": 50,
 }
 """The three together exceed the budget of a local run."""
 

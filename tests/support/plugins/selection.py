@@ -20,7 +20,7 @@ from support.plugins.proximity import Subject, distance, imported_modules, lesso
 
 WORKERS = 4
 """As on the two processors on which the durations are recorded."""
-LOCAL_BUDGET_SECONDS = 2 * 60 * WORKERS
+LOCAL_BUDGET_SECONDS = 60 * WORKERS
 CI_BUDGET_SECONDS = 8 * 60 * WORKERS
 
 UNCHANGED = "slow tests of unchanged code"
