@@ -101,5 +101,7 @@ def test_workflow_commands_write_summary_and_skip_symlinks(tmp_path: Path) -> No
         result = run_command(["bash", "-e", "-c", command], cwd=folder, env=environment, timeout=120)
         assert result.returncode == (name == "Grade"), result.stderr
         assert name != "Grade" or "05_link.ipynb: it is a link" in result.stderr
-    assert "a learner/05_hands_on_psql.ipynb | not graded |" in (tmp_path / "summary").read_text()
-    assert "05_link" not in (tmp_path / "summary").read_text()
+    summary = (tmp_path / "summary").read_text()
+    assert "| a learner |  | not graded |" in summary
+    assert "05_link.ipynb" in summary.partition("## Left out")[2]
+    assert "root:" not in summary

@@ -59,7 +59,7 @@ def test_delete_needs_its_words_and_an_empty_cluster_and_takes_a_final_snapshot(
     )
     console_client.act("delete?instance=shop-1", CONFIRMED)
     console_client.act("delete?cluster=shop", CONFIRMED)
-    assert fake_lab.describe_cluster("shop")["Status"] == "deleting"
+    eventually(lambda: not fake_lab.rds("DescribeDBClusters")["DBClusters"], "the cluster is deleted")
     assert console_client.get("snapshots").rows("#manual-snapshots")[0][0] == "shop-final-snapshot"
 
 
