@@ -120,7 +120,10 @@ class LessonPage {
       }
       if (role === "prediction") this.#addOptions(cell, cells.slice(0, index).findLast(isMarkdown));
       for (const code of cell.node.querySelectorAll(".jp-OutputArea-output.jp-RenderedHTML code")) {
-        this.#addButton(cell, code);
+        this.#addCallButton(cell, code);
+      }
+      for (const slot of cell.node.querySelectorAll(".jp-OutputArea-output .aurora-lab-rerun:empty")) {
+        slot.append(createButton(cell, slot.title, "Runs this cell again", () => this.#run(cell)));
       }
     });
     if (!this.#references) return;
@@ -164,33 +167,25 @@ class LessonPage {
   }
 
   async #predict(cell, letter) {
-    const { content, sessionContext } = this.#panel;
     cell.model.sharedModel.setSource(sourceOf(cell).replace(CHOICE, `$1"${letter}"`));
+    await this.#run(cell);
+  }
+
+  async #run(cell) {
+    const { content, sessionContext } = this.#panel;
     content.deselectAll();
     content.activeCellIndex = content.widgets.indexOf(cell);
     await sessionContext.ready;
     await this.#actions.runCells(content, [cell], sessionContext);
   }
 
-  #addButton(cell, code) {
+  #addCallButton(cell, code) {
     if (this.#linked.has(code)) return;
     this.#linked.add(code);
     const call = code.textContent;
     const label = ACTIONS.find(([pattern]) => pattern.test(call))?.[1];
     if (!label) return;
-    const button = create("button", { className: "aurora-lab-button", textContent: label, title: call });
-    onActivate(button, async () => {
-      button.disabled = true;
-      try {
-        await this.#runBelow(cell, call);
-      } catch (error) {
-        cell.model?.outputs.add({ output_type: "stream", name: "stderr", text: `${error.message}\n` });
-      } finally {
-        button.disabled = false;
-      }
-    });
-    code.parentElement.append(create("div", { className: "aurora-lab-actions" }));
-    code.parentElement.lastChild.append(button);
+    code.parentElement.append(createButton(cell, label, call, () => this.#runBelow(cell, call)));
   }
 
   // Runs a call of `lab`, and adds what it shows to a cell's outputs.
@@ -293,6 +288,24 @@ function onActivate(element, action) {
     event.stopPropagation();
     element.click();
   });
+}
+
+// A button on a card of `cell`, in a row of its own. If its action fails, the cell shows why.
+function createButton(cell, label, title, action) {
+  const button = create("button", { className: "aurora-lab-button", textContent: label, title });
+  onActivate(button, async () => {
+    button.disabled = true;
+    try {
+      await action();
+    } catch (error) {
+      cell.model?.outputs.add({ output_type: "stream", name: "stderr", text: `${error.message}\n` });
+    } finally {
+      button.disabled = false;
+    }
+  });
+  const row = create("div", { className: "aurora-lab-actions" });
+  row.append(button);
+  return row;
 }
 
 // A link that shows a card next to itself. The server has escaped all text in the card.

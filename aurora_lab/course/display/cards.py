@@ -36,6 +36,8 @@ class Card:
     """Details that a notebook collapses, with the first row's text as the summary. A terminal shows them all."""
     passed: bool = False
     """Whether the card reports a check that passed."""
+    rerun_button: str = ""
+    """The label of a button that runs the card's cell again. Only the lab's JupyterLab shows it."""
 
     def __repr__(self) -> str:
         symbol = self.status.value[0]
@@ -70,6 +72,9 @@ class Card:
                 '<details style="margin-top: 4px"><summary style="cursor: pointer; opacity: 0.65">'
                 f"{_inline_html(summary)}</summary>{''.join(_html_row(*row) for row in details)}</details>"
             )
+        if self.rerun_button:
+            # Empty, so other front ends show nothing. course_plugins.js puts the button into it.
+            body += f'<div class="aurora-lab-rerun" title="{html.escape(self.rerun_button)}"></div>'
         class_attribute = MATHJAX_IGNORE if "$" in body else ""
         return (
             f'<div{class_attribute} style="border-left: 5px solid {color}; padding: 6px 14px; margin: 4px 0; '

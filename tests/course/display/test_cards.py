@@ -18,3 +18,11 @@ def test_card_escapes_html_and_has_plain_text_form() -> None:
 def test_card_html_disables_mathjax() -> None:
     card = Card(Status.FAIL, "Title", (("Seen", "$0.225 instead of $0.10"),))
     assert 'class="mathjax_ignore tex2jax_ignore"' in card._repr_html_()
+
+
+def test_rerun_button_is_only_in_the_html_and_its_label_stays_text():
+    plain = Card(Status.INFO, "Not run")
+    card = Card(Status.INFO, "Not run", rerun_button='Go "back" <b>')
+    assert '<div class="aurora-lab-rerun" title="Go &quot;back&quot; &lt;b&gt;"></div>' in card._repr_html_()
+    assert "aurora-lab-rerun" not in plain._repr_html_()
+    assert repr(card) == repr(plain)
