@@ -5,7 +5,7 @@
 #   aurora_lab:
 #     lesson: "00"
 #     title: Start here
-#     minutes: 30
+#     minutes: 45
 #     objectives:
 #       - run cells, make predictions, and use checks and hints
 #       - say what a cluster, an instance and an endpoint are
@@ -94,8 +94,10 @@ version = response["DBEngineVersions"][0]["EngineVersion"]
 lab.check("00.1")
 
 # %% [markdown]
-# If a check fails, it tells you what it saw and what it expected, and offers a hint. Try as often as you like.
-#
+# If a check fails, it tells you what it saw and what it expected, and offers a hint. Just correct your answer, and run
+# its cell again: the lab first undoes what the cell's last run did. Try as often as you like.
+
+# %% [markdown]
 # ## 2 · Create a cluster
 #
 # An Aurora database is called a **cluster**. A colleague's script is meant to create one named `first`. It sets the
@@ -144,8 +146,8 @@ lab.check("00.2")
 # A cluster has a **cluster volume**, which stores the data, and **instances**: database servers that run your SQL
 # [1.1]. The API creates a cluster without any instances [1.26].
 #
-# The references in square brackets are citations. Click one to see where the statement comes from. If it shows a
-# number, pass that to `lab.fact`, as in `lab.fact("1.26")`. Click a word with a dotted underline to see its definition.
+# Click a citation, such as [1.1], to see its source, or a word with a dotted underline to see its definition. Outside
+# JupyterLab, use `lab.fact("1.1")`.
 #
 # You connect to an **endpoint**, which is a host name. `lab.query(host, sql)` connects, runs the SQL, and disconnects.
 #
@@ -321,10 +323,7 @@ lab.check("00.6")
 lab.progress()
 
 # %% [markdown]
-# ## Grading and troubleshooting
-#
-# A grader runs your notebook from the top, in an empty lab. So if you put `#` in front of a line to skip it, remove the
-# `#` afterward. To preview your score, click **Points** in the toolbar.
+# ## If something goes wrong
 #
 # | problem | what to do |
 # |---|---|
@@ -332,6 +331,7 @@ lab.progress()
 # | The kernel restarted, and variables are "not defined" | Run `from aurora_lab import lab`, and then `lab.resume()` |
 # | You closed everything | Start the lab again. Your clusters and notebooks are still there |
 # | You want to start this lesson over | Open a terminal (File > New > Terminal), and run `aurora-lab reset 00` |
+# | You aren't sure that your answers count | Click **Points** in the toolbar |
 # | Nothing works | Run `aurora-lab doctor` in a terminal |
 
 # %% [markdown]
@@ -383,5 +383,5 @@ lab.progress()
 # %% [markdown]
 # ## One more question
 #
-# You deleted the instance first, and then the cluster. Where were your notes in between? In lesson 01, you'll delete
-# the only instance of a busy shop, and find out.
+# You deleted the instance first, and then the cluster. Where were your notes in between? Find out next, in
+# [lesson 01](01_what_aurora_is.ipynb), where you'll delete the only instance of a busy shop.

@@ -8,10 +8,9 @@ from ..common import require_cluster
 CLUSTER = "first"
 INSTANCE = "first-1"
 LOGIN = Login("me", "first-steps-1", "postgres")
-CHANGE_PASSWORD_ADVICE = (
-    "The notebook logs in with that password. To set it, run "
-    f'`rds.modify_db_cluster(DBClusterIdentifier="{CLUSTER}", MasterUserPassword="{LOGIN.password}", '
-    "ApplyImmediately=True)`."
+PASSWORD_ADVICE = (
+    f'The notebook logs in with that password. Use `MasterUserPassword="{LOGIN.password}"` in 00.2, and run that cell '
+    "again."
 )
 
 
@@ -24,9 +23,8 @@ def require_instance(region: RegionView) -> Document:
             "elsewhere",
             f"`{INSTANCE}` belongs to {other_instance.get('DBClusterIdentifier') or 'no cluster'}.",
             f"It belongs to `{CLUSTER}`.",
-            "An instance can't move to another cluster. Delete it, "
-            f'and create it again with `DBClusterIdentifier="{CLUSTER}"` and '
-            "the engine `aurora-postgresql`.",
+            f'In 00.3, use `DBClusterIdentifier="{CLUSTER}"` and the engine `aurora-postgresql`, and run that cell '
+            "again.",
         )
     if not instances:
         raise Mistake(
@@ -63,7 +61,7 @@ def require_password(region: RegionView) -> None:
             "other-password",
             f"The master password of `{CLUSTER}` isn't the one from the first cell.",
             f"The password `{LOGIN.password}`.",
-            CHANGE_PASSWORD_ADVICE,
+            PASSWORD_ADVICE,
         )
 
 

@@ -2,14 +2,10 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..common import require_cluster
-from .common import CHANGE_PASSWORD_ADVICE, CLUSTER, LOGIN, require_password
+from .common import CLUSTER, LOGIN, PASSWORD_ADVICE, require_password
 
 ENGINE = "aurora-postgresql"
 
-_START_OVER = (
-    'In a new cell, run `rds.delete_db_cluster(DBClusterIdentifier="first", SkipFinalSnapshot=True)`, and then '
-    "remove that cell. Deleting takes a few seconds. After that, run your answer again"
-)
 _UNPROTECT_CALL = 'rds.modify_db_cluster(DBClusterIdentifier="first", DeletionProtection=False)'
 
 
@@ -48,23 +44,23 @@ rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier="{name}")
         ),
         "other-engine": Wrong(
             _create_cluster_code("first", engine="aurora-mysql"),
-            f"This lesson needs PostgreSQL, and a cluster's engine can't be changed. {_START_OVER}, with "
-            "`aurora-postgresql`.",
+            "This lesson needs PostgreSQL. Change the engine to `aurora-postgresql`, and run the cell again.",
             _delete_cluster_code("first"),
         ),
         "other-user": Wrong(
             _create_cluster_code("first", user="postgres"),
-            f"The master user's name can't be changed. {_START_OVER}, with the user `me`.",
+            'The notebook logs in as `me`. Use `MasterUsername="me"`, and run the cell again.',
             _delete_cluster_code("first"),
         ),
         "other-password": Wrong(
             _create_cluster_code("first", password="my-own-secret-1"),
-            CHANGE_PASSWORD_ADVICE,
+            PASSWORD_ADVICE,
             _delete_cluster_code("first"),
         ),
         "protected": Wrong(
             _create_cluster_code("first", options="DeletionProtection=True"),
-            f"Deletion protection is a good idea in production. For this lesson, turn it off: `{_UNPROTECT_CALL}`.",
+            "Deletion protection is a good idea in production. For this lesson, remove `DeletionProtection`, and "
+            "run the cell again.",
             _UNPROTECT_CALL + _delete_cluster_code("first"),
         ),
     },

@@ -18,20 +18,18 @@ from .common import CLUSTER, INSTANCE, create_instances_code, delete_instances_c
     wrong={
         "other-name": Wrong(
             create_instances_code("first"),
-            "Later cells expect the instance to be named "
-            "first-1. Delete it with `rds.delete_db_instance`, wait with the waiter `db_instance_deleted`, and "
-            "create it again. Keep the cluster.",
+            'Later cells expect the name `first-1`. Use `DBInstanceIdentifier="first-1"` in both calls, and run the '
+            "cell again.",
             delete_instances_code("first"),
         ),
         "other-class": Wrong(
             create_instances_code("first-1", instance_class="db.r6g.large"),
-            "The class sets the memory, the CPUs and the price. Delete the instance with `rds.delete_db_instance`, "
-            "wait with the waiter `db_instance_deleted`, and create it again.",
+            "The class sets the memory, the CPUs and the price. Correct `DBInstanceClass`, and run the cell again.",
             delete_instances_code("first-1"),
         ),
         "one-too-many": Wrong(
             create_instances_code("first-1", "first-2"),
-            "This lesson needs only one instance. Keep `first-1`, and delete the others with `rds.delete_db_instance`.",
+            "This lesson needs only one instance. Create just `first-1`, and run the cell again.",
             delete_instances_code("first-2", "first-1"),
         ),
     },

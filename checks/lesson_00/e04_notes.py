@@ -42,24 +42,24 @@ _DROP_NOTES = _query_code("drop table notes")
         ),
         "other-column": Wrong(
             _query_code(f"create table notes (text text); {_INSERT_THREE_NOTES}"),
-            "Rename the column in your SQL, put `drop table if exists notes;` at the start, and run the cell again.",
+            "In `create table`, a column's name comes before its type: `note text`. Correct that, and run the cell "
+            "again.",
             _DROP_NOTES,
         ),
         "other-type": Wrong(
             _query_code("create table notes (note integer); insert into notes values (1), (2), (3)"),
-            "Put `drop table if exists notes;` at the start of your SQL, change the column's type, "
-            "and run the cell again.",
+            "Change the column's type to `text`, put each note in single quotes, and run the cell again.",
             _DROP_NOTES,
         ),
         "empty": Wrong(
             _query_code("create table notes (note text)"),
-            "Add an `insert` statement. The table exists now, so start your SQL with `drop table if exists notes;`.",
+            "Your SQL also needs an `insert` statement, after the `create table` and a semicolon.",
             _DROP_NOTES,
         ),
         "too-few": Wrong(
             _query_code("create table notes (note text); insert into notes values ('one')"),
-            "One `insert` can add several rows: `values ('a'), ('b'), ('c')`. To run the cell again, start your SQL "
-            "with `drop table if exists notes;`.",
+            "One `insert` can add several rows: `values ('a'), ('b'), ('c')`. Add the missing notes, and run the "
+            "cell again.",
             _DROP_NOTES,
         ),
     },

@@ -21,24 +21,22 @@ from .common import CLUSTER, INSTANCE, create_instances_code, delete_instances_c
         "instance-left": Wrong(
             'try:\n    rds.delete_db_cluster(DBClusterIdentifier="first", SkipFinalSnapshot=True)\n'
             "except rds.exceptions.ClientError as error:\n    print(error)",
-            (
-                "You can't delete a cluster that still has an instance. Delete the instance first. If your "
-                "answer already does that, did the call end with an error?"
-            ),
+            "The instance has to go first. `rds.delete_db_instance` and its waiter take the instance's name, "
+            "`first-1`, not the cluster's. If your cell ended with an error, read the message.",
         ),
         "cluster-left": Wrong(
             delete_instances_code("first-1"),
-            "The instance is gone, but the cluster still stores its data. Add the `rds.delete_db_cluster` call, with "
-            "`SkipFinalSnapshot=True`. To run the cell again, put `#` in front of the lines that delete the "
-            "instance. Remove it afterward, because a grader needs those lines.",
+            "The instance is gone, but the cluster still stores its data. `rds.delete_db_cluster` takes the "
+            "cluster's name, `first`, not the instance's. It also needs `SkipFinalSnapshot=True`. If your cell "
+            "ended with an error, read the message.",
             create_instances_code("first-1"),
         ),
         "stopped": Wrong(
             'rds.stop_db_cluster(DBClusterIdentifier="first")\n'
             'while rds.describe_db_clusters(DBClusterIdentifier="first")["DBClusters"][0]["Status"] != "stopped":\n'
             "    pass",
-            "A stopped cluster keeps its data, and after seven days it starts again on its own [4.18]. Start it "
-            "with `rds.start_db_cluster`, wait, and delete it.",
+            "A stopped cluster keeps its data, and after seven days it starts again on its own [4.18]. Use the "
+            "calls from the task to delete it instead.",
             'rds.start_db_cluster(DBClusterIdentifier="first")\n'
             'rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier="first-1")',
         ),
