@@ -33,6 +33,10 @@ NUMBER_PATTERN = re.compile(r"[-+]?(\d{1,3}(,\d{3})+|[\d_]+|(?=\.\d))(\.\d*)?(e[
 SECONDS_UNIT, MINUTES_UNIT = "s|secs?|seconds?", "mins?|minutes?"
 MAX_VALUE_CHARS = 100
 """A card truncates a variable's value to this length."""
+SQL_QUOTES_ADVICE = (
+    "After `-c`, put the statement in double quotes, and text inside it in single quotes. If the statement is in "
+    "single quotes too, the shell removes the inner ones before psql sees them."
+)
 
 
 def require_cluster(region: RegionView, name: str, explanation: str = "") -> Document:
