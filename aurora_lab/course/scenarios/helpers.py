@@ -24,6 +24,7 @@ from aurora_lab.course.scenarios.shown_calls import create_client
 from aurora_lab.course.scenarios.waiting import is_permanent_error, query_with_retry, wait_while
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
+from aurora_lab.emulator.endpoints.names import EndpointKind, parse_host_name
 
 if TYPE_CHECKING:
     from psycopg import Connection
@@ -104,7 +105,10 @@ class LabHelpers:
 
         Retry for 30 seconds while the host is unreachable or read-only, unless `retry` is false.
         """
-        return query_with_retry(lambda: {"host": host}, query, values, QUERY_RETRY_SECONDS if retry else 0.0)
+        seconds = QUERY_RETRY_SECONDS if retry else 0.0
+        return query_with_retry(
+            lambda: {"host": host}, query, values, seconds, find_lasting_cause=lambda: _explain_outage(host)
+        )
 
     def replay(self, seed: int) -> None:
         """Repeat the trial with this seed, and print what happened to its connections, step by step."""
@@ -253,7 +257,15 @@ def wait_until_available(rds: Any, name: str) -> None:
             return message
         if not (failed_zones := _failed_zones(rds.meta.region_name)):
             return message
-        zone = instance_zone if instance_zone in failed_zones else failed_zones[0]
+        zones = [
+            zone
+            for zone in (instance_zone, instance.get("SecondaryAvailabilityZone"))
+            if zone in failed_zones
+        ]
+        # Only a new instance, or one with a cluster volume, also depends on other AZs.
+        if not zones and status != "creating" and "DBClusterIdentifier" not in instance:
+            return message
+        zone = (zones or failed_zones)[0]
         return (
             f'{message} Is it waiting for {zone}, which is down? `lab.fault("az", "{zone}", "undo")` brings '
             "that AZ back."
@@ -261,6 +273,32 @@ def wait_until_available(rds: Any, name: str) -> None:
 
     advice = "To wait longer, call `lab.wait_until_available` with the instance's name."
     wait_while(pending_reason, CREATE_SECONDS if is_new else CHANGE_SECONDS, then=advice)
+
+
+def _explain_outage(host: str) -> str:
+    """Return why an AZ outage keeps an RDS instance down until someone acts, or "" if a retry may succeed."""
+    parsed = parse_host_name(host)
+    if not parsed or parsed.kind is not EndpointKind.INSTANCE or not (zones := _failed_zones(parsed.region)):
+        return ""
+    response = create_client("rds", parsed.region).describe_db_instances()
+    instances = {item["DBInstanceIdentifier"]: item for item in response["DBInstances"]}
+    stranded = {
+        name: item["AvailabilityZone"]
+        for name, item in instances.items()
+        if item.get("AvailabilityZone") in zones and not item["MultiAZ"] and "DBClusterIdentifier" not in item
+    }
+    if parsed.name in stranded:
+        return (
+            f"{parsed.name} is in {stranded[parsed.name]}, which is down, and it has no standby to take over."
+        )
+    instance = instances.get(parsed.name, {})
+    source = instance.get("ReadReplicaSourceDBInstanceIdentifier")
+    if source in stranded and instance["DBInstanceStatus"] == "available":
+        return (
+            f"{parsed.name} is still a read replica of {source}, whose AZ is down. In the lab, a replica can't restart "
+            "without its source. Promote it first, with `rds.promote_read_replica`."
+        )
+    return ""
 
 
 def _failed_zones(region: str) -> list[str]:

@@ -94,11 +94,13 @@ def query_with_retry(
     progress: ProgressProbe = lambda: None,
     *,
     login_may_change: bool = False,
+    find_lasting_cause: Callable[[], str] = str,
 ) -> Rows:
     """Run a query, retrying while no server answers or the server is read-only, like a former writer.
 
     Return the result of its last statement. A refused login is retried only if `login_may_change`, as a managed
-    password does while it is rotated. With `seconds` at 0, there is one attempt.
+    password does while it is rotated. With `seconds` at 0, there is one attempt. If `find_lasting_cause` returns a
+    message after a failed attempt, it is raised at once as an OperationalError.
     """
     import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
 
@@ -116,6 +118,8 @@ def query_with_retry(
         except (psycopg.OperationalError, psycopg.errors.ReadOnlySqlTransaction) as error:
             if not seconds or (is_permanent_error(error) and not login_may_change):
                 raise
+            if isinstance(error, psycopg.OperationalError) and (cause := find_lasting_cause()):
+                raise psycopg.OperationalError(cause) from error
             errors.append(error)
             return f"No server is answering at {params['host']} yet."
         return ""
