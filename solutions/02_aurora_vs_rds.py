@@ -5,13 +5,12 @@
 #   aurora_lab:
 #     lesson: "02"
 #     title: Aurora vs RDS
-#     minutes: 60
+#     minutes: 40
 #     objectives:
 #       - explain the difference between an RDS standby, an RDS read replica and an Aurora reader
 #       - fail over an RDS instance and an Aurora cluster, and measure the downtime
-#       - show which kind of promotion can lose committed rows
 #       - choose between RDS and Aurora for a given set of requirements
-#     when_late: In 02.5, do only step 1. Nothing later depends on the rest.
+#     when_late: Skip the sections "If you have time". Nothing else depends on them.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -34,6 +33,8 @@
 # | exercise | 02.1 | 02.2 | 02.3 | 02.4 | 02.5 | 02.6 |
 # |---|---|---|---|---|---|---|
 # | minutes | 10 | 10 | 9 | 12 | 8 | 11 |
+#
+# 02.4 to 02.6 are extras, and aren't part of the 40 minutes.
 #
 # Keep the picture on the screen, and fill in its question marks as you go: the standby takes over, the read replica
 # serves reads, and Aurora's readers do both.
@@ -100,10 +101,6 @@ lab.predict("02.1", choice)
 # )
 # lab.wait_until_available("rds-shop")
 # ```
-#
-# You can also do step 1 in the console, as in lesson 19. Click **Create database**, choose **PostgreSQL**, **Dev/Test**
-# and **Create a standby instance**, and enter these values. The database name is under **Additional configuration**.
-# Afterward, click the answer cell, **Show as code**, and **Insert into notebook**.
 
 # %% exercise="02.1"
 standby = ...
@@ -172,12 +169,19 @@ lab.predict("02.2", choice)
 # %% [markdown]
 # ### 02.2 Add a read replica
 #
-# 1. Create `rds-copy`, a replica of `rds-shop`, in `us-west-2c`. Call `rds.create_db_instance_read_replica` with
-#    `DBInstanceIdentifier`, `SourceDBInstanceIdentifier` and `AvailabilityZone`. Then wait until it's available.
-# 2. Print `count_roles` for `rds_endpoint`, `cluster_endpoint`, `reader_endpoint`, and the replica's endpoint,
-#    `describe_instance("rds-copy")["Endpoint"]["Address"]`.
-# 3. How many servers can serve reads in each shop, including the writable one? Store the numbers in `rds_machines` and
-#    `aurora_machines`.
+# 1. Create `rds-copy`, a replica of `rds-shop`, in `us-west-2c`. Copy the code below, fill in the blanks, and run it.
+# 2. How many servers can serve reads in each shop, including the writable one? Store the numbers in `rds_machines` and
+#    `aurora_machines`, and run the cell again.
+#
+# ```python
+# rds.create_db_instance_read_replica(
+#     DBInstanceIdentifier=..., SourceDBInstanceIdentifier=..., AvailabilityZone=...
+# )
+# lab.wait_until_available("rds-copy")
+# replica_endpoint = describe_instance("rds-copy")["Endpoint"]["Address"]
+# print("RDS:", count_roles(rds_endpoint), count_roles(replica_endpoint))
+# print("Aurora:", count_roles(cluster_endpoint), count_roles(reader_endpoint))
+# ```
 
 # %% exercise="02.2"
 rds_machines, aurora_machines = ..., ...
@@ -284,12 +288,13 @@ print("rds-shop is now in", describe_instance("rds-shop")["AvailabilityZone"])
 # name moves to another server, and in Aurora, the writer role moves to another instance.
 
 # %% [markdown]
-# ## 4 · Which promotion loses rows?
+# ## If you have time: which promotion loses rows?
+#
+# (Otherwise, skip to part 4, "Which to choose". The three optional exercises build on each other.)
 #
 # The owner sees that the read replica is also a copy in another AZ. To save money, she turns off the standby.
 #
-# `shops.set_up()` then puts both shops' writers in the same AZ. It also repairs both shops, so you can start this part
-# over by running `zone = shops.set_up()` in a new cell.
+# `shops.set_up()` then puts both shops' writers in the same AZ.
 
 # %%
 rds.modify_db_instance(
@@ -333,7 +338,7 @@ lab.fault("az", "us-west-2c", "undo")
 # %% [markdown]
 # ### 02.4 Promote the replica
 #
-# Both writers are down. Aurora promotes a reader automatically, but RDS leaves that to you.
+# Both writers are down. Aurora promotes a reader automatically, but RDS leaves that to you. Leave the writers' AZ down.
 #
 # 1. Promote `rds-copy` with `rds.promote_read_replica(DBInstanceIdentifier=...)`, and wait until it's available.
 # 2. Call `count_missing(host, 301, 400)` for `replica_endpoint` and `cluster_endpoint`. Store the results in `rds_lost`
@@ -359,13 +364,13 @@ lab.check("02.4")
 # With its synchronous standby, RDS wouldn't have lost anything either [4.1]. **A read replica is no substitute for a
 # standby.**
 #
-# ## 5 · Repair the damage
+# ## If you have time: repair the damage
 #
 # By morning, the shop has taken ten new orders on `rds-copy`, and the failed AZ is about to come back.
 
 # %% [markdown] tags=["instructor"]
-# **02.4.** This is the main point of the lesson. Be fair to RDS: the rows were lost because the standby was turned off.
-# Ask what 100 confirmed orders are worth, compared with the cost of a standby.
+# **02.4.** If there's time for one extra, choose this. Be fair to RDS: the rows were lost because the standby was
+# turned off. Ask what 100 confirmed orders are worth, compared with the cost of a standby.
 
 # %%
 zone = describe_instance("rds-shop")["AvailabilityZone"]  # still down
@@ -418,7 +423,7 @@ lab.wait_until_available("aurora-1", "aurora-2", "aurora-3")
 lab.map("aurora-shop")
 
 # %% [markdown]
-# ## 6 · Choose, and prove it
+# ## If you have time: choose, and prove it
 #
 # The owner has three requirements:
 #
@@ -468,6 +473,8 @@ print("Reports:", reports, "Missing:", count_missing(cluster_endpoint, 601, 800)
 lab.check("02.6")
 
 # %% [markdown]
+# ## 4 · Which to choose
+#
 # | | RDS standby | RDS read replica | Aurora reader |
 # |---|---|---|---|
 # | data | a synchronous copy [4.1] | an asynchronous copy [4.5] | the shared volume [4.7] |
@@ -475,9 +482,12 @@ lab.check("02.6")
 # | takes over | automatically | only if you promote it | automatically |
 # | committed rows lost | none | any that it hasn't received | none |
 #
+# So RDS needs three servers for both automatic failover and a second server for reads. Aurora needs two.
+#
 # RDS has one more option, which the lab doesn't simulate. A **Multi-AZ DB cluster** has a writer and two readable
 # standbys [4.3]. Despite its name, it isn't Aurora [4.4], and you pay for three copies of the storage [4.17].
-#
+
+# %% [markdown]
 # ## Clean up
 #
 # This cell skips the final snapshots, which you shouldn't do in production.
@@ -634,5 +644,5 @@ lab.aws.remove_everything()
 # %% [markdown]
 # ## One more question
 #
-# For a while, Aurora's reader endpoint had two readers behind it. Which one got your queries, and what decided that?
-# Lesson 03 takes a closer look at endpoints.
+# For a while, Aurora's reader endpoint had two readers behind it. Which one gets your queries, and what decides that?
+# Find out next, in [lesson 03](03_cluster_and_endpoints.ipynb).

@@ -28,7 +28,7 @@ _DELETE_REPLICA = 'lab.delete_instances("rds-copy")\n'
     "02.2",
     "Add a read replica",
     hints=[
-        "Create the replica, wait with `lab.wait_until_available`, and then call `count_roles` for each endpoint.",
+        "The three blanks are names in quotes: the new replica's, its source's, and the AZ's.",
         "Each server that you can reach through an endpoint serves reads. Which RDS server has no endpoint?",
         "Almost the whole answer:\n"
         'rds.create_db_instance_read_replica(DBInstanceIdentifier="rds-copy",\n'
@@ -48,8 +48,8 @@ _DELETE_REPLICA = 'lab.delete_instances("rds-copy")\n'
             _CREATE_REPLICA.format(zone="us-west-2b")
             + _QUERY_ALL_HOSTS
             + "rds_machines, aurora_machines = 2, 2\n",
-            "Part 4 needs the replica in an AZ that rds-shop doesn't use. Delete rds-copy, and "
-            "create it again.",
+            "The replica belongs in an AZ that rds-shop doesn't use. Correct `AvailabilityZone`, and run the cell "
+            "again.",
             _DELETE_REPLICA,
         ),
         "skipped-queries": Wrong(
@@ -92,7 +92,7 @@ def check_readable_instances(region: RegionView, evidence: Evidence) -> Passed:
             "no-copy",
             f"`{REPLICA}` is a standalone database.",
             f"A read replica of `{PRIMARY}`.",
-            "Delete it, and create it with `rds.create_db_instance_read_replica`.",
+            "Create it with `rds.create_db_instance_read_replica` instead, and run the cell again.",
         )
     if replica["AvailabilityZone"] != "us-west-2c":
         raise Mistake(

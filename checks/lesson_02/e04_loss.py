@@ -18,10 +18,7 @@ from .common import (
 
 REPLICA_ZONE = "us-west-2c"
 
-START_OVER_ADVICE = (
-    "To start over, run `zone = shops.set_up()` in a new cell. "
-    "Then run the cell with the outages, and then your answer again."
-)
+START_OVER_ADVICE = "Run the cell with the outages again, unchanged, and then your answer."
 
 _OUTAGES = """
 lab.fault("az", "us-west-2c")
@@ -57,20 +54,20 @@ _SET_UP = "zone = shops.set_up()\n"
     wrong={
         "not-promoted": Wrong(
             _WAIT_FOR_AURORA + "rds_lost = 100\n",
-            "A read replica doesn't take over automatically. Call `rds.promote_read_replica`, and wait for it.",
+            "A read replica doesn't take over automatically. `rds.promote_read_replica` and the wait have to come "
+            "before the counts. If your cell ended with an error, read the message.",
         ),
         "constant": Wrong(
             _PROMOTE + _WAIT_FOR_AURORA + "rds_lost = 100\n",
-            "Get the numbers from the databases, with `count_missing`. The replica is already promoted, so put `#` "
-            "in front of that line.",
+            "Get the numbers from the databases: call `count_missing` after the promotion.",
             _SET_UP + _OUTAGES,
         ),
         "other-count": Wrong(
             _PROMOTE
             + "aurora_lost = count_missing(replica_endpoint, 301, 400)\n"
             + "rds_lost = count_missing(cluster_endpoint, 301, 400)\n",
-            "`rds_lost` is what `count_missing` returns for `replica_endpoint`, and `aurora_lost` is what it returns "
-            "for `cluster_endpoint`. Before you run the cell again, put `#` in front of the promotion.",
+            "`rds_lost` is what `count_missing` returns for `replica_endpoint`, and `aurora_lost` is what it "
+            "returns for `cluster_endpoint`.",
             _SET_UP + _OUTAGES,
         ),
     },
@@ -129,8 +126,8 @@ def check_data_loss(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "it-caught-up",
             f"`{REPLICA}` has {len(replica_orders)} of these orders, so it had time to catch up.",
-            f"The AZ of `{PRIMARY}` fails before {REPLICA_ZONE} is back.",
-            START_OVER_ADVICE,
+            f"The AZ of `{PRIMARY}` fails before {REPLICA_ZONE} is back, and stays down.",
+            f"If your answer ends that outage, save this step for 02.5. {START_OVER_ADVICE}",
         )
     order_count = NIGHT_ORDERS[1] - NIGHT_ORDERS[0] + 1
     rds_lost, aurora_lost = read_number(evidence, "rds_lost"), read_number(evidence, "aurora_lost")

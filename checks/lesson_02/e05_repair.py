@@ -48,14 +48,12 @@ lab.query(rds_endpoint, "delete from orders where id > 400")
 for row in lab.query(rds_endpoint, "select id, at from orders where id > 300 and id < 400"):
     lab.query(replica_endpoint, "insert into orders values (%s, %s)", *row)
 """,
-            "Does your query include both 301 and 400? Did the cell run to the end? To copy the rest without "
-            "conflicts with the rows already there, end your `insert` with `on conflict do nothing`.",
+            "Does your query include both 301 and 400? Did the cell run to the end?",
             _DELETE_COPIED_ORDERS,
         ),
         "sold-again": Wrong(
             _RESTORE_PRIMARY_AZ + "lab.take_orders(replica_endpoint, 301, 400)\n",
-            "The times have to match those in rds-shop exactly. "
-            "Delete these orders in rds-copy, and copy the rows with both columns, unchanged.",
+            "The times have to match those in rds-shop exactly. Copy the rows with both columns, unchanged.",
             _DELETE_COPIED_ORDERS,
         ),
         "wrong-way": Wrong(
@@ -64,8 +62,8 @@ for row in lab.query(rds_endpoint, "select id, at from orders where id > 300 and
 for row in lab.query(replica_endpoint, "select id, at from orders where id > 400"):
     lab.query(rds_endpoint, "insert into orders values (%s, %s)", *row)
 """,
-            "The shop uses rds-copy now, so that's where the orders have to go. Delete orders 401 and up in "
-            "rds-shop, and copy the other way.",
+            "The shop uses rds-copy now, so that's where the orders have to go. Copy the other way, and run the "
+            "cell again.",
             _DELETE_COPIED_ORDERS,
         ),
     },
@@ -106,8 +104,8 @@ def check_recovered_orders(region: RegionView, _evidence: Evidence) -> Passed:
             "no-morning",
             f"`{REPLICA}` has the night's orders, but is missing {len(missing_morning)} of the morning's, 401 to 410.",
             "None are missing.",
-            "rds-shop never had those, so you can't copy them. Did a `delete` remove too many rows? Take them again: "
-            "`lab.take_orders(replica_endpoint, 401, 410)`.",
+            "rds-shop never had those, so you can't copy them. Did a `delete` remove too many rows? The cell above "
+            "the prediction takes them, with `lab.take_orders(replica_endpoint, 401, 410)`.",
         )
     mismatched = [order for order, at in night_orders.items() if replica_orders[order] != at]
     if mismatched:

@@ -47,7 +47,7 @@ lab.query(cluster_endpoint, "delete from orders where id > 600")
     wrong={
         "one-too-many": Wrong(
             _FIND_WRITER + _RUN_REPORTS + _FAIL_WRITER_AZ + _RESTORE_WRITER_AZ,
-            "The owner wants to pay for only two servers. Delete a reader, and try again.",
+            "The owner wants to pay for only two servers. Delete a reader at the start of your answer.",
             _RESET_CLUSTER,
         ),
         "skipped-reports": Wrong(
@@ -78,7 +78,8 @@ lab.query(cluster_endpoint, "delete from orders where id > 600")
         ),
         "still-out": Wrong(
             _FIND_WRITER + _DELETE_READER + _RUN_REPORTS + _FAIL_WRITER_AZ,
-            'The shop runs on a single instance until you bring the AZ back: `lab.fault("az", ..., "undo")`.',
+            'The shop runs on a single instance until the AZ is back. End your answer with `lab.fault("az", ..., '
+            '"undo")`.',
             _RESTORE_WRITER_AZ + _RESET_CLUSTER,
         ),
     },
@@ -105,8 +106,7 @@ def check_two_instance_cluster(region: RegionView, evidence: Evidence) -> Passed
             mistake_name,
             f"Billable instances: {format_names(instances)}.",
             "Two.",
-            "Add a reader outside the writer's AZ with `aurora.add_instance(name, az)`. Before you run your answer "
-            "again, put `#` in front of the line that deletes a reader.",
+            "Delete only one of the readers, and run the cell again.",
         )
     writer = require_available_writer(region, require_cluster(region, CLUSTER))
     order_times = require_order_times(region, writer, *ORDER_RANGE)
@@ -139,8 +139,7 @@ def check_two_instance_cluster(region: RegionView, evidence: Evidence) -> Passed
             "after-closing-time",
             f"{zone} failed after the last order.",
             "The AZ fails halfway through.",
-            "Use the `fault` argument of `lab.take_orders`. Keep the cell's first line, which deletes the orders of "
-            "earlier attempts.",
+            "Use the `fault` argument of `lab.take_orders`, and run the cell again.",
         )
     if not event_times(region, CLUSTER, f"AZ {zone} is back", failed_at, "db-cluster"):
         raise Mistake("still-out", f"{zone} is still down.", f"{zone} is back.")
