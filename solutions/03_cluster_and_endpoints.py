@@ -5,13 +5,12 @@
 #   aurora_lab:
 #     lesson: "03"
 #     title: Cluster and endpoints
-#     minutes: 55
+#     minutes: 30
 #     objectives:
 #       - read an Aurora host name, and say where it points before and after a failover
 #       - spread connections over readers, and explain why queries aren't balanced
-#       - give a client its own group of instances with a custom endpoint
-#       - say when the reader endpoint accepts writes, and prevent that
-#     when_late: Skip 03.5 and 03.7. Nothing later depends on them.
+#       - choose the endpoint for an application's settings
+#     when_late: Skip the sections "If you have time". Nothing else depends on them.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -41,6 +40,8 @@
 # | exercise | 03.1 | 03.2 | 03.3 | 03.4 | 03.5 | 03.6 | 03.7 |
 # |---|---|---|---|---|---|---|---|
 # | minutes | 8 | 8 | 8 | 9 | 7 | 8 | 7 |
+#
+# 03.4 to 03.7 are extras, and aren't part of the 30 minutes.
 
 # %%
 import os
@@ -263,14 +264,18 @@ lab.check("03.3")
 # %% [markdown]
 # In a real pool, set a maximum connection lifetime of a few minutes instead. As connections are replaced, they spread
 # over all readers, including new ones.
+
+# %% [markdown]
+# ## If you have time: custom endpoints
 #
-# ## 4 · Custom endpoints
+# (Otherwise, skip to "Clean up". The optional exercises build on each other.)
 #
 # The monthly report slows down every other client on its reader, so it should have `tickets-3` to itself. The website
 # should use all the other readers, **including any that you add later**.
 #
 # A custom endpoint has either a **static list** of members, or an **exclusion list** of instances to leave out [3.15].
-#
+
+# %% [markdown]
 # **Predict.** The report's endpoint has `tickets-3` on a static list. The website's endpoint has it on an exclusion
 # list. You add the reader `tickets-4`. Which endpoint uses it?
 #
@@ -343,7 +348,7 @@ sample_endpoint("website")
 lab.check("03.4")
 
 # %% [markdown]
-# ## 5 · The report's reader is promoted
+# ## If you have time: the report's reader is promoted
 #
 # **Predict.** The report's `READER` endpoint has one member, `tickets-3`. A failover makes `tickets-3` the
 # writer. What happens when the report connects?
@@ -392,7 +397,7 @@ lab.check("03.5")
 # %% [markdown]
 # Changing a list affects only new connections. Open ones stay where they are [3.15].
 #
-# ## 6 · Is the reader endpoint read-only?
+# ## If you have time: is the reader endpoint read-only?
 #
 # The theater closes for the summer, and the owner deletes all readers. A forgotten job still runs every night, and
 # tries to empty the table `kept`, an archive of sales. It uses the reader endpoint, so it has always failed.
@@ -451,7 +456,7 @@ lab.check("03.6")
 # This setting prevents accidents, but a session can turn it off. To enforce read-only access, use a database user that
 # has only the `select` privilege.
 #
-# ## 7 · Rename the cluster
+# ## If you have time: rename the cluster
 #
 # **Predict.** You rename the cluster to `boxoffice`. What happens to its cluster and reader endpoints?
 #
@@ -643,5 +648,9 @@ lab.aws.remove_everything()
 # %% [markdown]
 # ## One more question
 #
-# Behind all these instances is one volume, which stores each write on six storage nodes [1.3]. How many of them can
-# fail before writes stop? And before reads stop? In lesson 04, you'll shut them down one by one.
+# So far, Python and the lab's helpers have built your clusters. Can you build one with the tools that you'd use at
+# work? That's next, and you have a choice: the AWS CLI and psql in [lesson 05](05_hands_on_psql.ipynb), or the web
+# console in [lesson 19](19_hands_on_console.ipynb).
+#
+# If you're taking every lesson, continue with [lesson 04](04_the_storage_layer.ipynb). It shuts down storage nodes
+# until writes stop.

@@ -14,8 +14,7 @@ _SELL_THROUGH_WRITER = "sell(3, cluster_endpoint)\n"
 
 
 _SELL_AGAIN_ADVICE = (
-    'Run `lab.query(cluster_endpoint, "delete from sold where id = 3")`, and sell ticket 3 again through the cluster '
-    "endpoint."
+    "Sell ticket 3 only after the wait, through the cluster endpoint, and run the cell again."
 )
 
 
@@ -34,8 +33,7 @@ _FAIL_BACK = _WAIT_FOR_INSTANCES + _failover_code("tickets-1") + _WAIT_FOR_INSTA
     "Fail over, and fix the setting",
     hints=[
         "Which of the four kinds of endpoints always points to the writer?",
-        "It's in the variable `cluster_endpoint`. If you run the cell again after the failover, put `#` in front of "
-        "the lines of step 1.",
+        "It's in the variable `cluster_endpoint`. Assign that to `host` between the two sales.",
         "Almost the whole answer:\n"
         'rds.failover_db_cluster(DBClusterIdentifier="tickets", TargetDBInstanceIdentifier=...)\n'
         "tickets.wait_until_available()\n"
@@ -46,13 +44,14 @@ _FAIL_BACK = _WAIT_FOR_INSTANCES + _failover_code("tickets-1") + _WAIT_FOR_INSTA
     wrong={
         "skipped-failover": Wrong(
             _SELL_THROUGH_WRITER,
-            "Only a failover shows whether an endpoint keeps working. Fail over to tickets-2 first.",
+            "Only a failover shows whether an endpoint keeps working. Start with the failover to tickets-2, and "
+            "wait for it. If your cell ended with an error, read the message.",
             _DELETE_SALES,
         ),
         "other-target": Wrong(
             _failover_code("tickets-3") + _WAIT_FOR_INSTANCES + "sell(2, host)\n" + _SELL_THROUGH_WRITER,
-            "If you don't name a target, Aurora picks the reader itself. Fail over again, this time to tickets-2, "
-            "and sell ticket 3 again.",
+            "If you don't name a target, Aurora picks the reader itself. Use "
+            '`TargetDBInstanceIdentifier="tickets-2"`, and run the cell again.',
             _FAIL_BACK,
         ),
         "sold-before": Wrong(
@@ -129,7 +128,7 @@ def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
             "not-tried",
             "Since the failover, nobody has connected to the instance endpoint of tickets-1.",
             "An attempt to sell ticket 2 with the old setting.",
-            "Run `sell(2, instance_endpoint('tickets-1'))`, and read the error.",
+            "Call `sell(2, host)` after the wait, and before you change `host`.",
         )
     return Passed(
         "The instance endpoint of tickets-1 now points to a reader. "

@@ -48,20 +48,20 @@ _CREATE_WEBSITE = _create_endpoint_code("website", 'ExcludedMembers=["tickets-3"
     wrong={
         "skipped-reader": Wrong(
             _CREATE_REPORT + _CREATE_WEBSITE,
-            "The endpoints are correct. Put `#` in front of the calls that create them, add tickets-4, and run the "
-            "cell again.",
+            "The endpoints are correct. Step 3 adds tickets-4, with `tickets.add_instance`. If your cell ended with "
+            "an error, read the message.",
             _DELETE_ENDPOINTS,
         ),
         "websites-list": Wrong(
             _CREATE_REPORT + _create_endpoint_code("website", 'StaticMembers=["tickets-1"]') + _ADD_READER,
-            "The website needs an exclusion list, so that it gets new readers. Exclude only "
-            "tickets-3: `rds.modify_db_cluster_endpoint(..., ExcludedMembers=...)`.",
+            "The website needs an exclusion list, so that it gets new readers. Create it with only tickets-3 in "
+            "`ExcludedMembers`.",
             _DELETE_ENDPOINTS + _DELETE_READER,
         ),
         "reports-list": Wrong(
             _create_endpoint_code("report", 'ExcludedMembers=["tickets-1"]') + _CREATE_WEBSITE + _ADD_READER,
-            "The report needs a static list, so that it doesn't get new readers. "
-            "Make tickets-3 its only member: `rds.modify_db_cluster_endpoint(..., StaticMembers=...)`.",
+            "The report needs a static list, so that it doesn't get new readers. Create it with only tickets-3 in "
+            "`StaticMembers`.",
             _DELETE_ENDPOINTS + _DELETE_READER,
         ),
         "shared": Wrong(
@@ -70,8 +70,8 @@ _CREATE_WEBSITE = _create_endpoint_code("website", 'ExcludedMembers=["tickets-3"
             + _ADD_READER
             + _SAMPLE_BOTH
             + 'rds.modify_db_cluster_endpoint(DBClusterEndpointIdentifier="website", ExcludedMembers=["tickets-3"])\n',
-            "The lists are right now, but they were different during the last test. Run `sample_endpoint` "
-            "again for both endpoints.",
+            "The lists are right now, but they were different during the last test. Keep the two calls of "
+            "`sample_endpoint` at the end of the cell, and run it again.",
             _DELETE_ENDPOINTS + _DELETE_READER,
         ),
         "other-type": Wrong(
@@ -79,7 +79,7 @@ _CREATE_WEBSITE = _create_endpoint_code("website", 'ExcludedMembers=["tickets-3"
             + _CREATE_WEBSITE
             + _ADD_READER,
             "An endpoint with the type ANY keeps a member that becomes the writer, and then the report would slow "
-            "down sales. Use `rds.modify_db_cluster_endpoint(..., EndpointType=...)`.",
+            'down sales. Use `EndpointType="READER"` for both.',
             _DELETE_ENDPOINTS + _DELETE_READER,
         ),
     },

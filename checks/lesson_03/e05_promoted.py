@@ -34,8 +34,8 @@ _RESET_ENDPOINTS = _modify_endpoint_code(
             _modify_endpoint_code("report", 'EndpointType="ANY"')
             + "time.sleep(lab.dns_ttl())\n"
             + _RUN_REPORT,
-            "On the writer, the report would slow down ticket sales. "
-            "Change the type back to READER, and give it a reader.",
+            "On the writer, the report would slow down ticket sales. Keep the type READER, and give the report a "
+            "reader.",
             _RESET_ENDPOINTS,
         ),
         "one-member": Wrong(

@@ -52,9 +52,8 @@ except psycopg.Error as error:
             _RESTORE_ROWS
             + 'lab.query(cluster_endpoint, "alter role clerk set default_transaction_read_only = on")\n'
             + _job_code(),
-            "The box office logs in as the same user, so it can't sell tickets now. Undo that with "
-            '`lab.query(cluster_endpoint, "set transaction read write; alter role clerk reset all")`, and put the '
-            "setting in `options`.",
+            "The box office logs in as the same user, so it can't sell tickets now. Put the setting in `options` "
+            "instead, and run the cell again.",
             'lab.query(cluster_endpoint, "set transaction read write; alter role clerk reset all")\n',
         ),
         "turned-away": Wrong(

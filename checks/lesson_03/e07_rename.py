@@ -41,19 +41,18 @@ rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="tickets")
         "no-new-name": Wrong(
             "sell(100, cluster_endpoint)\n",
             "Rename it with `rds.modify_db_cluster`. Without `ApplyImmediately=True`, the new name waits for the "
-            "maintenance window. (Have you already sold ticket 100? Delete it, and sell it under the new name.)",
+            "maintenance window. If your cell ended with an error, read the message.",
             _DELETE_SALE,
         ),
         "not-sold": Wrong(
             _RENAME_CLUSTER + "sell(100, cluster_endpoint)\n",
-            "The cluster is renamed, so put `#` in front of that call. Get its new `Endpoint` from the API, and sell "
-            "ticket 100 through it.",
+            "The cluster is renamed. Get its new `Endpoint` from the API, and sell ticket 100 through it.",
             _UNDO_RENAME,
         ),
         "by-another-name": Wrong(
             _RENAME_CLUSTER + 'sell(100, instance_endpoint("tickets-3"))\n',
-            "The instance endpoint hasn't changed, so it still works, but only until the next failover. "
-            "Delete ticket 100, and sell it through the cluster's new endpoint.",
+            "The instance endpoint hasn't changed, so it still works, but only until the next failover. Sell ticket "
+            "100 through the cluster's new endpoint instead.",
             _UNDO_RENAME,
         ),
     },
@@ -75,7 +74,7 @@ def check_rename(region: RegionView, _evidence: Evidence) -> Passed:
             "renamed",
             f"The cluster is called `{current_name}` now.",
             f"The name `{NEW_NAME}`.",
-            f'Rename it once more, with `DBClusterIdentifier="{current_name}"`.',
+            f'Use `NewDBClusterIdentifier="{NEW_NAME}"`, and run the cell again.',
         )
     if cluster is None:
         raise Mistake(
@@ -88,7 +87,7 @@ def check_rename(region: RegionView, _evidence: Evidence) -> Passed:
             "another-cluster",
             f"There are two clusters, `{CLUSTER}` and `{NEW_NAME}`.",
             "One cluster, renamed.",
-            f'Delete the new one with `lab.cluster("{NEW_NAME}").delete()`, and rename the old one.',
+            "Don't create a cluster. Rename the old one with `rds.modify_db_cluster`, and run the cell again.",
         )
     writer = require_writer(cluster)
     sale = find_sale(region, cluster, writer, 100)
