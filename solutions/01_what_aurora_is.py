@@ -5,13 +5,13 @@
 #   aurora_lab:
 #     lesson: "01"
 #     title: What Aurora is
-#     minutes: 60
+#     minutes: 30
 #     objectives:
 #       - crash a database, and show that no confirmed order is lost
 #       - explain how Aurora separates compute from storage, and replace an instance without copying data
-#       - say which instance can write, which can read, and which takes over when the writer fails
+#       - say how many copies of the data there are, and what readers add
 #       - say what Serverless v2, Global Database and DSQL are for
-#     when_late: Skip 01.2 and 01.3. Nothing later depends on them.
+#     when_late: Skip the sections "If you have time". Nothing else depends on them.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -27,19 +27,20 @@
 # A bakery keeps its orders in a database. In the classic setup (left), one server, the **primary**, runs the queries
 # and stores the data. A spare server, the **standby**, needs its own copy.
 #
-# Aurora (right) separates **compute**, the instances that run queries, from **storage**. Its volume spans three
-# **Availability Zones** (AZs) [1.2]. An AZ is a group of data centers that can fail without affecting the Region's
-# other AZs.
-#
-# The next cell creates a cluster with one instance, in the AZ `us-west-2a`. The helper `add_instance` makes the calls
-# that you wrote in lesson 00.
+# Aurora (right) is **cloud-native, not just hosted**: AWS rebuilt the database's storage for the cloud [1.40]. It
+# separates **compute**, the instances that run queries, from **storage**. Its volume spans three **Availability Zones**
+# (AZs) [1.2]. An AZ is a group of data centers that can fail without affecting the Region's other AZs.
 
 # %% [markdown] tags=["instructor"]
 # | exercise | 01.1 | 01.2 | 01.3 | 01.4 | 01.5 | 01.6 | 01.7 | 01.8 | 01.9 |
 # |---|---|---|---|---|---|---|---|---|---|
 # | minutes | 11 | 6 | 8 | 7 | 8 | 9 | 9 | 9 | 6 |
 #
-# 01.8 and 01.9 are extras, and aren't part of the 60 minutes.
+# The core is 01.1, 01.4 and 01.5. The others are extras, and aren't part of the 30 minutes.
+
+# %% [markdown]
+# The next cell creates a cluster with one instance, in the AZ `us-west-2a`. The helper `add_instance` makes the calls
+# that you wrote in lesson 00.
 
 # %%
 import os
@@ -104,10 +105,13 @@ lab.predict("01.1", choice)
 # %% [markdown]
 # ### 01.1 Crash the instance
 #
-# 1. Take orders 1 to 200, and store the result in `wait`. The `fault` argument crashes the instance halfway through:
-#    `lab.take_orders(cluster_endpoint, 1, 200, fault="instance bakery-1")`.
-# 2. With `lab.query`, calculate how many of the 200 orders are **not** in the table. It returns rows, not a number, so
-#    subtract inside the SQL: `select 200 - ...`. Store the result in `missing`.
+# Take orders 1 to 200, and crash `bakery-1` halfway through. Then calculate how many of them are **not** in the table.
+# Replace the next cell's last two assignments with these lines, and fill in the instance's name and the count:
+#
+# ```python
+# wait = lab.take_orders(cluster_endpoint, 1, 200, fault="instance ...")
+# missing = lab.query(cluster_endpoint, "select 200 - ... from orders")
+# ```
 
 # %% exercise="01.1"
 lab.query(cluster_endpoint, "delete from orders where id <= 200")  # in case you retry
@@ -127,9 +131,13 @@ lab.check("01.1")
 # survives a crash. That's true, and 01.4 answers it by deleting the whole instance.
 
 # %% [markdown]
-# Aurora confirms an order only after the cluster volume has stored it in more than one AZ [1.4].
+# Aurora confirms an order only after the cluster volume has stored it in more than one AZ [1.4]. You didn't have to
+# restart the instance, either: Aurora is a **managed** service, so AWS does that [4.14].
+
+# %% [markdown]
+# ## If you have time: two engines
 #
-# ## 2 · Two engines
+# (Otherwise, skip to part 2, "Delete the only instance".)
 #
 # Aurora is advertised as compatible with MySQL and PostgreSQL. A colleague has a MySQL script that creates a table of
 # customers.
@@ -172,10 +180,9 @@ lab.query(cluster_endpoint, script)
 lab.check("01.2")
 
 # %% [markdown]
-# ## 3 · What AWS does for you
+# ## If you have time: what AWS does for you
 #
-# You didn't restart the instance after the crash. The next cell shows RDS's **events** for it, and three settings that
-# you never chose.
+# The next cell shows RDS's **events** for the instance that crashed, and three settings that you never chose.
 
 # %%
 response = rds.describe_events(SourceType="db-instance", SourceIdentifier="bakery-1")
@@ -185,10 +192,9 @@ for name in ("BackupRetentionPeriod", "LatestRestorableTime", "PreferredMaintena
     print(name, "=", bakery.describe()[name])
 
 # %% [markdown]
-# Aurora is a **managed** service. AWS restarts a crashed instance [4.14], and applies updates in weekly **maintenance
-# windows**: one for the cluster, and one for each instance [16.31]. It also backs up the cluster continuously. You can
-# restore to any point in the **retention period** (how many days backups are kept), up to `LatestRestorableTime`
-# [11.2].
+# AWS applies updates in weekly **maintenance windows**: one for the cluster, and one for each instance [16.31]. It also
+# backs up the cluster continuously. You can restore to any point in the **retention period** (how many days backups are
+# kept), up to `LatestRestorableTime` [11.2].
 #
 # **Predict.** The bakery's owner wants to save money. Can she turn off backups by setting the retention period to 0?
 #
@@ -232,7 +238,7 @@ print(cluster["BackupRetentionPeriod"], cluster["PreferredMaintenanceWindow"])
 lab.check("01.3")
 
 # %% [markdown]
-# ## 4 · Delete the only instance
+# ## 2 · Delete the only instance
 #
 # **Predict.** You delete `bakery-1`, your only instance. What happens to the 200 orders?
 #
@@ -272,7 +278,7 @@ lab.check("01.4")
 # **Compute and storage are separate.** `bakery-2` needed no copy and no backup, even in another AZ. It attached to the
 # cluster's volume [1.1], and the cluster endpoint now points to it.
 #
-# ## 5 · How many copies?
+# ## 3 · How many copies?
 #
 # The volume is stored on servers called **storage nodes**. Each part of it has copies on several nodes [1.7].
 # AWS hides them, but the lab shows them on the map, and lists them in SQL.
@@ -316,7 +322,27 @@ lab.check("01.5")
 # Readers add no copies [1.2], and no storage cost. You pay for only one of the six copies: with the default storage
 # type, $0.10 per GB per month (us-east-1, 2026-07) [8.1].
 #
-# ## 6 · One writer, many readers
+# A cluster has one writer and up to 15 readers [1.1]. Readers add capacity for reads, but not for writes. If the writer
+# fails, Aurora **promotes** a reader to be the new writer. This is a **failover**.
+
+# %% [markdown]
+# ## 4 · Three variants
+#
+# Aurora has two engines, compatible with PostgreSQL and with MySQL [1.20]. It also has three variants:
+#
+# | variant | what it's for | lesson |
+# |---|---|---|
+# | Serverless v2 | Variable load: an instance grows and shrinks automatically [5.1] | 06 |
+# | Global Database | Surviving a Region outage: data is copied to other Regions [9.1] | 10 |
+# | Aurora DSQL | More writes than one writer can handle: a separate, distributed database [10.1] | 11 |
+#
+# All of them have **encryption** [11.11] [11.21] and **continuous backup**. The backup is always on [11.1], except in
+# DSQL, where you have to turn it on [10.37].
+
+# %% [markdown]
+# ## If you have time: one writer, many readers
+#
+# (Otherwise, skip to "Clean up".)
 #
 # Besides the cluster's two endpoints, each instance has its own **instance endpoint** [3.3]. A colleague wants to use
 # all three instances, so his script sends orders to each of them in turn. It sends all its reads to the cluster
@@ -366,12 +392,7 @@ print("Reads:", Counter(lab.query(to_read, sql)[0][0] for _ in range(30)))
 lab.check("01.6")
 
 # %% [markdown]
-# A cluster has one writer and up to 15 readers [1.1]. Readers add capacity for reads, but not for writes.
-#
-# ## 7 · Crash the writer again
-#
-# If the writer fails and there are readers, Aurora **promotes** one of them to be the new writer. This is a
-# **failover**.
+# ## If you have time: crash the writer again
 #
 # Readers learn about changes **asynchronously**: the writer doesn't wait for them [1.3]. So they are slightly behind,
 # usually by much less than 100 ms [1.15]. This delay is called **replica lag**.
@@ -421,17 +442,6 @@ lab.check("01.7")
 # %% [markdown]
 # Only a reader's cache lags behind [1.15]. Every confirmed order is already in the volume, which the new writer shares
 # [2.40]. On AWS, a failover usually takes under 60 s, and often under 30 s [4.8].
-
-# %% [markdown]
-# Aurora has three variants that later lessons cover:
-#
-# | variant | what it's for | lesson |
-# |---|---|---|
-# | Serverless v2 | Variable load: an instance grows and shrinks automatically [5.1] | 06 |
-# | Global Database | Surviving a Region outage: data is copied to other Regions [9.1] | 10 |
-# | Aurora DSQL | More writes than one writer can handle: a separate, distributed database [10.1] | 11 |
-#
-# The next two exercises are optional. To skip them, go to "Clean up".
 
 # %% [markdown]
 # ## If you have time: survive an AZ outage
@@ -539,8 +549,8 @@ lab.progress()
 # %% [markdown]
 # ## Summary
 #
-# - Aurora separates compute from storage. With the default settings, you can crash or delete an instance without losing
-#   an acknowledged write [4.22].
+# - Aurora is cloud-native: it separates compute from storage. With the default settings, you can crash or delete an
+#   instance without losing an acknowledged write [4.22].
 # - The volume has six copies in three AZs, no matter how many instances there are [1.4].
 # - Send writes to the cluster endpoint, and reads to the reader endpoint.
 # - If the writer fails, a reader takes over. Keep one in another AZ [4.16].
@@ -597,4 +607,5 @@ lab.progress()
 # ## One more question
 #
 # RDS also offers ordinary PostgreSQL, with a standby in another AZ. It has automatic restarts, backups and failover
-# too. So what does Aurora add? In lesson 02, you'll run the same tests on both.
+# too. So what does Aurora add? Find out next, in [lesson 02](02_aurora_vs_rds.ipynb), where you'll run the same tests
+# on both.

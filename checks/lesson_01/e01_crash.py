@@ -34,7 +34,7 @@ _ORDERS_WITH_CRASH = 'wait = lab.take_orders(cluster_endpoint, 1, 200, fault="in
 bakery.query("insert into orders select generate_series(1, 200)")
 """,
     hints=[
-        "For `wait`, copy the call from the task. For `missing`, call `lab.query(cluster_endpoint, sql)`.",
+        "Copy both lines from the task. The first blank is the name of the cluster's only instance.",
         "`count(*)` tells you how many orders are in the table. Subtract that from 200, inside the SQL.",
         "Almost the whole answer:\n"
         'wait = lab.take_orders(cluster_endpoint, 1, 200, fault="...")\n'
@@ -43,8 +43,7 @@ bakery.query("insert into orders select generate_series(1, 200)")
     wrong={
         "no-crash": Wrong(
             "wait = lab.take_orders(cluster_endpoint, 1, 200)\n" + _COUNT_MISSING,
-            'Pass `fault="instance bakery-1"` to `lab.take_orders`. Keep the cell\'s first line, which deletes the '
-            "orders of earlier attempts.",
+            'Pass `fault="instance bakery-1"` to `lab.take_orders`, and run the cell again.',
             _TRUNCATE_ORDERS,
         ),
         "shut-down": Wrong(
@@ -59,8 +58,7 @@ bakery.query("insert into orders select generate_series(1, 200)")
         "nobody-waited": Wrong(
             'wait = lab.take_orders(cluster_endpoint, 1, 200)\nlab.fault("instance", "bakery-1")\n'
             "lab.take_orders(cluster_endpoint, 201, 240)\n" + _COUNT_MISSING,
-            "The crash came too late to affect these orders. Delete them, as the cell's first line does, and use "
-            "the `fault` argument of `lab.take_orders`.",
+            "The crash came too late to affect these orders. Use the `fault` argument of `lab.take_orders` instead.",
             _TRUNCATE_ORDERS,
         ),
         "other-count": Wrong(

@@ -43,35 +43,37 @@ while bakery.query("select count(*) from aurora_lab_storage_nodes()") != [(6,)]:
     wrong={
         "still-there": Wrong(
             _ADD_BAKERY_2,
-            "The cluster has to have no instances at some point. Delete bakery-1, and any other instance, before "
-            "you add bakery-2.",
+            "The cluster has to have no instances at some point. Start your answer by deleting bakery-1. If your "
+            "cell ended with an error, read the message.",
             _DELETE_BAKERY_2,
         ),
         "never-empty": Wrong(
             _ADD_BAKERY_2 + _DELETE_BAKERY_1,
-            "The cluster always had an instance. Delete bakery-2, add it again, and then run the query.",
+            "The cluster always had an instance. Delete bakery-1 before you add bakery-2, and run the cell again.",
             _ADD_BAKERY_1 + _DELETE_BAKERY_2,
         ),
         "reader-remained": Wrong(
             'bakery.add_instance("bakery-3", "us-west-2c")\n' + _DELETE_BAKERY_1 + _ADD_BAKERY_2,
-            "A reader could take over, so this doesn't show that the data outlives the instances. Delete all "
-            "instances, add bakery-2, and run the query. Add the readers afterward, in 01.5.",
+            "A reader could take over, so this doesn't show that the data outlives the instances. Add only "
+            "bakery-2, after you delete bakery-1. The readers come in 01.5.",
             'bakery.delete_instances("bakery-2", "bakery-3")\n' + _ADD_BAKERY_1,
         ),
         "no-instance": Wrong(
             _DELETE_BAKERY_1,
-            "Step 1 is done, so put `#` in front of that line. Now add bakery-2, and run the query.",
+            "Step 1 worked. Step 2 adds bakery-2: the name comes first, and then the AZ. If your cell ended with an "
+            "error, read the message.",
             _ADD_BAKERY_1,
         ),
         "other-az": Wrong(
             _DELETE_BAKERY_1 + 'bakery.add_instance("bakery-2", "us-west-2c")\n',
-            "Any AZ would work, because the volume spans all three. But 01.5 uses the other two, so delete bakery-2, "
-            "and add it in us-west-2b.",
+            "Any AZ would work, because the volume spans all three. But 01.5 uses the other two, so use us-west-2b, "
+            "and run the cell again.",
             _DELETE_BAKERY_2 + _ADD_BAKERY_1,
         ),
         "skipped-query": Wrong(
             _DELETE_BAKERY_1 + _ADD_BAKERY_2,
-            "Only step 3 is left. Put `#` in front of the lines for steps 1 and 2, and run the query with `lab.query`.",
+            "Only step 3 is left: end your answer with the query. If your cell ended with an error, read the "
+            "message.",
             _DELETE_BAKERY_2 + _ADD_BAKERY_1,
         ),
     },
@@ -110,7 +112,7 @@ def check_replacement_instance(region: RegionView, _evidence: Evidence) -> Passe
             "other-name",
             f"The instances: {format_names(instances)}.",
             "`bakery-2`, in us-west-2b.",
-            "Later exercises need that name. Delete this instance, and add bakery-2.",
+            "Later exercises need that name. Correct it, and run the cell again.",
         )
     zone = instances["bakery-2"]["AvailabilityZone"]
     if zone != "us-west-2b":

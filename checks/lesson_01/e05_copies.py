@@ -28,14 +28,15 @@ _DELETE_READERS = 'bakery.delete_instances("bakery-3", "bakery-4")\n'
     wrong={
         "no-reader": Wrong(
             query_code(_COUNT_NODES_QUERY, "before") + query_code(_COUNT_NODES_QUERY, "after"),
-            "Add the two readers between the two counts, with `bakery.add_instance`.",
+            "The two readers belong between the two counts, with `bakery.add_instance`. If your cell ended with an "
+            "error, read the message.",
         ),
         "one-reader": Wrong(
             query_code(_COUNT_NODES_QUERY, "before")
             + _ADD_FIRST_READER
             + query_code(_COUNT_NODES_QUERY, "after"),
-            "Later exercises need both readers. Add the missing one, and put `#` in front of the line that adds the "
-            "other.",
+            "The task needs both readers. Compare their names with it. If your cell ended with an error, read the "
+            "message.",
             'bakery.delete_instances("bakery-3")\n',
         ),
         "counted-instances": Wrong(
@@ -47,14 +48,12 @@ _DELETE_READERS = 'bakery.delete_instances("bakery-3", "bakery-4")\n'
         ),
         "query-text": Wrong(
             _ADD_READERS + f'before = after = "{_COUNT_NODES_QUERY}"\n',
-            "Run the query with `lab.query(cluster_endpoint, count_copies)`. The readers already exist, so put `#` in "
-            "front of the lines that add them. Remove it afterward, because a grader needs those lines.",
+            "Run the query with `lab.query(cluster_endpoint, count_copies)`, and store what that returns.",
             _DELETE_READERS,
         ),
         "constant": Wrong(
             _ADD_READERS + "before, after = 6, 6\n",
-            "Get `after` from the database. Put `#` in front of the lines that add the readers, and run the query in "
-            "`count_copies`.",
+            "Get `after` from the database: run the query in `count_copies` after you add the readers.",
             _DELETE_READERS,
         ),
     },
@@ -82,7 +81,7 @@ def check_storage_copies(region: RegionView, evidence: Evidence) -> Passed:
             "one-reader" if len(absent) == 1 else "other-names",
             f"The instances: {format_names(instances)}.",
             f"{format_names(absent)} as well.",
-            "Later exercises need the names from the task. Delete the other readers, and add these.",
+            "Later exercises need the names from the task. Correct them, and run the cell again.",
         )
     zones = {name: instances[name]["AvailabilityZone"] for name in READER_ZONES}
     if zones != READER_ZONES:
@@ -91,7 +90,7 @@ def check_storage_copies(region: RegionView, evidence: Evidence) -> Passed:
             "other-azs",
             f"{seen}.",
             "bakery-3 in us-west-2c, bakery-4 in us-west-2a.",
-            "An instance can't move to another AZ. Delete it with `bakery.delete_instances`, and add it again.",
+            "Correct the AZs in your calls of `bakery.add_instance`, and run the cell again.",
         )
     nodes = region.sql(
         writer, "select availability_zone from aurora_lab_storage_nodes()", database=LOGIN.database

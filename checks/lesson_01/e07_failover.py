@@ -68,8 +68,8 @@ for _ in range(100):
             _ORDERS_WITHOUT_CRASH
             + 'lab.fault("instance", bakery.writer())\nlab.take_orders(cluster_endpoint, 701, 740)\n'
             + _COUNT_MISSING,
-            "These orders were all stored before the failover. Delete them, as the cell's first line does, and crash "
-            "the current writer with the `fault` argument.",
+            "These orders were all stored before the failover. Crash the current writer with the `fault` argument "
+            "instead.",
             _DELETE_ORDERS,
         ),
         "other-count": Wrong(

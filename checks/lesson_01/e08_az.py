@@ -65,17 +65,17 @@ def _restore_az_code(instance: str) -> str:
             + _fail_az_code("writer", "patience=3")
             + _restore_az_code("writer"),
             "Without a reader, nothing can take over, and Aurora doesn't start an instance in another AZ for you "
-            "[4.12]. Add a reader in another AZ, and try again.",
+            "[4.12]. Keep a reader, and run the cell again.",
             _RESET_CLUSTER,
         ),
         "the-readers-az": Wrong(
             _FIND_ZONES + _DELETE_READER + _fail_az_code("readers[1]") + _restore_az_code("readers[1]"),
-            "That was the reader's AZ, so no failover was needed. Repeat steps 2 and 3 with the writer's AZ.",
+            "That was the reader's AZ, so no failover was needed. Use the writer's AZ in steps 2 and 3.",
             _RESET_CLUSTER,
         ),
         "nobodys-az": Wrong(
             _FIND_ZONES + _DELETE_READER + _fail_az_code("readers[0]") + _restore_az_code("readers[0]"),
-            "The outage didn't affect any instance. Repeat steps 2 and 3 with the writer's AZ.",
+            "The outage didn't affect any instance. Use the writer's AZ in steps 2 and 3.",
             _RESET_CLUSTER,
         ),
         "skipped-outage": Wrong(
@@ -85,7 +85,7 @@ def _restore_az_code(instance: str) -> str:
         ),
         "still-out": Wrong(
             _FIND_ZONES + _DELETE_READER + _fail_az_code("writer"),
-            'Only step 3 is left. In a new cell, run `lab.fault("az", ..., "undo")` with the AZ that failed.',
+            'Only step 3 is left. End your answer with `lab.fault("az", ..., "undo")` for the AZ that failed.',
             _restore_az_code("writer") + _RESET_CLUSTER,
         ),
     },

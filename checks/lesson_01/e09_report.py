@@ -20,7 +20,7 @@ _DELETE_REPORT_INSTANCE = 'bakery.delete_instances("bakery-report")\n'
     "Add a serverless reader",
     hints=[
         "Set the range first. It belongs to the cluster, while the class belongs to the instance.",
-        "Call `rds.modify_db_cluster` as in 01.3, and `bakery.add_instance` as in 01.5, "
+        "Call `rds.modify_db_cluster` with `DBClusterIdentifier`, and then `bakery.add_instance`, "
         "with the arguments in the task.",
         "Almost the whole answer:\n"
         "rds.modify_db_cluster(\n"
@@ -45,23 +45,22 @@ except rds.exceptions.ClientError as error:
             _SET_CAPACITY_RANGE
             + 'bakery.add_instance("bakery-report", "us-west-2a")\n'
             + _QUERY_REPORT_INSTANCE,
-            "By default, `add_instance` creates an instance of a fixed size. Delete it, and add it again with "
-            '`size="db.serverless"`.',
+            'By default, `add_instance` creates an instance of a fixed size. Pass `size="db.serverless"`, and run '
+            "the cell again.",
             _DELETE_REPORT_INSTANCE,
         ),
         "other-range": Wrong(
             modify_cluster_code('ServerlessV2ScalingConfiguration={"MinCapacity": 0.5, "MaxCapacity": 128}')
             + 'bakery.add_instance("bakery-report", "us-west-2a", size="db.serverless")\n'
             + _QUERY_REPORT_INSTANCE,
-            "The top of the range caps the bill for each serverless instance [5.1]. Use `rds.modify_db_cluster` "
-            "to set the range that the exercise asks for.",
+            "The top of the range caps the bill for each serverless instance [5.1]. Correct the range, and run the "
+            "cell again.",
             _DELETE_REPORT_INSTANCE,
         ),
         "skipped-query": Wrong(
             _SET_CAPACITY_RANGE
             + 'bakery.add_instance("bakery-report", "us-west-2a", size="db.serverless")\n',
-            "The instance is ready. Put `#` in front of the line that adds it, and count the orders through its "
-            "instance endpoint.",
+            "The instance is ready. End your answer by counting the orders through its instance endpoint.",
             _DELETE_REPORT_INSTANCE,
         ),
     },

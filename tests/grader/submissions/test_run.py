@@ -21,14 +21,14 @@ def read_report(graded_class: GradedClass, name: str) -> str:
     return (graded_class.folder / "grades" / name).read_text(encoding="utf-8")
 
 
-@pytest.mark.parametrize(("points", "core", "extras"), [(0, 0, 0), (3, 3, 0), (8, 7, 1)])
+@pytest.mark.parametrize(("points", "core", "extras"), [(0, 0, 0), (3, 1, 2), (8, 3, 5)])
 def test_maxima_of_core_and_extras_are_independent_of_the_points(
     graded_class: GradedClass, points: int, core: int, extras: int
 ) -> None:
     graded_class.submit("ann/work.ipynb", points, "01")
     graded_class.grade_with_roster("Name\nann\n")
     (stored,) = json.loads(read_report(graded_class, "grades.json"))
-    assert (stored["core"], stored["extras"]) == ({"points": core, "of": 7}, {"points": extras, "of": 2})
+    assert (stored["core"], stored["extras"]) == ({"points": core, "of": 3}, {"points": extras, "of": 6})
 
 
 def test_reports_show_core_and_extra_points_separately(graded_class: GradedClass) -> None:
@@ -39,18 +39,19 @@ def test_reports_show_core_and_extra_points_separately(graded_class: GradedClass
         read_report(graded_class, "grades.md"),
         read_report(graded_class, "feedback/ann.html"),
     ):
-        assert "(core: 7 of 7, extras: 0 of 2)" in text
+        assert "(core: 3 of 3, extras: 4 of 6)" in text
     (stored,) = json.loads(read_report(graded_class, "grades.json"))
     assert (stored["points"], stored["of"], gradebook[1][1]) == (7, 9, "7")
-    assert (stored["core"], stored["extras"]) == ({"points": 7, "of": 7}, {"points": 0, "of": 2})
-    assert [each["exercise"] for each in stored["exercises"] if each["extra"]] == ["01.8", "01.9"]
-    assert [row[2] for row in graded_class.read_csv("grades.csv") if row[-1] == "yes"] == ["01.8", "01.9"]
+    assert (stored["core"], stored["extras"]) == ({"points": 3, "of": 3}, {"points": 4, "of": 6})
+    extras = ["01.2", "01.3", "01.6", "01.7", "01.8", "01.9"]
+    assert [each["exercise"] for each in stored["exercises"] if each["extra"]] == extras
+    assert [row[2] for row in graded_class.read_csv("grades.csv") if row[-1] == "yes"] == extras
     assert "01.8 A title (extra)" in read_report(graded_class, "feedback/ann.html")
 
 
 @pytest.mark.parametrize(
     ("solved", "pass_mark", "exit_code"),
-    [(7, "100%", 0), (6, "100%", 1), (4, "50 %", 0), (7, "8", 1)],
+    [(5, "100%", 0), (4, "100%", 1), (4, "50 %", 0), (7, "8", 1)],
 )
 def test_percentage_pass_mark_counts_only_core_points(
     graded_class: GradedClass, solved: int, pass_mark: str, exit_code: int
