@@ -5,13 +5,13 @@
 #   aurora_lab:
 #     lesson: "05"
 #     title: Hands-on with psql
-#     minutes: 60
+#     minutes: 50
 #     objectives:
 #       - create and delete an Aurora PostgreSQL cluster with the AWS CLI
 #       - connect with psql over an encrypted connection
 #       - add readers, and find out which instance each endpoint points to
 #       - fail over, and see what changes for a client
-#     when_late: Stop after 05.8, and go on to part 8, "Clean up".
+#     when_late: Skip the sections "If you have time". Nothing else depends on them.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -37,6 +37,8 @@
 # |---|---|---|---|---|---|---|---|---|---|---|
 # | minutes | 8 | 6 | 9 | 5 | 5 | 7 | 5 | 7 | 6 | 5 |
 #
+# 05.5 to 05.7 and 05.9 are extras, and aren't part of the 50 minutes.
+#
 # The most common mistake is a missing backslash at the end of a line, or a space after it.
 
 # %%
@@ -53,11 +55,7 @@ lab.map()
 # %% [markdown]
 # ## 1 · A cluster and its writer
 #
-# A cluster is one **volume**, which holds the data, plus **instances**, which run the queries [1.1]. You create the
-# cluster first, and add the instances afterward.
-#
-# **Predict.** A new cluster has no instance yet. Does it already have **endpoints**, the host names that clients
-# connect to?
+# **Predict.** A new cluster has no instance yet. Does it already have endpoints?
 #
 # - **a** yes, one for the writer and one for the readers
 # - **b** only one, for the writer
@@ -73,9 +71,8 @@ lab.predict("05.1", choice)
 # %% [markdown]
 # ### 05.1 Create the cluster
 #
-# Copy these commands below `%%bash`, and replace each `...`. Name both the cluster and its database `library`. The
-# **master user** is the database's administrator. A `\` at the end of a line continues the command on the next line.
-# Don't put a space after it.
+# Copy these commands below `%%bash`, and replace each `...`. Name both the cluster and its database `library`. A `\` at
+# the end of a line continues the command on the next line. Don't put a space after it.
 #
 # ```sh
 # aws rds create-db-cluster --db-cluster-identifier ... \
@@ -107,8 +104,8 @@ lab.check("05.1")
 #   --query "DBClusters[0].[Endpoint, ReaderEndpoint, DBClusterMembers]"
 
 # %% [markdown]
-# The first name is the **cluster endpoint**, which points to the writer [3.1]. (AWS's web console calls it the
-# writer endpoint.) The one with `-ro` is the **reader endpoint** [3.2]. The list of instances is still empty [1.26].
+# The first name is the cluster endpoint [3.1], and the one with `-ro` is the reader endpoint [3.2]. The list of
+# instances is still empty [1.26].
 #
 # **Predict.** You add the first instance. Which role does it get?
 #
@@ -126,8 +123,7 @@ lab.predict("05.2", choice)
 # %% [markdown]
 # ### 05.2 Add an instance
 #
-# Create `library-1` in `us-west-2a`. That's an **Availability Zone** (AZ), one of the Region's separate groups of data
-# centers. The **instance class** sets the machine's CPUs and memory.
+# Create `library-1` in the Availability Zone (AZ) `us-west-2a`.
 #
 # ```sh
 # aws rds create-db-instance --db-instance-identifier ... --availability-zone ... \
@@ -151,7 +147,8 @@ lab.check("05.2")
 # %% [markdown]
 # ## 2 · Connect with psql
 #
-# The next cell stores the two endpoints in the variables `WRITER` and `READER`. You'll need `DNS_TTL` in part 5.
+# The next cell stores the two endpoints in the variables `WRITER` and `READER`. `DNS_TTL` is the number of seconds
+# for which your computer caches an endpoint's address.
 
 # %%
 cluster = lab.cluster("library").describe()
@@ -245,7 +242,7 @@ lab.predict("05.4", choice)
 #
 # Use the commands from 05.2 to add `library-2` in `us-west-2b`, and `library-3` in `us-west-2c`. Wait for both. AWS
 # recommends at least one reader of the same class in another AZ, so that it can take over if the writer's AZ fails
-# [4.16]. On the map below, you can ignore "tier" (lesson 08) and "quorum" (lesson 04).
+# [4.16].
 
 # %% exercise="05.4" language="bash"
 # ### BEGIN SOLUTION
@@ -268,7 +265,17 @@ lab.check("05.4")
 lab.map()
 
 # %% [markdown]
-# ## 4 · Write to a reader
+# Which instance answers on the reader endpoint? This command runs two queries on one connection, so both go to the same
+# reader. The `-At` option prints only the values.
+
+# %% language="bash"
+# psql -h "$READER" -At -c "select aurora_db_instance_identifier()" \
+#   -c "select aurora_db_instance_identifier()"
+
+# %% [markdown]
+# ## If you have time: write to a reader
+#
+# (Otherwise, skip to part 4, "Fail over".)
 #
 # **Predict.** You send an `insert` through the reader endpoint. What happens?
 #
@@ -306,17 +313,11 @@ lab.check("05.5")
 # %% [markdown]
 # Remember the code `25006`: it means that the transaction is read-only. Unless a program requested that, it's probably
 # connected to a reader.
-#
-# ## 5 · Which instance answers?
-#
-# This command runs two queries on one connection. The `-At` option prints only the values.
-
-# %% language="bash"
-# psql -h "$READER" -At -c "select aurora_db_instance_identifier()" \
-#   -c "select aurora_db_instance_identifier()"
 
 # %% [markdown]
-# **Predict.** Now you open many connections to the reader endpoint, one right after the other. Which reader answers?
+# ## If you have time: many connections
+#
+# **Predict.** You open many connections to the reader endpoint, one right after the other. Which reader answers?
 #
 # - **a** the two readers take turns
 # - **b** the same reader, several times in a row
@@ -341,9 +342,10 @@ lab.predict("05.6", choice)
 # ```
 #
 # 1. Run it, and look at the order of the names.
-# 2. Your computer caches an endpoint's address for `$DNS_TTL` seconds. Add the line `sleep "$DNS_TTL"` above `done`,
-#    and run the loop again. Does the name change more often?
-# 3. Add a second loop for `"$WRITER"`, without the `sleep`.
+# 2. Add a second loop for `"$WRITER"`.
+#
+# Are you curious what makes the name change? Add the line `sleep "$DNS_TTL"` above the first `done`, so that the cached
+# address expires each time.
 
 # %% exercise="05.6" language="bash"
 # ### BEGIN SOLUTION
@@ -367,9 +369,8 @@ lab.check("05.6")
 # %% [markdown]
 # ## If you have time: a custom endpoint
 #
-# (Otherwise, skip to part 6.) A monthly report shouldn't slow down every reader. A **custom endpoint** points to
-# instances that you choose. You list either its members (`--static-members`) or the exceptions (`--excluded-members`)
-# [3.15].
+# A monthly report shouldn't slow down every reader. A **custom endpoint** points to instances that you choose. You list
+# either its members (`--static-members`) or the exceptions (`--excluded-members`) [3.15].
 #
 # ### 05.7 Create a custom endpoint
 #
@@ -392,9 +393,7 @@ lab.check("05.6")
 lab.check("05.7")
 
 # %% [markdown]
-# ## 6 · Fail over
-#
-# In a **failover**, a reader becomes the writer.
+# ## 4 · Fail over
 #
 # **Predict.** A program writes through the cluster endpoint. What does it have to change after a failover?
 #
@@ -412,14 +411,15 @@ lab.predict("05.8", choice)
 # %% [markdown]
 # ### 05.8 Fail over, and write again
 #
-# Make `library-2` the writer with these commands. The `sleep` waits for the cached address to expire. Then add a
-# psql command that inserts the book `After the failover` through `"$WRITER"`.
+# Make `library-2` the writer, and insert the book `After the failover` (2026) through the cluster endpoint. The `sleep`
+# waits for the cached address to expire. The SQL is in double quotes, so put the title in single quotes.
 #
 # ```sh
 # aws rds failover-db-cluster --db-cluster-identifier library \
 #   --target-db-instance-identifier ... --query DBCluster.Status
 # aws rds wait db-cluster-available --db-cluster-identifier library
 # sleep "$DNS_TTL"
+# psql -h ... -c "insert into books (title, year) values (...)"
 # ```
 
 # %% exercise="05.8" language="bash"
@@ -440,8 +440,11 @@ lab.check("05.8")
 # %% [markdown]
 # The host name is the same, a different instance wrote the last row, and no row is missing. The old writer is now a
 # reader [3.13].
+
+# %% [markdown]
+# ## If you have time: no readers left
 #
-# ## 7 · No readers left
+# (Otherwise, skip to part 5, "Clean up".)
 #
 # **Predict.** You delete both readers. Then you insert a row through the **reader** endpoint. What happens?
 #
@@ -460,8 +463,7 @@ lab.predict("05.9", choice)
 # ### 05.9 Write through the reader endpoint
 #
 # Delete the readers, `library-1` and `library-3`, with this loop. Put a space between the names, not a comma. Then
-# insert the book `Through the reader endpoint` through `"$READER"`. The `&&` runs the next command only if the deletion
-# has started. Otherwise, the cell could wait for half an hour.
+# insert the book `Through the reader endpoint` through `"$READER"`. The `&&` skips the wait if the deletion fails.
 #
 # ```sh
 # for name in ... ...; do
@@ -491,18 +493,27 @@ lab.check("05.9")
 # %% [markdown]
 # So the reader endpoint doesn't protect you from writes. If a program must never write, give it a database user without
 # write privileges.
-#
-# ## 8 · Clean up
+
+# %% [markdown]
+# ## 5 · Clean up
 #
 # On AWS, a `db.r6g.large` instance costs $0.26 an hour, even when it's idle (us-east-1, 2026-03 price) [8.16].
 
 # %% [markdown]
 # ### 05.10 Delete everything
 #
-# First delete the remaining instances, as in 05.9. Then, in the same cell, delete the cluster:
+# These commands delete any readers, then the writer, and then the cluster. Fill in the names of the writer and the
+# cluster. The `&&` skips a wait if the deletion fails.
 #
 # ```sh
-# aws rds delete-db-cluster --db-cluster-identifier library --skip-final-snapshot \
+# readers=$(aws rds describe-db-clusters --db-cluster-identifier library --output text \
+#   --query 'DBClusters[0].DBClusterMembers[?!IsClusterWriter].DBInstanceIdentifier')
+# for name in $readers ...; do
+#   aws rds delete-db-instance --db-instance-identifier "$name" \
+#     --query DBInstance.DBInstanceStatus &&
+#   aws rds wait db-instance-deleted --db-instance-identifier "$name"
+# done
+# aws rds delete-db-cluster --db-cluster-identifier ... --skip-final-snapshot \
 #   --query DBCluster.Status &&
 # aws rds wait db-cluster-deleted --db-cluster-identifier library
 # ```
@@ -512,9 +523,13 @@ lab.check("05.9")
 
 # %% exercise="05.10" language="bash"
 # ### BEGIN SOLUTION
-# aws rds delete-db-instance --db-instance-identifier library-2 \
-#   --query DBInstance.DBInstanceStatus
-# aws rds wait db-instance-deleted --db-instance-identifier library-2
+# readers=$(aws rds describe-db-clusters --db-cluster-identifier library --output text \
+#   --query 'DBClusters[0].DBClusterMembers[?!IsClusterWriter].DBInstanceIdentifier')
+# for name in $readers library-2; do
+#   aws rds delete-db-instance --db-instance-identifier "$name" \
+#     --query DBInstance.DBInstanceStatus &&
+#   aws rds wait db-instance-deleted --db-instance-identifier "$name"
+# done
 # aws rds delete-db-cluster --db-cluster-identifier library --skip-final-snapshot \
 #   --query DBCluster.Status &&
 # aws rds wait db-cluster-deleted --db-cluster-identifier library
@@ -631,7 +646,16 @@ lab.aws.remove_everything()
 # <!-- held by test_sslmode_disable_is_refused_but_allow_and_prefer_connect | test_sslmode_disable_is_refused_but_allow_and_prefer_connect, test_force_ssl_off_allows_unencrypted_connections -->
 
 # %% [markdown]
-# ## One more question
+# ## You can stop here
 #
-# You chose `db.r6g.large` three times. At night those instances are idle, and during the monthly report they're too
-# small. What if an instance could grow and shrink with its load? That's Serverless v2, the subject of lesson 06.
+# That's the end of the first path. You know what Aurora is, how it differs from RDS, and how to build a cluster,
+# connect to it and fail it over.
+#
+# Will you use Aurora at work? Then these four lessons are worth your time:
+#
+# | question | lesson |
+# |---|---|
+# | Can an instance grow and shrink with its load? | [06 Serverless v2](06_serverless_v2.ipynb) |
+# | Can AWS add readers when you need them? | [07 Auto-scaling readers](07_auto_scaling_readers.ipynb) |
+# | What does a failover do to your application? | [08 Failover behavior](08_failover_behaviour.ipynb) |
+# | What will it cost? | [09 The cost model](09_the_cost_model.ipynb) |

@@ -5,10 +5,6 @@ from ..common import require_cluster
 from .common import CLUSTER, LOGIN, bash_cell, create_instance, require_available_status
 
 ENGINE = "aurora-postgresql"
-RECREATE = (
-    "Delete the cluster with `aws rds delete-db-cluster --db-cluster-identifier library --skip-final-snapshot`, and "
-    "create it again."
-)
 
 _DELETE_CLUSTER = 'lab.cluster("library").delete()\n'
 
@@ -37,24 +33,24 @@ lab.cluster("library").create()
     wrong={
         "other-user": Wrong(
             bash_cell(_create_cluster(user="postgres")),
-            f"You can't change a cluster's master user after you create it. {RECREATE}",
+            'Later cells log in as the user in `$PGUSER`. Use `--master-username "$PGUSER"`, and run the cell '
+            "again.",
             _DELETE_CLUSTER,
         ),
         "other-password": Wrong(
             bash_cell(_create_cluster(password="PGPASSWORD")),
-            "Later cells log in with the password in `$PGPASSWORD`. Set it with `aws rds modify-db-cluster "
-            '--db-cluster-identifier library --master-user-password "$PGPASSWORD" --apply-immediately`.',
+            'Later cells log in with the password in `$PGPASSWORD`. Use `--master-user-password "$PGPASSWORD"`, '
+            "including the `$`, and run the cell again.",
             _DELETE_CLUSTER,
         ),
         "no-database": Wrong(
             bash_cell(_create_cluster(database="")),
-            f"The identifier names the cluster, and `--database-name` names the database in it. {RECREATE}",
+            "The identifier names the cluster, and `--database-name` names the database in it. Both are `library`.",
             _DELETE_CLUSTER,
         ),
         "instance-too": Wrong(
             bash_cell(_create_cluster(), create_instance("library-1", "us-west-2a")),
-            "The first instance belongs to 05.2. To pass this check, delete the instance, and check again. Your data "
-            "stays in the cluster's volume.",
+            "The first instance belongs to 05.2. Create only the cluster in this cell, and run it again.",
             _DELETE_CLUSTER,
         ),
     },
@@ -78,7 +74,10 @@ def check_cluster(region: RegionView, _evidence: Evidence) -> Passed:
     )
     if cluster["Engine"] != ENGINE:
         raise Mistake(
-            "other-engine", f"The engine of `{CLUSTER}` is {cluster['Engine']}.", f"{ENGINE}.", RECREATE
+            "other-engine",
+            f"The engine of `{CLUSTER}` is {cluster['Engine']}.",
+            f"{ENGINE}.",
+            f"Use `--engine {ENGINE}`, and run the cell again.",
         )
     if cluster["MasterUsername"] != LOGIN.user:
         raise Mistake(

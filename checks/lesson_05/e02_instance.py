@@ -19,20 +19,18 @@ lab.cluster("library").add_instance("library-1", "us-west-2a", size="db.r6g.larg
     wrong={
         "other-name": Wrong(
             bash_cell(create_instance("library", "us-west-2a")),
-            "Later cells expect the name library-1. Delete your instance with `aws rds delete-db-instance "
-            "--db-instance-identifier NAME`, and create it again. You don't have to delete the cluster.",
+            "Later cells expect the name library-1. Use it in both commands, and run the cell again.",
             delete_instances_code("library"),
         ),
         "other-class": Wrong(
             bash_cell(create_instance("library-1", "us-west-2a", "db.t4g.medium")),
-            "The class determines the memory, the CPUs and the price. Change it with `aws rds modify-db-instance "
-            "--db-instance-identifier library-1 --db-instance-class db.r6g.large --apply-immediately`.",
+            "The class determines the memory, the CPUs and the price. Correct `--db-instance-class`, and run the "
+            "cell again.",
             delete_instances_code("library-1"),
         ),
         "other-az": Wrong(
             bash_cell(create_instance("library-1", "us-west-2b")),
-            "The other two AZs are for the readers. You can't move an instance, so delete it with `aws rds "
-            "delete-db-instance --db-instance-identifier library-1`, and create it again.",
+            "The other two AZs are for the readers. Correct `--availability-zone`, and run the cell again.",
             delete_instances_code("library-1"),
         ),
     },

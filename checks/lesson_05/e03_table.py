@@ -33,11 +33,8 @@ _DROP_BOOKS = psql_code("drop table books;")
                 _CREATE_BOOKS.replace(" generated always as identity", "")
                 + "\ninsert into books values (1, 'Momo', 1973), (2, 'Dune', 1965), (3, 'Ficciones', 1944);"
             ),
-            (
-                "With this table, every `insert` has to supply an unused `id`, and the inserts later in this lesson "
-                "don't. Drop the table, and create it again with `id integer generated always as identity primary "
-                "key`."
-            ),
+            "With this table, every `insert` has to supply an unused `id`, and the inserts later in this lesson "
+            "don't. Define the column as `id integer generated always as identity primary key`.",
             _DROP_BOOKS,
         ),
         "other-database": Wrong(
@@ -52,22 +49,19 @@ _DROP_BOOKS = psql_code("drop table books;")
                 + "\n"
                 + _INSERT_THREE_BOOKS
             ),
-            "Without the default, you can't tell later which instance wrote a row. Add it: `alter table books alter "
-            "column written_by set default aurora_db_instance_identifier()`, and fill in the rows you already have.",
+            "Without the default, you can't tell later which instance wrote a row. Define the column as `written_by "
+            "text default aurora_db_instance_identifier()`.",
             _DROP_BOOKS,
         ),
         "no-primary-key": Wrong(
             psql_code(_CREATE_BOOKS.replace(" primary key", "") + "\n" + _INSERT_THREE_BOOKS),
-            (
-                "The ids are generated, but two books could still get the same one, and there's no index to find a "
-                "book by its id quickly. `alter table books add primary key (id)` fixes both."
-            ),
+            "The ids are generated, but two books could still get the same one, and there's no index to find a book "
+            "by its id quickly. `primary key` after the column's definition fixes both.",
             _DROP_BOOKS,
         ),
         "year-as-text": Wrong(
             psql_code(_CREATE_BOOKS.replace("year integer", "year text") + "\n" + _INSERT_THREE_BOOKS),
-            "Text sorts 980 after 1973. `alter table books alter column year type integer using year::integer` turns "
-            "the years into numbers.",
+            "Text sorts 980 after 1973. Define the column as `year integer`, and run the cell again.",
             _DROP_BOOKS,
         ),
         "too-few-rows": Wrong(
@@ -86,7 +80,7 @@ _DROP_BOOKS = psql_code("drop table books;")
         "written-by-hand": Wrong(
             psql_code(_CREATE_BOOKS + "\n" + _INSERT_WITH_WRITTEN_BY),
             "`written_by` must come from its default: leave the column out of the `insert`, and write the function "
-            "without quotes. Run `drop table books`, and start again.",
+            "without quotes.",
             _DROP_BOOKS,
         ),
     },
@@ -125,7 +119,7 @@ def check_table(region: RegionView, _evidence: Evidence) -> Passed:
             "other-columns",
             f"`books` has {format_names(columns)}.",
             "id, title, year, written_by.",
-            "Run `drop table books`, and create the table again.",
+            "Copy the `create table` from the task, and run the cell again.",
         )
     if columns["id"] is None:
         raise Mistake(

@@ -24,19 +24,18 @@ for name, zone in (("library-2", "us-west-2b"), ("library-3", "us-west-2c")):
     wrong={
         "one-reader": Wrong(
             bash_cell(create_instance("library-2", "us-west-2b")),
-            "Create the other reader too. In 05.6, you'll see how the reader endpoint chooses between the two.",
+            "The cell has to create both readers. If it has both commands, look for `error` in its output.",
             delete_instances_code("library-2"),
         ),
         "beside-the-writer": Wrong(
             bash_cell(create_instance("library-2", "us-west-2a"), create_instance("library-3", "us-west-2b")),
-            "If that AZ fails, this reader fails together with the writer. Delete it with `aws rds "
-            "delete-db-instance --db-instance-identifier NAME`, and create it again in another AZ.",
+            "If that AZ fails, this reader fails together with the writer. Give it another AZ, and run the cell "
+            "again.",
             delete_instances_code("library-2", "library-3"),
         ),
         "in-one-az": Wrong(
             bash_cell(create_instance("library-2", "us-west-2b"), create_instance("library-3", "us-west-2b")),
-            "One AZ outage would take down both readers. Delete one with `aws rds delete-db-instance "
-            "--db-instance-identifier NAME`, and create it again in the unused AZ.",
+            "One AZ outage would take down both readers. Give one of them the unused AZ, and run the cell again.",
             delete_instances_code("library-2", "library-3"),
         ),
     },

@@ -3,7 +3,7 @@ import re
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import count_connections, require_cluster, require_writer
+from ..common import SQL_QUOTES_ADVICE, count_connections, require_cluster, require_writer
 from .common import CLUSTER, INSTANCE_QUERY, bash_cell, fetch_book_writers, psql, psql_code
 
 TITLE = "Ulysses"
@@ -42,7 +42,7 @@ _INSERT = f"insert into books (title, year) values ('{TITLE}', 1922)"
         # This one comes last, because its error stays in the log.
         "other-error": Wrong(
             bash_cell(psql("READER", _INSERT.replace("'", ""))),
-            "The insert reached a reader, but the statement itself has an error. Fix it, and run the cell again.",
+            f"The insert reached a reader, but the statement itself has an error. {SQL_QUOTES_ADVICE}",
         ),
     },
     prediction=Prediction(

@@ -1,6 +1,3 @@
-from datetime import datetime
-from itertools import pairwise
-
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
@@ -8,9 +5,6 @@ from ..common import count_connections, format_counts, format_names, require_clu
 from .common import CLUSTER, INSTANCE_QUERY, add_instance_code, bash_cell, delete_instances_code, psql
 
 MIN_CONNECTIONS = 10
-MIN_PAUSES = MIN_CONNECTIONS - 1
-PAUSE_TOLERANCE = 0.9
-"""The share of the TTL that counts as a pause, because the connection log rounds its times."""
 
 _RESET_COUNTS = delete_instances_code("library-3") + add_instance_code("library-3", "us-west-2c")
 """Connections count from the creation of the newest instance."""
@@ -27,11 +21,10 @@ def _loop(variable: str) -> str:
     cell_seconds=180,  # a learner who pauses for AWS's DNS TTL of 5 s, 16 times for each endpoint, needs 160 s
     hints=[
         "You need two loops, one below the other. Each begins with `for`, and ends with `done`.",
-        'The first loop uses `"$READER"`, and sleeps after each connection. The second one uses `"$WRITER"`.',
+        'The first loop uses `"$READER"`, and the second one uses `"$WRITER"`.',
         "Fill in the rest:\n"
         "for i in $(seq 16); do\n"
         f"  {psql('READER', INSTANCE_QUERY)}"
-        '  sleep "$DNS_TTL"\n'
         "done\n"
         "... a second loop for the cluster endpoint",
     ],
@@ -65,7 +58,7 @@ def _loop(variable: str) -> str:
 def check_connections(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that each endpoint has had ten connections since the readers were added.
 
-    Those to the reader endpoint must be a DNS TTL apart, and reach both readers.
+    Which readers they reach depends on chance and on the machine's speed, so it doesn't affect the verdict.
     """
     cluster = require_cluster(region, CLUSTER)
     writer, instances = require_writer(cluster), region.instances(CLUSTER)
@@ -92,26 +85,4 @@ def check_connections(region: RegionView, _evidence: Evidence) -> Passed:
         )
     if to_writer.total() < MIN_CONNECTIONS:
         raise Mistake("not-the-cluster-endpoint", seen, expected)
-    if (pauses := _count_pauses(region, cluster["ReaderEndpoint"], since)) < MIN_PAUSES:
-        raise Mistake(
-            "no-pauses",
-            f"Pauses of `$DNS_TTL` seconds between connections to the reader endpoint: {pauses}.",
-            f"At least {MIN_PAUSES} such pauses.",
-            'Put `sleep "$DNS_TTL"` inside the loop for `"$READER"`, above its `done`. Then the cached address expires '
-            "before each connection.",
-        )
-    if len(to_readers) < 2:
-        raise Mistake(
-            "one-answer-of-dns",
-            seen,
-            "Connections to both readers.",
-            "Each lookup returns a reader at random, and so far it has always been the same one. Run the cell again.",
-        )
     return Passed(seen)
-
-
-def _count_pauses(region: RegionView, host: str, since: datetime) -> int:
-    """Count the connections to `host` that came at least a DNS TTL after the previous one."""
-    times = [connection.at for connection in region.connections(host) if connection.at >= since]
-    pause = region.dns_ttl() * PAUSE_TOLERANCE
-    return sum((later - earlier).total_seconds() >= pause for earlier, later in pairwise(times))

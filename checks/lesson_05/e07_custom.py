@@ -5,7 +5,6 @@ from ..common import format_names, require_cluster
 from .common import CLUSTER, INSTANCE_QUERY, bash_cell, query_value
 
 _DELETE_ENDPOINT = "aws rds delete-db-cluster-endpoint --db-cluster-endpoint-identifier library-reports"
-_RECREATE = f"Delete it with `{_DELETE_ENDPOINT}`, and create it again."
 
 
 def _create_endpoint(endpoint_type: str, members: str) -> str:
@@ -26,17 +25,19 @@ def _create_endpoint(endpoint_type: str, members: str) -> str:
     wrong={
         "other-type": Wrong(
             bash_cell(_create_endpoint("ANY", "--static-members library-3")),
-            f"Only an endpoint of the type READER drops a member that becomes the writer [3.15]. {_RECREATE}",
+            "Only an endpoint of the type READER drops a member that becomes the writer [3.15]. Correct "
+            "`--endpoint-type`.",
             bash_cell(_DELETE_ENDPOINT),
         ),
         "list-of-exceptions": Wrong(
             bash_cell(_create_endpoint("READER", "--excluded-members library-2")),
-            f"With an exclusion list, every reader that you add later joins the endpoint [3.15]. {_RECREATE}",
+            "With an exclusion list, every reader that you add later joins the endpoint [3.15]. Use "
+            "`--static-members`.",
             bash_cell(_DELETE_ENDPOINT),
         ),
         "other-members": Wrong(
             bash_cell(_create_endpoint("READER", "--static-members library-2 library-3")),
-            f"With this endpoint, the report could run on an instance other than library-3. {_RECREATE}",
+            "With this endpoint, the report could run on an instance other than library-3. List only that one.",
             bash_cell(_DELETE_ENDPOINT),
         ),
     },

@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import format_names, require_cluster, require_writer
+from ..common import SQL_QUOTES_ADVICE, format_names, require_cluster, require_writer
 from .common import CLUSTER, LOGIN, SLEEP_TTL, bash_cell, fetch_book_writers, psql
 
 _INSERT_BOOK = psql("WRITER", "insert into books (title, year) values ('After the failover', 2026)")
@@ -26,33 +26,32 @@ lab.cluster("library").fail_over("library-2")
 """,
     hints=[
         "The target is the instance that should become the writer. The insert comes last, after the `sleep`.",
-        'The insert is like the one in 05.5, but with `"$WRITER"` and the new title.',
+        'The host is `"$WRITER"`. The values are the title in single quotes, a comma, and the year.',
         "Fill in the rest:\n" + _fail_over("...") + _INSERT_BOOK,
     ],
     wrong={
         "no-failover": Wrong(
             bash_cell(_INSERT_BOOK),
-            "Only a failover turns a reader into the writer. Run `aws rds failover-db-cluster`, and read what it "
-            "prints.",
+            "Only a failover turns a reader into the writer. Read what `aws rds failover-db-cluster` prints: its "
+            "target has to be a reader.",
             _RESET,
         ),
         "other-target": Wrong(
             bash_cell(_fail_over("library-3"), _INSERT_BOOK),
-            "Name library-2 with `--target-db-instance-identifier`, and fail over again. Without that option, Aurora "
-            "chooses a reader itself.",
+            "Name library-2 with `--target-db-instance-identifier`, and run the cell again. Without that option, "
+            "Aurora chooses a reader itself.",
             _RESET,
         ),
         "no-row": Wrong(
             bash_cell(_fail_over("library-2"), _INSERT_BOOK.replace("$WRITER", "$READER")),
-            'The failover worked. The insert needs `"$WRITER"`, and the exact title in single quotes: read what psql '
-            "printed. Keep the failover in the cell, because the grader needs it. When you run the cell again, ignore "
-            "the error that `library-2` is already the writer.",
+            'The failover worked. The insert needs `"$WRITER"` and the exact title: read what psql printed. '
+            f"{SQL_QUOTES_ADVICE}",
             _RESET,
         ),
         "written-before": Wrong(
             bash_cell(_INSERT_BOOK, _fail_over("library-2")),
             "That row is from before the failover. Move the `psql` command below the `sleep`, and run the cell "
-            "again. You can ignore the error that `library-2` is already the writer.",
+            "again.",
             _RESET,
         ),
     },

@@ -1,7 +1,14 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import count_connections, format_names, last_deleted_at, require_cluster, require_writer
+from ..common import (
+    SQL_QUOTES_ADVICE,
+    count_connections,
+    format_names,
+    last_deleted_at,
+    require_cluster,
+    require_writer,
+)
 from .common import (
     CLUSTER,
     SLEEP_TTL,
@@ -24,7 +31,7 @@ lab.cluster("library").delete_instances("library-1", "library-3")
 """,
     hints=[
         "The two blanks are the readers' names, with a space between them. The insert comes after the `sleep`.",
-        "Since the failover, the readers are library-1 and library-3. The insert is like the one in 05.5.",
+        "Since the failover, the readers are library-1 and library-3. The insert is like the one in 05.8.",
         "Fill in the rest:\n"
         "for name in library-1 library-3; do\n"
         "  ...\n"
@@ -47,7 +54,7 @@ lab.cluster("library").delete_instances("library-1", "library-3")
             bash_cell(
                 delete_instance("library-1"), delete_instance("library-3"), psql("WRITER", _INSERT_BOOK)
             ),
-            'This exercise tests the reader endpoint. Insert the book again, through `"$READER"`.',
+            'This exercise tests the reader endpoint. Insert the book through `"$READER"`, and run the cell again.',
             add_instance_code("library-1", "us-west-2a")
             + add_instance_code("library-3", "us-west-2c")
             + """lab.cluster("library").query("delete from books where title = 'Through the reader endpoint'")\n""",
@@ -72,8 +79,8 @@ def check_write_through_reader_endpoint(region: RegionView, _evidence: Evidence)
             "not-gone-yet",
             f"Still being deleted: {format_names(readers)}.",
             "Only the writer.",
-            "Wait until they're gone, then insert the book. (If you already have, read what psql printed: as long as "
-            "there's a reader, the insert is rejected.)",
+            "As long as there's a reader, the insert is rejected. Wait for each deletion, as the task's loop does, "
+            "and then insert the book.",
         )
     if readers:
         mistake_name = "readers-left" if len(readers) > 1 else "one-reader-left"
@@ -86,7 +93,7 @@ def check_write_through_reader_endpoint(region: RegionView, _evidence: Evidence)
             "no-row",
             "There's no book titled `Through the reader endpoint`.",
             "One more book, inserted through `$READER`.",
-            ("The readers are gone now, so check the title's spelling, and insert it again."),
+            f"Read what psql printed, check the title's spelling, and run the cell again. {SQL_QUOTES_ADVICE}",
         )
     since = last_deleted_at(region, "library-1", "library-2", "library-3")
     if not count_connections(region, cluster["ReaderEndpoint"], since)[writer]:

@@ -13,24 +13,25 @@ _RECREATE_INSTANCE = add_instance_code("library-2", "us-west-2b")
     "Delete everything",
     hints=[
         "You can't delete a cluster while it has instances. `lab.map()` shows which ones are left.",
-        "If you did 05.9, only library-2 is left. Delete it, wait until it's gone, and then delete the cluster.",
-        "Fill in the rest:\n" + delete_instance("...") + f"{_DELETE_CLUSTER} --skip-final-snapshot",
+        "Since the failover, the writer is library-2. The cluster is library.",
+        f"Fill in the rest:\nfor name in $readers library-2; do\n  ...\ndone\n{_DELETE_CLUSTER} --skip-final-snapshot",
     ],
     wrong={
         "instances-left": Wrong(
             bash_cell(f"{_DELETE_CLUSTER} --skip-final-snapshot\n"),
-            "AWS doesn't delete a cluster that still has instances. Delete those first.",
+            "AWS doesn't delete a cluster that still has instances. The loop needs each instance's name, not the "
+            "cluster's. Look for `error` in the cell's output.",
         ),
         "cluster-left": Wrong(
             bash_cell(delete_instance("library-2")),
-            "The volume belongs to the cluster, and on AWS you keep paying for it [8.1]. Delete the cluster too, and "
-            "read what that command prints.",
+            "The volume belongs to the cluster, and on AWS you keep paying for it [8.1]. `delete-db-cluster` takes "
+            "the cluster's name, `library`, not an instance's. Read what that command prints.",
             _RECREATE_INSTANCE,
         ),
         "stopped": Wrong(
             bash_cell("aws rds stop-db-cluster --db-cluster-identifier library\n"),
-            "A stopped cluster still exists, and you still pay for its volume [8.1]. Start it with `aws rds "
-            "start-db-cluster --db-cluster-identifier library`, and then delete it.",
+            "A stopped cluster still exists, and you still pay for its volume [8.1]. Use the commands from the task "
+            "to delete it instead.",
             """
 lab.cluster("library").wait_for_status("stopped")
 rds.start_db_cluster(DBClusterIdentifier="library")

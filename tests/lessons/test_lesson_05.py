@@ -46,7 +46,6 @@ def fake_region(server_log: str = "", pause: float = DNS_TTL, **reached: list[st
             SimpleNamespace(instance=name, at=at + timedelta(seconds=pause * position))
             for position, name in enumerate(reached.get(host, []))
         ],
-        dns_ttl=lambda: DNS_TTL,
         logs=lambda *_args: [server_log],
         sql=lambda *_args, **_kwargs: [],
     )
@@ -68,19 +67,13 @@ def test_card_quotes_other_error_of_insert() -> None:
         REFUSAL.check(fake_region(failed_insert("syntax error"), reader=["library-2"]), {})
 
 
-def test_connections_must_reach_both_readers() -> None:
-    to_writer = ["library-1"] * 10
-    region = fake_region(writer=to_writer, reader=["library-2", "library-3"] * 5)
-    assert "5 × library-3" in CONNECTIONS.check(region, {}).seen
-    with pytest.raises(Mistake, match=r"^one-answer-of-dns"):
-        CONNECTIONS.check(fake_region(writer=to_writer, reader=["library-2"] * 10), {})
-
-
-def test_connections_without_pauses_fail_even_if_they_reach_both_readers() -> None:
-    region = fake_region(pause=DNS_TTL / 5, writer=["library-1"] * 16, reader=["library-2", "library-3"] * 8)
-    with pytest.raises(Mistake, match=r"^no-pauses.*reader endpoint: 0") as raised:
-        CONNECTIONS.check(region, {})
-    assert 'Put `sleep "$DNS_TTL"` inside the loop' in raised.value.explanation
+@pytest.mark.parametrize("pause", [0.001, 10 * DNS_TTL])
+@pytest.mark.parametrize("readers", [["library-2"] * 10, ["library-2", "library-3"] * 5])
+def test_connection_count_passes_at_any_speed_and_with_any_dns_answers(
+    pause: float, readers: list[str]
+) -> None:
+    region = fake_region(pause=pause, writer=["library-1"] * 10, reader=readers)
+    assert f"{readers.count('library-2')} × library-2" in CONNECTIONS.check(region, {}).seen
 
 
 def test_failed_login_is_quoted_and_not_blamed_on_password() -> None:
@@ -98,7 +91,7 @@ def test_failed_login_is_quoted_and_not_blamed_on_password() -> None:
 
 @pytest.mark.parametrize(
     ("status", "books", "mistake", "advice"),
-    [("deleting", [], "not-gone-yet", "then insert the book"), ("", [], "no-row", "insert it again")],
+    [("deleting", [], "not-gone-yet", "then insert the book"), ("", [], "no-row", "run the cell again")],
 )
 def test_insert_before_readers_are_gone_gets_advice_to_insert_again(
     status: str, books: list[Any], mistake: str, advice: str
