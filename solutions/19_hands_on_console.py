@@ -5,12 +5,12 @@
 #   aurora_lab:
 #     lesson: "19"
 #     title: Hands-on in the console
-#     minutes: 40
+#     minutes: 50
 #     objectives:
-#       - create a cluster, add a reader, fail over, resize and delete in the console
+#       - create a cluster, add a reader, fail over and delete in the console
 #       - find a cluster's endpoints, and connect to them with psql
 #       - turn each click into AWS CLI commands, and know where the console's defaults differ
-#     when_late: Skip 19.6. Nothing later depends on it.
+#     when_late: Skip the section "If you have time". Nothing else depends on it.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -35,7 +35,8 @@
 # |---|---|---|---|---|---|---|---|
 # | minutes | 8 | 7 | 4 | 4 | 5 | 5 | 7 |
 #
-# Demo **Insert into notebook** on the projector. The check passes without it, but the grader won't award points.
+# 19.6 is an extra, and isn't part of the 50 minutes. Demo **Insert into notebook** on the projector: points come only
+# from what is in the notebook.
 
 # %%
 import os
@@ -78,14 +79,13 @@ lab.predict("19.1", choice)
 # | Master username | `postgres` |
 # | Master password (and confirmation) | `open-daily-19` |
 #
-# A grader sees only this notebook, so **record each action** here. (A cell that starts with `%%bash` runs shell
+# Your points come from this notebook, so **record each action** here. (A cell that starts with `%%bash` runs shell
 # commands.)
 #
 # 1. Click the answer cell below.
 # 2. In the console's green banner, click **Show as code**, and then **Insert into notebook**. (If the banner is gone,
 #    open **Code history**, and scroll past **All actions** to that one action.)
-# 3. Run the cell, and then the check. The lab doesn't repeat what the console has already done. The check passes even
-#    if you forget to record the action, but you won't get credit for it.
+# 3. Run the cell, and then the check. The lab doesn't repeat what the console has already done.
 
 # %% exercise="19.1" language="bash"
 # ### BEGIN SOLUTION
@@ -158,7 +158,8 @@ print("reader endpoint:", cluster["ReaderEndpoint"])
 # ### 19.2 Connect with psql
 #
 # Sell the first tickets. In the answer cell, run these two statements through the cluster endpoint. For each one, type
-# `psql -h "$WRITER" -c "..."` on its own line, replacing the dots with the statement.
+# `psql -h "$WRITER" -c "..."` on its own line, replacing the dots with the statement. Keep the double
+# quotes: with single quotes there, the shell would remove those around the names.
 #
 # ```sql
 # create table tickets (visitor text)
@@ -301,8 +302,11 @@ lab.check("19.5")
 # %% [markdown]
 # The cluster endpoint followed the writer, so the application's configuration doesn't change. It does have to
 # reconnect: a failover closes the connections to the old writer [3.19].
+
+# %% [markdown]
+# ## If you have time: modify an instance
 #
-# ## 6 · Modify an instance
+# (Otherwise, skip to part 6, "Delete the cluster".)
 #
 # A new exhibition opens, and the reports need a larger reader. Each instance has a weekly **maintenance window**: half
 # an hour in which AWS may restart it [16.17].
@@ -344,8 +348,9 @@ lab.check("19.6")
 # %% [markdown]
 # An instance is offline while its class changes [1.34]. To resize a writer with little downtime, resize a reader, and
 # then fail over to it.
-#
-# ## 7 · Delete the cluster
+
+# %% [markdown]
+# ## 6 · Delete the cluster
 #
 # On AWS, you pay for instances even while nobody uses them, so clean up.
 #
@@ -394,7 +399,7 @@ lab.check("19.7")
 # production, keep it: `--skip-final-snapshot` can leave you with no way back. Here, delete it now; you don't have to
 # record that.
 #
-# Did you record everything else? Press **Points** in the toolbar to see what a grader would give you.
+# Did you record everything else? Click **Points** in the toolbar to find out.
 #
 # ## Summary
 #
@@ -468,7 +473,16 @@ lab.check("19.7")
 # <!-- held by test_reconnecting_client_loses_no_acknowledged_write_when_writer_is_killed | test_instance_class_changes_neither_cpu_affinity_nor_priority -->
 
 # %% [markdown]
-# ## One more question
+# ## You can stop here
 #
-# Your failover was planned, and the writer was healthy. What happens to the tickets if it crashes in the middle of a
-# sale? In lesson 01, you'll crash one and find out.
+# That's the end of the first path. You know what Aurora is, how it differs from RDS, and how to build a cluster,
+# connect to it and fail it over.
+#
+# Will you use Aurora at work? Then these four lessons are worth your time:
+#
+# | question | lesson |
+# |---|---|
+# | Can an instance grow and shrink with its load? | [06 Serverless v2](06_serverless_v2.ipynb) |
+# | Can AWS add readers when you need them? | [07 Auto-scaling readers](07_auto_scaling_readers.ipynb) |
+# | What does a failover do to your application? | [08 Failover behavior](08_failover_behaviour.ipynb) |
+# | What will it cost? | [09 The cost model](09_the_cost_model.ipynb) |

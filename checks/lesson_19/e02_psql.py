@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import format_names
+from ..common import SQL_QUOTES_ADVICE, format_names
 from .common import CLUSTER, DATABASE, require_instance_available, require_museum, require_writer_name
 
 _TABLES_QUERY = "select tablename::text from pg_tables where schemaname = 'public'"
@@ -29,8 +29,8 @@ def _psql_code(*options: str) -> str:
     wrong={
         "no-table": Wrong(
             _psql_code(f"-d museum {_CREATE_TABLE} {_INSERT_ROWS}"),
-            "If psql printed an error, start there. Note that `museum` is the cluster's name, and the database is "
-            "`postgres`. If your table has another name, run `alter table OLD rename to tickets`.",
+            "If psql printed an error, start there. Note that `museum` is the cluster's name, the database is "
+            f"`postgres`, and the table is `tickets`. {SQL_QUOTES_ADVICE}",
         ),
         "other-database": Wrong(
             _psql_code('-c "create database museum"', f"-d museum {_CREATE_TABLE} {_INSERT_ROWS}"),
@@ -40,8 +40,8 @@ def _psql_code(*options: str) -> str:
         ),
         "empty": Wrong(
             _psql_code(f"{_CREATE_TABLE} -c 'insert into tickets values (\"Ada\")'"),
-            "Add a row: `insert into tickets values ('Ada')`, with single quotes around the name. If you use "
-            "`begin`, also `commit`.",
+            'Read what psql printed. An error like `column "ada" does not exist` means that a name arrived without '
+            f"its single quotes. {SQL_QUOTES_ADVICE} If you use `begin`, also `commit`.",
             _psql_code('-c "drop table tickets"'),
         ),
     },

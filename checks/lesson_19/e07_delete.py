@@ -34,8 +34,7 @@ rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="museum")
     wrong={
         "instances-left": Wrong(
             f"{_DELETE_CLUSTER} --skip-final-snapshot\n",
-            "Delete each instance first, and then the cluster. A grader sees only the answer cell, so insert the code "
-            "of each action.",
+            "Delete each instance first, and then the cluster. Insert the code of each action into the answer cell.",
         ),
         "protected": Wrong(
             _protect_code(True) + f"{_DELETE_CLUSTER} --skip-final-snapshot\n",

@@ -9,15 +9,15 @@ from typing import Any
 
 import pytest
 
+from aurora_lab.course.checking.verdicts import run_check
+from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.answer_insertion import BASH_MAGIC, BOTO3, CLI, insert_calls
-from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.course.checking.verdicts import run_check
 from aurora_lab.grader.grade import GradeOptions, grade_notebook
-from support import marks
 from support.console_client import CONFIRMED, ConsoleClient, Page, open_app, text_of
+from support.course.replay import replay_edited
 from support.live.region import LocalRegion, eventually, start_local_region
 
 PLACES = find_places()
@@ -189,3 +189,10 @@ def test_reader_endpoint_check_uses_roles_at_time_of_connection(
 def test_work_on_deleted_cluster_of_same_name_does_not_count(exercise: str, mistake: str) -> None:
     with pytest.raises(Mistake, match=mistake):
         LESSON[exercise].check(fake_region(-5, -10, FIRST), {})
+
+
+def test_empty_table_card_explains_that_the_shell_removes_nested_single_quotes() -> None:
+    explanation = replay_edited("19.2", {}, "empty").explanation
+    assert 'column "ada" does not exist' in explanation
+    assert "statement in double quotes" in explanation
+    assert "the shell removes" in explanation
