@@ -5,12 +5,12 @@
 #   aurora_lab:
 #     lesson: "04"
 #     title: The storage layer
-#     minutes: 60
+#     minutes: 80
 #     objectives:
 #       - say how many storage nodes can fail before a commit has to wait, and before a read does
 #       - read SCL, PGCL, VCL and VDL, and derive each one from the previous one
 #       - explain why there are six copies, why a commit needs four, and why repairs are quick
-#     when_late: Skip 04.6. Nothing else depends on it. 04.3, 04.8 and 04.9 are extras, beyond the 60 minutes.
+#     when_late: Skip 04.6. Nothing else depends on it. 04.3, 04.8 and 04.9 are extras, beyond the 80 minutes.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -684,4 +684,4 @@ lab.progress()
 # ## One more question
 #
 # So far, you've mostly used Python. At work, you may have only a terminal. Can you create a cluster, connect, add a
-# reader and fail over with just the AWS CLI and psql? That's lesson 05.
+# reader and fail over with just the AWS CLI and psql? That's next, in [lesson 05](05_hands_on_psql.ipynb).

@@ -25,34 +25,31 @@ _RESET = "lab.restore_storage(WRITER)\n" + query_code("delete from measurements 
     wrong={
         "sent-before": Wrong(
             _SEND_MEASUREMENT + FAIL_AZ_CODE,
-            "The AZ is down now, but the stored measurement 1 is from before that. Send it again, with the same "
-            "number: "
-            "`commit = lab.run_in_background(WRITER, INSERT, 1)`.",
+            "The AZ is down now, but measurement 1 was stored before that. Put the fault first, and run the cell "
+            "again.",
             _RESET,
         ),
         "no-fault": Wrong(
             _SEND_MEASUREMENT,
-            "All six nodes were up when you sent it. Take the AZ down first, and then send measurement 1 again.",
+            "All six nodes were up when you sent it. Start your answer by taking the AZ down, and run the cell "
+            "again.",
             _RESET,
         ),
         "one-node": Wrong(
             'lab.fault("storage-node", "c1")\n' + _SEND_MEASUREMENT,
-            "That's only one node, and an AZ has two. Run `lab.restore_storage(WRITER)`, take down the whole AZ with "
-            "the fault `az`, and send measurement 1 "
+            "That's only one node, and an AZ has two. Take down the whole AZ with the fault `az`, and run the cell "
             "again.",
             _RESET,
         ),
         "other-az": Wrong(
             'lab.fault("az", "us-west-2b")\n' + _SEND_MEASUREMENT,
-            "`lab.restore_storage(WRITER)` brings everything back. Then take down `us-west-2c`, the AZ that has only "
-            "storage nodes, and send "
-            "measurement 1 again.",
+            "Take down `us-west-2c` instead, the AZ that has only storage nodes, and run the cell again.",
             _RESET,
         ),
         "back-already": Wrong(
             FAIL_AZ_CODE + _SEND_MEASUREMENT + 'lab.fault("az", "us-west-2c", "undo")\n',
-            "Your measurement worked, but 04.2 begins with the AZ still down. If you haven't done 04.2 yet, take "
-            "the AZ down again.",
+            "Your measurement worked, but 04.2 begins with the AZ still down. If you haven't done 04.2 yet, remove "
+            "the line that brings it back, and run the cell again.",
             _RESET,
         ),
     },

@@ -36,8 +36,8 @@ _RESET = (
     wrong={
         "four-were-left": Wrong(
             _SEND_MEASUREMENT + _KILL_NODE + _READ_BOTH_ENDPOINTS + _RESTORE_NODE,
-            "Four nodes are a write quorum, so the commit didn't have to wait. Start over: "
-            "`lab.restore_storage(WRITER)`, take the AZ down, kill `a2`, and send measurement 2 again.",
+            "Four nodes are a write quorum, so the commit didn't have to wait. The AZ has to be down from 04.1. "
+            "Kill `a2` before you send measurement 2, and run the cell again.",
             _RESET,
         ),
         "nobody-read": Wrong(
@@ -46,11 +46,9 @@ _RESET = (
             + _RESTORE_NODE
             + "commit.print_state(10)\n"
             + _READ_BOTH_ENDPOINTS,
-            (
-                "The reads only count while the commit is waiting. With the AZ down, kill `a2` again, send "
-                "measurement 2, and read through both `WRITER` and `READER` before you bring the node back. The "
-                "check sees only connections that are opened during the wait."
-            ),
+            "The reads only count while the commit is waiting. Read through both `WRITER` and `READER` after you "
+            "send measurement 2, and before you bring the node back. The check sees only connections that are "
+            "opened during the wait.",
             _RESET,
         ),
         "the-whole-az": Wrong(
@@ -60,7 +58,7 @@ _RESET = (
             + 'lab.fault("az", "us-west-2c", "undo")\ncommit.print_state(10)\n'
             + _RESTORE_NODE,
             "That works, but it's more than you needed. One node is enough for a fourth copy, and `a2` isn't in the "
-            "AZ that's down. Take the AZ down again, and repeat this with `a2`.",
+            "AZ that's down. Bring back only `a2`, and run the cell again.",
             _RESET,
         ),
         "mended": Wrong(
@@ -68,8 +66,8 @@ _RESET = (
             + _SEND_MEASUREMENT
             + _READ_BOTH_ENDPOINTS
             + "lab.restore_storage(WRITER)\ncommit.print_state(10)\n",
-            "That repairs everything at once, so you can't tell whether one node was enough. Take the AZ down again, "
-            'and repeat the steps. This time, end with `lab.fault("storage-node", "a2", "undo")`.',
+            "That repairs everything at once, so you can't tell whether one node was enough. Use "
+            '`lab.fault("storage-node", "a2", "undo")` instead, and run the cell again.',
             _RESET,
         ),
         "still-waits": Wrong(

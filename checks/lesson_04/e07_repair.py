@@ -97,9 +97,7 @@ def check_repair(region: RegionView, evidence: Evidence) -> Passed:
             "not-rebuilt",
             "`b1` was destroyed, and hasn't been rebuilt yet.",
             "It's rebuilt.",
-            'Wait a moment, and run only `seconds = storage.repair_time("b1")` again. The whole cell would destroy '
-            "the copy "
-            "once more.",
+            'Wait for it in a loop, until `seconds = storage.repair_time("b1")` gives you a number.',
         )
     if evidence.get("seconds") is None:
         raise Mistake(
