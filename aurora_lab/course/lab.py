@@ -32,6 +32,7 @@ from aurora_lab.course.display.output import print_line
 from aurora_lab.course.facts import UnknownFactError, load_facts
 from aurora_lab.course.formats.editions import select_edition_of_file
 from aurora_lab.course.formats.notebooks import NotebookError
+from aurora_lab.course.formats.notebooks import read as read_notebook
 from aurora_lab.course.kernel.kernel_connection import connect_to_region, print_to_stderr
 from aurora_lab.course.kernel.kernel_guard import find_notebook_name
 from aurora_lab.course.overview.home_page import record_solved
@@ -68,15 +69,8 @@ CONSOLE_PAGES = ("databases", "map", "query", "snapshots", "parameter-groups", "
 MISTAKES_WITHOUT_HINT = ("no-cluster", "not-available", "database-refused", REGION_GONE, CHECK_CRASHED)
 """Mistakes that aren't about the exercise itself, so no hint is offered for them."""
 CHECK_OR_HINT_CELL = re.compile(r"\s*lab\.(check|hint)\([^()]*\)\s*")
-COMMENTED_CALL = re.compile(
-    r"""^\s*#\s*(?:(?:\w+ = )?\w+(?:\.\w+|\["\w+"\])+\(|aws \w+ [\w-]+ )""", re.MULTILINE
-)
-"""Learners comment out a call that can't run twice, and a grader then doesn't run it at all."""
+IMPORTED_MODULE = re.compile(r"^import (\w+)$", re.MULTILINE)
 EARLIER_EDITION_NOTICE = "Your notebook is from an earlier release, so its names may differ from this hint's."
-COMMENTED_CALL_NOTICE = (
-    "Your last cell has a call with `#` in front of it. A grader starts with an empty lab, so remove the `#` if your "
-    "answer needs that call. You don't have to run the cell again."
-)
 
 
 class CheckFailedError(Exception):
@@ -119,9 +113,7 @@ class Lab(LabHelpers, MySqlHelpers):
         home: Home,
         namespace: Callable[[], Mapping[str, Any]],
         checker: CheckerClient,
-        for_hints: Callable[[str], str] = lambda exercise: (
-            f'Stuck? `lab.hint("{exercise}")` gives you a hint.'
-        ),
+        for_hints: Callable[[str], str] = lambda exercise: f'Run `lab.hint("{exercise}")`.',
     ) -> None:
         self._home = home
         self._format_hint_offer = for_hints
@@ -130,7 +122,6 @@ class Lab(LabHelpers, MySqlHelpers):
         self._metadata: dict[str, dict[str, Any]] = {}
         self._last_error = ""
         """How the learner's last cell failed, or "" if it didn't."""
-        self._last_cell = ""
         self._maps = LiveMapManager(self._fetch_map_state)
         self._map_has_log_positions = False
         self._map_home = home
@@ -183,7 +174,8 @@ class Lab(LabHelpers, MySqlHelpers):
             return Card(Status.INFO, f"Exercise {exercise} doesn't ask for a prediction.")
         if len(choice) != 1 or choice not in metadata["letters"]:
             return Card(
-                Status.INFO, f"Choose one of {', '.join(metadata['letters'])} and run the cell again."
+                Status.INFO,
+                f"Choose one of {', '.join(metadata['letters'])}: click it, or put it into `choice`.",
             )
         if (entry := record.entry(exercise)).keys() & {"passed", "revealed"} and "prediction" not in entry:
             return Card(
@@ -196,8 +188,7 @@ class Lab(LabHelpers, MySqlHelpers):
             )
         return Card(
             Status.INFO,
-            f"Noted: {choice}. Now do the experiment.",
-            (("", "The answer appears where the experiment ends."),),
+            f"Noted: {choice}. The answer appears where the experiment ends.",
         )
 
     @_card_instead_of_error
@@ -433,8 +424,10 @@ class Lab(LabHelpers, MySqlHelpers):
     def _remember_error(self, result: Any) -> None:
         if result and not CHECK_OR_HINT_CELL.fullmatch(result.info.raw_cell):
             error = result.error_before_exec or result.error_in_exec
-            self._last_error = describe_error(error) if error else ""
-            self._last_cell = result.info.raw_cell
+            if type(error).__name__ == "CellNotRunError":
+                self._last_error = "It wasn't run. See the card below it."
+            else:
+                self._last_error = describe_error(error) if error else ""
 
     def _fetch_map_state(self) -> LiveState:
         state = client.fetch_live_state(self._map_home, FETCH_TIMEOUT_SECONDS)
@@ -482,30 +475,44 @@ class Lab(LabHelpers, MySqlHelpers):
         self, metadata: Mapping[str, Any], record: LessonRecord, verdict: Mapping[str, Any]
     ) -> Card:
         rows = [("Seen", verdict["seen"])]
+        details: list[tuple[str, str]] = []
         entry = record.entry(metadata["id"])
         if metadata["why"] and not entry.get("revealed"):
-            rows += _prediction_rows(self._open_edition(metadata["id"]), metadata, entry.get("prediction"))
-        if COMMENTED_CALL.search(self._last_cell):
-            rows.append(("Before grading", COMMENTED_CALL_NOTICE))
+            predicted = entry.get("prediction")
+            # Who predicted correctly needs no explanation, so it is one click away.
+            collapsed = ("Question", "Why") if predicted == metadata["right"] else ("Question",)
+            for row in _prediction_rows(self._open_edition(metadata["id"]), metadata, predicted):
+                (details if row[0] in collapsed else rows).append(row)
         rows += self._lesson_progress_rows(metadata["id"].partition(".")[0])
         return Card(
-            Status.PASS, format_passed_title(metadata["id"], metadata["title"]), tuple(rows), passed=True
+            Status.PASS,
+            format_passed_title(metadata["id"], metadata["title"]),
+            tuple(rows),
+            (("", "More about the prediction"), *details) if details else (),
+            passed=True,
         )
 
     def _lesson_progress_rows(self, lesson: str) -> list[tuple[str, str]]:
         """Return card rows that say how much of a lesson is done, and what is next."""
-        done = ProgressLog(self._home).solved_exercises()
-        matching = (entry for entry in read_catalog(find_places().lessons) if entry.number == lesson)
+        progress, catalog = ProgressLog(self._home), read_catalog(find_places().lessons)
+        matching = (entry for entry in catalog if entry.number == lesson)
         known = tuple(name for name in self._metadata if name.startswith(f"{lesson}."))
         entry = next(matching, None) or CatalogEntry(lesson, "", 0, known, Path())
-        submission_tip = (
-            "Handing this notebook in? Try it first as a grader would: press the Points button above it, or run "
-            f"`aurora-lab points {lesson}`."
-        )
         return [
-            ("Lesson", format_lesson_progress(entry, done)),
-            *([] if entry.unsolved_required(done) else [("", submission_tip)]),
+            (
+                "Lesson",
+                format_lesson_progress(entry, progress.solved_exercises(), catalog, progress.chosen_path()),
+            )
         ]
+
+    def _missing_imports(self, exercise: str) -> list[str]:
+        """Return the modules that the lesson's first cell imports, and that this kernel doesn't have."""
+        try:
+            cells = read_notebook(self._open_edition(exercise).notebook_path(exercise[:2])).cells
+        except (CourseError, NotebookError):  # checks without a built notebook
+            return []
+        first = next((cell.source for cell in cells if cell.cell_type == "code"), "")
+        return [name for name in IMPORTED_MODULE.findall(first) if name not in self._namespace()]
 
     def _failed_card(
         self, metadata: Mapping[str, Any], record: LessonRecord, verdict: Mapping[str, Any]
@@ -524,14 +531,8 @@ class Lab(LabHelpers, MySqlHelpers):
             rows.append(("Why", verdict["explanation"]))
         if self._last_error:
             rows.append(("Your last cell", self._last_error))
-        # Every lesson imports boto3 in its first cell.
-        if self._namespace() and "boto3" not in self._namespace():
-            rows.append(
-                (
-                    "Restarted?",
-                    "`lab.resume()` restores the definitions that were lost when the kernel restarted.",
-                )
-            )
+        if self._namespace() and self._missing_imports(exercise):
+            rows.append(("Note", "This kernel lacks the lesson's definitions. `lab.resume()` restores them."))
         # Offer the hint without showing it, so that learners can think first.
         if verdict["name"] not in MISTAKES_WITHOUT_HINT:
             all_seen = record.entry(metadata["id"]).get("hints", 0) >= metadata["hints"]

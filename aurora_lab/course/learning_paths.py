@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 from aurora_lab.course.places import CatalogEntry
+
+ALTERNATIVE_LESSONS = {"05": "19"}
+"""On a short path, the hands-on lesson can be taken with psql or in the console."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -18,35 +21,50 @@ class LearningPath:
     lessons: tuple[str, ...]
     """The lessons' numbers, in the order to take them."""
     has_all_lessons: bool = False
-    """If true, all other lessons follow, by number."""
+    """If true, the path is the whole course, by number."""
 
-    def select(self, catalog: Sequence[CatalogEntry]) -> list[CatalogEntry]:
-        """Return the catalog's lessons that are on this path, in the path's order."""
+    continues_with: str = ""
+    """The id of the path to offer at this one's end."""
+
+    def select(self, catalog: Sequence[CatalogEntry], solved: Collection[str] = ()) -> list[CatalogEntry]:
+        """Return this path's lessons in order. Of two alternatives, take the one that the learner is further in."""
+        if self.has_all_lessons:
+            return list(catalog)
         by_number = {entry.number: entry for entry in catalog}
-        numbers = dict.fromkeys([*self.lessons, *(by_number if self.has_all_lessons else ())])
-        return [by_number[number] for number in numbers if number in by_number]
+
+        def progress(entry: CatalogEntry) -> tuple[bool, int]:
+            return not entry.unsolved_required(solved), sum(name in solved for name in entry.exercises)
+
+        steps = (
+            [by_number[choice] for choice in (number, ALTERNATIVE_LESSONS.get(number)) if choice in by_number]
+            for number in self.lessons
+        )
+        return [max(choices, key=progress) for choices in steps if choices]
 
 
+FIRST_PATH = LearningPath(
+    "half-day",
+    "Half a day",
+    "explain how Aurora differs from RDS, and build and query a cluster",
+    ("00", "01", "02", "03", "05"),
+    continues_with="day",
+)
 LEARNING_PATHS = {
     path.id: path
     for path in (
-        LearningPath(
-            "half-day",
-            "Half a day",
-            "create, query and fail over a cluster",
-            ("00", "19", "01", "05", "08"),
-        ),
+        FIRST_PATH,
         LearningPath(
             "day",
             "A day",
-            "also use serverless, and estimate the bill",
-            ("00", "19", "01", "03", "05", "06", "08", "09"),
+            "also use Serverless v2 and auto scaling, survive a failover, and estimate the bill",
+            (*FIRST_PATH.lessons, "06", "07", "08", "09"),
+            continues_with="four-weeks",
         ),
         LearningPath(
             "four-weeks",
             "Four weeks",
             "also handle backups, upgrades and incidents",
-            ("00", "19"),
+            (),
             has_all_lessons=True,
         ),
     )

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable
-from dataclasses import replace
 from pathlib import Path
 from typing import Any, Protocol, cast
 
@@ -185,11 +184,9 @@ class ExerciseItem(_GradedItem):
             and self.depends_on_earlier
             and can_earn_points
             and not verdict.passed
+            and notebook.reset_to_solved_state(self.block)
         ):
-            if notebook.reset_to_solved_state(self.block):
-                verdict, failures = self._run_and_check()
-            elif self._may_depend_on(notebook.first_unsolved):
-                verdict = _blame_earlier_exercise(verdict, notebook.first_unsolved)
+            verdict, failures = self._run_and_check()
         error = "" if verdict.passed else self._grader_error(verdict, can_earn_points=can_earn_points)
         is_untouched = not (verdict.passed or self.answered or error)
         if not (verdict.passed or self._may_depend_on(notebook.first_unsolved)):
@@ -256,12 +253,6 @@ class ExerciseItem(_GradedItem):
             return self.notebook.run_cells(self.block.below_check)
         except CellAbortedError as error:
             return [str(error)]
-
-
-def _blame_earlier_exercise(verdict: Verdict, unsolved: str) -> Verdict:
-    """Add to the explanation that the failure may result from the exercise `unsolved`."""
-    note = f"This failure may be a consequence of {unsolved}, which isn't solved."
-    return replace(verdict, explanation=f"{note} {verdict.explanation}".rstrip())
 
 
 class WrongAnswerItem(_GradedItem):

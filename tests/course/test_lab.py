@@ -134,11 +134,15 @@ def test_answer_filled_in_by_checkpoint_does_not_count_as_solved(
     assert list(progress.solved_exercises()) == ["99.1"]
 
 
-def test_failed_check_in_restarted_kernel_suggests_resume(notebook: FakeNotebook) -> None:
-    notebook.variables |= {"x": 4, "boto3": None}
-    assert "lab.resume()" not in repr(notebook.lab.check("99.1"))
+@pytest.mark.parametrize(("exercise", "imports_boto3"), [("01.5", True), ("09.1", False)])
+def test_failed_check_suggests_resume_only_if_first_cells_imports_are_missing(
+    notebook: FakeNotebook, monkeypatch: pytest.MonkeyPatch, exercise: str, imports_boto3: bool
+) -> None:
+    monkeypatch.setitem(EXERCISE_INFO, "id", exercise)
+    notebook.variables |= {"x": 4} | dict.fromkeys(("boto3", "os", "time", "psycopg"))
+    assert "lab.resume()" not in repr(notebook.lab.check(exercise))
     del notebook.variables["boto3"]
-    assert "`lab.resume()`" in repr(notebook.lab.check("99.1"))
+    assert ("`lab.resume()`" in repr(notebook.lab.check(exercise))) == imports_boto3
 
 
 def test_hints_advance_and_check_points_to_solution_after_last_one(notebook: FakeNotebook) -> None:
@@ -192,8 +196,9 @@ def test_passed_check_quotes_question_and_options(
     monkeypatch.setitem(EXERCISE_INFO, "id", "01.5")
     notebook.lab.predict("01.5", "a")
     notebook.variables["x"] = 3
-    rows = dict(notebook.lab.check("01.5").rows)
-    assert rows["Question"].endswith("before and after?")
+    card = notebook.lab.check("01.5")
+    rows = dict(card.rows)
+    assert dict(card.collapsed_rows)["Question"].endswith("before and after?")
     assert rows["Prediction"] == "You predicted a: “1, then 3”; the answer is b: “6, then 6”."
 
 
@@ -222,23 +227,6 @@ def test_set_up_does_nothing_while_notebook_is_graded(notebook: FakeNotebook, tm
     assert "nothing to set up" in repr(notebook.lab.set_up("99.1", delete_clusters=True))
 
 
-@pytest.mark.parametrize(
-    ("cell", "is_noticed"),
-    [
-        ("# rds.create_db_instance(\n#     Engine=engine)\nx = 3", True),
-        ("%%bash\n#aws rds failover-db-cluster --db-cluster-identifier shop", True),
-        ("# Your answer goes here.\nx = 3  # see rds.describe_events()", False),
-    ],
-)
-def test_passed_check_warns_that_a_grader_skips_commented_calls(
-    notebook: FakeNotebook, cell: str, is_noticed: bool
-) -> None:
-    notebook.variables["x"] = 3
-    result = SimpleNamespace(info=SimpleNamespace(raw_cell=cell), error_before_exec=None, error_in_exec=None)
-    notebook.lab._remember_error(result)
-    assert ("Before grading" in dict(notebook.lab.check("99.1").rows)) == is_noticed
-
-
 def test_failed_check_mentions_error_until_another_cell_succeeds(notebook: FakeNotebook) -> None:
     def run(source: str, error: Exception | None = None) -> str:
         info = SimpleNamespace(raw_cell=source)
@@ -247,6 +235,9 @@ def test_failed_check_mentions_error_until_another_cell_succeeds(notebook: FakeN
 
     assert "`KeyError`" in run("x = {}[1]", KeyError(1))
     assert "`KeyError`" in run('lab.check("99.1")')
+    assert (
+        run("x = 4", type("CellNotRunError", (Exception,), {})()) == "It wasn't run. See the card below it."
+    )
     assert run("x = 4") == ""
 
 
@@ -393,7 +384,7 @@ def test_passed_check_is_recorded_and_shown_by_progress(
     notebook.variables["x"] = 3
     card = notebook.lab.check("99.1")
     assert "1 of 1 exercises solved. The lesson is done." in repr(card)
-    assert "`aurora-lab points 99`" in card.rows[-1][1]
+    assert "grader" not in repr(card)
     assert "● 1 of 1" in repr(notebook.lab.progress())
 
 

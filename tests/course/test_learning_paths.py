@@ -5,11 +5,17 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+from aurora_lab.cli.learning.course_server import find_next_exercises
 from aurora_lab.common.home import Home
 from aurora_lab.course.learning_paths import LEARNING_PATHS
 from aurora_lab.course.overview.home_page import render_home_page
 from aurora_lab.course.places import find_places, read_catalog
-from aurora_lab.course.records.progress import ProgressLog, next_exercise
+from aurora_lab.course.records.progress import (
+    ProgressLog,
+    format_lesson_progress,
+    next_exercise,
+    progress_card,
+)
 
 LESSONS = read_catalog(find_places().lessons)
 HALF_DAY = LEARNING_PATHS["half-day"]
@@ -26,7 +32,7 @@ def test_manual_lists_same_paths() -> None:
     assert list(rows) == [path.title for path in LEARNING_PATHS.values()]
     for path in LEARNING_PATHS.values():
         if not path.has_all_lessons:
-            assert re.findall(r"\d\d", rows[path.title]) == [entry.number for entry in path.select(LESSONS)]
+            assert re.findall(r"(?<!or )\d\d", rows[path.title]) == list(path.lessons)
 
 
 def test_last_known_choice_is_remembered_next_to_progress(tmp_path: Path) -> None:
@@ -42,25 +48,47 @@ def test_last_known_choice_is_remembered_next_to_progress(tmp_path: Path) -> Non
 
 def test_next_exercise_stays_on_path_until_it_is_complete() -> None:
     assert next_exercise(LESSONS, solved("00", "01", "05")) == "06.1"
-    assert next_exercise(LESSONS, solved(*set(HALF_DAY.lessons) - {"08"}), HALF_DAY) == "08.1"
-    assert next_exercise(LESSONS, solved(*HALF_DAY.lessons), HALF_DAY) is not None
+    assert next_exercise(LESSONS, solved("00", "01", "02", "03"), HALF_DAY) == "05.1"
+    assert next_exercise(LESSONS, solved("00", "01", "02", "03") | {"19.1": "2026"}, HALF_DAY) == "19.2"
+    for hands_on in ("05", "19"):
+        done = solved("00", "01", "02", "03", hands_on)
+        assert next_exercise(LESSONS, done, HALF_DAY) is None
+        assert next_exercise(LESSONS, done, LEARNING_PATHS["day"]) == "06.1"
 
 
 def test_new_learner_gets_introduction_picture_and_paths() -> None:
     page = render_home_page(LESSONS, {}, "")
-    assert page.startswith("# Learn Amazon Aurora, hands on\n\n**Amazon Aurora** is")
+    assert page.index('href="00_start_here.ipynb">Start</a>') < page.index("**Amazon Aurora** is")
     (picture,) = re.findall(r"!\[.+\]\((.+)\)", page)
     assert (find_places().lessons / picture).is_file()
-    assert re.findall(r"aurora-lab-path-([\w-]+)", page) == list(LEARNING_PATHS)
+    assert re.findall(r"aurora-lab-path-([\w-]+)", page) == ["half-day", *LEARNING_PATHS]
 
 
-def test_home_page_shows_progress_on_chosen_path() -> None:
-    page = render_home_page(LESSONS, solved("00", "19", "02"), "", path=HALF_DAY)
+def test_home_page_counts_the_circles_of_chosen_path() -> None:
+    page = render_home_page(LESSONS, solved("00", "19", "04"), "", path=HALF_DAY)
     on_path, _, others = page.partition("## Other lessons")
     assert "**Next:** [01 What Aurora is](01_what_aurora_is.ipynb)" in on_path
-    count = len(HALF_DAY.select(LESSONS))
-    assert f"{count - 3} of {count} lessons done" in on_path, "01, 05 and 08 are left"
-    assert "✓ [02 " in others
-    assert "You've completed this path." in render_home_page(
-        LESSONS, solved(*HALF_DAY.lessons), "", path=HALF_DAY
-    )
+    full, empty = on_path.count("●"), on_path.count("○")
+    assert f"2 of 5 lessons done, {full} of {full + empty} exercises solved" in on_path
+    assert "Questions.ipynb" in on_path
+    assert "✓ [04 " in others
+
+
+def test_first_path_ends_and_offers_the_second() -> None:
+    done = solved(*HALF_DAY.lessons)
+    page = render_home_page(LESSONS, done, "", path=HALF_DAY)
+    assert "You can stop here." in page
+    assert 'aurora-lab-path-day" href="06_serverless_v2.ipynb">Go on with lesson 06' in page
+    assert "can stop here" in format_lesson_progress(LESSONS[5], done, LESSONS, HALF_DAY)
+    before = format_lesson_progress(LESSONS[3], solved("00", "01", "02", "03"), LESSONS, HALF_DAY)
+    assert before.endswith("Next is lesson 05, Hands-on with psql, or lesson 19 instead.")
+
+
+def test_progress_card_lists_only_the_path_and_lesson_reopens_at_next_exercise(tmp_path: Path) -> None:
+    progress = ProgressLog(Home(tmp_path))
+    progress.record_path(HALF_DAY)
+    progress.record_pass("00.1")
+    card = progress_card(LESSONS, progress)
+    assert card.title.startswith(f"1 of {len(solved(*HALF_DAY.lessons))} exercises")
+    assert tuple(label[:2] for label, _ in card.rows[:-1]) == HALF_DAY.lessons
+    assert find_next_exercises(Home(tmp_path)) == {"00": "00.2"}

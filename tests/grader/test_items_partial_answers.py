@@ -124,7 +124,7 @@ def test_solution_fallback_deletes_answer_variables_not_needed_later() -> None:
         )
 
 
-def test_without_solutions_dependent_failure_names_earlier_exercise(
+def test_without_solutions_failure_is_not_blamed_on_earlier_exercise(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     course = tmp_path / "course"
@@ -135,9 +135,7 @@ def test_without_solutions_dependent_failure_names_earlier_exercise(
     (graded,) = grade_notebooks([notebook], GradeOptions(until="05.3", runtime="embedded"), 1)
     first, second, third = graded.results
     assert [item.passed for item in graded.results] == [False] * 3
-    assert "consequence of 05.1" in second.explanation
-    # An unanswered exercise isn't blamed on an earlier one.
-    assert "consequence of" not in first.explanation + third.explanation
+    assert "05.1" not in first.explanation + second.explanation + third.explanation
 
 
 @pytest.mark.timeout(900)  # as long as a solved lesson may take

@@ -11,6 +11,7 @@ from support.course.browser import (
     TIMEOUT_SECONDS,
     expect_output,
     find_code_cell,
+    find_scratch_cell,
     open_browser_page,
     run_cell,
     serve_lesson,
@@ -44,7 +45,7 @@ def test_wrong_answer_shows_mistake_and_right_answer_passes(lesson_page: Page) -
     run_cell(lesson_page, first)
     expect(first.locator(".aurora-lab-map-picture svg")).to_be_visible(timeout=TIMEOUT_SECONDS * 1000)
 
-    prediction = find_code_cell(lesson_page, 'lab.predict("05.1"')
+    prediction = find_scratch_cell(lesson_page, "05.1")
     run_cell(lesson_page, prediction, 'lab.predict("05.1", "b")')
     expect_output(prediction, "Noted: b")
 
@@ -78,7 +79,7 @@ def test_prose_width_is_limited_in_wide_window(lesson_page: Page) -> None:
 
 @pytest.mark.slow
 def test_prices_on_card_are_not_rendered_as_formula(lesson_page: Page) -> None:
-    prediction = find_code_cell(lesson_page, 'lab.predict("05.1"')
+    prediction = find_scratch_cell(lesson_page, "05.1")
     run_cell(lesson_page, prediction, CARD_WITH_PRICES)
     expect_output(
         find_code_cell(lesson_page, "from aurora_lab.course.display.cards"),
@@ -95,9 +96,9 @@ def test_failed_check_shows_card_hints_advance_and_pass_updates_progress(lesson_
     run_cell(lesson_page, first)
     expect(first.locator(".aurora-lab-map-picture svg")).to_be_visible()
 
-    scratch = find_code_cell(lesson_page, 'lab.predict("05.1"')
+    scratch = find_scratch_cell(lesson_page, "05.1")
     run_cell(lesson_page, scratch, "lab.progress()" + CELL_MARKER)
-    expect_output(scratch, "0 of ", "○○○○○○○○○○ 0 of 10")
+    expect_output(scratch, "0 of ", "○○○ 0 of ")
     for number in (1, 2, 3):
         run_cell(lesson_page, scratch, 'lab.hint("05.1")' + CELL_MARKER)
         expect_output(scratch, f"Hint {number} of 3")
@@ -112,9 +113,9 @@ def test_failed_check_shows_card_hints_advance_and_pass_updates_progress(lesson_
     answer = find_code_cell(lesson_page, "%%bash")
     run_cell(lesson_page, answer, RIGHT_ANSWER)
     run_cell(lesson_page, check)
-    expect_output(check, "passed", "1 of 10 exercises solved. Next is 05.2.")
+    expect_output(check, "passed", "1 of ", "exercises solved. Next is 05.2.")
     run_cell(lesson_page, scratch, "lab.progress()" + CELL_MARKER)
-    expect_output(scratch, "1 of ", "●○○○○○○○○○ 1 of 10", "Next is ")
+    expect_output(scratch, "1 of ", "●○○", "Next is ")
 
 
 @pytest.mark.slow

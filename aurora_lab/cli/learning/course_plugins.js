@@ -6,6 +6,9 @@ const PATH_CLASS = /\baurora-lab-path-([\w-]+)/;
 const CHOICE = /^(choice\s*=\s*)(["'])(.*?)\2/m;
 const CITATION = /\s?\[(\d+\.\d+)\]/g;
 const NOT_PROSE = "a, button, code, pre, h1, h2, h3, h4, mjx-container, .aurora-lab-option";
+const ONLY_PREDICTION = /^choice\s*=\s*(["']).?\1\s+lab\.predict\([^()]*\)\s*$/;
+// See answer_insertion.py.
+const CONSOLE_BLOCK = /^# From the console: .*\n((?:.*\n)*?)# End of the console's calls[ \t]*\n*/gm;
 const SHOW_ELAPSED_AFTER_SECONDS = 3;
 // The calls that get a button where a card quotes them. A card may quote a learner's data, so each pattern is exact.
 const ACTIONS = [
@@ -17,6 +20,7 @@ const ACTIONS = [
 
 const markOf = (cell) => cell.model.getMetadata("aurora_lab") ?? {};
 const sourceOf = (cell) => cell.model.sharedModel.getSource();
+const hasCode = (source) => /^\s*(?!#|%%)\S/m.test(source);
 const create = (tag, properties) => Object.assign(document.createElement(tag), properties);
 
 export async function createPlugins(library) {
@@ -36,10 +40,14 @@ export async function createPlugins(library) {
   // Elsewhere, a path's link just opens its first lesson.
   function activateHomePage(app) {
     const onClick = async (event) => {
-      const id = event.target.closest?.(".jp-MarkdownViewer a")?.className.match(PATH_CLASS)?.[1];
+      const link = event.target.closest?.(".jp-MarkdownViewer a");
+      const id = link?.className.match(PATH_CLASS)?.[1];
       if (!id) return;
-      event.preventDefault();
-      event.stopPropagation();
+      // A Start button also opens its lesson, as any link does.
+      if (!link.classList.contains("aurora-lab-start")) {
+        event.preventDefault();
+        event.stopPropagation();
+      }
       try {
         await request(app, "learning-path", { method: "POST", body: JSON.stringify({ id }) });
         const page = [...app.shell.widgets("main")].find((widget) => widget.context?.path === HOME_PAGE);
@@ -57,8 +65,13 @@ export async function createPlugins(library) {
     app.docRegistry.addWidgetExtension("Notebook", {
       createNew: (panel, context) => {
         context.ready.then(async () => {
-          if (!context.model.getMetadata("aurora_lab")?.lesson) return;
-          const lesson = new LessonPage(panel, NotebookActions);
+          const number = context.model.getMetadata("aurora_lab")?.lesson;
+          if (!number) return;
+          const lesson = new LessonPage(panel, NotebookActions, (route, init) => request(app, route, init));
+          // Without an answer, the lesson just opens at its top.
+          Promise.all([request(app, "next-exercises"), panel.revealed])
+            .then(([next]) => lesson.scrollToExercise(next[number]))
+            .catch(console.warn);
           references ??= request(app, "references").catch(() => (references = undefined));
           lesson.addReferences(await references);
         });
@@ -76,13 +89,20 @@ export async function createPlugins(library) {
 class LessonPage {
   #panel;
   #actions;
+  #request;
   #references;
+  #knownActions = new Set(consoleHistory().map(({ cli }) => cli));
+  #actionsByExercise = new Map();
   #terms = [];
   #linked = new WeakSet();
   #isScheduled = false;
 
-  constructor(panel, actions) {
+  constructor(panel, actions, request) {
     this.#panel = panel;
+    this.#request = request;
+    const onExecuted = (_, { notebook, cell }) => notebook === panel.content && this.#assignActions(cell);
+    actions.executed.connect(onExecuted);
+    panel.disposed.connect(() => actions.executed.disconnect(onExecuted));
     this.#actions = actions;
     // JupyterLab renders cells as they scroll into view, and again whenever they run.
     const observer = new MutationObserver(() => this.#schedule());
@@ -90,6 +110,16 @@ class LessonPage {
     panel.content.model.contentChanged.connect(() => this.#schedule());
     panel.disposed.connect(() => observer.disconnect());
     this.#schedule();
+  }
+
+  // An exercise begins below the check before it, because its prediction comes before its heading.
+  async scrollToExercise(exercise) {
+    const { content } = this.#panel;
+    const answer = exercise ? content.widgets.findIndex((cell) => markOf(cell).exercise === exercise) : -1;
+    if (answer < 0) return;
+    const start = content.widgets.slice(0, answer).findLastIndex(isCheck) + 1;
+    content.activeCellIndex = start;
+    await content.scrollToItem(start, "start");
   }
 
   addReferences(references) {
@@ -118,6 +148,7 @@ class LessonPage {
         cell.node.dataset.auroraLabAnswer = exercise;
         cell.node.style.setProperty("--aurora-lab-label", JSON.stringify(`Your answer to ${exercise}`));
       }
+      if (role === "check") this.#showMissingPoint(cell, cells);
       if (role === "prediction") this.#addOptions(cell, cells.slice(0, index).findLast(isMarkdown));
       for (const code of cell.node.querySelectorAll(".jp-OutputArea-output.jp-RenderedHTML code")) {
         this.#addCallButton(cell, code);
@@ -138,6 +169,61 @@ class LessonPage {
         if (this.#isNew(card)) this.#linkCitations(card);
       }
     });
+  }
+
+  // What was clicked in the console since the last passed check belongs to the exercise that passes now.
+  #assignActions(cell) {
+    if (!isCheck(cell) || !hasPassed(cell)) return;
+    const { exercise } = markOf(cell);
+    const added = consoleHistory().filter(({ cli }) => !this.#knownActions.has(cli));
+    for (const { cli } of added) this.#knownActions.add(cli);
+    this.#actionsByExercise.set(exercise, [...(this.#actionsByExercise.get(exercise) ?? []), ...added]);
+    this.#schedule();
+  }
+
+  // A check looks at the region, but points come from the notebook. Only the page knows what is in an unsaved cell.
+  #showMissingPoint(check, cells) {
+    const card = check.node.querySelector(".jp-OutputArea-output.jp-RenderedHTML > div");
+    const { exercise } = markOf(check);
+    const answer = cells.find((cell) => markOf(cell).role === "answer" && markOf(cell).exercise === exercise);
+    if (!card || !answer) return;
+    const actions = this.#actionsByExercise.get(exercise) ?? [];
+    const isMissing = hasPassed(check) && lacksAnswer(cells, answer, actions);
+    const state = isMissing ? String(actions.length) : undefined;
+    const shown = card.querySelector(".aurora-lab-missing-point");
+    if (shown?.dataset.state === state) return;
+    shown?.remove();
+    if (!isMissing) return;
+    const notice = create("div", {
+      className: "aurora-lab-missing-point",
+      textContent: actions.length
+        ? "The point is still missing: your answer cell doesn't have all that you did in the console."
+        : "The point is still missing: your answer cell is blank. Put your commands into it.",
+    });
+    notice.dataset.state = state;
+    notice.append(
+      actions.length
+        ? createButton(check, "Add it to my answer", actions.map(({ title }) => title).join(", "), () =>
+            this.#insertActions(answer, actions),
+          )
+        : createButton(check, "Go to the answer cell", exercise, () => this.#panel.content.scrollToCell(answer)),
+    );
+    card.firstElementChild.after(notice);
+  }
+
+  async #insertActions(answer, actions) {
+    const before = sourceOf(answer);
+    // Those that are there already go in again, so that all are in the order of the clicks.
+    let source = before.replace(CONSOLE_BLOCK, (block, code) => (actions.some((item) => isIn(code, item)) ? "" : block));
+    for (const { title, cli, boto3 } of actions) {
+      const body = JSON.stringify({ source, title, cli, boto3, language: "cli" });
+      const reply = await this.#request("console-calls", { method: "POST", body });
+      if (reply.source === undefined) throw new Error(`Nothing was inserted. ${reply.message}`);
+      source = reply.source;
+    }
+    if (sourceOf(answer) !== before) throw new Error("Nothing was inserted, because the cell was being edited. Try again.");
+    answer.model.sharedModel.setSource(source);
+    await this.#panel.context.save();
   }
 
   // Rendering again keeps the container, and replaces its children.
@@ -163,6 +249,8 @@ class LessonPage {
       }
       // Only the first prediction counts.
       Object.assign(item, { ariaPressed: String(letter === chosen), ariaDisabled: String(isRecorded) });
+      // The options stand for the cell's code, unless the learner has added some.
+      cell.node.toggleAttribute("data-aurora-lab-clickable", ONLY_PREDICTION.test(sourceOf(cell)));
     }
   }
 
@@ -185,7 +273,10 @@ class LessonPage {
     const call = code.textContent;
     const label = ACTIONS.find(([pattern]) => pattern.test(call))?.[1];
     if (!label) return;
-    code.parentElement.append(createButton(cell, label, call, () => this.#runBelow(cell, call)));
+    const button = createButton(cell, label, call, () => this.#runBelow(cell, call));
+    // The row that offers a hint says nothing that its button doesn't.
+    if (code.parentElement.textContent === `Hint: Run ${call}.`) code.parentElement.replaceChildren(button);
+    else code.parentElement.append(button);
   }
 
   // Runs a call of `lab`, and adds what it shows to a cell's outputs.
@@ -240,6 +331,37 @@ class LessonPage {
 }
 
 const isMarkdown = (cell) => cell.model.type === "markdown";
+const isCheck = (cell) => markOf(cell).role === "check";
+const isIn = (source, { cli, boto3 }) => source.includes(cli.trim()) || source.includes(boto3.trim());
+
+function hasPassed(check) {
+  const { outputs } = check.model;
+  return outputs.length > 0 && String(outputs.get(0).data["text/plain"]).startsWith("✓");
+}
+
+// The console's frame has this page's origin, so they share the storage of the browser tab.
+function consoleHistory() {
+  try {
+    return JSON.parse(sessionStorage.getItem("aurora-console:history")) ?? [];
+  } catch {
+    return [];
+  }
+}
+
+// Whether an answer is blank, or is made of the console's calls and lacks some. Typed code may do the same in other
+// words, so it counts as an answer, also in a cell that the learner added nearby.
+function lacksAnswer(cells, answer, actions) {
+  const index = cells.indexOf(answer);
+  const start = cells.slice(0, index).findLastIndex(isCheck) + 1;
+  const end = cells.findIndex((cell, other) => other > index && markOf(cell).role === "answer");
+  const source = cells
+    .slice(start, end < 0 ? undefined : end)
+    .filter((cell) => cell === answer || (cell.model.type === "code" && !markOf(cell).role))
+    .map(sourceOf)
+    .join("\n");
+  if (hasCode(source.replace(CONSOLE_BLOCK, ""))) return false;
+  return !hasCode(source) || actions.some((action) => !isIn(source, action));
+}
 
 // The prose from the last heading of level 2 to the cell at `index`, without the parts that get no links.
 function sectionSoFar(cells, index) {

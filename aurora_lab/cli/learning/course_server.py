@@ -1,4 +1,4 @@
-"""A Jupyter Server extension for course_plugins.js: the glossary, the facts, and the choice of a path."""
+"""A Jupyter Server extension for course_plugins.js: the glossary, the facts, the path, and where to go on."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.facts import load_facts
 from aurora_lab.course.glossary import load_terms
 from aurora_lab.course.learning_paths import LEARNING_PATHS
-from aurora_lab.course.places import find_places
+from aurora_lab.course.places import find_places, read_catalog
 from aurora_lab.course.records.progress import ProgressLog
 
 
@@ -44,6 +44,25 @@ class ReferencesHandler(APIHandler):
         self.finish(json.dumps(render_references()))
 
 
+def find_next_exercises(home: Home) -> dict[str, str]:
+    """Return the next required exercise of each lesson that is begun but not done, by the lesson's number."""
+    solved = ProgressLog(home).solved_exercises()
+    return {
+        entry.number: unsolved[0]
+        for entry in read_catalog(find_places().lessons)
+        if solved.keys() & set(entry.exercises) and (unsolved := entry.unsolved_required(solved))
+    }
+
+
+class NextExercisesHandler(APIHandler):
+    auth_resource = "contents"
+
+    @web.authenticated
+    @authorized
+    def get(self) -> None:
+        self.finish(json.dumps(find_next_exercises(Home(default_home()))))
+
+
 class LearningPathHandler(APIHandler):
     """Records `{"id": …}` as the learner's path, and rewrites the home page."""
 
@@ -69,7 +88,11 @@ class LearningPathHandler(APIHandler):
 
 def _load_jupyter_server_extension(server: Any) -> None:
     root = url_path_join(server.web_app.settings["base_url"], "aurora-lab")
-    routes = [(f"{root}/references", ReferencesHandler), (f"{root}/learning-path", LearningPathHandler)]
+    routes = [
+        (f"{root}/references", ReferencesHandler),
+        (f"{root}/learning-path", LearningPathHandler),
+        (f"{root}/next-exercises", NextExercisesHandler),
+    ]
     server.web_app.add_handlers(".*$", routes)
 
 

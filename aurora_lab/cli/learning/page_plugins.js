@@ -27,6 +27,12 @@
     },
   };
 
+  // Points and the console share one side as tabs. A third column would leave the notebook no room.
+  function placeBeside(app, widget) {
+    const side = [...app.shell.widgets("main")].find(({ id }) => /^aurora-lab-(console|points)/.test(id));
+    return side ? { mode: "tab-after", ref: side.id } : { mode: "split-right", ref: widget?.id };
+  }
+
   async function addButton(app, panel, context) {
     const about = context.model.getMetadata("aurora_lab") ?? {};
     if (!("lesson" in about || "night" in about)) return;
@@ -46,7 +52,7 @@
       side.addClass("aurora-lab-points");
       Object.assign(side.title, { label: "Points", caption: context.path, closable: true });
       Object.assign(side.node.style, { overflow: "auto", padding: "8px 12px", background: "var(--jp-layout-color1)" });
-      app.shell.add(side, "main", { mode: "split-right", ref: panel.id });
+      app.shell.add(side, "main", placeBeside(app, panel));
     }
 
     // Saving during an autosave makes JupyterLab report that the file has changed on disk.
@@ -64,7 +70,7 @@
       const { node } = side;
       const mine = (asking = new AbortController());
       node.textContent =
-        "Your notebook is running in a new region, as it would for a grader. That can take a few minutes. " +
+        "Your notebook is running in a new region. That can take a few minutes. " +
         "You can keep working; to stop it, close this tab.";
       try {
         await saveEnded;
@@ -77,7 +83,7 @@
       }
     }
 
-    const tooltip = "Would this get the points? Saves the notebook, and runs it as a grader would.";
+    const tooltip = "Would this get the points? Saves the notebook, and runs it from the top in a new region.";
     // Further right, it would be folded away as soon as the cards take half of the window.
     panel.toolbar.insertAfter("save", "aurora-lab-points", new ToolbarButton({ label: "Points", tooltip, onClick }));
   }
@@ -149,7 +155,7 @@
           const current = app.shell.currentWidget;
           // Without the file browser, both halves are wide enough on a laptop.
           if (!restoring && current?.node.clientWidth < MIN_SPLIT_WIDTH) app.shell.collapseLeft?.();
-          app.shell.add(panel, "main", { mode: "split-right", ref: current?.id, activate: false });
+          app.shell.add(panel, "main", { ...placeBeside(app, current), activate: false });
         } else if (page) {
           panel.node.querySelector("iframe").src = address(page);
         }

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import tempfile
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -43,25 +44,25 @@ from aurora_lab.grader.sandbox.base import SandboxError
 GRADING_OPTIONS = GradeOptions(sandbox="limits", use_solutions=False)
 """Learners run their own code here, so it needs no isolation and no container image."""
 PASSED_ONLY_LOCALLY_MESSAGE = (
-    "It passed in your own region. But a grader starts with an empty region, and runs the notebook from top to "
-    "bottom. Does your answer depend on something outside it: an earlier attempt, a terminal, a file, a cell "
-    "further down, or a number that you measured and typed in?"
+    "It passed in your own region. Points runs only this notebook, from the top, in an empty region. So the answer "
+    "cells must hold every step."
 )
 NOT_IN_NOTEBOOK_MESSAGE = (
-    "It passed in your own region, but only the notebook is graded. Did you solve it in a terminal? Paste the "
-    "commands into the answer cell, with `%%bash` as its first line. Otherwise, is the notebook saved?"
+    "It passed in your own region, but the saved notebook doesn't have the answer. Put its commands into the answer "
+    "cell. The console's are under Code history."
 )
 CELL_CHANGED_MESSAGE = (
-    "You've changed the lesson's cell that begins with `{}`. A grader runs the original cell, so put your changes "
+    "You've changed the lesson's cell that begins with `{}`. Points runs the original cell, so put your changes "
     "into a cell of your own."
 )
 TRY_AGAIN_MESSAGE = (
-    "That says nothing about your answer. Try again; if it fails again, show your teacher this message."
+    "That says nothing about your answer. Try again; if it fails again, run `aurora-lab doctor`."
 )
-FOLLOW_ON_FAILURE_MESSAGE = (
-    "An exercise may have failed only because an earlier one did. A grader who has the solutions retries it with "
-    "the earlier exercises solved, so you may get more points."
+FIRST_FAILURE_MESSAGE = (
+    "The exercises run in order, in one region. Start with {}, the first without its points."
 )
+SHELL_ERROR = re.compile(r"CalledProcessError\b.*?(?:exit status (\d+)\.?)?$", re.DOTALL)
+"""Python's report of a failed `%%bash` cell, which quotes the whole script as bytes."""
 
 
 class PartlyGradedError(Exception):
@@ -226,7 +227,7 @@ def _grade_copy(path: Path, notebook: Notebook, name: str, options: GradeOptions
     ) as folder:
         copy = Path(folder) / name
         copy.write_text(notebooks.dumps(notebook), encoding="utf-8")
-        retry_message = "Something timed out. Trying again with more time, as a grader would."
+        retry_message = "Something timed out. Trying again with more time."
         (graded,) = grade_notebooks(
             [copy], options, 1, on_retry=lambda _notebooks: click.echo(retry_message, err=True)
         )
@@ -237,7 +238,11 @@ def _grade_copy(path: Path, notebook: Notebook, name: str, options: GradeOptions
 
 def _result_card(result: Result, *, passed_locally: bool, changed_cells: Collection[str]) -> Card:
     if result.error:
-        return Card(Status.INFO, f"{exercise_title(result)}: not graded", (("Why", result.error),))
+        return Card(
+            Status.INFO,
+            f"{exercise_title(result)}: not graded",
+            (("Why", _reword_shell_error(result.error)),),
+        )
     title = f"{exercise_title(result)}: {_format_points(result.points, result.of)}"
     if not result.answered:
         return Card(Status.PENDING, title, (("", result.seen),))
@@ -250,7 +255,13 @@ def _result_card(result: Result, *, passed_locally: bool, changed_cells: Collect
     ]
     if passed_locally and result.name != BY_CHECKPOINT:
         rows += [("But", PASSED_ONLY_LOCALLY_MESSAGE), *_changed_cell_rows(changed_cells)]
-    return Card(Status.FAIL, title, tuple(row for row in rows if row[1]))
+    return Card(Status.FAIL, title, tuple((label, _reword_shell_error(text)) for label, text in rows if text))
+
+
+def _reword_shell_error(text: str) -> str:
+    return SHELL_ERROR.sub(
+        lambda match: f"a shell command failed{f' with exit code {match[1]}' if match[1] else ''}.", text
+    )
 
 
 def _unanswered_card(exercise: Exercise, *, passed_locally: bool, changed_cells: Collection[str]) -> Card:
@@ -279,7 +290,11 @@ def _total_card(
     earned = {result.exercise: result.points for result in results}
     max_points = max_points or {result.exercise: result.of for result in results}
     failed = [result.exercise for result in results if not result.passed]
-    rows = [("", FOLLOW_ON_FAILURE_MESSAGE)] if any(name in answered for name in failed[1:]) else []
+    rows = (
+        [("", FIRST_FAILURE_MESSAGE.format(failed[0]))]
+        if any(name in answered for name in failed[1:])
+        else []
+    )
     if mismatch := describe_name_mismatch(path.name, lesson):
         rows.append(("", f"Is this the right file? {mismatch}"))
     total = _format_points(sum(earned.values()), sum(max_points.values()))

@@ -16,7 +16,7 @@ from urllib.parse import quote
 
 from aurora_lab.common.home import Home
 from aurora_lab.course.formats import notebooks
-from aurora_lab.course.learning_paths import LEARNING_PATHS, LearningPath
+from aurora_lab.course.learning_paths import FIRST_PATH, LEARNING_PATHS, LearningPath
 from aurora_lab.course.overview.review import ReviewSchedule, format_due_count
 from aurora_lab.course.places import (
     GLOSSARY_PAGE,
@@ -28,7 +28,13 @@ from aurora_lab.course.places import (
     find_places,
     read_catalog,
 )
-from aurora_lab.course.records.progress import ProgressLog, next_exercise
+from aurora_lab.course.records.progress import (
+    ProgressLog,
+    alternative_lesson,
+    count_required,
+    format_marks,
+    next_exercise,
+)
 from aurora_lab.course.shift.incidents import REQUIRED_LESSONS
 from aurora_lab.course.shift.record import ShiftRecord, load_recent_shift
 
@@ -37,7 +43,6 @@ EXERCISE_HEADING = re.compile(r"^### (\d\d\.\d+) (.+)$", re.MULTILINE)
 CONSOLE_LINK = "#open-console"
 """page_plugins.js opens the console for a click on a link to this address."""
 REVIEW_CELL = "from aurora_lab import lab\n\nlab.review()"
-PROGRESS_BAR_WIDTH = 20
 INTRODUCTION = """\
 **Amazon Aurora** is a database that AWS runs for you, and that is compatible with PostgreSQL or MySQL. Its servers
 keep no data themselves, but share one storage volume that has six copies in three locations. So you can add a
@@ -98,14 +103,16 @@ def render_home_page(
     if path is None and shift is None and not solved_at:
         sections = [
             "# Learn Amazon Aurora, hands on",
+            *(_start_button("Start", first, FIRST_PATH) for first in FIRST_PATH.select(lessons)[:1]),
             INTRODUCTION,
             "## Choose a path",
+            f"**Start** takes the first path, {FIRST_PATH.title.lower()}. You can change your path at any time.",
             _format_paths(lessons),
         ]
         sections += ["## All lessons", _format_lessons(lessons, solved_at)]
     else:
         sections = ["# Your lessons", *_format_next_steps(lessons, solved_at, due_line, shift, path)]
-        on_path = path.select(lessons) if path else list(lessons)
+        on_path = path.select(lessons, solved_at) if path else list(lessons)
         if path:
             sections += [f"## Your path: {path.title}", _format_path_progress(on_path, solved_at)]
         sections.append(_format_lessons(on_path, solved_at))
@@ -130,17 +137,36 @@ def _format_next_steps(
         # A link to the first exercise would skip the cell that sets the lesson up.
         is_started = len(lesson.unsolved(solved_at)) < len(lesson.exercises)
         link = _exercise_link(lesson, exercise) if is_started else _lesson_link(lesson)
-        yield f"**Next:** {link}, {_format_time_remaining(lesson, solved_at)}"
+        button = _start_button("Continue" if solved_at else "Start", lesson)
+        yield f"**Next:** {link}, {_format_time_remaining(lesson, solved_at)} &emsp; {button}"
+        for other in lessons:
+            if other.number == alternative_lesson(lesson, path) and not is_started:
+                yield f"If you prefer clicking to typing, take {_lesson_link(other)} instead."
+    elif path and path.continues_with:
+        following = LEARNING_PATHS[path.continues_with]
+        yield "**You've completed your path. You can stop here.**"
+        yield f"Will you use Aurora at work? On the next path, you {following.outcome}."
+        upcoming = next_exercise(lessons, solved_at, following)
+        lesson = next((entry for entry in lessons if upcoming in entry.exercises), lessons[0])
+        yield _start_button(f"Go on with lesson {lesson.number}", lesson, following)
     else:
         yield "You've solved everything."
     if due_line:
         yield f"**{due_line[0].upper()}{due_line[1:]}:** [answer here]({QUESTIONS_NOTEBOOK})"
+    elif solved_at:
+        yield f"Days after you solve an exercise, [{QUESTIONS_NOTEBOOK}]({QUESTIONS_NOTEBOOK}) asks about it again."
     if shift and (shift.outcomes or shift.again):
         yield _format_last_shift(shift)
     elif not any(
         lesson.unsolved_required(solved_at) for lesson in lessons if lesson.number in REQUIRED_LESSONS
     ):
         yield "**You're ready for a night on call:** type `aurora-lab shift` in a terminal."
+
+
+def _start_button(label: str, lesson: CatalogEntry, path: LearningPath | None = None) -> str:
+    """Return a link that looks like a button. It opens the lesson, and chooses `path` if there is one."""
+    classes = f"aurora-lab-start aurora-lab-path-{path.id}" if path else "aurora-lab-start"
+    return f'<a class="{classes}" href="{quote(lesson.path.name)}">{label}</a>'
 
 
 def _format_paths(catalog: Sequence[CatalogEntry], chosen: LearningPath | None = None) -> str:
@@ -152,7 +178,10 @@ def _format_paths(catalog: Sequence[CatalogEntry], chosen: LearningPath | None =
                 f'<a class="aurora-lab-path-{path.id}" href="{quote(lessons[0].path.name)}">{path.title}</a>'
             )
             numbers = (
-                ", ".join(lesson.number for lesson in lessons)
+                ", ".join(
+                    " or ".join(filter(None, (lesson.number, alternative_lesson(lesson, path))))
+                    for lesson in lessons
+                )
                 if not path.has_all_lessons
                 else f"all {len(lessons)}"
             )
@@ -164,23 +193,18 @@ def _format_paths(catalog: Sequence[CatalogEntry], chosen: LearningPath | None =
 
 def _format_path_progress(lessons: Sequence[CatalogEntry], solved_at: Mapping[str, str]) -> str:
     """Describe the progress on a path. Optional exercises don't count."""
-    total = sum(len(lesson.unsolved_required(())) for lesson in lessons)
-    unsolved = sum(len(lesson.unsolved_required(solved_at)) for lesson in lessons)
-    if not unsolved:
-        return "You've completed this path."
+    solved, total = count_required(lessons, solved_at)
     done = sum(not lesson.unsolved_required(solved_at) for lesson in lessons)
-    filled = PROGRESS_BAR_WIDTH * (total - unsolved) // total
-    bar = "█" * filled + "░" * (PROGRESS_BAR_WIDTH - filled)
-    return f"{bar} {done} of {len(lessons)} lessons done, {total - unsolved} of {total} required exercises solved"
+    return f"{done} of {len(lessons)} lessons done, {solved} of {total} exercises solved"
 
 
 def _format_lessons(lessons: Sequence[CatalogEntry], solved_at: Mapping[str, str]) -> str:
     rows = ["| Lesson | Minutes | Solved |", "|:--|--:|:--|"]
     for lesson in lessons:
-        solved = len(lesson.exercises) - len(lesson.unsolved(solved_at))
-        marks = "".join("●" if name in solved_at else "○" for name in lesson.exercises)
         state = "" if lesson.unsolved_required(solved_at) else "✓ "
-        rows.append(f"| {state}{_lesson_link(lesson)} | {lesson.minutes} | {marks} {solved} |")
+        rows.append(
+            f"| {state}{_lesson_link(lesson)} | {lesson.minutes} | {format_marks(lesson, solved_at)} |"
+        )
     return "\n".join(rows)
 
 
@@ -216,7 +240,8 @@ def _read_markdown_cells(notebook: Path) -> list[str]:
 
 def _format_time_remaining(lesson: CatalogEntry, solved_at: Mapping[str, str]) -> str:
     """Estimate how long the rest of a lesson takes."""
-    share = len(lesson.unsolved(solved_at)) / max(1, len(lesson.exercises))
+    solved, total = count_required([lesson], solved_at)
+    share = (total - solved) / max(1, total)
     minutes = max(5, 5 * round(lesson.minutes * share / 5))
     return f"{minutes} minutes" if share == 1 else f"{minutes} minutes to the end of the lesson"
 

@@ -20,7 +20,7 @@ from datetime import datetime
 
 from aurora_lab.common.home import Home
 from aurora_lab.course.display.cards import Card, Status
-from aurora_lab.course.learning_paths import LEARNING_PATHS, LearningPath
+from aurora_lab.course.learning_paths import ALTERNATIVE_LESSONS, LEARNING_PATHS, LearningPath
 from aurora_lab.course.places import CatalogEntry
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 
@@ -111,32 +111,69 @@ class ProgressLog:
 
 
 def progress_card(entries: Sequence[CatalogEntry], progress: ProgressLog) -> Card:
-    """Return a card that shows how much of each lesson is done."""
-    solved_at = progress.solved_exercises()
-    rows = []
-    solved = total = 0
-    for entry in entries:
-        solved_in_lesson = len(entry.exercises) - len(entry.unsolved(solved_at))
-        solved, total = solved + solved_in_lesson, total + len(entry.exercises)
-        marks = "".join("●" if name in solved_at else "○" for name in entry.exercises)
-        rows.append(
-            (f"{entry.number} {entry.title}", f"{marks} {solved_in_lesson} of {len(entry.exercises)}")
+    """Return a card that shows how much of each lesson on the learner's path is done."""
+    solved_at, path = progress.solved_exercises(), progress.chosen_path()
+    on_path = path.select(entries, solved_at) if path else list(entries)
+    started = [entry for entry in entries if entry not in on_path and solved_at.keys() & set(entry.exercises)]
+    rows = [
+        (
+            f"{entry.number} {entry.title}{'' if entry in on_path else ' (not on your path)'}",
+            format_marks(entry, solved_at),
         )
-    upcoming = next_exercise(entries, solved_at, progress.chosen_path())
-    rows.append(("", f"Next is {upcoming}." if upcoming else "You've solved everything."))
-    status = Status.INFO if upcoming else Status.PASS
-    return Card(status, f"{solved} of {total} exercises solved", tuple(rows))
+        for entry in (*on_path, *started)
+    ]
+    upcoming = next_exercise(entries, solved_at, path)
+    rows.append(("", f"Next is {upcoming}." if upcoming else describe_end(path)))
+    solved, total = count_required(on_path, solved_at)
+    title = f"{solved} of {total} exercises solved{f' on your path, {path.title}' if path else ''}"
+    return Card(Status.INFO if upcoming else Status.PASS, title, tuple(rows))
 
 
-def format_lesson_progress(entry: CatalogEntry, solved_at: Mapping[str, str]) -> str:
-    """Describe how much of a lesson is done, and what is next."""
-    unsolved, required = entry.unsolved(solved_at), entry.unsolved_required(solved_at)
-    solved = f"{len(entry.exercises) - len(unsolved)} of {len(entry.exercises)} exercises solved."
-    if required:
-        return f"{solved} Next is {required[0]}."
-    listed = " and ".join(filter(None, (", ".join(unsolved[:-1]), *unsolved[-1:])))
-    rest = f"; {listed} can wait" if unsolved else ""
-    return f"{solved} The lesson is done{rest}."
+def count_required(entries: Sequence[CatalogEntry], solved_at: Mapping[str, str]) -> tuple[int, int]:
+    """Return how many required exercises are solved, and how many there are."""
+    required = [name for entry in entries for name in entry.unsolved_required(())]
+    return sum(name in solved_at for name in required), len(required)
+
+
+def format_marks(entry: CatalogEntry, solved_at: Mapping[str, str]) -> str:
+    """Return a circle for each required exercise, and the count. Optional ones appear only once they are solved."""
+    marks = "".join("●" if name in solved_at else "○" for name in entry.unsolved_required(()))
+    extras = len(entry.optional_exercises & solved_at.keys())
+    return f"{marks} {marks.count('●')} of {len(marks)}{f', and {extras} optional' if extras else ''}"
+
+
+def describe_end(path: LearningPath | None) -> str:
+    if not (path and path.continues_with):
+        return "You've solved everything."
+    following = LEARNING_PATHS[path.continues_with]
+    return f"You've completed your path, and can stop here. To go on, choose “{following.title}” on the home page."
+
+
+def alternative_lesson(lesson: CatalogEntry, path: LearningPath | None) -> str:
+    """Return the number of the lesson that can replace `lesson` on the path, or ""."""
+    return ALTERNATIVE_LESSONS.get(lesson.number, "") if path and not path.has_all_lessons else ""
+
+
+def format_lesson_progress(
+    entry: CatalogEntry,
+    solved_at: Mapping[str, str],
+    catalog: Sequence[CatalogEntry] = (),
+    path: LearningPath | None = None,
+) -> str:
+    """Describe how much of a lesson is done, and what is next in it or on the path."""
+    solved, total = count_required([entry], solved_at)
+    count = f"{solved} of {total} exercises solved."
+    if required := entry.unsolved_required(solved_at):
+        return f"{count} Next is {required[0]}."
+    done = f"{count} The lesson is done."
+    if path is None:
+        return done
+    upcoming = next_exercise(catalog, solved_at, path)
+    lesson = next((other for other in catalog if upcoming in other.exercises), None)
+    if lesson is None:
+        return f"{done} {describe_end(path)}"
+    choice = f", or lesson {other} instead" if (other := alternative_lesson(lesson, path)) else ""
+    return f"{done} Next is lesson {lesson.number}, {lesson.title}{choice}."
 
 
 def next_exercise(
@@ -144,15 +181,15 @@ def next_exercise(
 ) -> str | None:
     """Return the next exercise to do. Search the most recent lesson, then later ones, then earlier ones.
 
-    Until `path` is complete, only its lessons are searched.
+    On a short `path`, only its required exercises count, so the result is None at its end.
     """
-    if path and any(entry.unsolved_required(solved_at) for entry in path.select(entries)):
-        entries = path.select(entries)
+    is_short_path = path is not None and not path.has_all_lessons
+    if path:
+        entries = path.select(entries, solved_at)
     last = max(reversed(list(solved_at)), key=lambda name: solved_at[name], default="").partition(".")[0]
     start = next((index for index, entry in enumerate(entries) if entry.number == last), 0)
     rotated = (*entries[start:], *entries[:start])
     # Optional exercises come after all others.
     required = (name for entry in rotated for name in entry.unsolved_required(solved_at))
-    return next(required, None) or next(
-        (name for entry in rotated for name in entry.unsolved(solved_at)), None
-    )
+    optional = (name for entry in rotated for name in entry.unsolved(solved_at) if not is_short_path)
+    return next(required, None) or next(optional, None)

@@ -43,7 +43,7 @@ def test_new_learner_chooses_path_predicts_gets_hints_and_sets_up_exercise(page:
     predict_and_skip_to_end(page)
     return_to_skipped_exercise(page)
     page.get_by_role("tab", name="Home.md").click()
-    progress = re.compile(r"0 of \d lessons done, 1 of \d+ required exercises solved")
+    progress = re.compile(r"0 of \d lessons done, 1 of \d+ exercises solved")
     expect(page.locator(".jp-MarkdownViewer")).to_contain_text(progress)
 
 
@@ -76,7 +76,8 @@ def predict_and_skip_to_end(page: Page) -> None:
     lesson = page.locator(".jp-Notebook")
     # A kernel that hasn't run the first cell says so.
     prediction = find_code_cell(page, 'lab.predict("01.5"')
-    run_cell(page, prediction)
+    expect(prediction.locator(".cm-content")).to_be_hidden()
+    lesson.get_by_role("button", name="6, then 18").click()
     expect_output(prediction, "This kernel doesn't know lab yet")
     first = find_code_cell(page, "rds = boto3.client")
     run_cell(page, first)
@@ -129,3 +130,11 @@ def return_to_skipped_exercise(page: Page) -> None:
     run_cell(page, check)
     expect_output(check, "passed", "You predicted c: “6, then 18”; the answer is b: “6, then 6”.")
     expect(check.get_by_role("button", name="Source 1.2")).to_be_visible()
+
+
+def test_continue_button_opens_lesson_at_next_exercise() -> None:
+    require_chromium()
+    progress = "path half-day chosen\n00.1 passed\n00.2 passed\n00.3 passed\n"
+    with serve_lesson("", progress) as url, open_browser_page(url) as page:
+        page.get_by_role("link", name="Continue").click()
+        expect(page.locator(".jp-Notebook h3", has_text="00.4")).to_be_in_viewport()

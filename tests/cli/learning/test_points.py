@@ -22,6 +22,7 @@ from click.testing import CliRunner
 from playwright.sync_api import expect
 
 from aurora_lab.cli.authoring.handout import write_handout
+from aurora_lab.cli.learning.points import _reword_shell_error
 from aurora_lab.cli.main import main
 from aurora_lab.common.home import Home
 from aurora_lab.course.formats import notebooks
@@ -120,6 +121,14 @@ def find_cell_id(text: str) -> str:
     return next(item.id for item in notebooks.read(PLACES.notebook_path("00")).cells if text in item.source)
 
 
+@pytest.mark.parametrize(
+    ("ending", "expected"), [("' returned non-zero exit status 254.", " with exit code 254."), ("…", ".")]
+)
+def test_failed_shell_cell_is_reported_without_pythons_exception(ending: str, expected: str) -> None:
+    failure = f"In the answer cell: CalledProcessError: Command 'b'aws rds wait{ending}"
+    assert _reword_shell_error(failure) == f"In the answer cell: a shell command failed{expected}"
+
+
 @pytest.mark.user
 @pytest.mark.slow(ci=True)
 def test_correct_answers_outside_answer_cells_earn_full_points(learner: Learner) -> None:
@@ -170,12 +179,12 @@ def test_exercise_passed_only_in_learner_region_gets_explanation(learner: Learne
         assert text in cards["00.1"]
     assert "changed the lesson's cell that begins with `print(rds.meta.endpoint_url)`" in cards["00.1"]
     assert "no answer in the notebook" in cards["00.2"]
-    assert "Did you solve it in a terminal?" in cards["00.2"]
-    assert "may be a consequence of 00.1" in cards["00.3"]
+    assert "Put its commands into the answer cell" in cards["00.2"]
+    assert "consequence" not in cards["00.3"]
     assert "your own region" not in cards["00.3"]
     assert cards["00.4"] == "○ 00.4 Store three notes: no answer in the notebook"
     assert "would get 0 of 6 points" in cards["00_start_here.ipynb"]
-    assert "you may get more" in cards["00_start_here.ipynb"]
+    assert "Start with 00.1" in cards["00_start_here.ipynb"]
     assert (progress.read_text(), list(progress.parent.iterdir())) == (solved, [progress])
 
 

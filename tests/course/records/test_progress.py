@@ -106,12 +106,12 @@ def test_lesson_is_done_without_its_optional_exercises(progress: ProgressLog, tm
     entries = read_catalog(write_lessons(tmp_path, extra=1, _05_one=2, _06_two=2))
     assert (
         format_lesson_progress(entries[0], progress.solved_exercises())
-        == "0 of 2 exercises solved. Next is 05.1."
+        == "0 of 1 exercises solved. Next is 05.1."
     )
     progress.record_pass("05.1")
     assert (
         format_lesson_progress(entries[0], progress.solved_exercises())
-        == "1 of 2 exercises solved. The lesson is done; 05.2 can wait."
+        == "1 of 1 exercises solved. The lesson is done."
     )
     assert first_unfinished_lesson(entries, progress.solved_exercises().keys()) == entries[1]
     assert "Next is 06.1." in repr(progress_card(entries, progress))
@@ -121,7 +121,7 @@ def test_lesson_is_done_without_its_optional_exercises(progress: ProgressLog, tm
         progress.record_pass(exercise)
     assert (
         format_lesson_progress(entries[0], progress.solved_exercises())
-        == "2 of 2 exercises solved. The lesson is done."
+        == "1 of 1 exercises solved. The lesson is done."
     )
 
 
@@ -149,5 +149,5 @@ def test_catalog_lists_unreadable_notebook_without_exercises(tmp_path: Path) -> 
 
 def test_catalog_has_title_minutes_and_exercises_of_real_lesson() -> None:
     entry = next(entry for entry in read_catalog(find_places().lessons) if entry.number == "05")
-    assert (entry.title, entry.minutes) == ("Hands-on with psql", 60)
+    assert (entry.title, entry.minutes) == ("Hands-on with psql", 50)
     assert entry.exercises == tuple(f"05.{number}" for number in range(1, 11))

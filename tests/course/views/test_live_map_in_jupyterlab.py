@@ -7,7 +7,7 @@ import re
 import pytest
 from playwright.sync_api import Page, expect
 
-from support.course.browser import TIMEOUT_SECONDS, expect_output, find_code_cell, run_cell
+from support.course.browser import TIMEOUT_SECONDS, expect_output, find_code_cell, find_scratch_cell, run_cell
 from support.live.region import eventually
 
 pytestmark = [pytest.mark.slow, pytest.mark.browser, pytest.mark.timeout(300)]
@@ -40,7 +40,7 @@ def test_map_follows_failover_while_cell_runs_and_is_saved_as_picture(lesson_pag
     expect(picture.locator("svg")).to_be_visible(timeout=TIMEOUT_SECONDS * 1000)
     expect(live.locator(".aurora-lab-map-note")).to_have_text("This map is live.")
 
-    scratch = find_code_cell(lesson_page, 'lab.predict("05.1"')
+    scratch = find_scratch_cell(lesson_page, "05.1")
     run_cell(lesson_page, scratch, CREATE_CLUSTER + CELL_MARKER)
     live.get_by_role("button", name="Show it live").click()
     expect(picture.locator("path.al-writer[data-to=shop-1]")).to_have_count(1)

@@ -109,6 +109,14 @@ def find_code_cell(page: Page, text: str) -> Locator:
     return page.locator(".jp-Notebook .jp-CodeCell").filter(has_text=text).first
 
 
+def find_scratch_cell(page: Page, exercise: str) -> Locator:
+    """Return a prediction's cell, with its hidden code made visible so that a test can type into it."""
+    page.add_style_tag(
+        content="[data-aurora-lab-clickable] .jp-Cell-inputWrapper { display: flex !important }"
+    )
+    return find_code_cell(page, f'lab.predict("{exercise}"')
+
+
 def run_cell(page: Page, cell: Locator, source: str | None = None) -> None:
     """Run a cell with the keyboard. If `source` is given, type it into the cell first."""
     cell.locator(".cm-content").click()
