@@ -29,7 +29,7 @@ RUN python3 -m venv /tmp/uv \
     && UV_PROJECT_ENVIRONMENT=/opt/aurora-lab UV_PYTHON_DOWNLOADS=never /tmp/uv/bin/uv sync \
         --no-cache --no-default-groups --group workshop --no-editable --compile-bytecode --python "$(command -v python3)" \
     # The lab needs uv to download what the image lacks.
-    && install /tmp/uv/bin/uv /usr/local/bin/uv \
+    && install -D /tmp/uv/bin/uv /usr/local/bin/uv \
     && rm -rf /tmp/uv /tmp/source
 
 # PostgreSQL, MySQL and PostGIS in every version that this processor has: a container may have no network.
