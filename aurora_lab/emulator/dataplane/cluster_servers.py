@@ -23,6 +23,10 @@ STOP_TIMEOUT_SECONDS = 10.0
 """The timeout for a clean stop. A stopping writer waits for every reader to receive its WAL, even a hung one."""
 MAX_PARAMETER_FAILURE_SECONDS = 30.0
 """A start that takes longer than this to fail isn't blamed on parameters, so no fallback is tried."""
+UNAVAILABLE_RESOURCE = re.compile(
+    r"is taken by|disk is full|(already|still) in use|already allocated|lock file .* exists"
+)
+"""A start that fails on a port, the disk, a lock file or shared memory may work later, with all its parameters."""
 
 
 class ClusterServers(ABC):
@@ -103,6 +107,8 @@ class ClusterServers(ABC):
             try:
                 limits = start_server(parameters)
             except ServerStartError as error:
+                if UNAVAILABLE_RESOURCE.search(str(error)):
+                    raise
                 failure = failure or error
                 if monotonic() - started_at > MAX_PARAMETER_FAILURE_SECONDS:
                     break

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import socket
 from dataclasses import replace
 
 import pytest
 
 from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError
+from aurora_lab.emulator.runtime.base import ServerStartError
 from support.live.cluster import DATABASE, MASTER, DataPlaneCluster, on_each_runtime, shared_on_each_runtime
 
 pytestmark = pytest.mark.slow(ci=True)
@@ -71,6 +73,26 @@ def test_new_plane_adopts_running_servers_and_keeps_their_sessions(cluster: Data
         assert new_plane.measure(cluster.one.resource_id).connections == 1
         assert writer_session.execute("SHOW work_mem").fetchone() == ("8MB",)
         assert reader_session.execute("SELECT pg_is_in_recovery()").fetchone() == (True,)
+
+
+def test_port_that_is_briefly_taken_does_not_cost_the_server_its_parameters(
+    cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cluster.plane.create_volume(MASTER, DATABASE)
+    spec, runtime = replace(cluster.one, parameters={"work_mem": "8192"}), cluster.plane.servers.runtime
+    start = runtime.start
+
+    def start_once_with_port_taken(server):
+        monkeypatch.setattr(runtime, "start", start)
+        with socket.create_server(("127.0.0.1", spec.port)):
+            return start(server)
+
+    monkeypatch.setattr(runtime, "start", start_once_with_port_taken)
+    with pytest.raises(ServerStartError):
+        cluster.plane.start_writer(spec)
+    assert cluster.plane.start_writer(spec) == ()
+    with cluster.connect(spec) as session:
+        assert session.execute("SHOW work_mem").fetchone() == ("8MB",)
 
 
 def test_set_password_for_unknown_role_raises_cluster_error(shared_cluster: DataPlaneCluster) -> None:
