@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
@@ -75,6 +75,8 @@ class Form:
         self.is_destructive = False
         self.summary: list[BoundField] | None = None
         """The changes to review before the submission, if the form has such a step."""
+        self.pending: Mapping[str, object] = {}
+        """Earlier changes that wait for the maintenance window. The review lists them, too."""
         self.sections: list[Section] = []
         self.fields: dict[str, BoundField] = {}
         self.presets: list[BoundField] = []

@@ -1,4 +1,4 @@
-"""Snapshots, and the three ways to a new database from old data: restore a snapshot, restore to a time, and clone.
+"""Snapshots, and the ways to a new database from old data: a restore, a clone, and an Aurora replica.
 
 The API's restores create a cluster without instances. The console also creates the writer.
 """
@@ -14,7 +14,7 @@ from aurora_lab.console.actions import settings
 from aurora_lab.console.actions.base import Outcome, Submit, Target, identifier_param
 from aurora_lab.console.actions.network import add_network
 from aurora_lab.console.aws import Aws
-from aurora_lab.console.databases import Database, load_databases, walk
+from aurora_lab.console.databases import AURORA_POSTGRESQL, Database, load_databases, walk
 from aurora_lab.console.errors import ConsoleError, NotFoundError
 from aurora_lab.console.fields import Checkbox, Choice, LocalTime, Radio, Select, Text, choices
 from aurora_lab.console.forms import Form
@@ -109,6 +109,20 @@ def create_clone(form: Form, aws: Aws, target: Target) -> Submit:
         "UseLatestRestorableTime": True,
     }
     return lambda: restore("restore_db_cluster_to_point_in_time", f"{name}-cluster", name, **source)
+
+
+def create_aurora_replica(form: Form, aws: Aws, target: Target) -> Submit:
+    source = target.database("instance")
+    description = (
+        f"This new Aurora cluster follows {source.identifier}, and is read-only until you promote it."
+    )
+    form.heading("Create Aurora read replica", "Create read replica", description)
+    form.section("Settings")
+    name = form.add(Text("name", "DB cluster identifier", help="Its instance will be named NAME-instance-1."))
+    cluster = {"Engine": AURORA_POSTGRESQL, "Port": source.document["Endpoint"]["Port"]}
+    create = _add_cluster_settings(form, aws, cluster, settings.DEFAULT_CLASS)
+    params = {"Engine": AURORA_POSTGRESQL, "ReplicationSourceIdentifier": source.arn}
+    return lambda: create("create_db_cluster", name, settings.instance_name(name, 1), **params)
 
 
 def restore_to_point_in_time(form: Form, aws: Aws, target: Target) -> Submit:

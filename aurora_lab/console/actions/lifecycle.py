@@ -170,12 +170,13 @@ def create_read_replica(form: Form, aws: Aws, target: Target) -> Submit:
 
 
 def promote(form: Form, aws: Aws, target: Target) -> Submit:
-    replica = target.database("instance")
+    replica = target.database("cluster", "instance")
+    operation = "promote_read_replica_db_cluster" if replica.kind == "cluster" else "promote_read_replica"
     description = "It stops replicating and accepts writes. You can't make it a replica again."
     form.heading(f"Promote {replica.identifier}?", "Promote", description)
 
     def submit() -> Outcome:
-        aws.call("rds", "promote_read_replica", **identifier_param(replica))
+        aws.call("rds", operation, **identifier_param(replica))
         record_wait_until_available(aws, replica)
         return Outcome(f"Promoting {replica.identifier}.")
 

@@ -43,10 +43,14 @@ def modify(form: Form, aws: Aws, target: Target) -> Submit:
         if bound.value == "" and bound.field.name.startswith(f"{scope}."):
             form.reject(bound.field.name, "Enter a value.")
     form.begin_summary(exclude=["password_confirmation"])
-    is_immediate = form.add(Radio("apply_immediately", "When to apply modifications", SCHEDULES))
+    form.pending = database.document.get("PendingModifiedValues", {})
+    only_pending = bool(form.pending) and not form.summary
+    is_immediate = form.add(
+        Radio("apply_immediately", "When to apply modifications", SCHEDULES, only_pending)
+    )
 
     def submit() -> Outcome:
-        if not form.summary:
+        if not form.summary and not (form.pending and is_immediate):
             raise ConsoleError("You haven't changed anything.")
         if not is_cluster and (capacity := form.params("cluster")) and database.parent is not None:
             aws.call(

@@ -28,6 +28,7 @@ ACTIONS: dict[str, Action] = {
     "stop": lifecycle.stop,
     "start": lifecycle.start,
     "create-read-replica": lifecycle.create_read_replica,
+    "create-aurora-replica": backups.create_aurora_replica,
     "promote": lifecycle.promote,
     "delete": lifecycle.delete,
     "create-clone": backups.create_clone,
@@ -89,6 +90,7 @@ def build_menu(database: Database) -> list[MenuItem]:
             MenuItem("reboot", "Reboot", busy),
             MenuItem("promote", "Promote", busy) if is_replica else None,
             MenuItem("create-read-replica", "Create read replica", busy),
+            None if is_replica else MenuItem("create-aurora-replica", "Create Aurora read replica", busy),
             MenuItem("take-snapshot", "Take snapshot", busy),
             None if is_replica else MenuItem("restore-to-point-in-time", "Restore to point in time", busy),
             _stop_or_start(database, busy),
@@ -105,6 +107,7 @@ def _cluster_items(cluster: Database, busy: str) -> list[MenuItem | None]:
     no_backup = "" if cluster.status == "stopped" else busy
     can_be_global = cluster.engine == AURORA_POSTGRESQL
     return [
+        MenuItem("promote", "Promote", busy) if cluster.role == "Replica cluster" else None,
         MenuItem("add-reader", "Add reader", busy or no_instance),
         MenuItem("create-clone", "Create clone", no_backup),
         MenuItem("take-snapshot", "Take snapshot", busy),

@@ -50,6 +50,19 @@ def test_new_class_waits_unless_it_is_applied_immediately(
     )
 
 
+def test_pending_change_is_applied_at_once_without_another_change(
+    console_client: ConsoleClient, fake_lab: FakeRdsRegion
+) -> None:
+    fake_lab.create_cluster("shop")
+    console_client.act("modify?instance=shop-1", {"DB instance class": "db.r7g.xlarge"})
+    summary = console_client.get("actions/modify?instance=shop-1").press("Continue")
+    assert "Still pending: DBInstanceClass db.r7g.xlarge." in summary.text("#summary")
+    assert "--apply-immediately" in summary.press("Modify DB instance").code()
+    eventually(
+        lambda: fake_lab.describe_instance("shop-1")["DBInstanceClass"] == "db.r7g.xlarge", "it is resized"
+    )
+
+
 def test_advanced_insights_and_enhanced_monitoring_bring_what_they_need(
     console_client: ConsoleClient, fake_lab: FakeRdsRegion
 ) -> None:
