@@ -20,8 +20,7 @@ ENV PATH=/opt/aurora-lab/bin:$PATH
 RUN ln -s "$(python -c 'from aurora_lab.emulator.runtime.binaries import find_binaries as find; print(find().folder)')" /opt/postgresql
 USER aurora
 # What each cluster begins as a copy of: to make it takes longer than all the rest of a start.
-RUN HOME=/tmp python -c "from pathlib import Path; from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate; \
-from aurora_lab.emulator.runtime.embedded import EmbeddedRuntime; PostgreSqlTemplate(EmbeddedRuntime(), Path('/templates')).ensure()"
+RUN HOME=/tmp python -m aurora_lab.emulator.dataplane.build_template /templates
 
 FROM ${BASE}
 # Python's images come without its compiled library, which the region's user could not store: each start would compile it.
