@@ -54,8 +54,9 @@ dsql = boto3.client("dsql")
 # %% [markdown]
 # ## 1 · Create a cluster, and connect
 #
-# There's no instance class or password to choose. DSQL even generates the cluster's identifier, so we add a tag to find
-# the cluster again.
+# There's no instance class to choose. DSQL's compute, transaction log and storage are separate parts, and each scales
+# by itself with the load [10.3]. There's no password either. DSQL even generates the cluster's identifier, so we add a
+# tag to find the cluster again.
 
 
 # %%
@@ -554,9 +555,9 @@ lab.check("11.6")
 # A batched load can fail halfway. In production, make it idempotent, for example with
 # `insert ... on conflict do nothing`.
 #
-# Check your schema, too. DSQL has no triggers, extensions, temporary tables or `truncate` [10.21]. It added foreign
-# keys, sequences, JSONB and PL/pgSQL in 2026, so older articles list those as missing [10.20]. (The lab's DSQL doesn't
-# run PL/pgSQL.)
+# Check your schema, too. DSQL lacks parts of PostgreSQL, such as extensions, and the list changes often [10.21]. In
+# 2026, it added foreign keys, sequences, JSONB, PL/pgSQL, savepoints and triggers, so older articles list those as
+# missing [10.20] [10.27]. (The lab's DSQL doesn't run the last three.)
 #
 # ## 7 · What does it cost?
 #
@@ -615,7 +616,7 @@ lab.check("11.7")
 # |---|---|
 # | many small transactions that rarely conflict | hot rows that you can't avoid |
 # | long idle periods, when you only pay for storage [10.34] | steady load, day and night |
-# | writes in two Regions [10.32] | triggers, extensions, temporary tables [10.21] |
+# | writes in two Regions [10.32] | parts of PostgreSQL that DSQL lacks [10.21] |
 # | | transactions longer than 5 minutes [10.11] |
 
 # %% [markdown] tags=["instructor"]

@@ -188,6 +188,9 @@ class DsqlBackups:
                 cluster["_lab"]["backed_up_until"] = backup.archive.manifest().latest
         del self._backups[cluster_id]
 
+    def forget(self, cluster_id: str) -> None:
+        self._backups.pop(cluster_id, None)
+
     def delete_expired(self) -> None:
         """Remove the documents and backups of deleted clusters whose recovery period is over."""
         for cluster in self._region.store.all(DELETED_DSQL_CLUSTER):

@@ -16,7 +16,7 @@ _UNSUPPORTED_STATEMENTS: tuple[tuple[str, ...], ...] = (
     (r"truncate\b", "unsupported statement: Truncate", "Use DELETE FROM, at most 3,000 rows at a time."),
     (
         r"(savepoint|release|rollback( work| transaction)? to)\b",
-        "unsupported transaction statement: SAVEPOINT",
+        f"SAVEPOINT {NOT_IMPLEMENTED_SUFFIX}",
         "Commit more often, or retry the whole transaction.",
     ),
     (r"prepare transaction|(commit|rollback) prepared", "unsupported transaction statement: PREPARE"),
@@ -24,7 +24,7 @@ _UNSUPPORTED_STATEMENTS: tuple[tuple[str, ...], ...] = (
     (r"create( global| local)? (temp|temporary) ", "TEMPORARY or TEMP table not supported for CREATE TABLE"),
     (r"create unlogged ", "UNLOGGED table not supported for CREATE TABLE"),
     (r"(create|alter) extension", "unsupported statement: CreateExtension"),
-    (r"create( or replace)?( constraint| event)? trigger", "CREATE TRIGGER not supported"),
+    (r"create( or replace)?( constraint| event)? trigger", f"CREATE TRIGGER {NOT_IMPLEMENTED_SUFFIX}"),
     (r"create( or replace)? procedure", f"CREATE PROCEDURE {NOT_IMPLEMENTED_SUFFIX}"),
     (r"create( or replace)? rule", "CREATE RULE not supported"),
     (r"do\b", f"DO with language plpgsql {NOT_IMPLEMENTED_SUFFIX}"),
