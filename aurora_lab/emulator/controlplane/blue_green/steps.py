@@ -172,14 +172,12 @@ class DeploymentSteps:
     def _delete_deployment(self, deployment: Deployment) -> None:
         region, private = self.region, deployment["_lab"]
         blue, green = blue_and_green_clusters(region, deployment)
-        if (
-            not private.get("switched")
-            and blue is not None
-            and green is not None
-            and load_cluster_instances(region, green)
-        ):
-            replication = build_logical_replication(region, deployment, blue, green)
-            self._try_cleanup(deployment, replication.unsubscribe)
+        if not private.get("switched") and private["green"] and blue and load_cluster_instances(region, blue):
+            # Without a green writer, the slots still have to go: they would keep blue's WAL forever.
+            target = green if green is not None and load_cluster_instances(region, green) else blue
+            replication = build_logical_replication(region, deployment, blue, target)
+            if target is green:
+                self._try_cleanup(deployment, replication.unsubscribe)
             self._try_cleanup(deployment, replication.unpublish)
         for cluster in (blue, green):  # Green is read-only before the switchover, blue after it.
             if cluster is not None and load_cluster_instances(region, cluster):
