@@ -29,6 +29,9 @@ DUMMY_SECRET = "aurora-lab-dummy-secret"
 TOKEN_HEADER = "X-Aurora-Lab-Token"
 """The HTTP header that carries the region's token in lab API calls that change something."""
 
+LESSON_APP_ID_PREFIX = "aurora-lab-lesson-"
+"""With a lesson's number, the SDK application id (`AWS_SDK_UA_APP_ID`) by which the region knows its requests."""
+
 PRIVATE_ENTRIES = re.compile(
     r"region\..+|regions|guests|programs|progress\.txt|course|jupyter|cli\.log|update\.lock|notices\.txt"
 )

@@ -50,11 +50,30 @@ class HttpApplications:
         self._guests = GuestList(
             first_region.home.guests_file, allow_short_names=first_region.frontend.published is not None
         )
+        self._mounts: dict[str, MotoMount] = {}
         self._moto = self._mount_moto(first_region)
         self._lock = threading.Lock()
-        self._lab_api = LabApi(first_region, *self._lab_api_args, self._find_lab_api)
+        self._savepoints: Callable[[dict[str, Any]], Any] | None = None
+        self._lab_api = LabApi(
+            first_region,
+            *self._lab_api_args,
+            self._find_lab_api,
+            lab_routes={"savepoints": self._serve_savepoints},
+        )
         self._by_region: dict[str, tuple[ApiApplication, LabApi]] = {}
         self.app = self._build_application(first_region, self._moto, self._lab_api)
+
+    def _serve_savepoints(self, body: dict[str, Any]) -> Any:
+        from aurora_lab.emulator.controlplane.savepoints.api import SavepointApi  # noqa: PLC0415 - only for notebooks
+
+        with self._lock:
+            self._savepoints = self._savepoints or SavepointApi(self._regions.first, self._find_mount)
+        return self._savepoints(body)
+
+    def _find_mount(self, region: RegionState) -> MotoMount:
+        if region.name not in self._mounts:
+            self._get_or_build(region)
+        return self._mounts[region.name]
 
     def _mount_moto(self, region: RegionState, first_mount: MotoMount | None = None) -> MotoMount:
         alarms = partial(list_scaling_alarms, region)
@@ -70,6 +89,7 @@ class HttpApplications:
             persist_in=region,
         )
         region.component(EventPublisher).attach_moto(moto.locked_backend)
+        self._mounts[region.name] = moto
         return moto
 
     def _build_application(self, region: RegionState, moto: MotoMount, lab_api: LabApi) -> ApiApplication:

@@ -193,6 +193,11 @@ class Region(ManagedRegion):
         # This is harmless for a deleted cluster: the newly started controller finds no document and exits.
         self.store.after_commit(lambda: self.controllers.get_or_start(resource_id).wake())
 
+    def wake_components(self) -> None:
+        for component in self.components:
+            if isinstance(component, Reconciler):
+                component.wake()
+
     def parameters_changed(self, _kind: str, _group: str) -> None:
         self.controllers.wake_all()
 

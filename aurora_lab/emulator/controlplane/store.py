@@ -13,8 +13,9 @@ from __future__ import annotations
 import json
 import sqlite3
 import threading
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from contextvars import ContextVar
 from pathlib import Path
 from typing import Any, Generic, NoReturn, TypeVar
 
@@ -47,6 +48,21 @@ CREATE TABLE IF NOT EXISTS event (
 
 class Kind(str, Generic[T]):
     """The name of a kind of document. The type parameter tells the type checker the document's fields."""
+
+
+CREATOR = Kind[dict[str, str]]("Creator")
+"""The lesson that created a document, stored by the document's kind and id."""
+_current_creator: ContextVar[str] = ContextVar("creator", default="")
+
+
+@contextmanager
+def created_by(app_id: str) -> Iterator[None]:
+    """Attribute the documents that this thread creates in the block to a lesson or, with "", to nobody."""
+    token = _current_creator.set(app_id)
+    try:
+        yield
+    finally:
+        _current_creator.reset(token)
 
 
 def pick_fields(document: Mapping[str, Any], names: Iterable[str]) -> Any:
@@ -229,6 +245,9 @@ class Store:
         """Insert or replace a document."""
         text = json.dumps(document)
         with self.transaction():
+            if (app_id := _current_creator.get()) and self.get_uncached(kind, id) is None:
+                with created_by(""):
+                    self.put(CREATOR, f"{kind} {id}", {"app_id": app_id})
             self._db.execute(
                 "INSERT INTO resource VALUES (?, ?, ?) "
                 "ON CONFLICT (kind, id) DO UPDATE SET document = excluded.document",
@@ -241,6 +260,12 @@ class Store:
         with self.transaction():
             self._db.execute("DELETE FROM resource WHERE kind = ? AND id = ?", (kind, id))
             self._record_change(kind, id, None, "")
+            if self.creator(kind, id):
+                self.delete(CREATOR, f"{kind} {id}")
+
+    def creator(self, kind: str, id: str) -> str:
+        """Return the application id of the lesson that created a document, or ""."""
+        return (self.get_uncached(CREATOR, f"{kind} {id}") or {}).get("app_id", "")
 
     def _record_change(self, kind: str, id: str, document: Any, text: str) -> None:
         assert self._uncommitted_views is not None, "documents change in transactions"
@@ -265,6 +290,15 @@ class Store:
                 "SELECT sequence, at, document FROM event WHERE sequence > ? ORDER BY sequence", (after,)
             ).fetchall()
         return [{"sequence": number, "at": at, **json.loads(document)} for number, at, document in rows]
+
+    def delete_events(self, since: str, sources: Collection[str]) -> None:
+        """Delete the events of these source identifiers that are later than the ISO 8601 time `since`."""
+        with self.transaction():
+            rows = self._db.execute("SELECT sequence, document FROM event WHERE at > ?", (since,)).fetchall()
+            self._db.executemany(
+                "DELETE FROM event WHERE sequence = ?",
+                [(number,) for number, text in rows if json.loads(text)["SourceIdentifier"] in sources],
+            )
 
     def last_events(self, count: int) -> list[Document]:
         """Return the newest `count` events, oldest first, in the format of `events`."""

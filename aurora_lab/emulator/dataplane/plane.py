@@ -39,6 +39,10 @@ class BaseStorageNodes:
     def clear_fault(self, node: str) -> None:
         """End a node's fault."""
 
+    def faults(self) -> dict[str, str]:
+        """Return the kind of fault of each node that has one."""
+        return {}
+
     def stop(self) -> None:
         """Stop the nodes' processes."""
 
@@ -346,6 +350,11 @@ class ClusterPlane(ABC):
         """Run a statement as MySQL's administrator. Raise ClusterError if it fails, or the engine isn't MySQL."""
         raise ClusterError("A MySQL statement can't run on a PostgreSQL cluster.")
 
+    def last_transaction(self, resource_id: str) -> str:
+        """Return a value that changes whenever a transaction that wrote has ended. Raise ClusterError."""
+        with self.connect(resource_id) as connection:
+            return str(connection.execute("SELECT pg_current_snapshot()::text").fetchall()[0][0])
+
     def last_wal_sample(self) -> WalSample | None:
         """Return the WAL sample from the writer's last measurement, if any."""
         return self._lag_tracker.last_sample
@@ -357,15 +366,18 @@ class ClusterPlane(ABC):
         with self._lock:
             if not keep_backup:
                 self.backup.archive.delete()
-            if not self.layout.folder.exists():
-                return
-            for name in self.layout.instance_names():
-                self.servers.kill(name)
-            for server in self.servers.runtime.find_orphans(self.layout.folder, ()):
-                server.kill()
-            self.nodes.stop()
-            self.close()
-            self.servers.runtime.remove_tree(self.layout.folder)
+            if self.layout.folder.exists():
+                self.kill_all()
+                self.servers.runtime.remove_tree(self.layout.folder)
+
+    def kill_all(self) -> None:
+        """Kill all servers and storage nodes."""
+        for name in self.layout.instance_names():
+            self.servers.kill(name)
+        for server in self.servers.runtime.find_orphans(self.layout.folder, ()):
+            server.kill()
+        self.nodes.stop()
+        self.close()
 
     def abort_operation(self, reader: str | None = None) -> None:
         """Abort another thread's operation on `reader` or, if that is None, a running restore or base backup."""

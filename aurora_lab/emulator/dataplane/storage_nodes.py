@@ -282,6 +282,9 @@ class StorageNodes(BaseStorageNodes):
 
     # Faults.
 
+    def faults(self) -> dict[str, str]:
+        return self.records.faults()
+
     def inject_fault(self, node: str, kind: str) -> None:
         """Simulate a failure of a node's machine, network or disk, until `clear_fault` is called.
 

@@ -7,12 +7,14 @@ from __future__ import annotations
 
 import json
 import logging
+import re
 import uuid
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
+from aurora_lab.common.home import LESSON_APP_ID_PREFIX
 from aurora_lab.emulator.controlplane.api.access_control import (
     LAB_API_PREFIX,
     UNAUTHORIZED_UID_KEY,
@@ -42,6 +44,7 @@ from aurora_lab.emulator.controlplane.api.errors import (
 )
 from aurora_lab.emulator.controlplane.api.long_polling import LongPollSlots, long_poll_context
 from aurora_lab.emulator.controlplane.api.models import service_protocol
+from aurora_lab.emulator.controlplane.store import created_by
 
 if TYPE_CHECKING:
     from _typeshed.wsgi import StartResponse, WSGIApplication, WSGIEnvironment
@@ -55,6 +58,7 @@ ErrorSerializer = Callable[[AwsError], HttpResponse]
 RegionLookup = Callable[[str], "ApiApplication | None"]
 """Returns the application of another AWS Region by name, or None if there is none."""
 
+LESSON_APP_ID = re.compile(rf"{LESSON_APP_ID_PREFIX}[0-9]{{2}}")
 BOTOCORE_NAMES = {"monitoring": "cloudwatch", "tagging": "resourcegroupstaggingapi"}
 """Services whose signing name differs from botocore's name."""
 
@@ -143,7 +147,9 @@ class ApiApplication:
             return send_response(response, start_response, is_head=is_head)
         if is_lab_request and self._lab_api is not None:
             return self._lab_api(environ, start_response)
-        return send_response(self._respond(environ, request_id), start_response, is_head=is_head)
+        lesson = LESSON_APP_ID.search(request.header("user-agent"))
+        with created_by(lesson[0] if lesson else ""):
+            return send_response(self._respond(environ, request_id), start_response, is_head=is_head)
 
     def close(self) -> None:
         """End the long polls of SDK waiters, because the region is stopping."""

@@ -185,10 +185,13 @@ class Controller(threading.Thread, ABC, Generic[TargetT]):
             if "DBInstanceIdentifier" in item
         }
 
-    def stop_reconciling(self) -> None:
-        """Start no further step, and wait for the running ones."""
+    def request_stop(self) -> None:
         self._stopping = True
         self.wake()
+
+    def stop_reconciling(self) -> None:
+        """Start no further step, and wait for the running ones."""
+        self.request_stop()
         if self.is_alive():
             self.join(timeout=60.0)
         self.background.wait_for_all()

@@ -144,6 +144,18 @@ class DsqlComponent(Component):
         if controller is not None:
             controller.stop_and_close(stop_servers)
 
+    def find_plane(self, identifier: str) -> RdsInstancePlane | None:
+        return self._controller.planes.get(server_resource_id(identifier)) if self._controller else None
+
+    def kill_server(self, identifier: str, endpoint: str) -> None:
+        """Kill the server of a cluster whose document is gone, and keep its files."""
+        if (controller := self._controller) is not None:
+            with controller.reconcile_lock:
+                controller.relay.disconnect_clients(endpoint)
+                controller.backups.forget(identifier)
+                if (plane := controller.planes.pop(server_resource_id(identifier), None)) is not None:
+                    plane.kill_all()
+
     def server_ports(self) -> dict[str, int]:
         return {
             server_resource_id(cluster["identifier"]): int(cluster["_lab"]["port"])
@@ -211,8 +223,9 @@ class _DsqlController(Reconciler):
 
         super().__init__("dsql clusters", POLL_SECONDS)
         self._region = region
-        self._planes: dict[str, RdsInstancePlane] = {}
-        self._backups = DsqlBackups(region, self._get_data_plane)
+        self.planes: dict[str, RdsInstancePlane] = {}
+        self.backups = DsqlBackups(region, self._get_data_plane)
+        self.reconcile_lock = threading.Lock()
         self._errors: list[Exception] = []
         """The errors of the current reconcile."""
         self._failure_messages: dict[str, list[str]] = {}
@@ -227,6 +240,10 @@ class _DsqlController(Reconciler):
         )
 
     def reconcile(self) -> float | None:
+        with self.reconcile_lock:
+            return self._reconcile_clusters()
+
+    def _reconcile_clusters(self) -> float | None:
         """Run the next step of each cluster, then raise the first error, if any."""
         clusters = self._region.store.all(DSQL_CLUSTER)
         errors = self._errors = []
@@ -240,7 +257,7 @@ class _DsqlController(Reconciler):
                 errors.append(error)
                 messages = self._failure_messages.setdefault(cluster["identifier"], [])
                 messages[:] = [*messages[-1:], describe_failure(error, "Its server")]
-        self._backups.delete_expired()
+        self.backups.delete_expired()
         if errors:
             raise errors[0]
         return POLL_SECONDS if clusters or self._region.store.all(DELETED_DSQL_CLUSTER) else None
@@ -272,18 +289,18 @@ class _DsqlController(Reconciler):
         """Stop the thread, the relay and, with `stop_servers`, the servers."""
         self.shut_down()
         self.relay.close()
-        for server_id, plane in self._planes.items():
+        for server_id, plane in self.planes.items():
             if stop_servers:
                 plane.stop(server_id)
             plane.close()
 
     def _get_data_plane(self, cluster: DsqlCluster) -> RdsInstancePlane:
         server_id = server_resource_id(cluster["identifier"])
-        if server_id not in self._planes:
+        if server_id not in self.planes:
             plane = self._region.build_data_plane(server_id)
             assert isinstance(plane, RdsInstancePlane)
-            self._planes[server_id] = plane
-        return self._planes[server_id]
+            self.planes[server_id] = plane
+        return self.planes[server_id]
 
     def _is_running(self, cluster: DsqlCluster) -> bool:
         return self._get_data_plane(cluster).is_running(server_resource_id(cluster["identifier"]))
@@ -332,14 +349,14 @@ class _DsqlController(Reconciler):
         backup.
         """
         try:
-            self._backups.reconcile(cluster)
+            self.backups.reconcile(cluster)
         except Exception as error:
             self._errors.append(error)
 
     def _try_restore(self, cluster: DsqlCluster) -> bool:
         """Restore a new cluster's data. If that fails, mark the cluster FAILED and return False."""
         try:
-            self._backups.restore(cluster)
+            self.backups.restore(cluster)
         except BackupError as error:
             log.exception("DSQL cluster %s could not be restored", cluster["identifier"])
             self._region.update_document(
@@ -352,9 +369,9 @@ class _DsqlController(Reconciler):
         identifier, store = cluster["identifier"], self._region.store
         self.relay.disconnect_clients(cluster["endpoint"])
         if owns_server(cluster):
-            self._backups.finalize_backup(cluster)
+            self.backups.finalize_backup(cluster)
             self._get_data_plane(cluster).delete()
-            self._planes.pop(server_resource_id(identifier)).close()
+            self.planes.pop(server_resource_id(identifier)).close()
         with store.transaction():
             if recovery_period_days(cluster):
                 cluster["status"] = "DELETED"

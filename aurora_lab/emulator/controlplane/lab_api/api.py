@@ -7,7 +7,7 @@ import json
 import logging
 import os
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import asdict, replace
 from typing import Any
 from urllib.parse import parse_qsl, unquote
@@ -88,8 +88,14 @@ class LabApi:
         version: Callable[[], str],
         stop: Callable[[], None],
         find_region_api: Callable[[str], LabApi | None] = lambda _region: None,
+        *,
+        lab_routes: Mapping[str, Callable[[dict[str, Any]], Any]] | None = None,
     ) -> None:
-        """`find_region_api` returns the LabApi of another AWS Region, for `?region=NAME`."""
+        """`find_region_api` returns the LabApi of another AWS Region, for `?region=NAME`.
+
+        `lab_routes` are further POST routes, which concern all Regions.
+        """
+        self._lab_routes = lab_routes or {}
         self._region = region
         self._find_region_api = find_region_api
         self._runtime_reason = runtime_reason
@@ -154,6 +160,7 @@ class LabApi:
                 },
                 "ledger": self._region.ledger.export,
                 "connections": lambda: self.recent_connections(query.get("host")),
+                "cloudwatch-requests": lambda: {"times": list(region.metrics.request_times)},
                 "capacity": lambda: self.capacity_history(query.get("cluster", "")),
                 "cooldowns": lambda: scale_out_cooldowns(
                     region, f"cluster:{query.get('cluster', '').lower()}"
@@ -185,6 +192,7 @@ class LabApi:
             "master-password": self._compare_master_password,
             "expire-tokens": self._expire_tokens,
             "mysql": self._install_mysql,
+            **self._lab_routes,
         }
         if request.method != "POST" or route not in post_routes:
             return 404, {"error": f"There is no {request.method} route {path}."}

@@ -10,8 +10,9 @@ import importlib
 import inspect
 import logging
 import threading
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, nullcontext
+from datetime import UTC, datetime
 from functools import partial
 from pkgutil import resolve_name
 from typing import TYPE_CHECKING, Any, Final
@@ -27,7 +28,7 @@ from aurora_lab.emulator.controlplane.notifications.eventbridge import patch_eve
 from aurora_lab.emulator.controlplane.security_groups.ec2 import patch_default_vpc_ids
 from aurora_lab.emulator.controlplane.state.metrics import NAMESPACE, MetricBuffer, MetricSample
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.store import Kind
+from aurora_lab.emulator.controlplane.store import Kind, created_by
 from aurora_lab.emulator.runtime.lazy_imports import botocore_model
 
 if TYPE_CHECKING:
@@ -125,6 +126,8 @@ class MotoMount:
         """Return moto's response. Raises AwsError if moto does not implement the operation."""
         # moto reads the path as it was sent; PATH_INFO has lost encoded slashes and spaces.
         environ = {**environ, "RAW_URI": environ.get("REQUEST_URI") or environ.get("PATH_INFO", "/")}
+        if service == "cloudwatch" and self._metrics is not None:
+            self._metrics.request_times.append(datetime.now(UTC).isoformat())
         try:
             with self._locked_app(service) as app:
                 persister, handler = self._find_persister(service), partial(_call_wsgi_app, app)
@@ -149,6 +152,24 @@ class MotoMount:
             persister = self._find_persister(service)
             with persister.transaction() if persister else nullcontext():
                 yield self._get_backend(service)
+
+    def replace_records(self, service: str, records: Mapping[tuple[str, str], dict[str, Any] | None]) -> None:
+        """See `RecordPersister.replace`."""
+        with self.locked_backend(service):
+            persister: Any = self._find_persister(service)
+            persister.replace(records)
+
+    def discard_metrics(self, since: datetime, resources: Collection[str]) -> None:
+        """Drop the data points of these resources that CloudWatch has received, and that are later than `since`."""
+        with self._lock:
+            if "cloudwatch" in self._apps:
+                points = self._get_backend("cloudwatch").metric_data
+                points[:] = [
+                    point
+                    for point in points
+                    if point.timestamp.replace(tzinfo=UTC) <= since
+                    or not any(dimension.value in resources for dimension in point.dimensions)
+                ]
 
     @contextmanager
     def _locked_app(self, service: str) -> Iterator[WSGIApplication]:
@@ -236,7 +257,8 @@ class MotoMount:
                 patches.patch_sns(self._get_backend("sns"))
             elif service == "events":
                 patch_eventbridge(self._get_backend("events"), self._get_backend)
-            self._restore(service, app)
+            with created_by(""):  # moto's default resources are everybody's
+                self._restore(service, app)
             self._apps[service] = app
             self._restore_related(service)
         return self._apps[service]

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import threading
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from datetime import datetime
 from itertools import islice
 
@@ -45,6 +45,12 @@ class ConnectionLog:
         """Record that a connection to `host` was routed to `instance`. `requested_at` defaults to now."""
         with self._lock:
             self._entries.append((iso_timestamp(requested_at), normalize_host(host), instance))
+
+    def discard(self, since: str, instances: Collection[str]) -> None:
+        """Forget the connections to these instances that are later than the ISO 8601 time `since`."""
+        with self._lock:
+            kept = [entry for entry in self._entries if entry[0] <= since or entry[2] not in instances]
+            self._entries = deque(kept, maxlen=self._entries.maxlen)
 
     def connections(self, host: str | None = None) -> list[dict[str, str]]:
         """Return the time, host name and instance of each connection to `host` (default: all), oldest first."""

@@ -8,11 +8,12 @@ from __future__ import annotations
 
 import threading
 from collections import deque
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
 NAMESPACE = "AWS/RDS"
+MAX_REQUEST_TIMES = 1000
 MAX_PENDING_SAMPLES = 20_000
 """Beyond this, the oldest samples are dropped."""
 MAX_SAMPLES_PER_METRIC = 300
@@ -77,6 +78,8 @@ class MetricBuffer:
         self._lock = threading.Lock()
         self._pending: deque[MetricSample] = deque(maxlen=MAX_PENDING_SAMPLES)
         self._recent: dict[tuple[str, Dimensions], deque[MetricSample]] = {}
+        self.request_times: deque[str] = deque(maxlen=MAX_REQUEST_TIMES)
+        """When clients last called CloudWatch, in ISO format. A check can tell from it that a metric was watched."""
 
     def record(
         self,
@@ -106,6 +109,19 @@ class MetricBuffer:
         """
         with self._lock:
             return list(self._recent.get((name, _sorted_dimensions(dimensions)), ()))
+
+    def discard(self, since: datetime, resources: Collection[str]) -> None:
+        """Drop the buffered samples of these resources that are later than `since`."""
+
+        def is_kept(sample: MetricSample) -> bool:
+            values = (value for dimensions in sample.dimension_sets for _, value in dimensions)
+            return sample.at <= since or not any(value in resources for value in values)
+
+        with self._lock:
+            for samples in (self._pending, *self._recent.values()):
+                kept = list(filter(is_kept, samples))
+                samples.clear()
+                samples.extend(kept)
 
     def drain(self) -> list[MetricSample]:
         """Remove and return all pending samples, oldest first."""

@@ -204,6 +204,10 @@ class RegionState(ABC):
         """Wake the controller of a replication group or cluster, creating it if necessary."""
 
     @abstractmethod
+    def wake_components(self) -> None:
+        """Wake every component's reconcile loop."""
+
+    @abstractmethod
     def parameters_changed(self, _kind: str, _group: str) -> None:
         """Have the controllers compare a changed parameter group with the values that they last applied."""
 

@@ -207,6 +207,9 @@ class MySqlPlane(ClusterPlane):
     def query_mysql(self, resource_id: str, sql: str, values: Sequence[Any]) -> Sequence[Sequence[Any]]:
         return self.servers.sessions.query(resource_id.lower(), sql, *values)
 
+    def last_transaction(self, resource_id: str) -> str:
+        return str(self.query_mysql(resource_id, "SELECT @@gtid_executed", ())[0][0])
+
     def _start_writer_on_volume(self, spec: InstanceSpec) -> EventMessages:
         servers, name = self.servers, spec.name
         if self.layout.writer_state().writer != name:

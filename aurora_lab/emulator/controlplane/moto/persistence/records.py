@@ -29,7 +29,7 @@ from aurora_lab.emulator.controlplane.moto.persistence.unrestored import (
     unrestored_error,
 )
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.store import Document, Kind
+from aurora_lab.emulator.controlplane.store import Document, Kind, created_by
 
 if TYPE_CHECKING:
     from _typeshed.wsgi import WSGIEnvironment
@@ -151,6 +151,16 @@ class RecordPersister:
                     raise unrestored_error(_describe(key))
         return response
 
+    def replace(self, records: Mapping[tuple[str, str], Document | None]) -> None:
+        """Make the resources match these records, by kind and id. None removes one. Call this in a `transaction`."""
+        for kind, record_type in self._types.items():
+            changes = {name: record for (of_kind, name), record in records.items() if of_kind == kind}
+            models = record_type.collect(self._backend)
+            for model in [models[name] for name in changes if name in models]:
+                _remove_model(vars(self._backend), model)
+            for record in sorted(filter(None, changes.values()), key=_position):
+                record_type.load(self._backend, json.loads(json.dumps(record)))
+
     def transaction(self) -> AbstractContextManager[None]:
         everything = {(kind, name) for kind, records in self._stored.items() for name in records}
         return self._transaction(everything, ())
@@ -158,7 +168,8 @@ class RecordPersister:
     @contextmanager
     def _transaction(self, keys: set[RecordKey], names: Collection[str]) -> Iterator[None]:
         if self._is_behind:
-            self._save()
+            with created_by(""):
+                self._save()
         self._undo = self._start_undo_log(keys, names)
         try:
             yield
@@ -188,7 +199,8 @@ class RecordPersister:
     def flush(self) -> None:
         """A failure is only logged, so that reads work on a full disk. The next request tries again."""
         try:
-            self._save()
+            with created_by(""):
+                self._save()
         except Exception as error:
             self._is_behind = True
             log.warning("could not store %s yet: %s", ", ".join(self._types), type(error).__name__)
@@ -277,6 +289,15 @@ class RecordPersister:
 
     def _handles(self, kind: Kind[Document], record: Document | None) -> set[str]:
         return {text for field, text in iter_strings(record) if field in self._types[kind].handles}
+
+
+def _remove_model(index: dict[Any, Any], model: Any, depth: int = 2) -> None:
+    """Remove an object from a backend's dictionaries. moto's own methods would refuse, or only mark it as deleted."""
+    for key, value in list(dict.items(index)):
+        if value is model:
+            dict.__delitem__(index, key)
+        elif depth and isinstance(value, dict):
+            _remove_model(value, model, depth - 1)
 
 
 def _position(record: Document) -> int:

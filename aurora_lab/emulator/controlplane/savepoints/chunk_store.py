@@ -1,0 +1,162 @@
+"""Stores copies of folders as content-addressed chunks.
+
+A cluster's instances and storage nodes hold mostly the same bytes, and so do consecutive savepoints. Each chunk is
+stored once, and a file is read again only if its inode, size or modification time has changed.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import shutil
+import stat
+import time
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import NamedTuple
+
+CHUNK_BYTES = 2 << 20
+RACY_NANOSECONDS = 50_000_000
+"""A file that is newer than this may change again within the resolution of its modification time."""
+SKIPPED_NAMES = (".new-", ".pid")
+"""Parts of the names of incomplete folders, and of files that describe a running process."""
+
+
+class DamagedChunkError(Exception):
+    """A chunk is missing or has other content, as after a power cut. Chunks aren't flushed."""
+
+
+class Entry(NamedTuple):
+    """A file, folder or symbolic link."""
+
+    mode: int
+    uid: int
+    gid: int
+    modified_ns: int
+    content: str
+    """A file's chunk digests, separated by spaces, or a link's target."""
+
+
+Manifest = Mapping[str, Entry]
+"""Entries by absolute path. A folder comes before its content."""
+
+
+class ChunkStore:
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+        folder.mkdir(mode=0o700, exist_ok=True)
+        self._stored = {path.name for path in folder.iterdir()}
+        self._content_by_version: dict[tuple[int, ...], str] = {}
+
+    def capture(self, roots: Iterable[Path]) -> Manifest:
+        """Copy the folders. Files that change meanwhile are inconsistent, so compare two captures. Raises OSError."""
+        manifest, contents = {}, {}
+        for path, status in _walk(roots):
+            if any(part in os.path.basename(path) for part in SKIPPED_NAMES):  # noqa: PTH119
+                continue
+            content, version = "", _file_version(status)
+            try:
+                if stat.S_ISREG(status.st_mode):
+                    is_settled = time.time_ns() - status.st_mtime_ns > RACY_NANOSECONDS
+                    content = self._content_by_version.get(version) or self._store_file(path)
+                    if is_settled:
+                        contents[version] = self._content_by_version[version] = content
+                elif stat.S_ISLNK(status.st_mode):
+                    content = str(Path(path).readlink())
+                elif not stat.S_ISDIR(status.st_mode):
+                    continue
+            except FileNotFoundError:
+                continue
+            modified_ns = status.st_mtime_ns if stat.S_ISREG(status.st_mode) else 0
+            manifest[path] = Entry(status.st_mode, status.st_uid, status.st_gid, modified_ns, content)
+        self._content_by_version = contents
+        return manifest
+
+    def verify(self, manifest: Manifest) -> None:
+        """Raise DamagedChunkError unless everything in the manifest can be restored."""
+        for digest in _digests([manifest]):
+            path = self._folder / digest
+            if not path.is_file() or hashlib.sha256(path.read_bytes()).hexdigest() != digest:
+                path.unlink(missing_ok=True)
+                self._stored.discard(digest)
+                self._content_by_version = {}
+                raise DamagedChunkError(digest)
+
+    def restore(self, roots: Iterable[Path], manifest: Manifest) -> None:
+        """Replace the folders `roots` by the manifest's content. No process may be using them. Raises OSError."""
+        unchanged = set()
+        for path, status in list(_walk(roots)):
+            entry = manifest.get(path)
+            if entry is not None and entry.mode == status.st_mode:
+                is_same = self._content_by_version.get(_file_version(status)) == entry.content
+                if is_same or stat.S_ISDIR(status.st_mode):
+                    unchanged.add(path)
+                    continue
+            if stat.S_ISDIR(status.st_mode):
+                shutil.rmtree(path, ignore_errors=True)
+            else:  # Never overwrite a file, because another resource may have a hard link to it.
+                Path(path).unlink(missing_ok=True)
+        for path, entry in manifest.items():
+            if path not in unchanged:
+                self._create(Path(path), entry)
+
+    def remove_unused(self, manifests: Iterable[Manifest]) -> None:
+        unused = self._stored - _digests(manifests)
+        for digest in unused:
+            (self._folder / digest).unlink(missing_ok=True)
+        self._stored -= unused
+        self._content_by_version = {
+            version: content
+            for version, content in self._content_by_version.items()
+            if unused.isdisjoint(content.split())
+        }
+
+    def _store_file(self, path: str) -> str:
+        digests = []
+        with open(path, "rb", buffering=0) as file:  # noqa: PTH123 - thousands of files, and Path is slow
+            while chunk := file.read(CHUNK_BYTES):
+                digests.append(digest := hashlib.sha256(chunk).hexdigest())
+                if digest not in self._stored:
+                    (self._folder / digest).write_bytes(chunk)
+                    self._stored.add(digest)
+        return " ".join(digests)
+
+    def _create(self, path: Path, entry: Entry) -> None:
+        if stat.S_ISLNK(entry.mode):
+            path.symlink_to(entry.content)
+            return
+        if stat.S_ISDIR(entry.mode):
+            path.mkdir()
+        else:
+            with path.open("xb") as file:
+                for digest in entry.content.split():
+                    file.write((self._folder / digest).read_bytes())
+            os.utime(path, ns=(entry.modified_ns, entry.modified_ns))
+            self._content_by_version[_file_version(path.stat())] = entry.content
+        path.chmod(stat.S_IMODE(entry.mode))
+        if os.geteuid() == 0:
+            os.chown(path, entry.uid, entry.gid)
+
+
+def _file_version(status: os.stat_result) -> tuple[int, ...]:
+    return status.st_dev, status.st_ino, status.st_size, status.st_mtime_ns
+
+
+def _digests(manifests: Iterable[Manifest]) -> set[str]:
+    contents = {
+        item.content for manifest in manifests for item in manifest.values() if stat.S_ISREG(item.mode)
+    }
+    return {digest for content in contents for digest in content.split()}
+
+
+def _walk(roots: Iterable[Path]) -> Iterator[tuple[str, os.stat_result]]:
+    """Yield the roots and everything below them, except the content of incomplete folders."""
+    pending = [str(root) for root in roots]
+    while pending:
+        path = pending.pop()
+        with suppress(FileNotFoundError, NotADirectoryError):
+            status = os.lstat(path)
+            yield path, status
+            if stat.S_ISDIR(status.st_mode) and SKIPPED_NAMES[0] not in path.rpartition(os.sep)[2]:
+                pending += [f"{path}{os.sep}{name}" for name in os.listdir(path)]  # noqa: PTH208
