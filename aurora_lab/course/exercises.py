@@ -192,10 +192,9 @@ def need(evidence: Evidence, name: str) -> Any:
             seen=f"There is nothing in the variable `{name}` yet.",
             expected=f"Your answer cell stores its result in a variable named `{name}`.",
             explanation=(
-                "Run your answer cell before the check. If the cell ends with an error, fix that first, and when you "
-                "run it again, leave out any call that creates something that already exists. If there is no error, "
-                "look at the value that you stored: is it still `...`, or is it `None` because a function has no "
-                "`return`?"
+                "Run your answer cell before the check. If the cell ends with an error, fix that first. If there is "
+                "no error, look at the value that you stored: is it still `...`, or is it `None` because a function "
+                "has no `return`?"
             ),
         )
     return evidence[name]

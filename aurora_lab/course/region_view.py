@@ -450,6 +450,10 @@ class RegionView:
             for item in response["connections"]
         ]
 
+    def cloudwatch_requests(self) -> list[datetime]:
+        """Return the times of the latest requests to CloudWatch since the region started."""
+        return list(map(datetime.fromisoformat, self._call_lab_api("cloudwatch-requests")["times"]))
+
     def dns_ttl(self) -> float:
         """Return the TTL of DNS answers in real seconds (FACTS 3.16)."""
         return DNS_TTL_SECONDS / float(self._call_lab_api("clock")["scale"])

@@ -16,8 +16,8 @@ import warnings
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 
-from aurora_lab.course.checkpoints.resume import assigned_names, cell_definitions
 from aurora_lab.course.formats.answers import CodeCell, ExerciseBlock
+from aurora_lab.course.kernel.definitions import assigned_names, cell_definitions
 from aurora_lab.grader.copied_values import MAX_CELL_CHARACTERS
 
 IPYTHON_LINE_PATTERN = re.compile(r"^([ \t]*(?:\w+ *= *)?)[!%](?:.*\\\n)*.*", re.MULTILINE)

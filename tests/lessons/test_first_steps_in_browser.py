@@ -23,8 +23,6 @@ WRONG_ANSWER = """rds.create_db_cluster(DBClusterIdentifier="library", Engine="a
     MasterUsername="postgres", MasterUserPassword=os.environ["PGPASSWORD"], DatabaseName="library")
 rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="library")"""
 RIGHT_ANSWER = """%%bash
-aws rds delete-db-cluster --db-cluster-identifier library --skip-final-snapshot > /dev/null
-aws rds wait db-cluster-deleted --db-cluster-identifier library
 aws rds create-db-cluster --db-cluster-identifier library --engine aurora-postgresql \\
   --master-username "$PGUSER" --master-user-password "$PGPASSWORD" --database-name library > /dev/null
 aws rds wait db-cluster-available --db-cluster-identifier library"""
@@ -54,7 +52,7 @@ def test_wrong_answer_shows_mistake_and_right_answer_passes(lesson_page: Page) -
     run_cell(lesson_page, answer, WRONG_ANSWER)
     answer = find_code_cell(lesson_page, "create_db_cluster(")
     run_cell(lesson_page, check)
-    expect_output(check, "not yet", "The master user of library is postgres", 'lab.hint("05.1")')
+    expect_output(check, "not yet", "The master user of library is postgres", "Show a hint")
 
     run_cell(lesson_page, answer, RIGHT_ANSWER)
     run_cell(lesson_page, check)
@@ -139,4 +137,5 @@ def test_home_page_links_to_due_questions_and_next_exercise() -> None:
         page.get_by_role("tab", name="Home.md").click()
         expect(home).to_contain_text("1 question is due")
         home.get_by_role("link", name="05.3").click()
-        expect(page.locator("h3", has_text="05.3")).to_be_in_viewport()
+        cell_after_last_check = find_code_cell(page, 'lab.check("05.2")').locator("+ .jp-Cell")
+        expect(cell_after_last_check).to_be_in_viewport()

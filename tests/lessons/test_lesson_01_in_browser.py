@@ -57,7 +57,7 @@ def test_lesson_01_passes_all_checks_and_earlier_map_follows_failover_on_request
         assert _writer_on_map(earlier_map) == writers[0], (
             "a newer map is live, so this one shows its own state again"
         )
-        expect_output(code_cells.last, "01 What Aurora is: ●●●●●●●●● 9 of 9")
+        expect_output(code_cells.last, "What Aurora is", "●●● 3 of 3")
         assert "Traceback" not in page.content()
 
 

@@ -16,6 +16,7 @@ from typing import Any
 import boto3  # type: ignore[import-untyped]
 from botocore.exceptions import BotoCoreError, ClientError
 
+from aurora_lab.common.home import Home, default_home
 from aurora_lab.course.exercises import Lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.answers import merge_answers
@@ -23,6 +24,7 @@ from aurora_lab.course.formats.lesson_source import strip_solution_markers
 from aurora_lab.course.formats.notebooks import Notebook, NotebookError
 from aurora_lab.course.kernel.kernel_runner import KernelRunner
 from aurora_lab.course.places import CourseError, CoursePaths
+from aurora_lab.course.records.run_journal import clear_journals
 from aurora_lab.course.scenarios.global_database import leave_global_database
 from aurora_lab.course.scenarios.waiting import StillWaitingError
 
@@ -83,6 +85,7 @@ def delete_clusters(rds: Any, report: Reporter) -> None:
 
     A cluster's global database is deleted with it, including its clusters in other Regions.
     """
+    clear_journals(Home(default_home()))
     for name in list_cluster_ids(rds):
         report(f"Removing the cluster {name} ...")
         try:

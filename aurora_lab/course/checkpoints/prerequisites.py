@@ -16,7 +16,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence, Set
 from dataclasses import dataclass
 
-from aurora_lab.course.checkpoints.resume import DEFINING_NODES, READ_ONLY_CALLS, assigned_names
+from aurora_lab.course.kernel.definitions import DEFINING_NODES, READ_ONLY_CALLS, assigned_names
 
 MUTATING_CALLS = re.compile(
     r"(authorize|create|modify|restore|delete|put|register|deregister|failover|switchover|promote|reboot|start|stop|enable)_\w+"

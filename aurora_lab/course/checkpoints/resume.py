@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import ast
 import re
-from collections.abc import Callable, Collection, Iterator, MutableMapping
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -16,23 +16,12 @@ from aurora_lab.common.home import Home
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.editions import select_edition_of_file
+from aurora_lab.course.kernel.definitions import Transform, cell_definitions, execute_definitions
 from aurora_lab.course.kernel.kernel_guard import find_notebook_name
 from aurora_lab.course.places import CourseError, find_places
 from aurora_lab.course.records.lesson_record import LessonRecord
 
-READ_ONLY_CALLS = re.compile(
-    r"boto3\.client|os\.environ\.(update|get)|lab\.(cluster|minute|dns_ttl)|re\.compile|json\.loads|ConnectionPool|create_engine"
-    r"|[\w.\[\]()'\"]+\.(describe_\w+|list_\w+|describe|about|instances|get|get_cluster|proxy|create_proxy|wait_for_proxy|generate_db_auth_token|get_secret_value|items|keys|values|split|strip|lower|upper|join|format)"
-    r"|str|int|float|bool|list|dict|set|tuple|sorted|len|range|max|min|sum|zip|enumerate|round|abs|next|iter"
-    r"|Counter|datetime|timedelta|Path|partial|Fraction|\w+Scenario"
-)
-"""Calls that only read or compute."""
-DEFINING_NODES = (ast.Import, ast.ImportFrom, ast.FunctionDef, ast.ClassDef, ast.Assign, ast.AnnAssign)
-
 MAX_LISTED_NAMES = 12
-
-Transform = Callable[[str], str]
-"""Converts a cell to plain Python: IPython syntax (`!psql …`) becomes calls."""
 
 
 def resume_lesson(home: Home, lesson: str, shell: Any) -> Card:
@@ -122,69 +111,3 @@ def lesson_definitions(
             return
         if cell.cell_type == "code" and mark.get("role") == "given":
             yield from cell_definitions(cell.source, transform, read_only_functions, skipped)
-
-
-def cell_definitions(
-    source: str, transform: Transform, read_only_functions: set[str], skipped: set[str] | None = None
-) -> Iterator[ast.stmt]:
-    """Yield a cell's side-effect-free definitions, and add its read-only functions to `read_only_functions`."""
-    try:
-        body = ast.parse(transform(source)).body
-    except (SyntaxError, ValueError):
-        return  # a cell in another language
-    for statement in body:
-        if isinstance(statement, ast.FunctionDef) and _is_read_only(statement, read_only_functions):
-            read_only_functions.add(statement.name)
-        if _is_safe_definition(statement, read_only_functions):
-            yield statement
-        elif skipped is not None and isinstance(statement, ast.Assign):
-            skipped |= assigned_names(statement)
-
-
-def assigned_names(statement: ast.AST) -> set[str]:
-    """Return the names that a statement assigns, imports or defines."""
-    if isinstance(statement, ast.Import | ast.ImportFrom):
-        return {(node.asname or node.name).partition(".")[0] for node in statement.names}
-    if isinstance(statement, ast.FunctionDef | ast.ClassDef):
-        return {statement.name}
-    return {
-        node.id
-        for node in ast.walk(statement)
-        if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store)
-    }
-
-
-def execute_definitions(
-    definitions: Iterator[ast.stmt], namespace: MutableMapping[str, Any]
-) -> tuple[list[str], list[str]]:
-    """Execute statements in a notebook's namespace. Return the names that were defined, and those that failed."""
-    is_defined: dict[str, bool] = {}
-    for statement in definitions:
-        code = compile(ast.Module([statement], []), "<lab.resume>", "exec")
-        try:
-            exec(code, namespace)  # type: ignore[arg-type]
-        except Exception:
-            # The statement needs a value that only an experiment creates.
-            is_defined |= dict.fromkeys(assigned_names(statement) - set(namespace), False)
-        else:
-            is_defined |= dict.fromkeys(assigned_names(statement), True)
-    return [name for name in is_defined if is_defined[name]], [
-        name for name in is_defined if not is_defined[name]
-    ]
-
-
-def _is_safe_definition(statement: ast.stmt, read_only_functions: Collection[str] = ()) -> bool:
-    is_environ_update = isinstance(statement, ast.Expr) and ast.unparse(statement).startswith(
-        "os.environ.update("
-    )
-    if not is_environ_update and not isinstance(statement, DEFINING_NODES):
-        return False
-    if isinstance(statement, ast.FunctionDef | ast.ClassDef):
-        return True
-    return _is_read_only(statement, read_only_functions)
-
-
-def _is_read_only(statement: ast.stmt, read_only_functions: Collection[str]) -> bool:
-    """Return whether every call in the statement is in READ_ONLY_CALLS or `read_only_functions`."""
-    calls = (ast.unparse(node.func) for node in ast.walk(statement) if isinstance(node, ast.Call))
-    return all(READ_ONLY_CALLS.fullmatch(call) or call in read_only_functions for call in calls)

@@ -14,12 +14,12 @@ from dataclasses import replace
 from typing import Any
 
 from aurora_lab.common.home import Home, default_home
-from aurora_lab.course.checkpoints.resume import assigned_names, cell_definitions, execute_definitions
 from aurora_lab.course.exercises import Lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.answers import CodeCell, ExerciseBlock, merge_answers
 from aurora_lab.course.formats.lesson_source import strip_solution_markers
 from aurora_lab.course.formats.notebooks import Notebook, NotebookError
+from aurora_lab.course.kernel.definitions import assigned_names, cell_definitions, execute_definitions
 from aurora_lab.course.places import CourseError, CoursePaths
 from aurora_lab.course.records.lesson_record import LessonRecord
 

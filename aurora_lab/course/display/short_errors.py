@@ -6,7 +6,6 @@ IPython calls in every front end.
 
 from __future__ import annotations
 
-import sys
 import traceback
 from types import TracebackType
 
@@ -15,18 +14,9 @@ from botocore.exceptions import BotoCoreError, ClientError
 
 NOTEBOOK_MODULE = "__main__"
 """The module in which a notebook's cells run."""
-RAN_BEFORE_ADVICE = (
-    "The resource already exists, and this line has run before. The rest of the cell was not run. To run it, put `#` "
-    "in front of the call that creates the resource, and run the cell again. Then remove the `#`, because a grader "
-    "needs that call."
-)
-DELETED_BEFORE_ADVICE = (
-    "This line has run before. If it deleted the resource then, put `#` in front of it, and run the cell again. Then "
-    "remove the `#`, because a grader needs that call. Otherwise, check the name."
-)
-EXISTED_BEFORE_ADVICE = (
-    "The resource already exists, and the rest of the cell was not run. If you are continuing after a kernel restart, "
-    "run `lab.resume()` instead of this cell. Otherwise, leave out the call that creates it."
+ALREADY_EXISTS_ADVICE = (
+    "Something outside this cell has created it, such as another cell or the console, or this cell creates it twice. "
+    "The rest of the cell was not run."
 )
 
 
@@ -42,18 +32,8 @@ def _render_short_traceback(error: BaseException) -> list[str]:
     notebook_lines = _notebook_lines(error.__traceback__)
     lines += [f"    line {number}: {source}" for number, source in notebook_lines]
     if _error_name(error).endswith(("AlreadyExists", "AlreadyExistsFault")):
-        ran_before = notebook_lines and _has_run_before(notebook_lines[0][1])
-        lines.append(RAN_BEFORE_ADVICE if ran_before else EXISTED_BEFORE_ADVICE)
-    elif _error_name(error).endswith(("NotFound", "NotFoundFault")) and notebook_lines:
-        line = notebook_lines[0][1]
-        lines += [DELETED_BEFORE_ADVICE] if ".delete_" in line and _has_run_before(line) else []
+        lines.append(ALREADY_EXISTS_ADVICE)
     return lines
-
-
-def _has_run_before(line: str) -> bool:
-    """Return whether a line of the running cell was also in an earlier cell that this kernel ran."""
-    history = getattr(sys.modules[NOTEBOOK_MODULE], "In", [])
-    return bool(line) and any(line in cell for cell in history[:-1])
 
 
 def _error_name(error: BaseException) -> str:

@@ -60,6 +60,9 @@ def summarize_plan(plan: Document, configuration: str) -> Document:
             for item in plan.get("resource_changes", ())
         ],
         "prevent_destroy": bool(re.search(r"\bprevent_destroy\s*=\s*true\b", cluster_block)),
+        "ignored": re.findall(
+            r"\w+", " ".join(re.findall(r"\bignore_changes\s*=\s*\[([^]]*)", cluster_block))
+        ),
         "ignores_all": bool(re.search(r"\bignore_changes\s*=\s*all\b", code)),
     }
 

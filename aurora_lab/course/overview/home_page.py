@@ -226,10 +226,10 @@ def _format_last_shift(shift: ShiftRecord) -> str:
 
 
 def _exercise_link(lesson: CatalogEntry, exercise: str) -> str:
-    """A link to the exercise's heading in its notebook."""
+    """A link to the exercise's notebook, which opens at its next exercise."""
     titles = dict(EXERCISE_HEADING.findall("\n".join(_read_markdown_cells(lesson.path))))
     title = f"{exercise} {titles[exercise]}" if exercise in titles else exercise
-    return f"[{title}]({quote(lesson.path.name)}#{quote(title.replace(' ', '-'))}) in *{lesson.title}*"
+    return f"[{title}]({quote(lesson.path.name)}) in *{lesson.title}*"
 
 
 def _read_markdown_cells(notebook: Path) -> list[str]:

@@ -10,10 +10,12 @@ from datetime import UTC, datetime, timedelta
 from itertools import pairwise
 from threading import Event, Thread
 
+from aurora_lab.common.home import Home, default_home
 from aurora_lab.course.display.output import overwrite_line, print_line
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.waiting import poll_while_pending
 from aurora_lab.course.views import plot_style
+from aurora_lab.emulator.client import client
 
 MIN_ACUS = 0.5
 BURN_CPU_SQL = """do $$ declare ends timestamptz := clock_timestamp() + interval '0.4 s';
@@ -25,6 +27,20 @@ LINE_WIDTHS = (5.0, 2.0, 2.0)
 LEAD_MINUTES = 3
 """A plot starts this long before the load, to show the rise from the idle capacity."""
 PAUSED_EVENT = "Successfully paused"
+
+
+def _clip_to_lead(steps: Sequence[tuple[float, float]]) -> list[tuple[float, float]]:
+    """Return the steps, as (minutes since the load began, ACUs), from LEAD_MINUTES before the load.
+
+    The region applies a measurement to the whole time since its last one, so it may date the rise before the load.
+    """
+    before = [step for step in steps if step[0] < 0]
+    early_rise: list[tuple[float, float]] = []
+    while len(before) > 1 and before[-1][0] > -LEAD_MINUTES and before[-1][1] > before[-2][1] > 0:
+        early_rise.insert(0, (0.0, before.pop()[1]))
+    first = [(-LEAD_MINUTES, acus) for at, acus in before if at <= -LEAD_MINUTES][-1:]
+    lead = [step for step in before if step[0] > -LEAD_MINUTES]
+    return [*first, *lead, *early_rise, *(step for step in steps if step[0] >= 0)]
 
 
 class ServerlessScenario(Scenario):
@@ -55,8 +71,8 @@ class ServerlessScenario(Scenario):
         """Run CPU-bound clients on the writer (or on `host`) until an instance scales up. Return the start time."""
         host, started_at, done = host or self.cluster.describe()["Endpoint"], datetime.now(UTC), Event()
         threads = [Thread(target=_burn_cpu, args=(host, done)) for _ in range(clients)]
-        for client in threads:
-            client.start()
+        for thread in threads:
+            thread.start()
 
         def pending_reason() -> str:
             acus = [
@@ -69,8 +85,8 @@ class ServerlessScenario(Scenario):
         time.sleep(seconds)
         poll_while_pending(pending_reason, SCALE_UP_SECONDS)
         done.set()
-        for client in threads:
-            client.join()
+        for thread in threads:
+            thread.join()
         return started_at
 
     def run_load(self, host: str = "", seconds: float = 5.0) -> datetime:
@@ -129,19 +145,21 @@ class ServerlessScenario(Scenario):
         """Plot the capacity of these instances (by default, all) since `began`, one line per instance."""
         figure, axes = plot_style.subplots()
         minute_seconds = self.cluster.lab_minute_seconds
-        lead_seconds = LEAD_MINUTES * minute_seconds
         instances, peaks = self.cluster.instances(), []
+        # CloudWatch has one point per lab minute, and fewer on a busy machine. The region has every step.
+        history = client.call_lab_api(Home(default_home()), f"capacity?cluster={self.cluster.name}")
+        curves = {curve["instance"]: curve for curve in history["instances"]}
         for index, name in enumerate(names or sorted(instances)):
-            if not (points := self.metric_points(name, began - timedelta(seconds=lead_seconds))):
+            if name not in curves:
                 continue
-            # A point describes the minute before it. A new instance has no earlier points, so its line starts later.
-            first_at = max(0.0, points[0][0] - minute_seconds)
-            minutes = [(at - lead_seconds) / minute_seconds for at in (first_at, *(at for at, _ in points))]
-            acus = [value for _, value in (*points[:1], *points)]
+            points = [(point["at"], point["acus"]) for point in curves[name]["points"]]
+            points.append((max(time.time(), points[-1][0]), points[-1][1]))
+            steps = _clip_to_lead([((at - began.timestamp()) / minute_seconds, acus) for at, acus in points])
+            minutes, acus = zip(*steps, strict=True)
             role = "writer" if name == self.cluster.writer() else f"tier {instances[name]['PromotionTier']}"
             width = LINE_WIDTHS[min(index, len(LINE_WIDTHS) - 1)]
-            axes.step(minutes, acus, linewidth=width, where="pre", label=f"{name} ({role})")
-            peaks += [(value, at) for value, at in zip(acus, minutes, strict=True) if at > 0]
+            axes.step(minutes, acus, linewidth=width, where="post", label=f"{name} ({role})")
+            peaks += [(value, at) for value, at in zip(acus, minutes, strict=True) if at >= 0]
         highest, minute = max(peaks, default=(MIN_ACUS, 0))
         axes.axvline(0, color=plot_style.NEUTRAL, linestyle=":", label="load begins")
         axes.set(

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
-from itertools import groupby, pairwise
+from itertools import cycle, groupby, pairwise
 from typing import Any
 
 from aurora_lab.common.timeouts import StallTimeout
@@ -60,6 +60,18 @@ class AutoScalingScenario(Scenario):
         while len(self.pool) < count:
             self.pool.append(psycopg.connect(host=host, autocommit=True))
             time.sleep(self.cluster.dns_ttl())  # so that the next connection gets a new DNS answer
+
+    def _after_rollback(self, _clients: None) -> None:
+        """Open the pool's connections again, each to the instance that it was on, as far as that is known."""
+        import psycopg  # noqa: PLC0415
+
+        # The reader endpoint would take a DNS TTL per connection, and auto scaling would react meanwhile.
+        hosts = {name: item["Endpoint"]["Address"] for name, item in self.cluster.instances().items()}
+        readers = cycle(self.cluster.readers() or hosts)
+        for index, broken in enumerate(self.pool):
+            broken.close()
+            name = self._instance_by_connection.get(broken, "")
+            self.pool[index] = psycopg.connect(host=hosts.get(name) or hosts[next(readers)], autocommit=True)
 
     def count_connections(self) -> dict[str, int]:
         """Return the number of the pool's connections on each instance."""

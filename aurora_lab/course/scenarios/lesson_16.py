@@ -7,6 +7,7 @@ import os
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from random import Random
 from typing import Any
 
@@ -50,6 +51,10 @@ IDLE_IN_TRANSACTION_SQL = """select exists (select from pg_stat_activity
 
 class PizzeriaScenario(Scenario):
     """A pizzeria whose programs keep running while the learner repairs the database."""
+
+    _started: tuple[Callable[[], list[Program]], list[Program]] | None = None
+    """A function that starts the current incident again, and the incident's programs."""
+    _earlier_process_ids: tuple[tuple[int, Program], ...] = ()
 
     def set_up(self) -> None:
         """Create the tables, and start the programs. They run in the background until `tear_down`."""
@@ -139,6 +144,32 @@ class PizzeriaScenario(Scenario):
         self._stop_programs()
         self.cluster.delete()
 
+    def _describe_clients(self) -> Any:
+        return self._started or ()
+
+    def _before_rollback(self) -> None:
+        for program in running_programs(self.cluster.name):
+            program.stop_event.set()  # The rollback ends their sessions.
+
+    def _after_rollback(self, clients: Any) -> None:
+        if not clients:
+            return
+        start_again, old_programs = clients
+        successors = dict(zip(old_programs, start_again(), strict=True))
+        time.sleep(CALL_DELAY_SECONDS)
+        earlier = [
+            *self._earlier_process_ids,
+            *((pid, old) for old in old_programs for pid in old.process_ids),
+        ]
+        self._earlier_process_ids = tuple((pid, successors[old]) for pid, old in earlier if old in successors)
+
+    def _new_process_ids(self) -> dict[int, int]:
+        return {
+            pid: program.process_ids[-1]
+            for pid, program in self._earlier_process_ids
+            if program.process_ids and program.is_alive()
+        }
+
     @property
     def _host(self) -> str:
         return str(self.cluster.describe()["Endpoint"])
@@ -165,6 +196,7 @@ class PizzeriaScenario(Scenario):
             json.dumps({name: item["DBInstanceClass"] for name, item in instances.items()}),
         )
         programs = factory.build_programs()
+        self._started = partial(self._start_programs, number, seed, functions, keep_settings=True), programs
         for program in programs:
             program.start()
             if number and program.program in (*IDLE_TRANSACTION_PROGRAMS, "accountant"):

@@ -61,6 +61,8 @@ AUCTION_SCHEMA_SQL = (
 )
 _screen_sessions: dict[str, list[Any]] = {}
 """The open sessions from `start_idle_transactions`, by cluster name. They outlive the scenario object."""
+_screen_process_ids: dict[str, list[int]] = {}
+"""Those of all such sessions so far, by program."""
 
 
 class PageView(NamedTuple):
@@ -212,6 +214,7 @@ class AuctionScenario(Scenario):
             session.execute(f"set transaction isolation level {level}".encode())
             session.execute("select sum(price) from lots")
             _screen_sessions.setdefault(self.cluster.name, []).append(session)
+            _screen_process_ids.setdefault(program, []).append(session.info.backend_pid)
         # The reader sends hot standby feedback periodically.
         feedback_query = (
             "select count(*) from aurora_replica_status() where server_id = %s and feedback_xmin::text <> '0'"
@@ -222,6 +225,9 @@ class AuctionScenario(Scenario):
             FEEDBACK_SECONDS,
         ):
             print_line(f"{reason} VACUUM won't take their transactions into account. Run this cell again.")
+
+    def _new_process_ids(self) -> dict[int, int]:
+        return {old: pids[-1] for pids in _screen_process_ids.values() for old in pids[:-1]}
 
     def update_and_vacuum(self) -> None:
         """Update every lot's price, run VACUUM on the writer, and print its message about dead rows."""

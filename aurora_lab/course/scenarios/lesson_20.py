@@ -92,6 +92,14 @@ class Move:
         return end - start
 
 
+@dataclass(frozen=True, slots=True)
+class ShopClients:
+    host: str
+    login: dict[str, str]
+    is_selling: bool
+    has_forgotten_client: bool
+
+
 class ShopMoveScenario(Scenario):
     """The shop, its VPC and its RDS instance `shop-old`. `cluster` is the one that it moves to."""
 
@@ -164,7 +172,7 @@ class ShopMoveScenario(Scenario):
         if "ReplicationSourceIdentifier" not in cluster or cluster["Status"] == "promoting":
             raise StepOrderError(
                 "The promotion has already started, so it's too late to wait for the replica. "
-                "To repeat the cutover, run shop.restore_replica() in a new cell, and then remove that cell."
+                "Reorder the steps, and run the cell again."
             )
         if _checkout.is_running:
             raise StepOrderError(
@@ -253,13 +261,7 @@ class ShopMoveScenario(Scenario):
 
     def start_forgotten_client(self) -> int:
         """Store a phone order on `shop-old`, and stay connected. Return the order's number."""
-        import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
-
-        self._close_forgotten_client()
-        self._forgotten_client = psycopg.connect(
-            host=self.old_host, autocommit=True, application_name="phone orders"
-        )
-        ((number,),) = self._forgotten_client.execute(PHONE_ORDER_SQL.encode()).fetchall()
+        ((number,),) = self._connect_forgotten_client().execute(PHONE_ORDER_SQL.encode()).fetchall()
         print_line(f"Phone order {number} is confirmed.")
         return int(number)
 
@@ -290,8 +292,17 @@ class ShopMoveScenario(Scenario):
         rds = self.cluster.rds
         self.cluster.cloudwatch.delete_alarms(AlarmNames=[ALARM])
         for name in (TRIAL_CLUSTER, self.cluster.name):
+            with suppress(rds.exceptions.DBClusterNotFoundFault):
+                if rds.describe_db_clusters(DBClusterIdentifier=name)["DBClusters"][0]["DeletionProtection"]:
+                    rds.modify_db_cluster(
+                        DBClusterIdentifier=name, DeletionProtection=False, ApplyImmediately=True
+                    )
             LabCluster(name, self.cluster.region, self.cluster.dns_ttl).delete()
-        if self._find_old_instance() is not None:
+        if (old := self._find_old_instance()) is not None:
+            if old["DeletionProtection"]:
+                rds.modify_db_instance(
+                    DBInstanceIdentifier=OLD_INSTANCE, DeletionProtection=False, ApplyImmediately=True
+                )
             rds.delete_db_instance(DBInstanceIdentifier=OLD_INSTANCE, SkipFinalSnapshot=True)
             rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier=OLD_INSTANCE)
         self._delete_network()
@@ -306,6 +317,33 @@ class ShopMoveScenario(Scenario):
         if self._vpc_ids():
             for group_id in self._security_group_ids(NEW_GROUPS):
                 self._ec2.delete_security_group(GroupId=group_id)
+
+    def _describe_clients(self) -> ShopClients:
+        is_connected = self._forgotten_client is not None and not self._forgotten_client.closed
+        return ShopClients(_checkout.host, _checkout.login, _checkout.is_running, is_connected)
+
+    def _before_rollback(self) -> None:
+        _checkout.stop()
+        self._close_forgotten_client()
+
+    def _after_rollback(self, clients: ShopClients | None) -> None:
+        _checkout.next_order = 0
+        if clients is None:
+            return
+        _checkout.host, _checkout.login = clients.host, clients.login
+        if clients.is_selling:
+            self.resume(clients.host)
+        if clients.has_forgotten_client:
+            self._connect_forgotten_client()
+
+    def _connect_forgotten_client(self) -> Connection[Any]:
+        import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
+
+        self._close_forgotten_client()
+        self._forgotten_client = psycopg.connect(
+            host=self.old_host, autocommit=True, application_name="phone orders"
+        )
+        return self._forgotten_client
 
     @cached_property
     def _ec2(self) -> Any:

@@ -125,6 +125,16 @@ class ToyShopScenario(Scenario):
             client.stopped.set()
             client.join()
 
+    def _describe_clients(self) -> bool:
+        return self.cluster.name in _clients
+
+    def _before_rollback(self) -> None:
+        self.stop_selling()
+
+    def _after_rollback(self, was_selling: bool | None) -> None:
+        if was_selling:
+            self.start_selling()
+
     def report(self) -> None:
         """Print how many confirmed orders are in the database, and the longest downtime since the last report."""
         if (client := _clients.get(self.cluster.name)) is None:

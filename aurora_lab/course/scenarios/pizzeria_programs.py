@@ -55,6 +55,8 @@ class Program(Thread):
         """The number of completed calls of `work`."""
         self.error = ""
         """The most recent error."""
+        self.process_ids: list[int] = []
+        """Those of its sessions, oldest first."""
         self.stop_event = Event()
 
     def run(self) -> None:
@@ -63,6 +65,7 @@ class Program(Thread):
         while not (self.stop_event.is_set() or timeout.expired(complaint)):
             try:
                 with self._connect() as session:
+                    self.process_ids.append(session.info.backend_pid)
                     if complaint:
                         self._record_complaint(session, complaint)
                     complaint = ""

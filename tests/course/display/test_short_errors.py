@@ -56,21 +56,7 @@ def test_aws_error_shows_code_message_and_failing_line() -> None:
     assert lines[1] == "    line 2: create('InvalidDBClusterStateFault')"
     assert "raise ClientError" in lines[2]
     assert len(lines) == 3
-    assert exists_error.splitlines()[-1].startswith("The resource already exists")
-
-
-def test_existing_resource_suggests_resume_only_if_line_has_not_run_in_this_kernel() -> None:
-    first, second = run_cells("create('DBInstanceAlreadyExists')", "x = 1\ncreate('DBInstanceAlreadyExists')")
-    assert "lab.resume()" in first
-    assert "this line has run before" in second
-    assert "restart" not in second
-
-
-def test_missing_resource_gets_advice_only_if_its_deletion_has_run_before() -> None:
-    cell = "create('DBInstanceNotFound')  # rds.delete_db_instance"
-    first, second = run_cells(cell, cell)
-    assert "has run before" not in first
-    assert "has run before" in second
+    assert exists_error.splitlines()[-1].startswith("Something outside this cell has created it")
 
 
 @pytest.mark.slow(ci=True)

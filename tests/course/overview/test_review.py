@@ -220,9 +220,7 @@ def test_home_page_shows_next_exercise_due_questions_and_done_lessons(home: Home
     assert home_page.write_home_page(home, PLACES, tmp_path).endswith("questions are due, 2 minutes")
     title, next_line, due, _, _, first, *_ = nonempty_lines((tmp_path / HOME_PAGE).read_text())
     assert title == "# Your lessons"
-    assert next_line.startswith(
-        "**Next:** [05.3 Create a table and insert rows](05_hands_on_psql.ipynb#05.3-Create-a-table-and-insert-rows)"
-    )
+    assert next_line.startswith("**Next:** [05.3 Create a table and insert rows](05_hands_on_psql.ipynb)")
     assert "questions are due" in due
     assert first.startswith("| ✓ [00 Start here](00_start_here.ipynb) |")
 

@@ -1,0 +1,219 @@
+"""Finds and undoes what a cell has changed outside the region: variables, the environment, and the lesson's files."""
+
+from __future__ import annotations
+
+import base64
+import gc
+import os
+import pickle
+import re
+from collections.abc import Iterable, Mapping, MutableMapping
+from contextlib import suppress
+from dataclasses import dataclass, field
+from datetime import date, timedelta
+from decimal import Decimal
+from pathlib import Path
+from typing import Any
+
+import psutil
+import psycopg
+
+from aurora_lab.course.scenarios.base import Scenario
+
+MAX_VALUE_BYTES = 200_000
+MAX_FILE_BYTES = 2_000_000
+CONTAINERS = (list, dict, set)
+SCALARS = (type(None), bool, int, float, str, bytes, Decimal, date, timedelta)
+KERNEL_NAMES = re.compile(r"_.*|In|Out|exit|quit|open|get_ipython|lab")
+LAB_ENVIRONMENT = re.compile(r"AWS_.*|AURORA_LAB_.*|PG(HOSTADDR|SSL.*)|PATH")
+"""These point to the running region, and the lab sets them."""
+MISSING = object()
+
+
+@dataclass(slots=True)
+class KernelState:
+    """The variables and the environment at one moment, or the earlier values of those that have changed since."""
+
+    variables: dict[str, Any]
+    contents: dict[int, tuple[Any, Any]]
+    """The variables' containers and scenarios, each with a shallow copy, by `id`."""
+    environment: dict[str, str | None]
+    logins: dict[str, dict[str, Any]] = field(default_factory=dict)
+    """The settings of each variable that is an open database connection."""
+    clients: dict[Scenario, Any] = field(default_factory=dict)
+    """The background clients of the scenarios that restart their own."""
+
+    @classmethod
+    def capture(cls, namespace: Mapping[str, Any]) -> KernelState:
+        variables = {name: value for name, value in namespace.items() if not KERNEL_NAMES.fullmatch(name)}
+        containers = [value for value in variables.values() if isinstance(value, CONTAINERS)]
+        for scenario in find_scenarios(variables):
+            containers += [value for value in vars(scenario).values() if isinstance(value, CONTAINERS)]
+        logins = {
+            name: {
+                **value.info.get_parameters(),
+                "password": value.info.password,
+                "autocommit": value.autocommit,
+            }
+            for name, value in variables.items()
+            if isinstance(value, psycopg.Connection) and not value.closed
+        }
+        environment = {
+            name: value for name, value in os.environ.items() if not LAB_ENVIRONMENT.fullmatch(name)
+        }
+        clients = {scenario: scenario._describe_clients() for scenario in find_scenarios(variables)}
+        return cls(
+            variables,
+            {id(item): (item, _copy(item)) for item in containers},
+            {**environment},
+            logins,
+            {scenario: described for scenario, described in clients.items() if described is not None},
+        )
+
+    def undo_log(self, after: KernelState) -> KernelState:
+        """Return this state's values for whatever is different in `after`."""
+        return KernelState(
+            {
+                name: self.variables.get(name, MISSING)
+                for name in self.variables.keys() | after.variables.keys()
+                if self.variables.get(name, MISSING) is not after.variables.get(name, MISSING)
+            },
+            {
+                key: pair
+                for key, pair in self.contents.items()
+                if _identities(pair[0]) != _identities(pair[1])
+            },
+            {
+                name: self.environment.get(name)
+                for name in self.environment.keys() | after.environment.keys()
+                if self.environment.get(name) != after.environment.get(name)
+            },
+            self.logins,
+            self.clients,
+        )
+
+    def restore(self, namespace: MutableMapping[str, Any]) -> None:
+        for name, value in self.variables.items():
+            replaced = namespace.pop(name, None)
+            if value is not MISSING:
+                namespace[name] = value
+            if not any(replaced is other for other in namespace.values()):
+                _close_if_connection(replaced)
+        for container, content in self.contents.values():
+            container.clear()
+            (container.extend if isinstance(container, list) else container.update)(content)
+        for name, text in self.environment.items():
+            if text is None:
+                os.environ.pop(name, None)
+            else:
+                os.environ[name] = text
+
+    def reconnect(self, namespace: MutableMapping[str, Any]) -> None:
+        """Replace the connections that a rollback has ended."""
+        for name, login in self.logins.items():
+            with suppress(psycopg.Error):  # Its token may have expired. The cell that uses it then says so.
+                _close_if_connection(namespace.get(name))
+                namespace[name] = psycopg.connect(**login)
+        for value in list(namespace.values()):
+            library = type(value).__module__.partition(".")[0]
+            if library == "sqlalchemy" and hasattr(value, "dispose"):
+                value.dispose()
+            elif library == "psycopg_pool" and not getattr(value, "closed", True):
+                value.check()
+        for scenario in find_scenarios(namespace):
+            scenario._after_rollback(self.clients.get(scenario))
+
+    def assigned_values(self, namespace: Mapping[str, Any]) -> dict[str, str]:
+        """For an undo log, return the new values that another kernel can load."""
+        mutated = [name for name, value in namespace.items() if id(value) in self.contents]
+        values = {}
+        for name in {*self.variables, *mutated}:
+            if name in namespace and not KERNEL_NAMES.fullmatch(name) and _is_data(namespace[name]):
+                with suppress(Exception):  # Pickling runs the object's own code.
+                    if len(data := pickle.dumps(namespace[name])) <= MAX_VALUE_BYTES:
+                        values[name] = base64.b64encode(data).decode()
+        return values
+
+
+def load_values(values: Mapping[str, str], namespace: MutableMapping[str, Any]) -> None:
+    """Load values that this user's own kernel has stored in the private part of the home."""
+    for name, text in values.items():
+        with suppress(Exception):  # Its class may have changed with an update.
+            namespace[name] = pickle.loads(base64.b64decode(text))
+
+
+def find_scenarios(namespace: Mapping[str, Any]) -> list[Scenario]:
+    return list({id(value): value for value in namespace.values() if isinstance(value, Scenario)}.values())
+
+
+def find_open_connections(namespace: Mapping[str, Any]) -> list[Any]:
+    """Return the variables' open connections and pools."""
+    return [value for value in namespace.values() if _is_connection(value) and is_open(value)]
+
+
+def is_open(connection: Any) -> bool:
+    return bool(getattr(connection, "open", True)) and getattr(connection, "closed", False) is not True
+
+
+def open_sessions(ports: Iterable[int]) -> set[int]:
+    """Return the local ports of this process's open connections to one of `ports`."""
+    wanted = set(ports)
+
+    def find() -> set[int]:
+        connections = psutil.Process().net_connections("tcp")
+        return {
+            item.laddr.port
+            for item in connections
+            if item.status == psutil.CONN_ESTABLISHED and item.raddr and item.raddr.port in wanted
+        }
+
+    if find():
+        gc.collect(1)  # closes the connections that nothing refers to
+    return find()
+
+
+def read_files(folders: Iterable[Path]) -> dict[str, str]:
+    """Return the content of the small files directly in the folders, in base64."""
+    paths = [path for folder in folders for path in folder.glob("*") if path.is_file()]
+    return {
+        str(path): base64.b64encode(path.read_bytes()).decode()
+        for path in paths
+        if path.stat().st_size <= MAX_FILE_BYTES
+    }
+
+
+def restore_files(contents: Mapping[str, str | None]) -> None:
+    for name, content in contents.items():
+        if content is None:
+            Path(name).unlink(missing_ok=True)
+        elif Path(name).parent.is_dir():
+            Path(name).write_bytes(base64.b64decode(content))
+
+
+def _copy(container: Any) -> Any:
+    return dict(container) if isinstance(container, dict) else list(container)
+
+
+def _identities(container: Any) -> list[int]:
+    items = [*container, *container.values()] if isinstance(container, dict) else container
+    return sorted(map(id, items)) if isinstance(container, set) else list(map(id, items))
+
+
+def _is_data(value: Any, depth: int = 6) -> bool:
+    if isinstance(value, SCALARS) or value is ...:
+        return True
+    if not isinstance(value, (*CONTAINERS, tuple)):
+        return hasattr(type(value), "__dataclass_fields__")
+    items = value.values() if isinstance(value, dict) else value
+    return depth > 0 and len(value) <= MAX_VALUE_BYTES and all(_is_data(item, depth - 1) for item in items)
+
+
+def _is_connection(value: Any) -> bool:
+    library = type(value).__module__.partition(".")[0]
+    return library in ("psycopg", "psycopg_pool", "pymysql") and "Connection" in type(value).__name__
+
+
+def _close_if_connection(value: Any) -> None:
+    if _is_connection(value):
+        with suppress(Exception):  # PyMySQL refuses to close twice.
+            value.close()

@@ -1,0 +1,60 @@
+"""Stores which of a lesson's cells have run, so that they can be undone or resumed after a kernel restart."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import asdict, dataclass, field
+from pathlib import Path
+
+from aurora_lab.common.atomic_write import write_atomically
+from aurora_lab.common.home import Home
+
+
+@dataclass(slots=True)
+class CellRun:
+    """The latest run of a given cell or an answer cell."""
+
+    cell_id: str
+    role: str
+    exercise: str
+    source: str
+    start: str
+    """The id of the region's savepoint from before the run."""
+    end: str = ""
+    """The savepoint from after it. It is empty if the kernel died, or no savepoint could be made."""
+    changes_region: bool = True
+    opens_sessions: bool = False
+    """Whether it left database connections open. A rollback ends them, so the cell has to run again."""
+    closes_sessions: bool = False
+    """Whether it closed a connection of an earlier cell, which then has to run again."""
+    clock_scale: float = 0.0
+    values: dict[str, str] = field(default_factory=dict)
+    """The plain values that it assigned, pickled and in base64."""
+    environment: dict[str, str] = field(default_factory=dict)
+    """The environment variables that it set."""
+    files_before: dict[str, str | None] = field(default_factory=dict)
+    """The earlier content of the files that it changed, in base64. None means that there was no such file."""
+
+
+def journal_path(home: Home, lesson: str) -> Path:
+    return home.folder / "course" / f"runs-{lesson}.json"
+
+
+def read_journal(home: Home, lesson: str) -> list[CellRun]:
+    """Return the runs in order. The journal is a cache, so an unreadable one is empty."""
+    try:
+        return [CellRun(**run) for run in json.loads(journal_path(home, lesson).read_bytes())]
+    except (OSError, ValueError, TypeError):
+        return []
+
+
+def write_journal(home: Home, lesson: str, runs: list[CellRun]) -> None:
+    path = journal_path(home, lesson)
+    path.parent.mkdir(parents=True, exist_ok=True)
+    write_atomically(path, json.dumps([asdict(run) for run in runs]), mode=0o600)
+
+
+def clear_journals(home: Home) -> None:
+    """Forget all runs, because something else has replaced the lessons' resources."""
+    for path in journal_path(home, "00").parent.glob("runs-*.json"):
+        path.unlink(missing_ok=True)

@@ -1,0 +1,89 @@
+"""Takes the first path in Chromium, with a mistake in every exercise. What ends green must earn its point."""
+
+from __future__ import annotations
+
+import pytest
+from playwright.sync_api import expect
+
+from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.formats.lesson_source import strip_solution_markers
+from aurora_lab.course.places import find_places
+from support.console.page import ConsolePage
+from support.course.browser_learner import open_as_learner
+
+pytestmark = [pytest.mark.slow, pytest.mark.browser, pytest.mark.timeout(2400)]
+
+
+@pytest.mark.parametrize("lesson", ["00", "01", "02", "03", "05", "19"])
+def test_corrected_answers_pass_and_earn_their_points(lesson):
+    exercises = load_lesson(find_places().checks_path(lesson)).exercises
+    with open_as_learner(lesson) as learner:
+        cells = [cell for cell in learner.core_cells() if cell.kind == "code"]
+        checks = {cell.exercise: cell for cell in cells if cell.role == "check"}
+        for cell in cells:
+            if cell.role == "prediction":
+                learner.predict(cell)
+            elif cell.role == "given":
+                assert "Traceback" not in learner.run(cell)
+            elif cell.role == "answer":
+                check = checks[cell.exercise]
+                # A wrong answer with an `undo` is one that changes the region.
+                wrong = max(exercises[cell.exercise].wrong.values(), key=lambda answer: bool(answer.undo))
+                learner.run(cell, wrong.source)
+                assert "not yet" in learner.run(check)
+                for source in (strip_solution_markers(cell.source), None):
+                    output = learner.run(cell, source)
+                    assert learner.locate(cell).locator("[data-mime-type*=error]").count() == 0, output
+                    assert "passed" in learner.run(check)
+        assert learner.count_points() == len(checks)
+
+
+def test_console_clicks_that_were_not_recorded_earn_their_points_with_one_button():
+    with open_as_learner("19") as learner:
+        cells = [cell for cell in learner.core_cells() if cell.kind == "code"]
+        answers = {cell.exercise: cell for cell in cells if cell.role == "answer"}
+        for cell in cells:
+            if cell.role == "given":
+                learner.run(cell)
+            elif cell.role == "answer" and cell.exercise in CLICKS:
+                frame = learner.page.locator("iframe.aurora-lab-console").element_handle().content_frame()
+                CLICKS[cell.exercise](ConsolePage(frame, None))
+            elif cell.role == "answer":
+                learner.run(cell, strip_solution_markers(cell.source))
+            elif cell.role == "check":
+                assert "passed" in learner.run(cell)
+                notice = learner.locate(cell).locator(".aurora-lab-missing-point")
+                if cell.exercise in CLICKS:
+                    notice.get_by_role("button", name="Add it to my answer").click()
+                    expect(learner.locate(answers[cell.exercise])).to_contain_text("aws rds")
+                expect(notice).to_have_count(0)
+        assert learner.count_points() == len(answers)
+
+
+def create_cluster(console):
+    console.follow("Create database")
+    password = dict.fromkeys(("Master password", "Confirm master password"), "open-daily-19")
+    console.fill({"Easy create": True, "Dev/Test": True, "DB cluster identifier": "museum", **password})
+    console.submit("Create database")
+
+
+def add_reader(console):
+    console.choose_action("museum", "Add reader")
+    console.submit("Add reader")
+
+
+def fail_over(console):
+    console.choose_action("museum-instance-2", "Failover")
+    console.submit("Failover")
+
+
+def delete_everything(console):
+    for name in ("museum-instance-1", "museum-instance-2", "museum"):
+        console.choose_action(name, "Delete")
+        console.fill({"To confirm, type delete me": "delete me"})
+        console.page.locator("form button[type=submit]").last.click()
+        console.wait_for_banner()
+        expect(console.row(name)).to_have_count(0)
+
+
+CLICKS = {"19.1": create_cluster, "19.3": add_reader, "19.5": fail_over, "19.7": delete_everything}

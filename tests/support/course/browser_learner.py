@@ -1,0 +1,78 @@
+"""Works through a lesson in JupyterLab with the mouse and the keyboard, cell by cell."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from playwright.sync_api import Locator, Page, expect
+
+from aurora_lab.course.formats.lesson_source import SourceCell, read_source
+from aurora_lab.course.places import find_places
+from support.course.browser import open_browser_page, require_chromium, run_cell, serve_lesson
+
+CELL_TIMEOUT_MS = 600_000
+TALL_WINDOW = {"width": 1500, "height": 30_000}
+"""It has room for all cells. JupyterLab removes those that are far outside the viewport."""
+
+
+class BrowserLearner:
+    def __init__(self, page: Page, lesson: str) -> None:
+        places = find_places()
+        self.page = page
+        self._cells = [
+            cell for cell in read_source(places.source_path(lesson)).cells if cell.role != "instructor"
+        ]
+        self._runs = 0
+        page.set_viewport_size(TALL_WINDOW)
+        expect(page.locator(".jp-Notebook .jp-Cell")).to_have_count(len(self._cells))
+
+    def core_cells(self) -> list[SourceCell]:
+        """Return the cells outside the sections "If you have time"."""
+        core, is_extra = [], False
+        for cell in self._cells:
+            if cell.kind == "markdown" and (headings := re.findall(r"^## (.*)", cell.source, re.MULTILINE)):
+                is_extra = headings[-1].startswith("If you have time")
+            if not is_extra and cell.role != "real-aws":
+                core.append(cell)
+        return core
+
+    def locate(self, cell: SourceCell) -> Locator:
+        return self.page.locator(".jp-Notebook .jp-Cell").nth(self._cells.index(cell))
+
+    def run(self, cell: SourceCell, source: str | None = None) -> str:
+        """Run a cell, and return its output."""
+        run_cell(self.page, self.locate(cell), source)
+        return self.wait_for_run(cell)
+
+    def wait_for_run(self, cell: SourceCell) -> str:
+        self._runs += 1
+        expect(self.locate(cell).locator(".jp-InputPrompt")).to_have_text(
+            f"[{self._runs}]:", timeout=CELL_TIMEOUT_MS
+        )
+        return "\n".join(self.locate(cell).locator(".jp-OutputArea-output").all_inner_texts())
+
+    def predict(self, cell: SourceCell) -> None:
+        """Click the first option."""
+        question = next(
+            other for other in reversed(self._cells[: self._cells.index(cell)]) if other.kind == "markdown"
+        )
+        self.locate(question).locator(".aurora-lab-option").first.click()
+        self.wait_for_run(cell)
+
+    def count_points(self) -> int:
+        """Click Points, and return the total."""
+        self.page.get_by_role("button", name="Points", exact=True).click()
+        panel = self.page.locator(".aurora-lab-points")
+        total = re.compile(r"would get (\d+) of")
+        expect(panel).to_contain_text(total, timeout=CELL_TIMEOUT_MS)
+        print(text := panel.inner_text())
+        return int(total.findall(text)[0])
+
+
+@contextmanager
+def open_as_learner(lesson: str) -> Iterator[BrowserLearner]:
+    require_chromium()
+    with serve_lesson(lesson) as url, open_browser_page(url) as page:
+        yield BrowserLearner(page, lesson)
