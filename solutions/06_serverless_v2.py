@@ -5,7 +5,7 @@
 #   aurora_lab:
 #     lesson: "06"
 #     title: Serverless v2
-#     minutes: 60
+#     minutes: 80
 #     objectives:
 #       - choose a capacity range, and read an instance's capacity from CloudWatch
 #       - predict the connection limit, and which readers scale with the writer
@@ -35,7 +35,7 @@
 # %% [markdown] tags=["instructor"]
 # | exercise | 06.1 | 06.2 | 06.3 | 06.4 | 06.5 | 06.6 | 06.7 | 06.8 |
 # |---|---|---|---|---|---|---|---|---|
-# | minutes | 8 | 9 | 7 | 8 | 9 | 6 | 6 | 7 |
+# | minutes | 11 | 12 | 9 | 11 | 12 | 8 | 8 | 9 |
 
 # %%
 import os

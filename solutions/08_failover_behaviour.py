@@ -451,7 +451,6 @@ toll.query("select car from ticket order by car")
 # 1. Set `stored` to a list of the numbers of the cars whose commits succeeded.
 # 2. Insert each of the other cars: `toll.query("insert into ticket (car) values (...)")`.
 #
-# Before you run your answer a second time, run the cell above again. It resets the table.
 
 # %% exercise="08.6"
 stored = ...

@@ -5,7 +5,7 @@
 #   aurora_lab:
 #     lesson: "09"
 #     title: The cost model
-#     minutes: 60
+#     minutes: 90
 #     objectives:
 #       - name the main items on an Aurora bill, and what drives each
 #       - measure the page reads and log writes of a SQL statement
@@ -33,7 +33,7 @@
 # %% [markdown] tags=["instructor"]
 # | exercise | 09.1 | 09.2 | 09.3 | 09.4 | 09.5 | 09.6 | 09.7 | 09.8 | 09.9 | 09.10 |
 # |---|---|---|---|---|---|---|---|---|---|---|
-# | minutes | 9 | 9 | 9 | 7 | 7 | 8 | 11 | 5 | 8 | 9 |
+# | minutes | 14 | 13 | 13 | 11 | 11 | 12 | 16 | 8 | 12 | 13 |
 
 # %%
 import os

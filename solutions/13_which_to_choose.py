@@ -289,7 +289,7 @@ lab.check("13.3")
 #    and the password `two-wheels-13`. Serverless instances need a `ServerlessV2ScalingConfiguration`.
 # 2. Add the instances from your plan, as in `bikes.add_instance("bikes-a", "us-west-2a", size="db.serverless")`.
 #
-# Check the requirements again, because AWS's defaults don't meet all of them. To start over, run `bikes.delete()`.
+# Check the requirements again, because AWS's defaults don't meet all of them.
 
 # %% exercise="13.4"
 ### BEGIN SOLUTION

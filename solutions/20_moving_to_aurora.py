@@ -34,9 +34,8 @@
 # |---|---|---|---|---|---|---|---|---|
 # | minutes | 8 | 8 | 8 | 6 | 8 | 9 | 5 | 7 |
 #
-# A promotion can't be undone, so have learners compare their step order in pairs before they run 20.6. If a cutover
-# goes wrong, `shop.restore_replica()` goes back to the end of 20.5. After a kernel restart, `shop.set_up()` starts the
-# shop again.
+# On AWS, a promotion can't be undone, so have learners compare their step order in pairs before they run 20.6. After a
+# kernel restart, `shop.set_up()` starts the shop again.
 
 # %%
 import os

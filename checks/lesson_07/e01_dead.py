@@ -32,7 +32,7 @@ from .common import (
         "minimum-of-one": Wrong(
             register_code(1) + policy_code() + "app.watch(1)\n",
             "With a minimum of 1, a reader is created regardless of the load. This exercise tests a minimum of 0. "
-            "Register again with `MinCapacity=0`, and delete the reader with `rail.delete_instances(name)`.",
+            "Register with `MinCapacity=0`, and run the cell again.",
             DEREGISTER_CODE + DELETE_READERS_CODE,
         ),
         "other-metric": Wrong(

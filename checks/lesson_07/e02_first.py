@@ -42,8 +42,7 @@ _RECONNECT = "app.set_connections(0)\napp.set_connections(8)\napp.watch(4)\n"
         ),
         "by-the-minimum": Wrong(
             _ADD_MANUAL_READERS + register_code(4) + "app.watch(4)\nadded_count = 2\n",
-            "A higher minimum adds readers regardless of the load. Set it back to 0, delete the extra readers, and "
-            "let the policy add them.",
+            "A higher minimum adds readers regardless of the load. Leave it at 0, and let the policy add them.",
             register_code(0) + DELETE_READERS_CODE,
         ),
         "other-number": Wrong(

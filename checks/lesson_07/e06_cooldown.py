@@ -15,10 +15,7 @@ from .common import (
 
 COOLDOWN_SECONDS = 36_000
 """Ten hours."""
-RESTART_ADVICE = (
-    "To start over, call `put_scaling_policy` without a cooldown, and run `app.set_connections(8)` and "
-    "`app.watch(4)`. Then run the cells of part 6 again."
-)
+RESTART_ADVICE = "Correct your answer, and run it again."
 PEAK_READERS = 6
 
 _SCALE_IN_COOLDOWN = "You set the cooldown after a scale-in. The one after a scale-out is `ScaleOutCooldown`."

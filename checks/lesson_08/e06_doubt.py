@@ -28,8 +28,7 @@ def _answer_code(stored: list[int], *inserted: int) -> str:
     wrong={
         "twice": Wrong(
             _answer_code([601, 604], *IN_DOUBT_CARS),
-            "Each `insert` adds a row, even if the car is already there. To start over, run the cell above again. "
-            "Then insert only the missing cars, once.",
+            "Each `insert` adds a row, even if the car is already there. Insert only the missing cars, once.",
             _DELETE_LATE_PAYMENTS,
         ),
         "missing": Wrong(

@@ -69,13 +69,13 @@ def _other_index_code(columns: str) -> str:
         ),
         "measured-too-late": Wrong(
             _CREATE_ADDRESS_INDEX + _MEASURE_AFTER + _MEASURE_BEFORE + _PRICE_SAVING,
-            "Without the index, the query reads hundreds of pages. Drop the index, store `.reads` in `before`, and "
-            "then create the index again.",
+            "Without the index, the query reads hundreds of pages. Store `.reads` in `before`, and create the "
+            "index after that.",
             _DROP_INDEXES,
         ),
         "more-than-there-is": Wrong(
             "before = 50_000\n" + _CREATE_ADDRESS_INDEX + _MEASURE_AFTER + _PRICE_SAVING,
-            "A query reads each page at most once. Drop the index, and measure with `meter.execute(LOOKUP).reads`.",
+            "A query reads each page at most once. Measure with `meter.execute(LOOKUP).reads`.",
             _DROP_INDEXES,
         ),
         "once-a-second": Wrong(
@@ -110,8 +110,7 @@ def check_index_saves_reads(region: RegionView, evidence: Evidence) -> Passed:
                 "stopped-halfway",
                 f"{seen} The index is there, and `after` has no value.",
                 "The page reads without the index, and with it.",
-                "A second run of the cell stops at `create index`. Run `parcels.query('drop index parcel_address')`, "
-                "and then your answer again.",
+                "Run your answer again, and read its output for an error.",
             )
         raise Mistake("measured-too-late", seen, "The page reads from before there was an index.")
     after = read_io_count(evidence, "after")

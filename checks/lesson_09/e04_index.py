@@ -25,7 +25,6 @@ _RECREATE_INDEXES = (
     'parcels.query("create index if not exists parcel_address on parcel (address)")\n'
     'parcels.query("create index if not exists parcel_note on parcel (note)")\n'
 )
-_RESTART_ADVICE = "Run the first cell of part 4 again, which recreates the indexes."
 
 
 @exercise(
@@ -43,19 +42,17 @@ _RESTART_ADVICE = "Run the first cell of part 4 again, which recreates the index
         ),
         "the-wrong-one": Wrong(
             _MEASURE_WITH + _DROP_ADDRESS_INDEX + _MEASURE_WITHOUT,
-            f"The lookups by address need that index. {_RESTART_ADVICE} Then drop the one whose `idx_scan` is 0.",
+            "The lookups by address need that index. Drop the one whose `idx_scan` is 0.",
             _RECREATE_INDEXES,
         ),
         "all-gone": Wrong(
             _MEASURE_WITH + _DROP_ADDRESS_INDEX + _DROP_NOTE_INDEX + _MEASURE_WITHOUT,
-            f"Without an index on the address, each lookup reads the whole table. {_RESTART_ADVICE} Then drop only "
-            "the unused one.",
+            "Without an index on the address, each lookup reads the whole table. Drop only the unused one.",
             _RECREATE_INDEXES,
         ),
         "dropped-first": Wrong(
             _DROP_NOTE_INDEX + _MEASURE_WITH + _MEASURE_WITHOUT,
-            f"The first measurement has too few reads for a table with that index. {_RESTART_ADVICE} Then measure "
-            "before you drop it.",
+            "The first measurement has too few reads for a table with that index. Measure before you drop it.",
             _RECREATE_INDEXES,
         ),
         "measured-too-early": Wrong(
@@ -65,8 +62,7 @@ _RESTART_ADVICE = "Run the first cell of part 4 again, which recreates the index
         ),
         "not-the-arrivals": Wrong(
             (_MEASURE_WITH + _DROP_NOTE_INDEX + _MEASURE_WITHOUT).replace("ADD_PARCELS", "LOOKUP"),
-            f"Inserting 300 parcels takes more log writes than that. {_RESTART_ADVICE} Then measure `ADD_PARCELS` "
-            "both times.",
+            "Inserting 300 parcels takes more log writes than that. Measure `ADD_PARCELS` both times.",
             _RECREATE_INDEXES,
         ),
     },

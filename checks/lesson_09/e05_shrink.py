@@ -12,7 +12,7 @@ INTACT_PARCELS_SQL = """select count(distinct id) from parcel where not delivere
 """Counts the undelivered parcels that are still as `CostScenario.create_parcel_table` loaded them."""
 LOST_NEW_PARCELS_SQL = """select count(manifest.id) from manifest left join parcel
   on parcel.id = manifest.id and md5(address || note) = checksum and not delivered where parcel.id is null"""
-RELOAD_ADVICE = "To start over, run `meter.create_parcel_table()`, and then the cell with the `delete`."
+RELOAD_ADVICE = "Correct your answer, and run it again."
 
 _DELETE = 'parcels.query("delete from parcel where delivered")\n'
 _RELOAD = "meter.create_parcel_table()\n"

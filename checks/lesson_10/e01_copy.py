@@ -60,16 +60,16 @@ _DELETE_GLOBAL = 'rds["ireland"].delete_global_cluster(GlobalClusterIdentifier="
             _CREATE_GLOBAL
             + CREATE_IRELAND_CODE
             + 'ireland.add_instance()\ntry_to_sell(ireland.describe()["ReaderEndpoint"], "Aoife")\n',
-            "After a failover, this instance takes over Oregon's load, so it should be the same size. Delete it with "
-            '`ireland.delete_instances(*ireland.instances())`, then run `ireland.add_instance(size="db.r6g.large")`.',
+            "After a failover, this instance takes over Oregon's load, so it should be the same size. Use "
+            '`ireland.add_instance(size="db.r6g.large")`.',
             DELETE_IRELAND_CODE + _DETACH_OREGON + _DELETE_GLOBAL,
         ),
         "own-shop": Wrong(
             _CREATE_GLOBAL
             + _CREATE_STANDALONE_IRELAND
             + 'ireland.add_instance(size="db.r6g.large")\ntry_to_sell(ireland.describe()["ReaderEndpoint"], "Aoife")\n',
-            "This `ireland` is a standalone cluster, not a secondary. Delete it with `ireland.delete()`, "
-            "and repeat steps 2 to 4. A secondary needs `GlobalClusterIdentifier`, and no user or password.",
+            "This `ireland` is a standalone cluster, not a secondary. A secondary needs "
+            "`GlobalClusterIdentifier`, and no user or password.",
             DELETE_IRELAND_CODE + _DETACH_OREGON + _DELETE_GLOBAL,
         ),
         "two-shops": Wrong(
@@ -77,7 +77,7 @@ _DELETE_GLOBAL = 'rds["ireland"].delete_global_cluster(GlobalClusterIdentifier="
             '    GlobalClusterIdentifier="tickets", Engine="aurora-postgresql")\n'
             + CREATE_IRELAND_CODE.replace(")\n", f",\n    {_STANDALONE_ARGUMENTS})\n"),
             "The first member of a global database becomes its primary. Here that's Ireland, which has no data. "
-            "Delete both with `ireland.delete()`, and start again with `SourceDBClusterIdentifier`.",
+            "Create the global database with `SourceDBClusterIdentifier`.",
             DELETE_IRELAND_CODE,  # also deletes the global database, since Ireland is its only member
         ),
     },
@@ -102,8 +102,7 @@ def check_secondary_cluster(region: RegionView, _evidence: Evidence) -> Passed:
             "no-source",
             "The global database `tickets` has no members.",
             expected,
-            'Delete it with `rds["oregon"].delete_global_cluster(GlobalClusterIdentifier="tickets")`, and create it '
-            "again with `SourceDBClusterIdentifier`.",
+            "Create it with `SourceDBClusterIdentifier`.",
         )
     secondary = require_cluster(
         ireland_region,

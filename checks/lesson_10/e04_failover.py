@@ -8,7 +8,6 @@ from ..common import count_connections
 from .common import (
     CREATE_IRELAND_CODE,
     DELETE_IRELAND_CODE,
-    END_OUTAGE_COMMAND,
     cluster_region,
     global_members,
     is_region_up,
@@ -68,9 +67,9 @@ try_to_sell(GLOBAL, "Niamh")
             'rds["ireland"].remove_from_global_cluster(GlobalClusterIdentifier="tickets",\n'
             "    DbClusterIdentifier=IRELAND_ARN)\n"
             'rds["ireland"].get_waiter("db_cluster_available").wait(DBClusterIdentifier="ireland")\n',
-            "That's a manual failover [9.9]. `ireland` accepts writes now, but the global endpoint still points to "
-            f"Oregon, so both could sell the same seats. End the outage with {END_OUTAGE_COMMAND}, run "
-            "`ireland.delete()`, repeat steps 2 and 3 of 10.1, and rerun the cell with `sell_until_outage`.",
+            "That's a manual failover [9.9]. `ireland` accepts writes now, but the global endpoint still points "
+            "to Oregon, so both could sell the same seats. Fail over the global database instead, and run the "
+            "cell again.",
             _END_OUTAGE
             + DELETE_IRELAND_CODE
             + CREATE_IRELAND_CODE

@@ -7,7 +7,7 @@ from .common import format_seats, query_cluster, require_oregon_up, require_outa
 RESTORED_CLUSTER = "saturday"
 EXPECTED_LETTERS = "In `sorry`: each seat that was sold again, with its previous owner, and nothing else."
 
-_START_OVER_ADVICE = "`shop.reset_sales()` undoes this attempt."
+_START_OVER_ADVICE = "Correct your answer, and run it again."
 
 _RESTORE_SALES = "insert into sales select * from old_sales on conflict do nothing"
 _FROM_RESOLD_SEATS = "from old_sales old join sales using (seat) where old.fan <> sales.fan"

@@ -43,8 +43,7 @@ _CREATE_INDEX = 'run("create index async on seat (buyer)")\n'
         ),
         "other-seats": Wrong(
             f'run(CREATE_TABLE)\nrun("insert into seat select generate_series(0, 49)")\n{_CREATE_INDEX}',
-            'The seats have to be numbered 1 to 50. Remove them with `run("delete from seat")`, and then run '
-            "`INSERT_SEATS`.",
+            "The seats have to be numbered 1 to 50. Insert them with `INSERT_SEATS`.",
             _DROP_TABLE,
         ),
     },

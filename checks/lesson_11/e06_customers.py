@@ -8,10 +8,7 @@ CUSTOMER_COUNTS_QUERY = (
     "select count(*), count(*) filter (where name = 'customer ' || md5(id::text)), max(id) from customer"
 )
 
-_START_OVER = (
-    'Loading the same rows again fails with a duplicate key. To start over, `run("drop table customer")`, and run '
-    "the first cell of section 6 again."
-)
+_START_OVER = "Correct your answer, and run it again."
 """Loading only the missing rows would pass here, but not when the notebook is graded on an empty cluster."""
 _DELETE_CUSTOMERS = "".join(
     f'run("delete from customer where id <= {last}")\n' for last in range(2500, 10001, 2500)
@@ -57,8 +54,7 @@ _DELETE_CUSTOMERS = "".join(
         "other-people": Wrong(
             "for start in range(1, 10001, 2500):\n"
             "    run(f\"insert into customer select n, 'customer' from generate_series({start}, {start + 2499}) n\")\n",
-            "Some rows aren't from the list `customers`. Delete them, at most 3,000 at a time, and `load` the rows "
-            "from the list.",
+            "Some rows aren't from the list `customers`. `load` only the rows from the list.",
             _DELETE_CUSTOMERS,
         ),
     },

@@ -54,7 +54,7 @@ friday.add_instance()
             restore_cluster_code("library-friday", "UseLatestRestorableTime=True")
             + ADD_RESTORED_INSTANCE_CODE,
             "The restored cluster includes Pat's mistake: you restored to the latest time, or to one after the "
-            "`delete`. Delete it with `friday.delete()`, and restore to a moment before `deleted`.",
+            "`delete`. Restore to a moment before `deleted`.",
             delete_cluster_code("friday"),
         ),
         "too-early": Wrong(
@@ -62,7 +62,7 @@ friday.add_instance()
             + restore_cluster_code("library-friday", "RestoreToTime=earliest + timedelta(seconds=0.01)")
             + ADD_RESTORED_INSTANCE_CODE,
             "At that moment, the loans hadn't been recorded yet. They came only two seconds before the `delete`. "
-            "Delete the cluster with `friday.delete()`, and don't go back as far.",
+            "Don't go back as far.",
             delete_cluster_code("friday"),
         ),
         "no-instance": Wrong(

@@ -45,14 +45,14 @@ library.query("insert into loans select * from json_populate_recordset(null::loa
         ),
         "wrong-way": Wrong(
             _copy_loans_code("library", "friday"),
-            "The rows went into the restored cluster, but the application uses `library`. Run `delete from loans "
-            "where number > 60` on `friday`, and then copy in the other direction.",
+            "The rows went into the restored cluster, but the application uses `library`. Copy in the other "
+            "direction.",
             query_code("friday", "delete from loans where number > 60"),
         ),
         "made-up": Wrong(
             query_code("library", "insert into loans select n, 'unknown' from generate_series(1, 60) n"),
-            "The numbers are right, but these rows don't have their original times. Run `delete from loans where "
-            "number <= 60` on `library`, and copy all three columns from the restored cluster.",
+            "The numbers are right, but these rows don't have their original times. Copy all three columns from "
+            "the restored cluster.",
             query_code("library", "delete from loans where number <= 60"),
         ),
         "constant": Wrong(

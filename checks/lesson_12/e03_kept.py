@@ -30,23 +30,21 @@ _RESTORE_FRIDAY = restore_cluster_code("library-friday", "RestoreToTime=moment")
     wrong={
         "still-there": Wrong(
             create_snapshot_code("friday-evidence", "library-friday"),
-            "The snapshot exists, but so does the cluster, with an instance that you pay for by the hour. Delete it. A "
-            "final snapshot would need a different name, and you already have one, so use `SkipFinalSnapshot=True`.",
+            "The snapshot exists, but so does the cluster, with an instance that you pay for by the hour. Delete "
+            "the cluster, and let that call take the snapshot.",
             _DELETE_SNAPSHOT,
         ),
         "nothing-left": Wrong(
             delete_cluster_code("friday"),
             (
-                "That snapshot doesn't exist. But `library` has its own backup, and as long as that goes back "
-                "to Friday, you can restore again: repeat 12.1, then delete the cluster with a final snapshot."
+                "That snapshot doesn't exist. Delete the cluster with a final snapshot, and run the cell again."
             ),
             _RESTORE_FRIDAY,
         ),
         "other-cluster": Wrong(
             create_snapshot_code("friday-evidence", "library") + delete_cluster_code("friday"),
-            "The auditors need Friday's data, but this snapshot shows `library` as it is now. Delete it with "
-            "`rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=...)`, repeat 12.1, and delete the cluster "
-            "with a final snapshot.",
+            "The auditors need Friday's data, but this snapshot shows `library` as it is now. Delete the restored "
+            "cluster with a final snapshot.",
             _DELETE_SNAPSHOT + _RESTORE_FRIDAY,
         ),
     },

@@ -46,8 +46,7 @@ _MEASURE_FRESH, _MEASURE_CHANGED = "fresh = volume_mb(clone)\n", "changed = volu
     wrong={
         "on-the-original": Wrong(
             _CREATE_CLONE + _MEASURE_FRESH + query_code("library", _UPPERCASE_SQL) + _MEASURE_CHANGED,
-            "The update ran on `library`, which is production. Undo it there with "
-            "`lower(text)`, and run it with `clone.query` instead.",
+            "The update ran on `library`, which is production. Run it with `clone.query` instead.",
             query_code("library", "update catalogue set text = lower(text) where number <= 2000")
             + delete_cluster_code("clone"),
         ),
@@ -57,8 +56,8 @@ _MEASURE_FRESH, _MEASURE_CHANGED = "fresh = volume_mb(clone)\n", "changed = volu
             + _MEASURE_FRESH
             + query_code("clone", _UPPERCASE_SQL)
             + _MEASURE_CHANGED,
-            "This is a full copy: it has its own copy of every page, and you pay for all of them. `RestoreType` makes "
-            "the difference. Delete the cluster, and create it again.",
+            "This is a full copy: it has its own copy of every page, and you pay for all of them. `RestoreType` "
+            "makes the difference.",
             delete_cluster_code("clone"),
         ),
         "too-much": Wrong(
@@ -67,20 +66,19 @@ _MEASURE_FRESH, _MEASURE_CHANGED = "fresh = volume_mb(clone)\n", "changed = volu
             + query_code("clone", "update catalogue set text = upper(text)")
             + query_code("clone", "update catalogue set text = lower(text) where number > 2000")
             + _MEASURE_CHANGED,
-            "The right rows are in uppercase, but the clone has grown far more than this update needs. "
-            "Delete it with `clone.delete()`, create another one, and update only the rows up to 2000, once.",
+            "The right rows are in uppercase, but the clone has grown far more than this update needs. Update "
+            "only the rows up to 2000, once.",
             delete_cluster_code("clone"),
         ),
         "constant": Wrong(
             _CREATE_CLONE + query_code("clone", _UPPERCASE_SQL) + "fresh, changed = 4, 9\n",
-            "Both numbers have to come from `volume_mb(clone)`. To measure the size before the update, delete the "
-            "clone with `clone.delete()`, and create another one.",
+            "Both numbers have to come from `volume_mb(clone)`. Measure once before the update, and once after "
+            "it.",
             delete_cluster_code("clone"),
         ),
         "not-measured-apart": Wrong(
             _CREATE_CLONE + query_code("clone", _UPPERCASE_SQL) + _MEASURE_FRESH + _MEASURE_CHANGED,
-            "The update has to come between the two measurements. Delete the clone with "
-            "`clone.delete()`, create another one, and measure it before you write.",
+            "The update has to come between the two measurements. Measure the clone before you write.",
             delete_cluster_code("clone"),
         ),
     },
@@ -132,7 +130,7 @@ def check_copy_on_write_clone(region: RegionView, evidence: Evidence) -> Passed:
             f"On `{CLONE_CLUSTER}`, {uppercase} rows are in uppercase, {uppercase_in_range} of them up to "
             f"number {LAST_CHANGED_NUMBER}.",
             f"All of them up to {LAST_CHANGED_NUMBER}, and no others.",
-            "Run the update from the task on the clone. To start over, delete the clone and create it again.",
+            "Run the update from the task on the clone.",
         )
     fresh, changed = read_number(evidence, "fresh"), read_number(evidence, "changed")
     if changed - fresh < table_mb / 40:

@@ -52,14 +52,14 @@ def _restore_snapshot_code(key_argument: str) -> str:
         ),
         "still-awss-key": Wrong(
             _restore_snapshot_code(""),
-            "A restore keeps the source's encryption, unless you name a key. Delete the cluster with "
-            "`moved.delete()`, and restore the same snapshot with `KmsKeyId=key`.",
+            "A restore keeps the source's encryption, unless you name a key. Restore the snapshot with "
+            "`KmsKeyId=key`.",
             delete_cluster_code("moved") + _DELETE_SNAPSHOT,
         ),
         "managed-key": Wrong(
             _restore_snapshot_code('KmsKeyId="alias/aws/rds", '),
-            "`alias/aws/rds` is a key in your account that AWS manages, so the library can't disable it. Delete the "
-            "cluster, and restore the same snapshot with `KmsKeyId=key`.",
+            "`alias/aws/rds` is a key in your account that AWS manages, so the library can't disable it. Restore "
+            "the snapshot with `KmsKeyId=key`.",
             delete_cluster_code("moved") + _DELETE_SNAPSHOT,
         ),
     },
@@ -112,6 +112,5 @@ def _require_learner_key(cluster: Document, evidence: Evidence) -> None:
             "other-key",
             seen,
             f"{expected} It holds {key}.",
-            "Each run of `kms.create_key` creates a different key. Delete the cluster, and restore it with the key "
-            "that `key` holds now.",
+            "Each run of `kms.create_key` creates a different key. Restore with the key that `key` holds now.",
         )

@@ -10,11 +10,7 @@ _DELETE_BRANCH = (
     'rds.delete_branch(BranchName="pr-7", DBClusterIdentifier="library")\n'
     'rds.get_waiter("branch_deleted").wait(DBClusterIdentifier="library")\n'
 )
-_RECREATE_ADVICE = (
-    "You can't change the lifetime of an existing branch. Delete it with "
-    '`rds.delete_branch(BranchName="pr-7", DBClusterIdentifier="library")`, wait until it\'s gone '
-    '(`rds.get_waiter("branch_deleted").wait(DBClusterIdentifier="library")`), and create it again'
-)
+_RECREATE_ADVICE = "You can't change the lifetime of an existing branch, so correct the call that creates it"
 
 
 def _create_branch_code(extra_arguments: str) -> str:
@@ -48,8 +44,7 @@ def _create_branch_code(extra_arguments: str) -> str:
         ),
         "a-clone": Wrong(
             restore_cluster_code("pr-7", 'RestoreType="copy-on-write", UseLatestRestorableTime=True'),
-            'That\'s a cluster, which never expires. Delete it with `lab.cluster("pr-7").delete()`, and call '
-            "`rds.create_branch`.",
+            "That's a cluster, which never expires. Call `rds.create_branch` instead.",
             delete_cluster_code('lab.cluster("pr-7")'),
         ),
     },

@@ -28,8 +28,8 @@ _DROP_TITLES = _branch_code("drop table if exists titles")
     wrong={
         "on-the-original": Wrong(
             query_code("library", f"{_CREATE_TITLES}; {_INSERT_TITLES}"),
-            "The migration ran in production, before the pull request was merged. Run `drop table titles` on "
-            "`library`, and run the migration with `lab.query(BRANCH, ...)`.",
+            "The migration ran in production, before the pull request was merged. Run it with `lab.query(BRANCH, "
+            "...)`.",
             query_code("library", "drop table titles"),
         ),
         "other-data": Wrong(
@@ -37,8 +37,8 @@ _DROP_TITLES = _branch_code("drop table if exists titles")
                 "create table saved as table loans; "
                 "delete from loans a using loans b where a.book = b.book and a.number > b.number"
             ),
-            "The branch no longer has production's loans, so a test there proves nothing. Delete the branch, create "
-            "it again, and change the migration instead of the data.",
+            "The branch no longer has production's loans, so a test there proves nothing. Change the migration "
+            "instead of the data.",
             _branch_code("truncate loans; insert into loans table saved; drop table saved"),
         ),
         "missing-titles": Wrong(
@@ -92,7 +92,7 @@ def check_migration_on_branch(region: RegionView, _evidence: Evidence) -> Passed
             "twice",
             f"`titles` has {title_rows} rows, but only {distinct_titles} different titles.",
             expected,
-            "Drop the table, and leave out the duplicates.",
+            "Leave out the duplicates.",
         )
     if distinct_titles < loan_titles:
         raise Mistake(

@@ -118,15 +118,15 @@ def check_cluster_matches_plan(region: RegionView, evidence: Evidence) -> Passed
                 "other-setting",
                 f"`{setting}` is {cluster.get(setting) or 'not set'}.",
                 f'`{setting}="{required}"`: the cells below connect with it.',
-                "That can't be changed later. Run `bikes.delete()`, and create the cluster again.",
+                "That can't be changed later. Correct your answer, and run it again.",
             )
     if "MasterUserSecret" in cluster:
         raise Mistake(
             "managed-password",
             "RDS manages the master password.",
             f"The password `{PASSWORD}`.",
-            "That's a good choice at work, but the next cells use this password. Run `bikes.delete()`, and create the "
-            "cluster with `MasterUserPassword`.",
+            "That's a good choice at work, but the next cells use this password. Create the cluster with "
+            "`MasterUserPassword`.",
         )
     if not region.has_master_password(CLUSTER, PASSWORD):
         raise Mistake(

@@ -42,8 +42,8 @@ _START_OVER = 'lab.cluster("bikes-before").delete()\nfleet.delete_by_mistake(rep
     wrong={
         "rewound": Wrong(
             _RESTORE + 'bikes.query("truncate report")\n' + _COPY_ALL,
-            "Reports from after the mistake are gone, as they would be with Backtrack. To start over, run "
-            '`lab.cluster("bikes-before").delete()`, and then the first cell of this part.',
+            "Reports from after the mistake are gone, as they would be with Backtrack. Copy only the deleted "
+            "reports.",
             _START_OVER,
         ),
         "still-missing": Wrong(
@@ -56,16 +56,16 @@ _START_OVER = 'lab.cluster("bikes-before").delete()\nfleet.delete_by_mistake(rep
             'bikes.query("""insert into report (number, bike)\n'
             "  select n, mod(n, 8) from ride, diary, generate_series(first, last_report) n\n"
             '  where first = (select max(first) from ride) on conflict do nothing""")\n',
-            "All the numbers are there, but the times are wrong. Delete these rows, and copy the original ones from "
-            "the restored cluster.",
+            "All the numbers are there, but the times are wrong. Copy the original rows from the restored "
+            "cluster.",
             _START_OVER,
         ),
         "without-sensors": Wrong(
             _RESTORE
             + 'for row in restored.query("select number, bike, at, taken_by from report where bike < 5"):\n'
             '    bikes.query("insert into report (number, bike, at, taken_by) values (%s, %s, %s, %s)", *row)\n',
-            "If an insert omits `sensors`, that column gets new random data. Delete these rows, and copy all five "
-            "columns from the restored cluster.",
+            "If an insert omits `sensors`, that column gets new random data. Copy all five columns from the "
+            "restored cluster.",
             _START_OVER,
         ),
     },

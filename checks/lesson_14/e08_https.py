@@ -37,10 +37,7 @@ _DISABLE_DATA_API = 'rds.disable_http_endpoint(ResourceArn=florist.describe()["D
 with psycopg.connect(host=WRITER, user="florist", password=read_secret()["password"]) as session:
     session.execute("{_INSERT}")
 """,
-            (
-                "That was an ordinary database connection. Delete the order, and send it again with "
-                "`execute_statement`."
-            ),
+            ("That was an ordinary database connection. Send the order with `execute_statement`."),
             _DELETE_ORDER + _DISABLE_DATA_API,
         ),
         "not-enabled": Wrong(

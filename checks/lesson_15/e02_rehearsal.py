@@ -45,9 +45,8 @@ rehearsal.wait_until_available()
     wrong={
         "jobs-lost": Wrong(
             'rehearsal.query("alter table nightly drop column call")\n',
-            "The nightly jobs no longer know which function to call. To start over, run `rehearsal.delete()`, and "
-            "then the cell that creates the clone. This time, change the column's type to `text`, which keeps "
-            "the names.",
+            "The nightly jobs no longer know which function to call. Change the column's type to `text`, which "
+            "keeps the names.",
             """
 rehearsal.query("alter table nightly add call regproc")
 rehearsal.query(

@@ -57,8 +57,8 @@ deployment = scanners.wait_for_deployment("AVAILABLE")
     wrong={
         "column-gone": Wrong(
             'depot.query("alter table parcels drop photo")\n',
-            "Your colleague's feature needs that column, and a deployment can't be repaired by dropping it. Add it to "
-            "`depot`, and then recreate the deployment.",
+            "Your colleague's feature needs that column, and a deployment can't be repaired by dropping it. Keep "
+            "it, and recreate the deployment.",
             'depot.query("alter table parcels add photo text")\n',
         ),
         "repaired-by-hand": Wrong(
@@ -119,20 +119,22 @@ def check_blue_green_deployment(region: RegionView, _evidence: Evidence) -> Pass
             "same-version",
             f"The green cluster has version {green_cluster['EngineVersion']}.",
             "The next major version.",
-            "Delete this deployment, and create it again with `TargetEngineVersion=MAJOR`.",
+            "Create the deployment with `TargetEngineVersion=MAJOR`.",
+        )
+    if abandoned := _abandoned_green_clusters(region, green_name):
+        raise Mistake(
+            "green-left",
+            f"The old green cluster, `{abandoned[0]}`, is still running.",
+            "Only the new deployment's green cluster.",
+            "It would cost money on AWS. Only `DeleteTarget=True` deletes a green cluster with its deployment.",
         )
     return Passed(
         f"`{green_name}` has version {green_cluster['EngineVersion']} and the new column, and is in sync."
-        + "".join(
-            f" But the old green cluster is still running, and would cost money on AWS: only `DeleteTarget=True` "
-            f'deletes it with its deployment. Run `lab.cluster("{name}").delete()`.'
-            for name in _abandoned_green_clusters(region, green_name)
-        )
     )
 
 
 def _abandoned_green_clusters(region: RegionView, current: str) -> list[str]:
-    """Return the green clusters of deleted deployments. They cost no point."""
+    """Return the green clusters of deleted deployments."""
     names = {cluster["id"] for cluster in region.status()["clusters"]} - {current}
     return [
         name

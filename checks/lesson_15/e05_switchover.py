@@ -76,10 +76,8 @@ def check_blue_green_switchover(region: RegionView, _evidence: Evidence) -> Pass
             "too-late" if switched else "not-analyzed" if CLUSTER in missing else "one-database",
             f"`{green_name}` has no statistics for these tables: {seen}.",
             "Statistics for every table.",
-            f"The green cluster took over with statistics missing. It's called `{CLUSTER}` now, and its queries "
-            "may be slow until you run `analyze` in each database, with the host "
-            f'`{CLUSTER}.describe()["Endpoint"]`. Do that in a new cell. For grading, also correct your answer '
-            "so that it analyzes `green` before the switchover, but don't run it again.",
+            "The green cluster took over with statistics missing. Its queries may be slow until somebody runs "
+            "`analyze` in each database. Analyze `green` before the switchover, and run the cell again.",
         )
     if not switched:
         raise (Pending if deployment["Status"] == "SWITCHOVER_IN_PROGRESS" else Mistake)(

@@ -82,8 +82,8 @@ def check_weekend_upgrade(region: RegionView, _evidence: Evidence) -> Passed:
             "right-now",
             f"`{TACOMA}` is being upgraded, or has already been upgraded.",
             "An upgrade scheduled for the weekend.",
-            "An upgrade starts at once with `ApplyImmediately=True`, or if the window is open. To try again, run "
-            '`lab.cluster("tacoma").delete()`, and then the cell that creates it.',
+            "An upgrade starts at once with `ApplyImmediately=True`, or if the window is open. Correct your "
+            "answer, and run it again.",
         )
     if not pending:
         raise Mistake(

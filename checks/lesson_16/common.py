@@ -30,7 +30,7 @@ RECONNECT_TIMEOUT_SECONDS = 5.0
 """How long to wait for disconnected tills to reconnect."""
 ERROR_REPORT_SECONDS = 0.5
 """The time that a disconnected program needs to reconnect and record its error."""
-RETRY_ADVICE = "To start over, run the cell that starts the incident, and then your answer."
+RETRY_ADVICE = "Run your answer again: that restarts the incident."
 PROGRAMS = (*PROGRAM_USERS, MIGRATION_PROGRAM)
 EXPECTED_CAUSE = "Two strings: the wait event with the most load, and the program that causes it."
 
@@ -172,14 +172,15 @@ def require_instances_unchanged(region: RegionView, incident: ActiveIncident) ->
             "another-instance",
             f"There's a new instance: {format_names(added)}.",
             "Only the original instances.",
-            "A reader can't take writes, and no load moves to it automatically. Delete it, because it costs money.",
+            "A reader can't take writes, and no load moves to it automatically. Leave it out, because it costs "
+            "money.",
         )
     if classes.items() - incident.instance_classes.items():
         raise Mistake(
             "bigger",
             f"The instances are {format_names(f'{name} ({size})' for name, size in classes.items())}.",
             f"Their original class: {format_names(incident.instance_classes.values())}.",
-            "Hardware isn't the problem here. Change the class back. " + RETRY_ADVICE,
+            "Hardware isn't the problem here. Leave the class as it is. " + RETRY_ADVICE,
         )
     ((server_start_epoch,),) = query_writer(
         region, "select extract(epoch from pg_postmaster_start_time())::float8"

@@ -83,8 +83,7 @@ def check_missing_index_fixed(region: RegionView, evidence: Evidence) -> Passed:
             "useless-index",
             f"{seen} There's an index, {name}, but it {'is not used' if valid else 'is not valid'}.",
             expected,
-            "An index with a `where` clause, or of a special type, may not fit this query. Drop it, and build "
-            "an ordinary one."
+            "An index with a `where` clause, or of a special type, may not fit this query. Build an ordinary one."
             if valid
             else "A build that fails or is interrupted leaves an unfinished index behind. "
             "Drop it, and build it again.",

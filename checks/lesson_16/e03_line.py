@@ -94,7 +94,7 @@ pizzeria.deploy(till=sell)
         ),
         "another-instance": Wrong(
             'cause_3 = "transactionid", "till"\npizza.add_instance("pizza-2")\n',
-            "A reader rejects every `insert`, so it can't help the tills. Delete the new instance, and change `sell`.",
+            "A reader rejects every `insert`, so it can't help the tills. Change `sell` instead.",
             'pizza.delete_instances("pizza-2")\n',
         ),
     },

@@ -77,8 +77,8 @@ pizzeria.deploy(scooters=save)
         "unlogged": Wrong(
             'pizza.query("alter table positions set unlogged")\n'
             + _deploy_save_code(_FOR_EACH_POSITION, _INSERT),
-            "An unlogged table is fast, but it is empty after a crash or a failover. Undo that with "
-            "`alter table positions set logged`, and put the loop in one transaction.",
+            "An unlogged table is fast, but it is empty after a crash or a failover. Put the loop in one "
+            "transaction instead.",
             'pizza.query("alter table positions set logged")\n',
         ),
     },

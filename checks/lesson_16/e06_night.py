@@ -38,8 +38,7 @@ def _reset_timeout_code(target: str) -> str:
         ),
         "harmed": Wrong(
             _set_timeout_code("database pizza"),
-            "The timeout must not apply to other users. To remove it from the database, use `alter database pizza "
-            "reset all`. To remove it from a user, use `alter role NAME reset all`. Then run your answer again.",
+            "The timeout must not apply to other users. Set it for that one user, and run the cell again.",
             _reset_timeout_code("database pizza"),
         ),
         "no-night": Wrong(

@@ -41,8 +41,7 @@ auction.run_report_during_ddl(VISITORS)
     wrong={
         "waited": Wrong(
             _create_endpoint_code('ExcludedMembers=["hammer-2"]'),
-            "The report runs on that instance. Create an endpoint that excludes `hammer-3`. Give it "
-            "another name, or delete this one first with `rds.delete_db_cluster_endpoint(...)`.",
+            "The report runs on that instance. Create an endpoint that excludes `hammer-3`.",
             _DELETE_ENDPOINT,
         ),
         "reader-endpoint": Wrong(
@@ -103,7 +102,7 @@ def check_custom_endpoint(region: RegionView, _evidence: Evidence) -> Passed:
             "the-writer-too",
             f"The writer served {report.on_writer} of {report.visitors} visitors.",
             "Only readers serve visitors.",
-            'Delete this endpoint, and create one with `EndpointType="READER"` that excludes only `hammer-3`.',
+            'Create the endpoint with `EndpointType="READER"` that excludes only `hammer-3`.',
         )
     return Passed(
         f"{report.answered} visitors were routed away from `{REPORT_READER}`, and nobody had to wait."

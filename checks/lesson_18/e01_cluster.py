@@ -5,7 +5,7 @@ from ..common import require_cluster
 from .common import CLUSTER, WAIT_COMMANDS, bash_cell, require_cluster_and_writer
 
 DAY_SECONDS = 24 * 3600
-RETRY_ADVICE = "Run `school.delete()` in a new cell. Then correct your answer cell, and run it again."
+RETRY_ADVICE = "Correct your answer, and run it again."
 """Advice that tells the learner to fix the answer cell itself, because a grader may run only that cell."""
 
 

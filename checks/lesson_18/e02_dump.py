@@ -55,8 +55,8 @@ _LOAD_ALL = _load_dump("SQL_LOG_BIN", "GTID_PURGED", "DEFINER=")
         ),
         "old-view": Wrong(
             bash_cell(_LOAD_ALL, "sleep 1", _LOAD_TABLES),  # MySQL records creation times in whole seconds
-            "The view is left over from an earlier attempt. Run `drop view averages`, and make sure that your import "
-            "creates it. The lines in `/*!…*/` only look like comments.",
+            "The view is older than the tables, so the last import left it out. The lines in `/*!…*/` only look "
+            "like comments.",
             bash_cell(_DROP_TABLES),
         ),
         "no-definer": Wrong(

@@ -52,8 +52,7 @@ def _answer(zone: str = "us-west-2b", host: str = "READER", columns: str = _COLU
         ),
         "same-az": Wrong(
             _answer("us-west-2a"),
-            "If that AZ fails, no instance is left to take over [4.16]. Delete the reader by running "
-            '`school.delete_instances("school-b")` in a new cell, and add it in another AZ.',
+            "If that AZ fails, no instance is left to take over [4.16]. Add the reader in another AZ.",
             _REMOVE_READER,
         ),
         "other-variable": Wrong(

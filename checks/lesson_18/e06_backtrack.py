@@ -51,8 +51,8 @@ def _backtrack_code(target_time: str) -> str:
             _backtrack_code(
                 f'"$({MYSQL_COMMAND} -N -e "select min(at) - interval 100000 microsecond from diary")Z"'
             ),
-            "Everything after that moment is undone, including the changes that you wanted. Nothing is lost yet: "
-            "backtrack again, to a moment between grade 9 and the `delete`.",
+            "Everything after that moment is undone, including the changes that you wanted. Backtrack to a moment "
+            "between grade 9 and the `delete`.",
         ),
     },
     prediction=Prediction(

@@ -27,14 +27,14 @@ _DELETE_SUBNET_GROUP = 'rds.delete_db_subnet_group(DBSubnetGroupName="shop-auror
         ),
         "no-security-group": Wrong(
             _CREATE_SUBNET_GROUP,
-            "The DB subnet group is done, so put `#` in front of that call for now. Call `ec2.create_security_group` "
-            "with `VpcId=vpc_id`. Remove the `#` afterward, because a grader needs both calls.",
+            "The DB subnet group is done. Add `ec2.create_security_group` with `VpcId=vpc_id`, and run the cell "
+            "again.",
             _DELETE_SUBNET_GROUP,
         ),
         "other-vpc": Wrong(
             f'{_CREATE_SUBNET_GROUP}group = ec2.create_security_group(GroupName="shop-aurora", Description="Aurora")\n',
-            "A cluster can only use a security group from its own VPC [3.31]. "
-            "Put `#` in front of the first call, and run the second one with `VpcId=vpc_id`. Then remove the `#`.",
+            "A cluster can only use a security group from its own VPC [3.31]. Add `VpcId=vpc_id`, and run the "
+            "cell again.",
             f'{_DELETE_SUBNET_GROUP}ec2.delete_security_group(GroupId=group["GroupId"])\n',
         ),
     },
@@ -51,8 +51,7 @@ def check_network(region: RegionView, _evidence: Evidence) -> Passed:
             "other-subnets",
             f"The DB subnet group's subnets are in {subnet_group['VpcId']}.",
             expected,
-            f'Delete it with `rds.delete_db_subnet_group(DBSubnetGroupName="{NEW_GROUPS}")`, and create it with '
-            "`SubnetIds=subnet_ids`.",
+            "Create it with `SubnetIds=subnet_ids`.",
         )
     group = find_security_group(region)
     if group is None:

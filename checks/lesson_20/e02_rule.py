@@ -8,10 +8,6 @@ from ..common import require_available_writer, require_cluster
 from .common import find_security_group, is_blocked
 
 EVERYWHERE = "0.0.0.0/0"
-_REVOKE_ADVICE = (
-    "To remove the rule, run your cell with `revoke` in place of `authorize`. Then change it back"
-)
-"""A second call must not stay in the answer: for a grader, there is no rule to revoke."""
 
 
 def _rule(explanation: str, port: str = "port", source: str = VPC_RANGE, from_port: str = "") -> Wrong:
@@ -42,16 +38,15 @@ def _rule(explanation: str, port: str = "port", source: str = VPC_RANGE, from_po
             source="192.168.0.0/16",
         ),
         "open-to-all": _rule(
-            f"That allows every address that can reach the cluster. {_REVOKE_ADVICE}, and allow only the VPC's CIDR "
-            "block.",
+            "That allows every address that can reach the cluster. Allow only the VPC's CIDR block.",
             source=EVERYWHERE,
         ),
         "too-many-ports": _rule(
-            f"The shop needs only one port. {_REVOKE_ADVICE}, and set both `FromPort` and `ToPort` to `port`.",
+            "The shop needs only one port. Set both `FromPort` and `ToPort` to `port`.",
             from_port="0",
         ),
         "too-many-addresses": _rule(
-            f"That also allows addresses outside the VPC. {_REVOKE_ADVICE}, and allow only the VPC's CIDR block.",
+            "That also allows addresses outside the VPC. Allow only the VPC's CIDR block.",
             source="10.0.0.0/8",
         ),
     },

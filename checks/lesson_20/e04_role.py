@@ -10,7 +10,9 @@ _PRIVILEGES_QUERY = """select privilege || ' on ' || name
   from unnest(array['products', 'orders']) as name,
        unnest(array['select', 'insert', 'update', 'delete', 'truncate', 'references', 'trigger']) as privilege
   where has_table_privilege('shop_app', name, privilege)"""
-_MEMBERSHIPS_QUERY = "select roleid::regrole::text from pg_auth_members where member = 'shop_app'::regrole"
+_BUILT_IN_ROLES_QUERY = """select rolname from pg_roles
+  where rolname ~ '^(pg|rds)_' and pg_has_role('shop_app', oid, 'member')"""
+"""A group role of the learner's own is fine. Its privileges are judged as those of `shop_app`."""
 
 
 def _grant(grants: str, explanation: str) -> Wrong:
@@ -47,8 +49,8 @@ for host in (trial_host, old_host):
         ),
         "member": _grant(
             "grant pg_read_all_data, pg_write_all_data to shop_app",
-            "A member inherits all of that role's privileges, including on future tables. Remove it on both "
-            "hosts, with `revoke ROLE from shop_app`, and grant privileges on the two tables instead.",
+            "A member inherits all of that role's privileges, including on future tables. Grant privileges on the "
+            "two tables instead.",
         ),
     },
 )
@@ -64,7 +66,7 @@ def check_role(region: RegionView, _evidence: Evidence) -> Passed:
                 "The role on both databases.",
                 "The answer cell creates it. If the cell stopped with an error, correct `grants`, and run it again.",
             )
-        if roles := [name for (name,) in region.sql(instance, _MEMBERSHIPS_QUERY)]:
+        if roles := [name for (name,) in region.sql(instance, _BUILT_IN_ROLES_QUERY)]:
             raise Mistake(
                 "member", f"On `{instance}`, `shop_app` is a member of {format_names(roles)}.", expected
             )

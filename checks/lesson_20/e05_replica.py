@@ -24,20 +24,20 @@ _NETWORK = 'DBSubnetGroupName="shop-aurora", VpcSecurityGroupIds=[group_id]'
     wrong={
         "not-a-replica": Wrong(
             _CREATE.format(f'MasterUsername="postgres", MasterUserPassword="moving-day-20", {_NETWORK}'),
-            "A cluster can't become a replica later. Run `new.delete()` in a temporary cell, and create it with "
-            "`ReplicationSourceIdentifier` instead of a user and a password.",
+            "A cluster can't become a replica later. Create it with `ReplicationSourceIdentifier` instead of a "
+            "user and a password.",
             "new.delete()",
         ),
         "other-network": Wrong(
             _CREATE.format(_SOURCE),
-            "A replica doesn't inherit the network of its source. Run `new.delete()` in a temporary cell, and create "
-            "it with your DB subnet group and your security group.",
+            "A replica doesn't inherit the network of its source. Pass your DB subnet group and your security "
+            "group, and run the cell again.",
             "new.delete()",
         ),
         "no-instance": Wrong(
             _CREATE.format(f"{_SOURCE}, {_NETWORK}"),
             "The cluster has the data, but only an instance can answer queries. Add `new.add_instance()`, and run "
-            "the cell with `#` in front of the lines that create the cluster. Then remove the `#`.",
+            "the cell again.",
             "new.delete()",
         ),
     },

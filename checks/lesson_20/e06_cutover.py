@@ -20,7 +20,7 @@ rds.promote_read_replica_db_cluster(DBClusterIdentifier="shop-new")
 rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="shop-new")
 """
 _START_OVER = "shop.restore_replica()"
-_START_OVER_ADVICE = f"To try again, run `{_START_OVER}` in a new cell, and then remove that cell."
+_START_OVER_ADVICE = "Correct the steps, and run the cell again."
 _LAST_ORDER_QUERY = (
     f"select extract(epoch from max(ordered_at))::float8 from orders where id < {FIRST_PHONE_ORDER}"
 )
@@ -49,8 +49,7 @@ _LAST_ORDER_QUERY = (
         ),
         "not-switched": Wrong(
             f"{_PAUSE}{_PROMOTE}",
-            "A promotion doesn't redirect clients. Run `shop.resume(new_host)` in a new cell below your answer, and "
-            "check again.",
+            "A promotion doesn't redirect clients. End with `shop.resume(new_host)`, and run the cell again.",
             _START_OVER,
         ),
         "orders-lost": Wrong(
@@ -90,7 +89,7 @@ def check_cutover(region: RegionView, _evidence: Evidence) -> Passed:
     if _skipped_wait(region, old_host, cluster, promoted_at):
         raise Mistake(
             "skipped-wait",
-            f"Between the last order on `{OLD_INSTANCE}` and the promotion, no client connected to either database.",
+            f"Between the last order on `{OLD_INSTANCE}` and the promotion, nothing queried the databases.",
             "A comparison of their LSNs before the promotion.",
         )
     if new_orders == old_orders:
@@ -108,7 +107,8 @@ def check_cutover(region: RegionView, _evidence: Evidence) -> Passed:
 def _skipped_wait(region: RegionView, old_host: str, cluster: Document, promoted_at: datetime) -> bool:
     """Return whether the connection log proves that nobody queried the databases between the pause and the promotion.
 
-    Any connection counts, because there are several valid ways to compare the two.
+    Any connection counts, because there are several valid ways to compare the two. So does any request to CloudWatch,
+    which has the replica's lag.
     """
     ((last_order_epoch,),) = query_instance(region, OLD_INSTANCE, DATABASE, _LAST_ORDER_QUERY)
     if last_order_epoch is None:
@@ -121,4 +121,6 @@ def _skipped_wait(region: RegionView, old_host: str, cluster: Document, promoted
     times = [connection.at for host in hosts for connection in region.connections(host)]
     # A restart of the region empties the log.
     is_logged = any(at < paused_at for at in times)
-    return is_logged and not any(paused_at <= at <= promoted_at for at in times)
+    if not is_logged or any(paused_at <= at <= promoted_at for at in times):
+        return False
+    return not any(paused_at <= at <= promoted_at for at in region.cloudwatch_requests())

@@ -29,14 +29,14 @@ aws rds wait db-cluster-deleted --db-cluster-identifier toyshop
         "not-terraform": Wrong(
             "%%bash\naws rds create-db-cluster --db-cluster-identifier toyshop --engine aurora-postgresql "
             "--master-username owner --master-user-password wooden-trains-21\n",
-            "Terraform only manages what is in its state, and a cluster from the CLI or the console isn't. Delete "
-            'it with `lab.cluster("toyshop").delete()`, and apply the plan.',
+            "Terraform only manages what is in its state, and a cluster from the CLI or the console isn't. Apply "
+            "the plan instead.",
             _DELETE_CLUSTER,
         ),
         "no-instance": Wrong(
             "%%bash\ncd toyshop\nterraform apply -auto-approve -target=aws_rds_cluster.toyshop\n",
-            "The cluster and its instance are two resources, and only the first was created. Delete the empty "
-            'cluster with `lab.cluster("toyshop").delete()`, plan again, and apply the whole plan.',
+            "The cluster and its instance are two resources, and only the first was created. Apply the whole "
+            "plan.",
             f"{_DELETE_CLUSTER}cd toyshop\nterraform plan -out=tfplan\n",
         ),
     },

@@ -1,6 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
+from ..common import format_names
 from .common import (
     CLUSTER_TYPE,
     LIFECYCLE,
@@ -12,6 +13,7 @@ from .common import (
 )
 
 _WANTED = {"backup_retention_period": 7, "copy_tags_to_snapshot": True, "deletion_protection": True}
+_FORCE_REPLACEMENT = {"master_username", "storage_encrypted"}
 
 
 @exercise(
@@ -59,6 +61,14 @@ def check_safe_changes(region: RegionView, evidence: Evidence) -> Passed:
             "incomplete",
             f"The plan is missing {len(missing)} of your colleague's {len(_WANTED)} safe changes.",
             "Every change that works in place.",
+        )
+    if hidden := set(plan.get("ignored", ())) & _FORCE_REPLACEMENT:
+        raise Mistake(
+            "hidden",
+            f"`ignore_changes` lists {format_names(hidden)}.",
+            "A file that describes the cluster as it is.",
+            "That hides the change from the plan, but the cluster doesn't get it. An auditor who reads the file would "
+            "be misled. Leave the change out.",
         )
     require_prevent_destroy(plan)
     return Passed(f"The plan has all {len(_WANTED)} safe changes, and destroys nothing. {shop}")

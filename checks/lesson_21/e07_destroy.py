@@ -91,7 +91,7 @@ def check_destroyed(region: RegionView, evidence: Evidence) -> Passed:
         "no-snapshot",
         f"`{CLUSTER}` is gone, but there is no snapshot of the shop's original cluster.",
         _EXPECTED,
-        'In production, the orders would be lost. To try again, run `lab.set_up("21.7")`.',
+        "In production, the orders would be lost. Correct your answer, and run it again.",
     )
 
 

@@ -54,9 +54,9 @@ def test_object_ids_and_swapped_names_are_lost_jobs(calls: tuple[str, str]) -> N
     assert f"`{calls[0]}` for the job `count`" in raised.value.seen
 
 
-@pytest.mark.parametrize("abandoned", [[], ["depot-green-old"]])
-def test_card_names_green_cluster_left_without_delete_target(abandoned: list[str]) -> None:
-    region = fake_region(["depot", "rehearsal", "depot-green-new", *abandoned], {"photo": [(1,)]})
-    seen = LESSON["15.4"].check(region, {}).seen
-    assert seen.count("DeleteTarget") == len(abandoned)
-    assert all(f'`lab.cluster("{name}").delete()`' in seen for name in abandoned)
+def test_green_cluster_left_without_delete_target_is_a_mistake() -> None:
+    clusters, rows = ["depot", "rehearsal", "depot-green-new"], {"photo": [(1,)]}
+    assert "in sync" in LESSON["15.4"].check(fake_region(clusters, rows), {}).seen
+    with pytest.raises(Mistake) as raised:
+        LESSON["15.4"].check(fake_region([*clusters, "depot-green-old"], rows), {})
+    assert (raised.value.name, "`depot-green-old`" in raised.value.seen) == ("green-left", True)

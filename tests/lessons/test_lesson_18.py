@@ -59,7 +59,7 @@ school.settle()
 school.add("school-2", "us-west-2c")
 school.settle()
 query = "show global variables where variable_name in ('aurora_server_id', 'innodb_read_only')"
-output = !mysql -h "$READER" -u teacher -t -e "{query}"
+output = !mysql -h "$$READER" -u teacher -t -e "{query}"
 """,
     "18.5": """
 import time

@@ -11,6 +11,9 @@ from aurora_lab.course.formats import notebooks
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.checking.verdicts import Verdict, run_check
+from aurora_lab.course.iac.terraform_plans import summarize_plan
+from support.course.recordings import load_case
+from support.course.replay import replay_edited
 from support.plugins.terraform_lessons import terraform_lessons
 
 PLACES = find_places()
@@ -178,3 +181,13 @@ def test_terraform_lessons_are_found_without_loading_their_checks() -> None:
     lessons = {number: load_lesson(PLACES.checks_path(number)) for number in PLACES.lesson_numbers()}
     assert terraform_lessons() == {number for number, lesson in lessons.items() if lesson.needs_terraform}
     assert "21" in terraform_lessons()
+
+
+@pytest.mark.parametrize(
+    ("ignored", "mistake"), [("storage_encrypted", "hidden"), ("master_username", "hidden"), ("tags", "")]
+)
+def test_replacing_change_hidden_in_ignore_changes_fails(ignored: str, mistake: str) -> None:
+    text = f'resource "aws_rds_cluster" "a" {{\n lifecycle {{\n ignore_changes = [port,\n {ignored}]\n}}\n}}'
+    plan = load_case("21.3", "solution").evidence["review_plan"]
+    plan["ignored"] = summarize_plan({}, text)["ignored"]
+    assert replay_edited("21.3", {}, review_plan=plan).name == mistake

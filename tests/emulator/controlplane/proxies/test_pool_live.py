@@ -161,7 +161,7 @@ def test_password_with_too_few_scram_iterations_gives_explanatory_error(
     (cluster, host) = proxied
     writer = region.describe_cluster(cluster)["Endpoint"]
     region.query(writer, f"set scram_iterations = 1; alter role {MASTER_USERNAME} password '{PASSWORD}'")
-    with pytest.raises(psycopg.OperationalError, match=r"(?s)refused: .*4096.*scram_iterations"):
+    with pytest.raises(psycopg.OperationalError, match=r"(?s)login failed .*4096.*scram_iterations"):
         region.query(host, "select 1")
     region.query(writer, f"alter role {MASTER_USERNAME} password '{PASSWORD}'")
     assert region.query(host, "select 1") == [(1,)]
