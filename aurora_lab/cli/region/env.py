@@ -6,6 +6,7 @@ Values are quoted in each shell's syntax, so that none can run as a command.
 from __future__ import annotations
 
 import os
+import re
 import shlex
 import sys
 from collections.abc import Iterable
@@ -105,7 +106,7 @@ def _format_export(name: str, value: str, shell: str) -> str:
             return "set -gx PATH " + " ".join(_quote_for_fish(folder) for folder in value.split(os.pathsep))
         return f"set -gx {name} {_quote_for_fish(value)}"
     if shell == "powershell":
-        quoted = value.replace("'", "''")
+        quoted = re.sub("['\u2018-\u201b]", r"\g<0>\g<0>", value)  # typographic quotes end a string, too
         return f"$env:{name} = '{quoted}'"
     return f"export {name}={shlex.quote(value)}"
 

@@ -18,6 +18,7 @@ pytestmark = marks.isolated_cli
 
 SPECIAL_VALUES = {
     "A_QUOTES": """it's "so" `quoted` $HOME $(id) \\ \\' !x""",
+    "A_APOSTROPHE": "Zoë\u2019s \u2018files\u2019",
     "A_NEWLINE": "one\ntwo",
     "A_SPACES": "  two  spaces ; and & more | * ? ~ # %PATH% ",
     "A_EMPTY": "",
@@ -35,9 +36,13 @@ def environment_after(shell: str, lines: str, environ: dict[str, str]) -> dict[s
         "bash": [program, "--norc", "-c", 'eval "$1"; env -0', "-"],
         "zsh": [program, "-f", "-c", 'eval "$1"; env -0', "-"],
         "fish": [program, "-N", "-c", 'echo "$argv[1]" | source; env -0'],
-        "powershell": [program, "-NoProfile", "-Command", "$args[0] | Invoke-Expression; env -0"],
+        "powershell": [program, "-NoProfile", "-Command", "$env:SCRIPT | Invoke-Expression; env -0"],
     }[shell]
-    result = subprocess.run([*call, lines], env=environ, capture_output=True, check=True, timeout=60)
+    if shell == "powershell":  # It would append an argument to the command.
+        environ = {**environ, "SCRIPT": lines}
+    else:
+        call.append(lines)
+    result = subprocess.run(call, env=environ, capture_output=True, check=True, timeout=60)
     pairs = (item.partition("=") for item in result.stdout.decode().split("\0") if item)
     return {name: value for name, _, value in pairs}
 

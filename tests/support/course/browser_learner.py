@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import re
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
 from playwright.sync_api import Locator, Page, expect
 
+from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.lesson_source import SourceCell, read_source
 from aurora_lab.course.places import find_places
 from support.course.browser import open_browser_page, require_chromium, run_cell, serve_lesson
@@ -24,9 +26,10 @@ class BrowserLearner:
         self._cells = [
             cell for cell in read_source(places.source_path(lesson)).cells if cell.role != "instructor"
         ]
+        self._ids = [cell.id for cell in notebooks.read(places.notebook_path(lesson)).cells]
         self._runs = 0
         page.set_viewport_size(TALL_WINDOW)
-        expect(page.locator(".jp-Notebook .jp-Cell")).to_have_count(len(self._cells))
+        expect(page.locator(".jp-Notebook .jp-Cell")).to_have_count(len(self._ids))
 
     def core_cells(self) -> list[SourceCell]:
         """Return the cells outside the sections "If you have time"."""
@@ -39,7 +42,7 @@ class BrowserLearner:
         return core
 
     def locate(self, cell: SourceCell) -> Locator:
-        return self.page.locator(".jp-Notebook .jp-Cell").nth(self._cells.index(cell))
+        return self.page.locator(".jp-Notebook .jp-Cell").nth(self._ids.index(cell.id))
 
     def run(self, cell: SourceCell, source: str | None = None) -> str:
         """Run a cell, and return its output."""
@@ -47,11 +50,13 @@ class BrowserLearner:
         return self.wait_for_run(cell)
 
     def wait_for_run(self, cell: SourceCell) -> str:
-        self._runs += 1
+        self._runs, started_at = self._runs + 1, time.monotonic()
         expect(self.locate(cell).locator(".jp-InputPrompt")).to_have_text(
             f"[{self._runs}]:", timeout=CELL_TIMEOUT_MS
         )
-        return "\n".join(self.locate(cell).locator(".jp-OutputArea-output").all_inner_texts())
+        output = "\n".join(self.locate(cell).locator(".jp-OutputArea-output").all_inner_texts())
+        print(f"--- {cell.id}, {time.monotonic() - started_at:.1f} s\n{output}")
+        return output
 
     def predict(self, cell: SourceCell) -> None:
         """Click the first option."""

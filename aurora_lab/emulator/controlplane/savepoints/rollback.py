@@ -7,10 +7,11 @@ start the servers, as after a restart of the region. If the region dies in betwe
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
-from datetime import datetime
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from aurora_lab.common.timeouts import wait_until
+from aurora_lab.emulator.controlplane.autoscaling.documents import POLICY
 from aurora_lab.emulator.controlplane.controllers.registry import ControllerRegistry
 from aurora_lab.emulator.controlplane.dsql.controller import DsqlComponent
 from aurora_lab.emulator.controlplane.dsql.documents import DSQL_CLUSTER, owns_server
@@ -40,8 +41,9 @@ from aurora_lab.emulator.dataplane.types import ClusterError
 
 START_TIMEOUT_SECONDS = 60.0
 POLL_SECONDS = 0.05
+RECONNECT_SECONDS = 3.0
 MAX_SCALE_WHILE_STARTING = 10.0
-"""On a faster clock, auto scaling or auto-pause would react to the seconds without clients."""
+"""On a faster clock, auto-pause would react to the seconds without clients."""
 
 MountFinder = Callable[[RegionState], MotoMount]
 
@@ -90,6 +92,7 @@ def roll_back(
         lambda: all(_is_ready(region, savepoint) for region in running), START_TIMEOUT_SECONDS, POLL_SECONDS
     )
     for region in regions:
+        _ignore_metrics_for(region, saved[region.name], RECONNECT_SECONDS)
         if identifiers := _identifiers(current[region.name], saved[region.name]):
             _discard_history(region, savepoint.at, identifiers)
             find_mount(region).discard_metrics(datetime.fromisoformat(savepoint.at), identifiers)
@@ -192,6 +195,14 @@ def _put_documents(region: RegionState, saved: Documents) -> None:
         for kind in sorted(saved.keys() - MOTO_KINDS.keys(), key=lambda kind: (kind != LEDGER, kind)):
             for key, document in saved[kind].items():
                 region.store.put(Kind[Document](kind), key, document)
+        _ignore_metrics_for(region, saved, START_TIMEOUT_SECONDS)
+
+
+def _ignore_metrics_for(region: RegionState, saved: Documents, seconds: float) -> None:
+    """Keep the scaling policies from taking the time without clients for a lack of load."""
+    seen = (datetime.now(UTC) + timedelta(seconds=seconds)).isoformat()
+    for key in saved.get(POLICY, {}):
+        region.update_document(POLICY, key, lambda policy: policy["_lab"].update({"seen": seen}))
 
 
 def _start_servers(region: RegionState, saved: Documents) -> None:
