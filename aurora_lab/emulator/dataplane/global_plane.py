@@ -128,10 +128,15 @@ class GlobalPlane(PostgreSqlPlane):
         with self._lock:
             if not self.has_storage_data(spec.name) or power_cut.has_rebooted(self.servers):
                 return False
+            self.servers.primary_slots.pop(spec.name, None)
             if self.servers.find(spec.name) is None:
                 self.servers.start(spec, reader=True)
             self.servers.wait_until_ready(spec.name)
             return True
+
+    def has_primary(self, storage_server: str) -> bool:
+        """Return whether this plane has pointed the storage server at a primary since its start."""
+        return storage_server.lower() in self.servers.primary_slots
 
     def wal_receiver_status(self, storage_server: str) -> tuple[int, bool]:
         """Return the storage server's received LSN, and whether it is streaming. Raise NotReachableError."""

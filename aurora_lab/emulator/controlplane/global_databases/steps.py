@@ -149,7 +149,8 @@ def _replicate_from_primary(
     """Make the storage server replicate from the primary. Return False if it already does, or can't yet."""
     region, plane, spec = controller.region, get_global_plane(controller), storage_server_spec(cluster)
     running = plane.is_running(spec.resource_id)
-    if running and spec.resource_id in controller.started_servers:
+    is_up = running and spec.resource_id in controller.started_servers
+    if is_up and plane.has_primary(spec.resource_id):
         if not plane.needs_storage_rebuild(spec.resource_id):
             if global_database["_lab"]["change"] is None and cluster["Status"] in ("promoting", "modifying"):
                 # The requested change was abandoned, or the API completed it without the controller.
@@ -158,23 +159,32 @@ def _replicate_from_primary(
         controller.emit_event("The cluster's storage is too far behind the primary, and is being rebuilt.")
         plane.remove_storage_server(spec.resource_id)
     primary_region, primary = member_clusters(region, global_database)[0]
-    if primary["DbClusterResourceId"] != global_database["_lab"]["primary"] or is_region_down(primary_region):
+    if primary["DbClusterResourceId"] != global_database["_lab"]["primary"]:
         return False
+    if is_region_down(primary_region):
+        if is_up or not plane.start_without_primary(spec):
+            return False
+        _use_storage_server(controller, cluster)
+        return True
     link = get_replication_links(region).ensure_link(region, cluster)
     source = get_global_plane(get_cluster_controller(primary_region, primary))
     if source.writer_address() is None:
         return False
     plane.replicate_from_primary(spec, source.as_replication_source(link))
-    controller.watch_server(spec.resource_id)
-    # Make the controller repoint the instances from the previous storage server to this one.
-    for instance in controller.instances(cluster):
-        controller.started_servers.discard(instance["DbiResourceId"])
+    _use_storage_server(controller, cluster)
     created = cluster["Status"] == "creating"
     controller.update_cluster(complete_transition)
     if created:
         emit_rds_event(region, "RDS-EVENT-0170", cluster["DBClusterIdentifier"])
     _finish_primary_change(controller, cluster, global_database)
     return True
+
+
+def _use_storage_server(controller: ClusterController, cluster: Cluster) -> None:
+    controller.watch_server(storage_server_spec(cluster).resource_id)
+    # Make the controller repoint the instances from the previous storage server to this one.
+    for instance in controller.instances(cluster):
+        controller.started_servers.discard(instance["DbiResourceId"])
 
 
 def _promote_secondary(controller: ClusterController, cluster: Cluster) -> None:

@@ -211,3 +211,23 @@ def test_removed_secondary_becomes_standalone_writable_cluster(lab: LocalRegion)
     with pytest.raises(other_rds.exceptions.GlobalClusterNotFoundFault):
         database.describe_global_cluster()
     lab.query(database.writer, "INSERT INTO paid VALUES (2)")
+
+
+@pytest.mark.slow
+def test_secondary_serves_reads_after_restart_during_outage_and_then_follows_again() -> None:
+    with start_local_region() as lab:
+        database = GlobalDatabase(lab)
+        database.add_secondary()
+        lab.query(database.writer, "INSERT INTO paid VALUES (1)")
+        database.wait_for_rows(OTHER_REGION, {1})
+        database.inject_fault("region", HOME_REGION, "kill")
+        client.stop_region(lab.home)
+        lab.start()
+        readers = database.describe_cluster(OTHER_REGION)["ReaderEndpoint"]
+        eventually(lambda: not lab.connection_error(readers), "the secondary accepts connections", 60.0)
+        assert database.read_rows(OTHER_REGION) == {1}
+
+        database.inject_fault("region", HOME_REGION, "undo")
+        eventually(lambda: not lab.connection_error(database.writer), "the primary is back", 60.0)
+        lab.query(database.writer, "INSERT INTO paid VALUES (2)")
+        database.wait_for_rows(OTHER_REGION, {1, 2})
