@@ -1,13 +1,38 @@
-"""Tests which alarms the check of lesson 20 accepts."""
+"""Tests which other answers the checks of lesson 20 accept."""
 
 from __future__ import annotations
 
 import pytest
 
 from aurora_lab.course.scenarios.lesson_20 import OLD_INSTANCE
+from support.course.learner_kernel import start_learner_kernel
 from support.course.replay import replay_edited
 
 OLD_INSTANCE_DIMENSION = {"Name": "DBInstanceIdentifier", "Value": OLD_INSTANCE}
+GROUP_ROLE = """
+for host in (trial_host, old_host):
+    lab.query(host, '''create role sellers;
+        grant select on products to sellers; grant select, insert on orders to sellers;
+        create role shop_app login password 'only-selling-20' in role sellers''')
+"""
+WAIT_FOR_LAG_METRIC = """
+from datetime import UTC, datetime, timedelta
+
+with shop.measure("replica and promotion"):
+    shop.pause()
+    paused_at, lags = datetime.now(UTC), []
+    while 0 not in lags:
+        time.sleep(0.5)
+        points = boto3.client("cloudwatch").get_metric_statistics(
+            Namespace="AWS/RDS", MetricName="RDSToAuroraPostgreSQLReplicaLag", Statistics=["Maximum"], Period=1,
+            Dimensions=[{"Name": "DBClusterIdentifier", "Value": new.name}],
+            StartTime=paused_at + timedelta(seconds=2), EndTime=paused_at + timedelta(minutes=5),
+        )["Datapoints"]
+        lags = [point["Maximum"] for point in points]
+    rds.promote_read_replica_db_cluster(DBClusterIdentifier=new.name)
+    rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=new.name)
+    shop.resume(new_host)
+"""
 
 
 @pytest.mark.parametrize(
@@ -31,3 +56,14 @@ def test_alarm_must_be_quiet_when_idle_and_fire_at_one_connection(
     change: dict[str, object], mistake: str
 ) -> None:
     assert replay_edited("20.8", {"alarm(": lambda alarm: alarm | change}).name == mistake
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+def test_group_role_and_waiting_for_the_lag_metric_pass() -> None:
+    with start_learner_kernel("20") as kernel:
+        kernel.solutions |= {"answer-20-4": GROUP_ROLE, "answer-20-6": WAIT_FOR_LAG_METRIC}
+        kernel.solve_up_to("20.5")
+        assert ": passed" in kernel.check("20.4")
+        kernel.solve_up_to("20.7")
+        assert ": passed" in kernel.check("20.6")

@@ -42,6 +42,7 @@ class LearnerKernel:
         self.solutions = {cell.id: strip_solution_markers(cell.source) for cell in self.cells}
         self._ids = [cell.id for cell in solved]
         self._manager = self._client = None
+        self._solved_count = 0
         self.restart()
 
     def restart(self) -> None:
@@ -102,10 +103,9 @@ class LearnerKernel:
         return [name for name in self._ids[answer + 1 : check] if name in self.solutions]
 
     def solve_up_to(self, exercise: str) -> None:
-        """Run the cells before the exercise's answer."""
-        for cell in self.cells:
-            if notebooks.cell_mark(cell).get("exercise") == exercise:
-                return
+        """Run the cells before the exercise's answer, starting where the last call stopped."""
+        while notebooks.cell_mark(cell := self.cells[self._solved_count]).get("exercise") != exercise:
+            self._solved_count += 1
             output = self.run(self.solutions[cell.id], cell.id)
             assert not output.error, output.text
 
