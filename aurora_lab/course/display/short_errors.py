@@ -6,6 +6,8 @@ IPython calls in every front end.
 
 from __future__ import annotations
 
+import re
+import sys
 import traceback
 from types import TracebackType
 
@@ -18,6 +20,7 @@ ALREADY_EXISTS_ADVICE = (
     "Something outside this cell has created it, such as another cell or the console, or this cell creates it twice. "
     "The rest of the cell was not run."
 )
+UNKNOWN_HOST = re.compile(r"""(?:does not match host name|failed to resolve host) ["'](\w+)["']""")
 
 
 def shorten_tracebacks(*error_types: type[Exception]) -> None:
@@ -33,6 +36,8 @@ def _render_short_traceback(error: BaseException) -> list[str]:
     lines += [f"    line {number}: {source}" for number, source in notebook_lines]
     if _error_name(error).endswith(("AlreadyExists", "AlreadyExistsFault")):
         lines.append(ALREADY_EXISTS_ADVICE)
+    if (host := UNKNOWN_HOST.search(str(error))) and hasattr(sys.modules[NOTEBOOK_MODULE], host[1]):
+        lines.append(f"`{host[1]}` is the name of a variable. To use its value, write it without quotes.")
     return lines
 
 

@@ -106,3 +106,10 @@ def test_mysql_error_shows_message_and_error_number() -> None:
     first, second = refused.splitlines()
     assert first == "OperationalError: Access denied for user 'teacher' (1045)"
     assert second.startswith("    line 1: raise pymysql")
+
+
+def test_variable_name_in_quotes_is_named_as_the_cause_of_an_unknown_host() -> None:
+    cell = """raise psycopg.OperationalError('server certificate does not match host name "writer"')"""
+    unknown, _, quoted = run_cells(cell, "writer = 'shop.cluster-abc'", cell)
+    assert "without quotes" not in unknown
+    assert quoted.endswith("`writer` is the name of a variable. To use its value, write it without quotes.")
