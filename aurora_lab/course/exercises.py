@@ -23,6 +23,7 @@ from __future__ import annotations
 import hashlib
 import importlib.machinery
 import importlib.util
+import math
 import sys
 import traceback
 from collections.abc import Callable, Mapping, Sequence
@@ -228,6 +229,8 @@ class Lesson:
     """If true, a grader fetches MySQL and lets the submission reach it (`MYSQL` in its checks)."""
     needs_terraform: bool = False
     """If true, a grader fetches OpenTofu and the AWS provider for the submission (`TERRAFORM` in its checks)."""
+    max_scale: float = math.inf
+    """A grader's lab clock runs at most this fast (`MAX_SCALE` in its checks)."""
 
     def __getitem__(self, exercise_id: str) -> Exercise:
         """Return an exercise by id. Raise CourseError if there is none."""
@@ -256,7 +259,8 @@ def load_lesson(path: Path) -> Lesson:
     cell_seconds = float(modules[0].get("CELL_SECONDS", 0.0))
     setup_cell, mysql = str(modules[0].get("BEGIN", "")), bool(modules[0].get("MYSQL"))
     terraform = bool(modules[0].get("TERRAFORM"))
-    return Lesson(ordered[0].lesson, exercises, setup_cell, cell_seconds, mysql, terraform)
+    max_scale = float(modules[0].get("MAX_SCALE", math.inf))
+    return Lesson(ordered[0].lesson, exercises, setup_cell, cell_seconds, mysql, terraform, max_scale)
 
 
 class _NoBytecodeLoader(importlib.machinery.SourceFileLoader):

@@ -234,7 +234,7 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
             sandbox = create_sandbox(options.grade_sandbox, shared)
             stack.callback(sandbox.close)
             self.config.stash[REPORT_KEY]["sandbox"] = f"({sandbox.level}) {sandbox.description}"
-            scale = options.grade_scale or GRADING_SCALE
+            scale = min(options.grade_scale or GRADING_SCALE, self.lesson.max_scale)
             self.region = stack.enter_context(fresh_region(scale, options.grade_runtime, shared))
             limits = ResourceLimits(memory_bytes=options.grade_memory * MEBIBYTE)
             self.environment = SubmissionEnvironment(self.region, sandbox, self.lesson, limits)

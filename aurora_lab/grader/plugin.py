@@ -60,7 +60,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--grade-scale",
         metavar="FACTOR",
         type=float,
-        help="how many times faster than on AWS the lab clock runs (default: 100 with --grade, 10 with nbval)",
+        help="how many times faster than on AWS the lab clock runs (default: 100 with --grade, 10 with nbval; "
+        "lesson 11 is graded at 10 or less)",
     )
     group.addoption(
         "--grade-runtime",

@@ -173,4 +173,4 @@ def test_only_answered_exercises_pass_in_each_lesson(lesson: str, tmp_path: Path
         (item.trouble, [(each.exercise, each.name, each.seen) for each in item.results])
         for item in submissions
     ]
-    assert passed == [set(exercises[:count]) for count in counts], details
+    assert passed == [set(exercises[:count]) for count in counts], str(details)

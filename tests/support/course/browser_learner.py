@@ -29,7 +29,7 @@ class BrowserLearner:
         self._ids = [cell.id for cell in notebooks.read(places.notebook_path(lesson)).cells]
         self._runs = 0
         page.set_viewport_size(TALL_WINDOW)
-        expect(page.locator(".jp-Notebook .jp-Cell")).to_have_count(len(self._ids))
+        expect(page.locator(".jp-Notebook .jp-Cell")).to_have_count(len(self._ids), timeout=CELL_TIMEOUT_MS)
 
     def core_cells(self) -> list[SourceCell]:
         """Return the cells outside the sections "If you have time"."""

@@ -147,8 +147,11 @@ def find_scenarios(namespace: Mapping[str, Any]) -> list[Scenario]:
 
 
 def find_open_connections(namespace: Mapping[str, Any]) -> list[Any]:
-    """Return the variables' open connections and pools."""
-    return [value for value in namespace.values() if _is_connection(value) and is_open(value)]
+    """Return the open connections and pools in variables and in the scenarios' lists."""
+    values = list(namespace.values())
+    for scenario in find_scenarios(namespace):
+        values += [item for value in vars(scenario).values() if isinstance(value, list) for item in value]
+    return [value for value in values if _is_connection(value) and is_open(value)]
 
 
 def is_open(connection: Any) -> bool:
