@@ -58,10 +58,11 @@ threading.Thread(target=exec, args=[{NEVER_RECONNECTS.replace("orders", "jobs")!
 {RECONNECTS}"""
 """One thread dies when its connection breaks; the other continues."""
 TWO_WORKERS_DIE = f"""
-import threading, time
+import os, threading, psycopg
+with psycopg.connect(os.environ["DATABASE_URL"]) as session:
+    session.execute("create table if not exists orders (number serial primary key, cups int)")
 for _ in range(2):
     threading.Thread(target=exec, args=[{NEVER_RECONNECTS!r}, {{}}]).start()
-    time.sleep(0.3)
 {RECONNECTS.replace("values (%s, 2)", "values (-%s, 2)").replace('print("confirmed orders", number)', "pass")}"""
 """Three threads write to one table, and only one reconnects."""
 IGNORES_25006 = RECONNECTS.replace("orders", "jobs").replace(

@@ -209,7 +209,7 @@ class CellRunner:
         )
         for scenario in kernel_state.find_scenarios(namespace) if changes else ():
             scenario._before_rollback()
-        self._request("roll-back", runs[target].start)
+        self._request("roll-back", runs[target].start, end_sessions=bool(changes))
         undo_log = self._undo_logs.get(runs[target].cell_id) or KernelState({}, {}, {})
         self._undo_in_kernel(runs[target:])
         if changes:
@@ -323,7 +323,7 @@ class CellRunner:
             run for run in read_journal(self._home, self._cells.lesson) if run.cell_id in self._cells.cells
         ]
 
-    def _request(self, action: str, savepoint: str, keep: Sequence[CellRun] = ()) -> Any:
+    def _request(self, action: str, savepoint: str, keep: Sequence[CellRun] = (), **options: bool) -> Any:
         sources = [self._source, *(run.source for run in self._journal())]
         body = {
             "action": action,
@@ -333,6 +333,7 @@ class CellRunner:
             ),
             "id": savepoint,
             "keep": [name for run in keep for name in (run.start, run.end)],
+            **options,
         }
         return client.call_lab_api(self._home, "savepoints", body, REQUEST_TIMEOUT_SECONDS)
 

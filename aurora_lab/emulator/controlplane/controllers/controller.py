@@ -14,7 +14,8 @@ import logging
 import math
 import threading
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
 from time import monotonic
 from typing import Any, Generic, TypeVar
@@ -91,6 +92,7 @@ class Controller(threading.Thread, ABC, Generic[TargetT]):
         self._serving: frozenset[str] = frozenset()
         self._serving_lock = threading.Lock()
         self._unreachable_since: dict[str, float] = {}
+        self._suspended_until = 0.0
         self._next_measurement = 0.0
         self._measured_documents: Sequence[Cluster | Instance] = []
         """The documents at the time of the last measurement."""
@@ -334,6 +336,15 @@ class Controller(threading.Thread, ABC, Generic[TargetT]):
         """Return whether a running server didn't respond to its last measurement."""
         return resource_id in self._unreachable_since
 
+    @contextmanager
+    def ignore_failed_health_checks(self) -> Iterator[None]:
+        """Keep servers that are suspended on purpose from causing a failover."""
+        self._suspended_until = math.inf
+        try:
+            yield
+        finally:
+            self._suspended_until = monotonic()
+
     def is_unresponsive(self, resource_id: str) -> bool:
         """Return whether a server hasn't responded for longer than UNRESPONSIVE_LAB_SECONDS."""
         since = self._unreachable_since.get(resource_id)
@@ -375,6 +386,8 @@ class Controller(threading.Thread, ABC, Generic[TargetT]):
                 # between their real values and zero.
                 self.measurements[resource] = replace(measurement, connections=0, memory=0)
             except NotReachableError:
+                if started_at < self._suspended_until:
+                    continue
                 self._unreachable_since.setdefault(resource, monotonic())
                 self.set_serving(resource, False)
             else:

@@ -50,7 +50,7 @@ class SavepointApi:
     action     result
     create     `id` of a new savepoint, or the given one if nothing has changed. Deletes those that aren't in `keep`
     compare    `changes` since the savepoint, in words
-    roll-back  `changes` that were undone
+    roll-back  `changes` that were undone. With `end_sessions`, the servers restart even if there are none
     """
 
     def __init__(self, first: RegionState, find_mount: MountFinder) -> None:
@@ -83,7 +83,7 @@ class SavepointApi:
                 return {"id": identifier if changes == [] else self._create(folder, owner, summary, keep)}
             if changes is None:
                 raise LabError(MISSING_MESSAGE)
-            if changes and action == "roll-back":
+            if action == "roll-back" and (changes or body.get("end_sessions")):
                 self._roll_back(folder / f"{identifier}.json", owner)
             return {"changes": changes}
 

@@ -70,6 +70,10 @@ def capture_savepoint(first: RegionState, owner: Owner, chunks: ChunkStore, summ
     previous: tuple[object, Manifest] | None = None
     with ExitStack() as thaw:
         frozen: set[str] = set()
+        for region in regions:
+            for name in plane_ids(find_owned_documents(region, owner)):
+                if (controller := region.component(ControllerRegistry).find(name)) is not None:
+                    thaw.enter_context(controller.ignore_failed_health_checks())
         for _ in range(MAX_PASSES):
             documents = {region.name: find_owned_documents(region, owner) for region in regions}
             databases = [(owned.get(CLUSTER), owned.get(INSTANCE)) for owned in documents.values()]
