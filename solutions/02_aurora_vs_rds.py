@@ -5,7 +5,7 @@
 #   aurora_lab:
 #     lesson: "02"
 #     title: Aurora vs RDS
-#     minutes: 40
+#     minutes: 35
 #     objectives:
 #       - explain the difference between an RDS standby, an RDS read replica and an Aurora reader
 #       - fail over an RDS instance and an Aurora cluster, and measure the downtime
@@ -34,7 +34,7 @@
 # |---|---|---|---|---|---|---|
 # | minutes | 10 | 10 | 9 | 12 | 8 | 11 |
 #
-# 02.4 to 02.6 are extras, and aren't part of the 40 minutes.
+# 02.4 to 02.6 are extras, and aren't part of the 35 minutes.
 #
 # Keep the picture on the screen, and fill in its question marks as you go: the standby takes over, the read replica
 # serves reads, and Aurora's readers do both.

@@ -19,8 +19,8 @@ _RECREATE_INSTANCE = add_instance_code("library-2", "us-west-2b")
     wrong={
         "instances-left": Wrong(
             bash_cell(f"{_DELETE_CLUSTER} --skip-final-snapshot\n"),
-            "AWS doesn't delete a cluster that still has instances. The loop needs each instance's name, not the "
-            "cluster's. Look for `error` in the cell's output.",
+            "AWS doesn't delete a cluster that still has instances. The loop needs the name of the current "
+            "writer, which changed in the failover. Look for `error` in the cell's output.",
         ),
         "cluster-left": Wrong(
             bash_cell(delete_instance("library-2")),
