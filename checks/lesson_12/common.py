@@ -69,7 +69,7 @@ def require_branch(region: RegionView) -> Document:
             "deleting",
             f"`{BRANCH}` is being deleted.",
             f"An available branch `{BRANCH}`.",
-            'Wait with `rds.get_waiter("branch_deleted").wait(DBClusterIdentifier="library")`, and create it again.',
+            "Wait until it is gone, with the waiter `branch_deleted`, and create it again.",
         )
     if branch["Status"] != "available":
         raise Pending(

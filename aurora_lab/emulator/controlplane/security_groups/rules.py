@@ -142,10 +142,6 @@ def find_blocked_instances(region: RegionState) -> dict[str, str]:
     return {name: reason for name, reason in reasons.items() if reason}
 
 
-def security_groups_by_id(region: RegionState) -> dict[str, Document]:
-    return {group["GroupId"]: group for group in region.store.all(EC2_SECURITY_GROUP)}
-
-
 def normalize_protocol(protocol: object) -> str:
     """Return a protocol as EC2 reports it. A request may give its number, or its name in any case."""
     name = str(protocol).lower()
