@@ -89,8 +89,10 @@ def cancel_deletion_if_snapshot_failed(controller: RdsInstanceController, instan
     def cancel_deletion(document: Instance) -> None:
         document["DBInstanceStatus"] = "available"
         document["_lab"].pop("final_snapshot", None)
+        document["_lab"].pop("is_closed", None)
 
     controller.region.update_document(INSTANCE, instance["DBInstanceIdentifier"], cancel_deletion)
+    controller.region.publish_changes()
     controller.emit_event(
         (
             f"The DB instance was not deleted, because its final snapshot {name} failed: see the snapshot's events. "

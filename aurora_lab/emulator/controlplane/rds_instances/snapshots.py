@@ -151,6 +151,13 @@ def take_base_backup(plane: RdsInstancePlane, server_id: str, target: Path) -> N
         servers.runtime.remove_tree(temp_folder)
 
 
+def _awaits_closing(instance: Instance, snapshot_name: str) -> bool:
+    """Return whether this is the final snapshot of an instance that may still acknowledge commits."""
+    private = instance["_lab"]
+    is_final = instance["DBInstanceStatus"] == "deleting" and private.get("final_snapshot") == snapshot_name
+    return is_final and not private.get("is_closed")
+
+
 class RdsSnapshotController(BaseSnapshotController[InstanceSnapshot]):
     """Creates manual snapshots as described in `controlplane/snapshots.py`, and manages automated ones.
 
@@ -209,6 +216,8 @@ class RdsSnapshotController(BaseSnapshotController[InstanceSnapshot]):
             if window is None or snapshot["_lab"]["at"] > window[1]:
                 return
             event = "RDS-EVENT-0091"
+        elif _awaits_closing(instance, name):
+            return
         else:
             plane, event = instance_controller(self.region, instance).plane, "RDS-EVENT-0042"
             assert isinstance(plane, RdsInstancePlane)

@@ -4,8 +4,8 @@ As with clusters, the document's status and its records of unfinished work (such
 and every step is idempotent. Each pass runs the first step that applies:
 
     instance status          step
-    deleting                 wait for the final snapshot, promote the replicas,
-                             remove the instance                                      → deleted
+    deleting                 disconnect the clients, wait for the final snapshot,
+                             promote the replicas, remove the instance                → deleted
     creating                 source: create or restore the volume, then the standby;
                              replica: copy the data                                   → available
     rebooting                with a failover record: promote the standby;
@@ -201,6 +201,8 @@ def _finish_with_event(
 
 def _delete_instance(controller: RdsInstanceController, instance: Instance) -> bool:
     region, identifier = controller.region, instance["DBInstanceIdentifier"]
+    if _close_to_clients(controller, instance):
+        return True
     if keep_running_for_final_snapshot(controller, instance):
         return False
     if cancel_deletion_if_snapshot_failed(controller, instance):
@@ -233,6 +235,25 @@ def _delete_instance(controller: RdsInstanceController, instance: Instance) -> b
         region.store.delete(TAGS, instance["DBInstanceArn"])
     region.publish_changes()
     emit_instance_event(region, "RDS-EVENT-0003", identifier)
+    return True
+
+
+def _close_to_clients(controller: RdsInstanceController, instance: Instance) -> bool:
+    """End all sessions for good, so that the final snapshot and the replicas get every acknowledged commit."""
+    store = controller.region.store
+    is_data_kept = (
+        instance["_lab"].get("final_snapshot")
+        or find_replica_cluster(store, instance)
+        or find_read_replicas(store, instance["DBInstanceIdentifier"])
+    )
+    if instance["_lab"].get("is_closed") or not is_data_kept:
+        return False
+    stop_servers(controller, instance)  # A clean stop waits until the replicas have the WAL.
+    update_instance_private_fields(controller, instance, is_closed=True)
+    # The primary starts again for the snapshot, so no cached DNS answer may lead to it.
+    controller.region.publish_changes()
+    controller.region.frontend.resolver.flush_cache()
+    controller.region.component(RdsSnapshotController).wake()
     return True
 
 

@@ -213,6 +213,8 @@ class InstancePrivate(TypedDict, total=False):
     """For a read replica, set when its promotion has been requested."""
     stale_slot: bool
     """Whether the replication slot of a former Aurora read replica still has to be dropped."""
+    is_closed: bool
+    """Whether a deletion has disconnected the clients, so that no more commits are acknowledged."""
     final_snapshot: str
     new_password: str | None
     """A new master password that has not been set yet."""

@@ -13,7 +13,26 @@ from support.live.rds_instances import (
     wait_for_instance,
 )
 from support.live.region import LocalRegion, unique_name
+from support.live.write_checker import WriteChecker
 from support.waiting import eventually
+
+
+@pytest.mark.slow(ci=True)
+def test_final_snapshot_and_replica_have_every_acknowledged_commit(embedded_region: LocalRegion) -> None:
+    region, snapshot, restored = embedded_region, unique_name("final"), unique_name("again")
+    rds, name = region.rds, create_rds_instance(region, MultiAZ=True)
+    replica = create_read_replica(region, name)
+    checker = WriteChecker(region, instance_host(region, name))
+    with checker.writing():
+        rds.delete_db_instance(DBInstanceIdentifier=name, FinalDBSnapshotIdentifier=snapshot)
+        rds.get_waiter("db_instance_deleted").wait(
+            DBInstanceIdentifier=name, WaiterConfig={"Delay": 1, "MaxAttempts": 120}
+        )
+    rds.restore_db_instance_from_db_snapshot(DBInstanceIdentifier=restored, DBSnapshotIdentifier=snapshot)
+    for copy in (restored, replica):
+        wait_for_instance(region, copy)
+        rows = region.query_with_retry(instance_host(region, copy), "SELECT n FROM referee")
+        assert set(checker.history.acknowledged) - {n for (n,) in rows} == set()
 
 
 @pytest.mark.slow
