@@ -134,7 +134,7 @@ CLUSTER_LEVEL_CREATE_PARAMS = CLUSTER_LEVEL_PARAMS | {
 """The cluster-level parameters that CreateDBInstance refuses."""
 CLUSTER_LEVEL_MODIFY_PARAMS = CLUSTER_LEVEL_PARAMS | {
     "CloudwatchLogsExportConfiguration": "CloudWatch Logs exports",
-    "DBPortNumber": "port",
+    "DBPortNumber": "database endpoint port number",
     "DBSubnetGroupName": "subnet group",
     "EngineVersion": "the DB engine version",
     "RotateMasterUserPassword": "master user password",

@@ -201,8 +201,7 @@ def _finish_with_event(
 
 def _delete_instance(controller: RdsInstanceController, instance: Instance) -> bool:
     region, identifier = controller.region, instance["DBInstanceIdentifier"]
-    if _close_to_clients(controller, instance):
-        return True
+    _close_to_clients(controller, instance)
     if keep_running_for_final_snapshot(controller, instance):
         return False
     if cancel_deletion_if_snapshot_failed(controller, instance):
@@ -238,7 +237,7 @@ def _delete_instance(controller: RdsInstanceController, instance: Instance) -> b
     return True
 
 
-def _close_to_clients(controller: RdsInstanceController, instance: Instance) -> bool:
+def _close_to_clients(controller: RdsInstanceController, instance: Instance) -> None:
     """End all sessions for good, so that the final snapshot and the replicas get every acknowledged commit."""
     store = controller.region.store
     is_data_kept = (
@@ -247,14 +246,13 @@ def _close_to_clients(controller: RdsInstanceController, instance: Instance) -> 
         or find_read_replicas(store, instance["DBInstanceIdentifier"])
     )
     if instance["_lab"].get("is_closed") or not is_data_kept:
-        return False
+        return
     stop_servers(controller, instance)  # A clean stop waits until the replicas have the WAL.
     update_instance_private_fields(controller, instance, is_closed=True)
     # The primary starts again for the snapshot, so no cached DNS answer may lead to it.
     controller.region.publish_changes()
     controller.region.frontend.resolver.flush_cache()
     controller.region.component(RdsSnapshotController).wake()
-    return True
 
 
 def _reboot_instance(controller: RdsInstanceController, instance: Instance) -> bool:

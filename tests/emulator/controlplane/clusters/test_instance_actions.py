@@ -60,7 +60,7 @@ INVALID_MODIFY_PARAMS = [
     ),
     ({"EngineVersion": "16.4"}, f"{MEMBER_ERROR}the DB engine version"),
     ({"MasterUserPassword": "another-pass-1"}, f"{MEMBER_ERROR}master user password"),
-    ({"DBPortNumber": 6000}, f"{MEMBER_ERROR}port"),
+    ({"DBPortNumber": 6000}, f"{MEMBER_ERROR}database endpoint port number"),
     ({"VpcSecurityGroupIds": ["sg-11111111"]}, f"{MEMBER_ERROR}vpc security group"),
     ({"DeletionProtection": False}, f"{MEMBER_ERROR}deletion protection"),
     ({"DatabaseInsightsMode": "standard"}, f"{MEMBER_ERROR}the Database Insights mode"),
