@@ -1,4 +1,7 @@
-"""Goes through every lesson as a learner who corrects each answer in its cell, and runs cells twice."""
+"""Goes through every lesson as a learner who corrects each answer in its cell, and runs cells twice.
+
+The answers end up as those of the solved notebook, which `test_lessons.py` grades.
+"""
 
 from __future__ import annotations
 
