@@ -40,7 +40,6 @@ from aurora_lab.emulator.controlplane.global_databases.links import (
     set_global_lag,
 )
 from aurora_lab.emulator.controlplane.iam_authentication.token_validation import expire_tokens
-from aurora_lab.emulator.controlplane.lab_api.faults import FaultError, apply_fault
 from aurora_lab.emulator.controlplane.lab_api.live_view import LiveView
 from aurora_lab.emulator.controlplane.lab_api.status import (
     DirectMetrics,
@@ -321,6 +320,8 @@ class LabApi:
         the standby of a Multi-AZ instance if "standby" is true.
         """
         if "kind" in body:
+            from aurora_lab.emulator.controlplane.lab_api.faults import FaultError, apply_fault  # noqa: PLC0415 - speeds up startup
+
             try:
                 return apply_fault(self._region, body)
             except (FaultError, ClusterError) as error:
