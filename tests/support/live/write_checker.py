@@ -41,9 +41,10 @@ class WriteChecker:
 
     def find_violations(self) -> list[str]:
         """Return the problems with the table's rows, such as acknowledged rows that are missing."""
+        before = self.history.current_point()  # The writer may still be running.
         rows = self._region.query_with_retry(self._host, f"SELECT n FROM {self._table}")
-        now = self.history.current_point()
-        return self.history.find_restore_violations([int(str(n)) for (n,) in rows], now, now)
+        after = self.history.current_point()
+        return self.history.find_restore_violations([int(str(n)) for (n,) in rows], before, after)
 
     def _write_session(self) -> ProbeSession:
         with closing(self._region.connect(self._host, connect_timeout=2)) as connection:
