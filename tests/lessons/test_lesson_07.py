@@ -123,7 +123,7 @@ def test_standalone_second_policy_exercise_skips_scale_out() -> None:
         ({"ScaleInCooldown": 36000}, "other-cooldown"),
     ],
 )
-def test_wrong_cooldown_advises_starting_over_only_after_sixth_reader(
+def test_wrong_cooldown_card_says_whether_sixth_reader_exists(
     settings: dict[str, int], mistake: str, readers: int
 ) -> None:
     metric = {"PredefinedMetricType": "RDSReaderAverageDatabaseConnections"}
@@ -134,4 +134,4 @@ def test_wrong_cooldown_advises_starting_over_only_after_sixth_reader(
     )
     verdict = run_check(LESSON["07.6"], region, {})
     assert verdict.name == (mistake if readers == 5 else "load-without-cooldown")
-    assert ("To start over" in verdict.explanation) == (readers == 6)
+    assert ("The sixth reader has already been added" in verdict.explanation) == (readers == 6)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import os
 import socket
 from pathlib import Path
@@ -13,6 +14,7 @@ from IPython.core.inputtransformer2 import TransformerManager
 
 from aurora_lab.common.home import Home
 from aurora_lab.course.checkpoints import resume
+from aurora_lab.course.kernel import definitions
 from aurora_lab.course.places import CourseError, find_places
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.emulator.client.client import RegionError
@@ -110,8 +112,8 @@ lab.fault("instance", "x")
 def take(n):
     lab.fault("instance", n)
 """
-    safe_statements = [each for each in resume.ast.parse(source).body if resume._is_safe_definition(each)]
-    assert [sorted(resume.assigned_names(each)) for each in safe_statements] == [
+    safe_statements = [each for each in ast.parse(source).body if definitions._is_safe_definition(each)]
+    assert [sorted(definitions.assigned_names(each)) for each in safe_statements] == [
         ["os"],
         ["rds"],
         [],
