@@ -214,6 +214,8 @@ def _delete_instance(controller: RdsInstanceController, instance: Instance) -> b
         if replica["DBInstanceStatus"] not in ("deleting", "creating"):
             promote_read_replica(controller, replica)
             return True
+    if any(replica["DBInstanceStatus"] == "creating" for replica in replicas):
+        _keep_primary_running(controller, instance)  # The replica can't finish without it.
     if replicas or (replica_source(instance) is None and controller.backup.archive.is_needed_for_restore()):
         return False
     for server_id in instance_server_ports(instance):
@@ -235,6 +237,12 @@ def _delete_instance(controller: RdsInstanceController, instance: Instance) -> b
     region.publish_changes()
     emit_instance_event(region, "RDS-EVENT-0003", identifier)
     return True
+
+
+def _keep_primary_running(controller: RdsInstanceController, instance: Instance) -> None:
+    server_id = active_server_id(instance)
+    if not controller.plane.is_running(server_id) and is_server_zone_up(controller, instance, server_id):
+        start_primary(controller, instance)
 
 
 def _close_to_clients(controller: RdsInstanceController, instance: Instance) -> None:

@@ -35,6 +35,20 @@ def test_final_snapshot_and_replica_have_every_acknowledged_commit(embedded_regi
         assert set(checker.history.acknowledged) - {n for (n,) in rows} == set()
 
 
+@pytest.mark.slow(ci=True)
+def test_source_is_deleted_while_its_replica_is_being_created(embedded_region: LocalRegion) -> None:
+    region, replica = embedded_region, unique_name("copy")
+    name = create_rds_instance(region, MultiAZ=True)
+    region.query(instance_host(region, name), "CREATE TABLE kept AS SELECT 1 AS n")
+    region.rds.create_db_instance_read_replica(DBInstanceIdentifier=replica, SourceDBInstanceIdentifier=name)
+    region.rds.delete_db_instance(DBInstanceIdentifier=name, SkipFinalSnapshot=True)
+    region.rds.get_waiter("db_instance_deleted").wait(
+        DBInstanceIdentifier=name, WaiterConfig={"Delay": 1, "MaxAttempts": 90}
+    )
+    wait_for_instance(region, replica)
+    assert region.query_with_retry(instance_host(region, replica), "TABLE kept") == [(1,)]
+
+
 @pytest.mark.slow
 def test_snapshots_of_primary_and_replica_restore_their_rows(embedded_region: LocalRegion) -> None:
     region = embedded_region
