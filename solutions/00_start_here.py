@@ -328,7 +328,7 @@ lab.progress()
 # | problem | what to do |
 # |---|---|
 # | A cell never finishes | Click the square (Interrupt) in the toolbar |
-# | The kernel restarted, and variables are "not defined" | Run `from aurora_lab import lab`, and then `lab.resume()` |
+# | The kernel restarted | Just go on: the lab restores your variables. If one is "not defined", run its cell again |
 # | You closed everything | Start the lab again. Your clusters and notebooks are still there |
 # | You want to start this lesson over | Open a terminal (File > New > Terminal), and run `aurora-lab reset 00` |
 # | You aren't sure that your answers count | Click **Points** in the toolbar |
