@@ -5,8 +5,7 @@ from __future__ import annotations
 from aurora_lab.emulator.controlplane.controllers.registry import instance_controller
 from aurora_lab.emulator.controlplane.rds_instances.controller import RdsInstanceController
 from aurora_lab.emulator.controlplane.rds_instances.servers import (
-    is_server_zone_up,
-    start_primary,
+    start_primary_if_down,
     update_instance_private_fields,
 )
 from aurora_lab.emulator.controlplane.schema.documents import (
@@ -59,12 +58,8 @@ def promote_before_deletion(controller: RdsInstanceController, source: Instance,
         controller.region.update_document(CLUSTER, cluster["DBClusterIdentifier"], mark_promoting)
         controller.region.wake_cluster(cluster["DBClusterIdentifier"])
         return True
-    server_id = active_server_id(source)
     # The replica needs the last WAL, and nothing else starts a `deleting` instance after a crash or a restart.
-    if not controller.plane.is_running(server_id) and is_server_zone_up(controller, source, server_id):
-        start_primary(controller, source)
-        return True
-    return False
+    return start_primary_if_down(controller, source)
 
 
 def drop_stale_slot(controller: RdsInstanceController, source: Instance) -> bool:

@@ -109,6 +109,15 @@ def start_primary(controller: RdsInstanceController, instance: Instance) -> None
     controller.set_serving(server_id, True)
 
 
+def start_primary_if_down(controller: RdsInstanceController, instance: Instance) -> bool:
+    """Return whether the primary was started. It isn't if it runs already, or if its AZ has an outage."""
+    server_id = active_server_id(instance)
+    if controller.plane.is_running(server_id) or not is_server_zone_up(controller, instance, server_id):
+        return False
+    start_primary(controller, instance)
+    return True
+
+
 def start_standby(controller: RdsInstanceController, instance: Instance) -> None:
     """Start the standby streaming from the primary, then turn on synchronous replication."""
     server_id, standby = active_server_id(instance), instance["_lab"]["standby"]["resource"]

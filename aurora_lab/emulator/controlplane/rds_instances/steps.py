@@ -70,6 +70,7 @@ from aurora_lab.emulator.controlplane.rds_instances.servers import (
     is_server_zone_up,
     reload_instance,
     start_primary,
+    start_primary_if_down,
     start_replica,
     start_servers,
     start_standby,
@@ -215,7 +216,7 @@ def _delete_instance(controller: RdsInstanceController, instance: Instance) -> b
             promote_read_replica(controller, replica)
             return True
     if any(replica["DBInstanceStatus"] == "creating" for replica in replicas):
-        _keep_primary_running(controller, instance)  # The replica can't finish without it.
+        start_primary_if_down(controller, instance)  # The replica can't finish without it.
     if replicas or (replica_source(instance) is None and controller.backup.archive.is_needed_for_restore()):
         return False
     for server_id in instance_server_ports(instance):
@@ -237,12 +238,6 @@ def _delete_instance(controller: RdsInstanceController, instance: Instance) -> b
     region.publish_changes()
     emit_instance_event(region, "RDS-EVENT-0003", identifier)
     return True
-
-
-def _keep_primary_running(controller: RdsInstanceController, instance: Instance) -> None:
-    server_id = active_server_id(instance)
-    if not controller.plane.is_running(server_id) and is_server_zone_up(controller, instance, server_id):
-        start_primary(controller, instance)
 
 
 def _close_to_clients(controller: RdsInstanceController, instance: Instance) -> None:
