@@ -7,7 +7,6 @@ import hashlib
 import hmac
 import json
 import os
-import re
 import sys
 from contextlib import suppress
 from dataclasses import asdict, dataclass
@@ -16,6 +15,7 @@ from pathlib import Path
 import platformdirs
 
 from aurora_lab.common.atomic_write import write_atomically
+from aurora_lab.common.home_layout import LOCK_FILE, STATE_FILE, find_conflicts, inspect_home
 
 DEFAULT_REGION = "us-west-2"
 """Not us-east-1: in that Region, an AWS CLI that isn't the lab's own (see `aws_cli.py`) may send requests to real
@@ -32,13 +32,8 @@ TOKEN_HEADER = "X-Aurora-Lab-Token"
 LESSON_APP_ID_PREFIX = "aurora-lab-lesson-"
 """With a lesson's number, the SDK application id (`AWS_SDK_UA_APP_ID`) by which the region knows its requests."""
 
-PRIVATE_ENTRIES = re.compile(
-    r"region\..+|regions|guests|programs|progress\.txt|course|jupyter|cli\.log|update\.lock|notices\.txt"
-)
-"""Matches the home's entries that other users of the machine must not access."""
-PUBLIC_ENTRIES = re.compile(r"data|certificates|aws-config|lost\+found")
-"""Matches the home's other entries: server files, which have their own owner and mode, and files without secrets."""
-
+PUBLIC_ENTRIES = ("data", "certificates", "aws-config")
+"""The lab's entries that others may enter: server files have their own owner and mode, and the rest has no secrets."""
 
 SHARED_MEMORY_DIR = Path("/dev/shm")
 """Linux's memory-backed file system. It may not exist."""
@@ -111,7 +106,7 @@ class Home:
     @property
     def state(self) -> Path:
         """The SQLite state file."""
-        return self.folder / "region.sqlite3"
+        return self.folder / STATE_FILE
 
     @property
     def objects_folder(self) -> Path:
@@ -126,7 +121,7 @@ class Home:
     @property
     def lock_file(self) -> Path:
         """Locked by the region's process while it runs."""
-        return self.folder / "region.lock"
+        return self.folder / LOCK_FILE
 
     @property
     def log(self) -> Path:
@@ -154,17 +149,24 @@ class Home:
     def ensure_private(self) -> None:
         """Create the folder if necessary, and deny other users of this machine access to it.
 
-        If the folder also holds unrelated files, restrict only the region's files. Raises OSError.
+        If the folder also holds unrelated files, restrict only the region's files. Raises OSError, also if the region
+        would overwrite one of the user's.
         """
         # Under root, servers run as another user, who must be able to traverse the folder but not list it.
         max_mode = 0o711 if sys.platform != "win32" and os.geteuid() == 0 else 0o700
         self.folder.mkdir(mode=max_mode, parents=True, exist_ok=True)
-        entries = [entry for entry in self.folder.iterdir() if not entry.is_symlink()]
-        for entry in entries:
-            if PRIVATE_ENTRIES.fullmatch(entry.name):
+        if conflicts := find_conflicts(self.folder):
+            raise FileExistsError(errno.EEXIST, f"the lab would overwrite {conflicts[0]}", str(conflicts[0]))
+        if not self.lock_file.exists():  # It marks the folder as a home.
+            self.lock_file.touch(mode=0o600)
+        inventory = inspect_home(self.folder)
+        for entry in (*inventory.own, *inventory.folders):
+            if entry.parent == self.folder and entry.name not in PUBLIC_ENTRIES and not entry.is_symlink():
                 _restrict_mode(entry, 0o700)
+        _restrict_mode(self.guests_file, 0o700)
         if all(
-            PRIVATE_ENTRIES.fullmatch(entry.name) or PUBLIC_ENTRIES.fullmatch(entry.name) for entry in entries
+            entry.parent != self.folder or entry.name in (self.guests_file.name, "lost+found")
+            for entry in inventory.others
         ):
             _restrict_mode(self.folder, max_mode)
         shared = self.data_locations[1].parent

@@ -10,6 +10,7 @@ import pytest
 
 from aurora_lab.common.home import Home
 from aurora_lab.course.kernel.kernel_connection import find_psql_folder
+from aurora_lab.course.records.progress import ProgressLog
 from support.commands import run_command
 from support.live.region import (
     MASTER_USERNAME,
@@ -121,16 +122,11 @@ def test_ensure_private_restricts_permissions_of_world_readable_home() -> None:
     home = region.home
     try:
         (home.folder / "course").mkdir(parents=True)
-        for name in (
-            "region.sqlite3",
-            "region.json",
-            "region.log",
-            "region.log.1",
-            "progress.txt",
-            "cli.log",
-        ):
+        for name in ("region.sqlite3", "region.json", "region.log", "region.log.1"):
             (home.folder / name).touch()
-            (home.folder / name).chmod(0o644)
+        ProgressLog(home).record_pass("00.1")
+        for entry in home.folder.glob("*.*"):
+            entry.chmod(0o644)
         home.folder.chmod(0o755)
         home.ensure_private()
         assert home.folder.stat().st_mode & 0o777 == (0o711 if IS_ROOT else 0o700)

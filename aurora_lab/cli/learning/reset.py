@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import os
 import shutil
+from contextlib import ExitStack
 from datetime import datetime
 from pathlib import Path
 
@@ -14,6 +16,7 @@ from aurora_lab.cli.invocation import print_message
 from aurora_lab.cli.learning.workspace import LessonFile, Workspace, find_lesson, resolve_workspace
 from aurora_lab.cli.options import home_option, workspace_option
 from aurora_lab.common.home import Home
+from aurora_lab.common.home_layout import DATA, Inventory, inspect_folder, inspect_home, is_home
 from aurora_lab.course.places import find_places
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import PROGRESS, ProgressLog
@@ -29,7 +32,8 @@ from aurora_lab.emulator.controlplane.orphans import stop_orphans
 def reset_command(lesson: str | None, yes: bool, workspace: Path | None) -> None:
     """Reset the region or a lesson. Nothing is deleted.
 
-    Without LESSON, stop the region and rename its folder, with all clusters, to a dated name. Your progress is kept.
+    Without LESSON, stop the region and move its files, with all clusters, to a dated folder. Your progress is kept, and
+    so are files of your own in the home.
     With LESSON (a number or a name), back up your notebook, replace it with the original, and reset its exercises,
     hints and predictions.
     """
@@ -57,12 +61,12 @@ def reset_lesson(lesson: LessonFile, workspace: Workspace) -> None:
 
 
 def _reset_region(home: Home, yes: bool) -> None:
-    if not home.folder.exists() or [path.name for path in home.folder.iterdir()] == [PROGRESS]:
+    if not is_home(home.folder):
         click.echo(f"There is nothing to reset: {home.folder} holds no region.")
         return
     if not yes:
         click.confirm(
-            f"Stop the region and move aside its folder {home.folder}, with all clusters?",
+            f"Stop the region and move its files, with all clusters, out of {home.folder}?",
             abort=True,
             err=True,
         )
@@ -70,34 +74,50 @@ def _reset_region(home: Home, yes: bool) -> None:
     # A crashed region may have left orphaned servers, which would keep writing to the moved files.
     stop_orphans(home)
     stamp = f"{datetime.now().astimezone():%Y-%m-%d-%H%M%S}"
-    moved = [_move_aside(folder, stamp) for folder in _home_folders(home)]
-    if (progress_file := moved[-1] / PROGRESS).is_file():
+    data = home.data
+    if data.is_dir() and home.folder not in data.parents:
+        data_backup = _move_aside(data, inspect_folder(data, DATA), stamp)
+        click.echo(f"The servers' files were moved to {data_backup}.")
+    backup = _move_aside(home.folder, inspect_home(home.folder), stamp)
+    if (backup / PROGRESS).is_file():
         # Solved exercises stay solved.
-        home.folder.mkdir(parents=True)
-        shutil.copy2(progress_file, home.folder / PROGRESS)
-    print_message(f"The region's folder was moved to {moved[-1]}. `aurora-lab start` creates a new one.")
-    for data_folder in moved[:-1]:
-        click.echo(f"Its servers' files were moved to {data_folder}.")
+        home.folder.mkdir(parents=True, exist_ok=True)
+        shutil.copy2(backup / PROGRESS, home.folder / PROGRESS)
+    print_message(f"The region's files were moved to {backup}. `aurora-lab start` creates a new one.")
 
 
-def _home_folders(home: Home) -> list[Path]:
-    """Return the data folder, if it is outside the home, and then the home's folder."""
-    has_separate_data = home.data.is_dir() and home.folder not in home.data.parents
-    return [*([home.data] if has_separate_data else []), home.folder]
-
-
-def _move_aside(folder: Path, stamp: str) -> Path:
-    """Rename `folder` with `stamp` as a suffix, and return the new path. Raise CommandError on failure."""
+def _move_aside(folder: Path, inventory: Inventory, stamp: str) -> Path:
+    """Move the lab's files to a sibling of `folder` with `stamp` as a suffix, and return it. Raise CommandError."""
     target = folder.with_name(f"{folder.name}.{stamp}")
     number = 2
     while target.exists():
         target = folder.with_name(f"{folder.name}.{stamp}-{number}")
         number += 1
     try:
-        folder.rename(target)
+        if inventory.others:
+            _move_own_entries(folder, inventory, target)
+        else:
+            folder.rename(target)
     except OSError as error:
         raise CommandError(
-            f"The folder {folder} cannot be moved to {target} ({(error.strerror or '').lower()}). "
-            "Move it yourself, or choose another home with --home."
+            f"The region's files in {folder} cannot be moved to {target} ({(error.strerror or '').lower()}). "
+            "Move them yourself, or choose another home with --home."
         ) from error
     return target
+
+
+def _move_own_entries(folder: Path, inventory: Inventory, target: Path) -> None:
+    """Move all or nothing. Raise OSError."""
+    with ExitStack() as undo:
+        for source in reversed(inventory.folders):
+            copy = target / source.relative_to(folder)
+            copy.mkdir(mode=0o700)
+            undo.callback(copy.rmdir)
+            shutil.copymode(source, copy)
+            if os.geteuid() == 0:  # Root's servers run as another user.
+                os.chown(copy, source.stat().st_uid, source.stat().st_gid)
+        for entry in inventory.own:
+            moved = entry.rename(target / entry.relative_to(folder))
+            undo.callback(moved.rename, entry)
+        undo.pop_all()
+    inventory.remove_empty_folders()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import glob
 import os
 import re
 from collections.abc import Iterator, Sequence
@@ -17,7 +18,18 @@ from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.learning.workspace import default_workspace
 from aurora_lab.cli.options import home_option
-from aurora_lab.common.home import PRIVATE_ENTRIES, PUBLIC_ENTRIES, Home
+from aurora_lab.cli.sanitize import escape_controls
+from aurora_lab.common.home import Home
+from aurora_lab.common.home_layout import (
+    DATA,
+    LOCK_FILE,
+    TEMPLATES,
+    Inventory,
+    Layout,
+    inspect_folder,
+    inspect_home,
+    is_home,
+)
 from aurora_lab.course.real_aws.ledger import ledger_dir, load_deployments
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.orphans import stop_orphans
@@ -28,12 +40,25 @@ RESET_SUFFIX = re.compile(r"\.\d{4}-\d\d-\d\d-\d{6}(-\d+)?")
 """What `aurora-lab reset` appends to the name of a folder that it moves aside."""
 
 
+DOWNLOADS: Layout = {
+    "packages": {
+        r"\.?(postgresql|postgis|mysql|opentofu|terraform-provider|ziglang|aurora)\b.*|\.missed": None
+    },
+    "postgresql": {r"\.?[\d.]+-[0-9a-f]{8}.*": None},
+    "templates": {**TEMPLATES, "authority": None},
+    "release-homes": {r"[0-9a-f]+(-[0-9a-f]+\.tar\.(gz|new)|\.lock)": None},
+    r"\.?locales-[0-9a-f]+(\..+)?|(passwd|group)-\d+": None,
+}
+PLUGIN_ENVIRONMENTS: Layout = {r"[0-9a-f]{12}|lock": None}
+AWS_RECORDS: Layout = {r"lesson-\d\d-[0-9a-f]+\.json": None}
+MAX_NAMED = 12
+
+
 @dataclass(frozen=True, slots=True)
 class StoredData:
     description: str
     folder: Path
-    entries: Sequence[Path]
-    """What belongs to the lab. The folder itself is removed only if nothing else is in it."""
+    inventory: Inventory
 
 
 @click.command("uninstall")
@@ -42,61 +67,73 @@ class StoredData:
 def uninstall_command(yes: bool) -> None:
     """List what the lab has stored on this machine, and remove it after asking.
 
-    That is the region with its clusters and your progress, and the downloaded database engines. Your notebooks are
-    never removed, and neither is the program.
+    That is the region with its clusters and your progress, and the downloaded database engines. Your notebooks and
+    other files are never removed, even if they share a folder with these, and neither is the program.
     """
     home = context.get_home()
-    stored = [item for item in _find_stored_data(home) if item.entries]
+    stored = _find_stored_data(home)
     for item in stored:
         click.echo(f"{_size(item) / 1e6:8,.0f} MB  {item.folder}  ({item.description})")
+        if others := item.inventory.others:
+            click.echo(f"{'':13}Kept, because the lab didn't make them: {_format_names(others, item.folder)}")
     for note in _describe_kept():
         click.echo(note)
     if not stored:
         click.echo("There is nothing to remove.")
         return
     context.confirm("Stop the region, and remove these for good?", "This would remove these for good.", yes)
-    if home.folder.is_dir():
+    if is_home(home.folder):
         client.stop_region(home)
         stop_orphans(home)
     # Stopping the region changes its files.
-    stored = list(_find_stored_data(home))
+    stored = _find_stored_data(home)
     _require_unused(stored)
     for item in stored:
-        for entry in item.entries:
+        # Without its lock file, the rest of a half-removed home would no longer be recognized.
+        for entry in sorted(item.inventory.own, key=lambda entry: entry.name == LOCK_FILE):
             _remove(entry)
-        with suppress(OSError):
-            item.folder.rmdir()
+        item.inventory.remove_empty_folders()
     click.echo("Removed. To remove the program, delete your clone, or run `uv tool uninstall aurora-lab`.")
 
 
-def _find_stored_data(home: Home) -> Iterator[StoredData]:
-    # A home can be any folder, so its other files, and a folder that was never a home, are left alone.
-    entries = _list(home.folder)
-    if any(entry.name in ("region.sqlite3", "region.log", "progress.txt") for entry in entries):
-        own = [
-            entry
-            for entry in entries
-            if (PRIVATE_ENTRIES.fullmatch(entry.name) or PUBLIC_ENTRIES.fullmatch(entry.name))
-            and entry.name != "lost+found"
-        ]
-        yield StoredData("the region, its clusters and your progress", home.folder, own)
-    outside = home.data_locations[1:]
-    for folder in outside:
-        yield StoredData("the clusters' files", folder, _list(folder))
-    for folder in (home.folder, *outside):
-        for other in _list(folder.parent):
-            if other.name.startswith(folder.name) and RESET_SUFFIX.fullmatch(
-                other.name.removeprefix(folder.name)
-            ):
-                yield StoredData("left by `aurora-lab reset`", other, _list(other))
-    cache = package_cache.cache_folder()
-    # Root's cache folder also holds its default home, and the clusters of its other homes.
-    downloads = [entry for entry in _list(cache) if entry.name.partition(".")[0] not in ("home", "data")]
-    yield StoredData("database engines and other downloads", cache, downloads)
+def _find_stored_data(home: Home) -> list[StoredData]:
+    stored = [
+        StoredData("the region, its clusters and your progress", home.folder, inspect_home(home.folder))
+    ]
+    for backup in _list_backups(home.folder):
+        stored.append(StoredData("left by `aurora-lab reset`", backup, inspect_home(backup)))
+    places = []
+    for folder in home.data_locations[1:]:
+        places.append(("the clusters' files", folder, DATA))
+        places += [("left by `aurora-lab reset`", backup, DATA) for backup in _list_backups(folder)]
+    places.append(("database engines and other downloads", package_cache.cache_folder(), DOWNLOADS))
     plugin_cache = platformdirs.user_cache_path("pytest-aurora")
-    yield StoredData("the region that pytest-aurora installed", plugin_cache, _list(plugin_cache))
+    places.append(("the region that pytest-aurora installed", plugin_cache, PLUGIN_ENVIRONMENTS))
     if not load_deployments():
-        yield StoredData("records of the optional AWS cells", ledger_dir(), _list(ledger_dir()))
+        places.append(("records of the optional AWS cells", ledger_dir(), AWS_RECORDS))
+    stored += [StoredData(text, folder, inspect_folder(folder, layout)) for text, folder, layout in places]
+    stored = [item for item in stored if item.inventory.own]
+    for item in stored:  # Root's cache folder also holds its default home.
+        item.inventory.others[:] = [
+            path
+            for path in item.inventory.others
+            if not any(other.folder.is_relative_to(path) for other in stored)
+        ]
+    return stored
+
+
+def _list_backups(folder: Path) -> list[Path]:
+    return sorted(
+        other
+        for other in folder.parent.glob(f"{glob.escape(folder.name)}.*")
+        if RESET_SUFFIX.fullmatch(other.name.removeprefix(folder.name))
+    )
+
+
+def _format_names(paths: Sequence[Path], folder: Path) -> str:
+    names = [escape_controls(str(path.relative_to(folder))) for path in paths[:MAX_NAMED]]
+    more = f", and {len(paths) - MAX_NAMED} more" if len(paths) > MAX_NAMED else ""
+    return ", ".join(names) + more
 
 
 def _describe_kept() -> Iterator[str]:
@@ -109,7 +146,7 @@ def _describe_kept() -> Iterator[str]:
 
 
 def _require_unused(stored: Sequence[StoredData]) -> None:
-    entries = [entry.resolve() for item in stored for entry in item.entries if not entry.is_symlink()]
+    entries = [entry.resolve() for item in stored for entry in item.inventory.own if not entry.is_symlink()]
     for process in psutil.process_iter(["exe"]):
         if (program := process.info["exe"]) and any(map(Path(program).is_relative_to, entries)):
             raise CommandError(
@@ -118,17 +155,10 @@ def _require_unused(stored: Sequence[StoredData]) -> None:
             )
 
 
-def _list(folder: Path) -> list[Path]:
-    try:
-        return sorted(folder.iterdir())
-    except OSError:
-        return []
-
-
 def _size(item: StoredData) -> int:
     """Return the bytes on disk. Snapshots consist of hard links, which count once."""
     sizes = {}
-    for entry in item.entries:
+    for entry in item.inventory.own:
         inside = () if entry.is_symlink() else os.walk(entry)
         for path in (entry, *(Path(folder, name) for folder, _, names in inside for name in names)):
             with suppress(OSError):

@@ -25,6 +25,7 @@ from pathlib import Path
 from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.common.environment import PYTHON_COMMAND, internal_environment
 from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, Home, RegionInfo
+from aurora_lab.common.home_layout import is_launcher
 from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
 
@@ -132,7 +133,7 @@ def update_aws_launcher(folder: Path, environ: Mapping[str, str]) -> None:
     program = folder / "aws"
     if user_cli := find_aws_cli(environ, folder / VERSION_CACHE_NAME):
         write_aws_launcher(program, user_cli)
-    else:
+    elif is_launcher(program):
         program.unlink(missing_ok=True)
 
 
@@ -199,5 +200,5 @@ def _cached_version(program: str, cache_file: Path | None) -> tuple[int, ...]:
 
 def _write_script(file: Path, commands: str) -> None:
     text = f"#!/bin/sh\n# Written by aurora-lab.\n{commands}"
-    if not file.exists() or file.read_text(encoding="utf-8") != text:
+    if not file.exists() or (is_launcher(file) and file.read_text(encoding="utf-8") != text):
         write_atomically(file, text, mode=0o755)

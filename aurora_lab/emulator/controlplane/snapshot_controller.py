@@ -21,6 +21,7 @@ from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import ClassVar, Generic
 
+from aurora_lab.common.home_layout import list_resource_folders
 from aurora_lab.emulator.controlplane.controllers.failures import describe_failure
 from aurora_lab.emulator.controlplane.schema.documents import TAGS
 from aurora_lab.emulator.controlplane.snapshots import IN_PROGRESS_STATUSES, S, SnapshotKind
@@ -137,7 +138,7 @@ class BaseSnapshotController(ReconcilingComponent, Generic[S]):
             str(item["_lab"].get("folder")) for item in self.region.store.view(self.kind.store_kind).values()
         }
         for kind, in_use in {self.images_folder: snapshots, **owned}.items():
-            for folder in (self.region.home.bucket / kind).glob("*"):
+            for folder in list_resource_folders(self.region.home.bucket / kind):
                 if folder.name not in in_use:
                     log.info("removing stale folder %s", folder)
                     self.region.runtime.remove_tree(folder)

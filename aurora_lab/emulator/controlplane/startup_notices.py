@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from aurora_lab.common.home import Home
 
-NOTICES_FILE = "notices.txt"
+NOTICES_FILE = "region.notices"
 
 
 def add_startup_notice(home: Home, message: str) -> None:

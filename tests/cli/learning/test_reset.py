@@ -14,10 +14,11 @@ from support import marks
 from support.fakes.lab_api import RunCli
 
 pytestmark = [marks.isolated_cli, pytest.mark.user]
+CLUSTER = "clusters/cluster-" + "a" * 26
 
 
 def test_reset_asks_then_moves_home_to_dated_backup(run_cli: RunCli, home: Home) -> None:
-    home.folder.mkdir()
+    home.ensure_private()
     (home.folder / "region.sqlite3").write_text("state")
     assert run_cli("reset", input="n\n").exit_code == 130
     assert home.folder.exists()
@@ -34,14 +35,33 @@ def test_reset_also_backs_up_data_folder_outside_home(
     run_cli: RunCli, home: Home, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     data_folder = tmp_path / "apart" / "data"
-    data_folder.mkdir(parents=True)
-    (data_folder / "PG_VERSION").write_text("17")
-    home.folder.mkdir()
+    (data_folder / CLUSTER).mkdir(parents=True)
+    home.ensure_private()
     monkeypatch.setattr(Home, "data", property(lambda _: data_folder))
     result = run_cli("reset", "--yes")
     (backup,) = data_folder.parent.glob("data.20*")
-    assert (backup / "PG_VERSION").exists()
+    assert (backup / CLUSTER).exists()
     assert str(backup) in result.stdout
+
+
+def test_reset_leaves_the_users_files_where_they_are(run_cli: RunCli, home: Home) -> None:
+    home.ensure_private()
+    (home.folder / "data" / CLUSTER).mkdir(parents=True)
+    mine = ["app.py", "data/customers.csv", "progress.txt"]
+    for name in mine:
+        (home.folder / name).write_text("mine")
+    assert run_cli("reset", "--yes").exit_code == 0
+    (backup,) = home.folder.parent.glob("home.20*")
+    assert sorted(str(path.relative_to(home.folder)) for path in home.folder.rglob("*.*")) == mine
+    assert not (home.folder / "data" / CLUSTER).exists()
+    assert (backup / "data" / CLUSTER).is_dir()
+
+
+def test_folder_that_was_never_a_home_is_not_reset(run_cli: RunCli, home: Home) -> None:
+    home.folder.mkdir()
+    (home.folder / "region.log").write_text("mine")
+    assert "nothing to reset" in run_cli("reset", "--yes").stdout
+    assert (home.folder / "region.log").exists()
 
 
 def test_reset_without_home_reports_nothing_to_reset(run_cli: RunCli) -> None:
@@ -73,6 +93,7 @@ def test_lesson_reset_backs_up_record_and_clears_only_its_progress(run_cli: RunC
 
 def test_region_reset_keeps_progress(run_cli: RunCli, home: Home) -> None:
     ProgressLog(home).record_pass("05.1")
+    home.ensure_private()
     home.log.write_text("a region was here")
     run_cli("reset", "--yes")
     assert not home.log.exists()

@@ -12,6 +12,7 @@ from pathlib import Path
 from time import time
 from typing import Any
 
+from aurora_lab.common.home_layout import list_resource_folders
 from aurora_lab.emulator.controlplane.clusters.backups import is_automated_snapshot_due
 from aurora_lab.emulator.controlplane.clusters.snapshot_documents import new_snapshot_folder_name
 from aurora_lab.emulator.controlplane.controllers.registry import ControllerRegistry, instance_controller
@@ -283,7 +284,7 @@ class RdsSnapshotController(BaseSnapshotController[InstanceSnapshot]):
 def remove_stale_migration_images(region: RegionState) -> None:
     """Remove the images of clusters that have finished restoring, and of requests that never completed."""
     restores = [item["_lab"].get("restore") or {} for item in region.store.all(CLUSTER)]
-    for folder in (region.home.bucket / MIGRATIONS_FOLDER).glob("*"):
+    for folder in list_resource_folders(region.home.bucket / MIGRATIONS_FOLDER):
         in_use = any(restore.get("folder") == f"{MIGRATIONS_FOLDER}/{folder.name}" for restore in restores)
         if not in_use and time() - folder.stat().st_mtime > MAX_UNUSED_IMAGE_SECONDS:
             region.runtime.remove_tree(folder)
