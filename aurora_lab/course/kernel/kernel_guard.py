@@ -69,6 +69,11 @@ def load_ipython_extension(shell: Any) -> None:
     shell.events.register("pre_run_cell", before_cell)
 
 
+def can_undo(shell: Any) -> bool:
+    """Return whether this kernel undoes a cell's last run. That takes a front end that names its notebook."""
+    return any(hasattr(transformer, "before_cell") for transformer in shell.ast_transformers)
+
+
 def is_lesson_notebook(path: Path) -> bool:
     """Return whether a file is a notebook of the course, even if its metadata was lost."""
     return bool(_read_lesson_cells(path))
