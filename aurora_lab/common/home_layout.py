@@ -48,7 +48,7 @@ DATA: Layout = {
     **_REGION_DATA,
     "regions": {REGION_NAME: _REGION_DATA},
     "template": TEMPLATES,
-    "savepoints": {r"\d\d": {r"chunks|planes\.json|\d{19}\.(json|files)": None}},
+    "savepoints": {r"\d\d": {r"chunks|inactive|planes\.json|\d{19}\.(json|files)": None}},
 }
 _REGION: Layout = {
     r"region\.(sqlite3(-wal|-shm|-journal)?|json|lock|log(\.\d+)?|stderr|notices)": None,
@@ -58,6 +58,13 @@ _REGION: Layout = {
 _RECOGNIZED_BY_CONTENT: Layout = {
     r"progress\.txt": rb"(\xef\xbb\xbf)?# What you have solved in aurora-lab\.",
     r"cli\.log": rb"\d{4}-\d\d-\d\dT[\d:]+Z\nTraceback",
+}
+_IPYTHON: Layout = {
+    "profile_default": {
+        r"history\.sqlite(-journal)?": None,
+        "db|log|pid|security": {},
+        "startup": {"README": None},
+    }
 }
 HOME: Layout = {
     **_REGION,
@@ -69,6 +76,7 @@ HOME: Layout = {
     "terraform": {r"tofu|terraform": LAUNCHER, r"lab\.tfrc": None},
     "course": {
         r"(lesson|runs)-\d\d(\.[\d-]+)?\.(json|lock)|(graded|night)\.json|checker\.log": None,
+        "ipython": _IPYTHON,
         "console-calls": {r"[0-9a-f]{32}\.json": None},
     },
     "jupyter": {
@@ -83,13 +91,7 @@ HOME: Layout = {
         "runtime": {r"jpserver-\d+.*|kernel-[0-9a-f-]+\.json|jupyter_cookie_secret": None},
         "settings": {"@jupyterlab": None},
         "layouts": {r".+\.jupyterlab-workspace": None},
-        "ipython": {
-            "profile_default": {
-                r"history\.sqlite(-journal)?": None,
-                "db|log|pid|security": {},
-                "startup": {"README": None},
-            }
-        },
+        "ipython": _IPYTHON,
         "shells": {r"bashrc|\.zshenv|\.zshrc": None},
     },
 }

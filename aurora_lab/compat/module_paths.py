@@ -146,6 +146,7 @@ MOVED = {
     "emulator.runtime.environment": "common.environment",
     "emulator.runtime.ports": "common.ports",
     "emulator.runtime.timeouts": "common.timeouts",
+    "emulator.controlplane.savepoints.ownership": "emulator.controlplane.savepoints.resources",
     "endpoints": "emulator.endpoints",
     "endpoints.doorway": "emulator.endpoints.connector",
     "endpoints.opening": "emulator.endpoints.handshake",

@@ -238,7 +238,7 @@ def test_env_takes_less_than_one_cpu_second(live_region: LocalRegion) -> None:
 
 def test_start_with_corrupt_state_file_suggests_reset_and_keeps_file(tmp_path: Path) -> None:
     home = Home(tmp_path / "home")
-    home.folder.mkdir()
+    home.ensure_private()
     home.state.write_bytes(b"half of a state file")
     result = bash("aurora-lab start --runtime embedded", home, check=False)
     assert result.returncode == 1

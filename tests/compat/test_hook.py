@@ -23,7 +23,7 @@ from aurora_lab.course.scenarios.cluster import LabCluster
 from support import ROOT
 from support.commands import run_command
 
-RELEASED_MODULES = Path(__file__).with_name("modules_115121be.txt").read_text(encoding="utf-8").split()
+RELEASED_MODULES = Path(__file__).with_name("released_modules.txt").read_text(encoding="utf-8").split()
 
 # The names that the releases 0f9fba8, e6aeac2, 361d4cf6 and 0f7fcccb import, keyed by module of aurora_lab. `lab` is
 # left out, because importing it would start a region.

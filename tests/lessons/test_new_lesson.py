@@ -9,7 +9,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pexpect  # type: ignore[import-untyped]
+import boto3
 import pytest
+from aurora_lab.course.kernel.request_author import attributed_to, install_request_hook
 
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.overview.classroom import read_class_status
@@ -182,16 +184,23 @@ def test_cell_seconds_of_lesson_or_exercise_extends_cell_timeout(
 def test_lesson_checkpoint_needs_yes_then_resets_region_and_notebook(
     course: CoursePaths, region: LocalRegion, tmp_path: Path
 ) -> None:
-    name = region.create_cluster(2)
+    install_request_hook()
+    in_lesson = boto3.Session("a", "b", region_name=region.info.region)
+    rds, dsql = (in_lesson.client(name, endpoint_url=region.info.url) for name in ("rds", "dsql"))
+    name = "left"
+    with attributed_to("97"):
+        login = {"MasterUsername": "me", "MasterUserPassword": "first-steps-1"}
+        rds.create_db_cluster(DBClusterIdentifier=name, Engine="aurora-postgresql", DeletionProtection=True, **login)
+        dsql.create_cluster(deletionProtectionEnabled=True)
+    for number in (1, 2):
+        region.add_instance(name, f"{name}-{number}")
     region.rds.create_db_cluster_endpoint(
         DBClusterIdentifier=name,
         DBClusterEndpointIdentifier="custom",
         EndpointType="READER",
         StaticMembers=[f"{name}-2"],
     )
-    region.rds.modify_db_cluster(DBClusterIdentifier=name, DeletionProtection=True)
-    dsql = region.boto_client("dsql")
-    dsql.create_cluster(deletionProtectionEnabled=True)
+    own = region.create_cluster(0, "own")
     work = tmp_path / "work"
     work.mkdir()
     (work / "98_tiny.ipynb").write_text("my work")
@@ -202,7 +211,8 @@ def test_lesson_checkpoint_needs_yes_then_resets_region_and_notebook(
     refused = run_aurora_lab("checkpoint", "98", **variables)
     assert refused.returncode == 1
     (other,) = dsql.list_clusters()["clusters"]
-    assert f"This would remove the clusters {name}, {other['identifier']}, with all data," in refused.stderr
+    assert f"Deletes `{name}`, `{other['identifier']}`, with all data." in refused.stderr
+    assert f"Keeps `{own}`" in refused.stderr
     assert "--yes" in refused.stderr
     assert region.describe_cluster(name)["Status"] == "available"
     assert (work / "98_tiny.ipynb").read_text() == "my work"
@@ -210,7 +220,7 @@ def test_lesson_checkpoint_needs_yes_then_resets_region_and_notebook(
     result = run_aurora_lab("checkpoint", "98", "--yes", **variables)
     assert result.returncode == 0, result.stderr
     clusters = region.rds.describe_db_clusters()["DBClusters"]
-    assert [cluster["DBClusterIdentifier"] for cluster in clusters] == ["tiny"]
+    assert [cluster["DBClusterIdentifier"] for cluster in clusters] == [own, "tiny"]
     assert region.rds.describe_db_instances()["DBInstances"] == []
     assert dsql.list_clusters()["clusters"] == []
     assert (work / "98_tiny.ipynb").read_bytes() == course.notebook_path("98").read_bytes()

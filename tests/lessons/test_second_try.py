@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import pytest
 
+from aurora_lab.common.home_layout import inspect_home
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.places import find_places
@@ -32,11 +33,9 @@ def test_solution_passes_after_wrong_answer_and_again(lesson):
         def run(label, source, cell_id, may_fail=False):
             output = kernel.run(source, cell_id)
             print(f"--- {label}\n{output.text[-1500:]}")
-            if (
-                (output.error and not may_fail)
-                or "The lab can't undo" in output.text
-                or "won't be able" in output.text
-            ):
+            has_asked = output.error == "CellNotRunError"
+            has_no_undo = "The lab can't undo" in output.text or "won't be able" in output.text
+            if (output.error and not may_fail) or has_asked or has_no_undo:
                 problems.append(f"{label}: {output.text[-600:]}")
 
         with_answer = {given for name in exercises for given in kernel.cells_before_check(name)}
@@ -49,10 +48,12 @@ def test_solution_passes_after_wrong_answer_and_again(lesson):
             # A wrong answer with an `undo` is one that changes the region.
             wrong = max(exercises[name].wrong.values(), key=lambda answer: bool(answer.undo))
             run(f"{name}, wrong", wrong.source, cell.id, may_fail=True)
+            kernel.check(name)
             for label in ("corrected", "again"):
                 run(f"{name}, {label}", solution, cell.id)
                 for given in kernel.cells_before_check(name):
                     run(f"{name}, {label}, {given}", kernel.solutions[given], given)
                 if ": passed" not in (card := kernel.check(name)):
                     problems.append(f"{name}, {label}: {card}")
+        assert inspect_home(kernel.region.home.folder).others == []
     assert not problems, "\n".join(problems)

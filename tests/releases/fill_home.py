@@ -1,6 +1,6 @@
 """Fills an earlier release's home with sample data. `release_homes.py` runs it with that release's Python and region.
 
-    python fill_home.py [services] [mysql] [progress] [migration]
+    python fill_home.py [services] [mysql] [progress] [migration] [monitoring]
 
 Every home gets the Aurora PostgreSQL clusters `full` and `empty` and the RDS instance `single`. Each argument adds
 what a later release introduced. Only use what those releases offered: this file doesn't run with today's package.
@@ -255,6 +255,34 @@ def create_replica(rds: Any) -> None:
     wait(rds, "db_cluster_available", DBClusterIdentifier="moving")
 
 
+def create_monitoring() -> None:
+    """The alarm `busy`, the rule `failovers`, a FIFO topic with its queue, and a replica of the secret `till`."""
+    sns, sqs, events = map(boto3.client, ("sns", "sqs", "events"))
+    news = sns.create_topic(Name="news")["TopicArn"]
+    boto3.client("cloudwatch").put_metric_alarm(
+        AlarmName="busy",
+        Namespace="AWS/RDS",
+        MetricName="CPUUtilization",
+        Dimensions=[{"Name": "DBInstanceIdentifier", "Value": "full-1"}],
+        Statistic="Average",
+        Period=60,
+        EvaluationPeriods=3,
+        Threshold=95,
+        ComparisonOperator="GreaterThanThreshold",
+        AlarmActions=[news],
+    )
+    events.put_rule(Name="failovers", EventPattern=json.dumps({"source": ["aws.rds"]}))
+    events.put_targets(Rule="failovers", Targets=[{"Id": "news", "Arn": news}])
+    fifo = {"ContentBasedDeduplication": "true"}
+    topic = sns.create_topic(Name="orders.fifo", Attributes={"FifoTopic": "true", **fifo})["TopicArn"]
+    queue = sqs.create_queue(QueueName="orders.fifo", Attributes={"FifoQueue": "true", **fifo})["QueueUrl"]
+    attributes = sqs.get_queue_attributes(QueueUrl=queue, AttributeNames=["QueueArn"])["Attributes"]
+    sns.subscribe(TopicArn=topic, Protocol="sqs", Endpoint=attributes["QueueArn"])
+    boto3.client("secretsmanager").replicate_secret_to_regions(
+        SecretId="till", AddReplicaRegions=[{"Region": "eu-west-1"}]
+    )
+
+
 def record_progress() -> None:
     """Three solved exercises, two of whose review questions were answered."""
     home = importlib.import_module("aurora_lab.region.home").Home(Path(os.environ["AURORA_LAB_HOME"]))
@@ -287,6 +315,8 @@ def main(*features: str) -> None:
         create_records()
         create_express(rds)
         create_replica(rds)
+    if "monitoring" in features:
+        create_monitoring()
 
 
 if __name__ == "__main__":

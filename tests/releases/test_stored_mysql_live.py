@@ -20,7 +20,12 @@ from support.releases.commits import home_marks, open_release_home, releases_wit
 
 pytestmark = home_marks()
 COUNT_ROWS = "SELECT COUNT(*) FROM item"
-DEFAULTS = {"361d4cf6": ("8.4.2", 0, 1), "0f7fcccb": ("8.4.7", 1, 0), "115121be": ("8.4.7", 1, 0)}
+DEFAULTS = {
+    "361d4cf6": ("8.4.2", 0, 1),
+    "0f7fcccb": ("8.4.7", 1, 0),
+    "115121be": ("8.4.7", 1, 0),
+    "ca812e08": ("8.4.7", 1, 0),
+}
 """Each release's defaults for a new cluster: Aurora version, required TLS and strict SQL mode."""
 
 

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from aurora_lab.common.home_layout import inspect_home
 from support.live.region import TIMEOUT_SECONDS, LocalRegion, eventually
 from support.releases.commits import home_marks, open_release_home, releases_with
 
@@ -105,3 +106,23 @@ def test_old_dsql_cluster_keeps_tags_and_accepts_auth_token(region: LocalRegion)
     login = {"user": "admin", "password": dsql.generate_db_connect_admin_auth_token(host, region.info.region)}
     eventually(lambda: not region.connection_error(host, **login), "the cluster's server has started")
     assert region.query(host, "SELECT 1", **login) == [(1,)]
+
+
+def test_old_alarm_rule_fifo_topic_and_secret_replica_are_kept(region: LocalRegion, release: str) -> None:
+    if release not in releases_with("monitoring"):
+        assert region.boto_client("cloudwatch").describe_alarms(AlarmNames=["busy"])["MetricAlarms"] == []
+        return
+    (alarm,) = region.boto_client("cloudwatch").describe_alarms(AlarmNames=["busy"])["MetricAlarms"]
+    (target,) = region.boto_client("events").list_targets_by_rule(Rule="failovers")["Targets"]
+    assert (alarm["Threshold"], alarm["AlarmActions"]) == (95, [target["Arn"]])
+    sqs = region.boto_client("sqs")
+    topic = target["Arn"].replace(":news", ":orders.fifo")
+    region.boto_client("sns").publish(TopicArn=topic, Message="tea", MessageGroupId="a")
+    queue = sqs.get_queue_url(QueueName="orders.fifo")["QueueUrl"]
+    assert "tea" in sqs.receive_message(QueueUrl=queue, WaitTimeSeconds=10)["Messages"][0]["Body"]
+    replica = region.boto_client("secretsmanager", "eu-west-1").get_secret_value(SecretId="till")
+    assert "correct-horse-9" in replica["SecretString"]
+
+
+def test_uninstall_recognizes_every_file_of_an_old_home(region: LocalRegion) -> None:
+    assert inspect_home(region.home.folder).others == []

@@ -118,7 +118,7 @@ def _measure_snapshot_restore_clone(bench: BenchRegion, cluster: ProgramCluster)
     snapshot_mib = _unshared_bytes(bench.home.bucket / "snapshots") / MEBIBYTE
     has_reflinks, samples = supports_reflinks(data), []
     for _ in range(ROUNDS):
-        copy_seconds = _time_plain_copy(cluster)
+        copy_seconds = time_plain_copy(cluster)
         restored, restore_seconds = time_creation(restore)
         delete_seconds = time_call(restored.delete)
         free_bytes = shutil.disk_usage(data).free
@@ -193,7 +193,7 @@ def _measure_snapshot_restore_clone(bench: BenchRegion, cluster: ProgramCluster)
     ]
 
 
-def _time_plain_copy(cluster: ProgramCluster) -> float:
+def time_plain_copy(cluster: ProgramCluster) -> float:
     """Return the seconds to copy and flush the volume's files.
 
     The flush is included because a restore must be durable, too.

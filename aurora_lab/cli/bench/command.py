@@ -23,6 +23,7 @@ from aurora_lab.cli.bench import (
     failover,
     pgbench,
     proxies,
+    savepoints,
     scaling,
     upgrades,
     volume,
@@ -47,11 +48,12 @@ BENCHMARK_NAMES = (
     "backups",
     "upgrades",
     "check",
+    "savepoints",
     "drill",
     "console",
 )
 """The keys of `BENCHMARKS`."""
-DISK_BENCHMARKS = frozenset({"volume", "backups"})
+DISK_BENCHMARKS = frozenset({"volume", "backups", "savepoints"})
 """Benchmarks that depend on flushes or fill a disk. The others run in memory if possible."""
 
 
@@ -294,6 +296,7 @@ BENCHMARKS: dict[str, Callable[[BenchRegion], list[ResultRow]]] = {
     "backups": backups.measure_backups,
     "upgrades": upgrades.measure_upgrades,
     "check": _measure_notebook_check,
+    "savepoints": savepoints.measure_savepoints,
     "drill": failover.measure_drill_accuracy,
     "console": console.measure_console,
 }

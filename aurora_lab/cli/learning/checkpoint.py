@@ -14,6 +14,7 @@ import click
 
 from aurora_lab.cli import context
 from aurora_lab.cli.learning.open import prepare_workspace
+from aurora_lab.cli.learning.removal_prompt import remove_lessons_clusters
 from aurora_lab.cli.learning.workspace import LessonFile, Workspace, find_lesson
 from aurora_lab.cli.options import home_option, startup_options, workspace_option
 from aurora_lab.course.places import find_places
@@ -35,8 +36,9 @@ def checkpoint_command(
 ) -> None:
     """Move the region and your notebook to the start of LESSON (a number or a name), or of an exercise such as 05.6.
 
-    This removes the region's clusters and their data, and creates what the lesson needs. For an exercise, the earlier
-    ones are solved for you. Your progress and your own answers are kept.
+    This removes the lessons' clusters and their data, and creates what the lesson needs. For an exercise, the earlier
+    ones are solved for you. Your progress, your answers and your own clusters are kept. If one of those has a name that
+    the lesson needs, it is deleted with a final snapshot, unless it is protected.
 
     To start a lesson over, use `aurora-lab reset LESSON`.
     """
@@ -45,6 +47,7 @@ def checkpoint_command(
     from aurora_lab.course.formats import notebooks  # noqa: PLC0415 - boto3 is slow to import
     from aurora_lab.course.formats.editions import select_edition_of_file  # noqa: PLC0415
     from aurora_lab.course.kernel.kernel_runner import KernelRunner  # noqa: PLC0415
+    from aurora_lab.course.kernel.request_author import lesson_environment  # noqa: PLC0415
 
     paths = find_places()
     exercise = lesson if re.fullmatch(r"\d\d?\.\d+", lesson) else ""
@@ -53,14 +56,7 @@ def checkpoint_command(
     definition = load_lesson(paths.checks_path(selected_lesson.number))
     home = context.get_home()
     context.activate_region_environment(home, context.start_region(home, runtime, scale))
-    rds, dsql = checkpoint.create_clients()
-    if clusters := checkpoint.list_clusters_to_delete(rds, dsql):
-        description = f"the cluster{'s' if len(clusters) > 1 else ''} {', '.join(clusters)}, with all data,"
-        context.confirm(
-            f"Remove {description} from the region?", f"This would remove {description} from the region.", yes
-        )
-    for remove, service in ((checkpoint.delete_clusters, rds), (checkpoint.delete_dsql_clusters, dsql)):
-        remove(service, lambda message: click.echo(message, err=True))
+    remove_lessons_clusters(paths, selected_lesson.number, yes)
     learner_workspace = prepare_workspace(workspace, paths.lessons)
     number = selected_lesson.number
     edition = select_edition_of_file(paths, number, learner_workspace.folder / selected_lesson.name)
@@ -68,17 +64,13 @@ def checkpoint_command(
         solved_cells = checkpoint.solved_cells_before(edition, exercise.zfill(len("05.6")))
     if definition.setup_cell:
         click.echo(f"Setting up lesson {selected_lesson.number} ...", err=True)
+    environment = {**os.environ, **lesson_environment(number)}
     runner = KernelRunner(
-        learner_workspace.folder,
-        os.environ,
-        selected_lesson.number,
-        lambda text: click.echo(text, nl=False, err=True),
+        learner_workspace.folder, environment, number, lambda text: click.echo(text, nl=False, err=True)
     )
     checkpoint.run_lesson_setup(definition, runner)
     if exercise:
-        silent_runner = KernelRunner(
-            learner_workspace.folder, os.environ, selected_lesson.number, lambda _text: None
-        )
+        silent_runner = KernelRunner(learner_workspace.folder, environment, number, lambda _text: None)
         checkpoint.run_solved_cells(
             solved_cells, silent_runner, lambda message: click.echo(message, err=True)
         )

@@ -11,15 +11,16 @@ from typing import Any
 
 import click
 
-from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.learning.jupyter import JupyterSession
+from aurora_lab.cli.learning.removal_prompt import remove_lessons_clusters
 from aurora_lab.common.timeouts import StallTimeout, load_factor
 from aurora_lab.course.checkpoints import checkpoint
 from aurora_lab.course.checkpoints.standalone_exercise import StandaloneExercise, build_standalone_exercise
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.kernel.kernel_runner import KernelRunner
+from aurora_lab.course.kernel.request_author import APP_ID_VARIABLE, lesson_environment
 from aurora_lab.course.places import CoursePaths
 
 CELL_TIMEOUT_SECONDS = 120.0
@@ -41,16 +42,10 @@ def write_exercise_notebook(
 
 def reset_to_lesson_start(paths: CoursePaths, exercise: str, folder: Path, yes: bool) -> None:
     """Remove the clusters after confirmation, and run the lesson's setup. Raise CommandError on failure."""
-    rds, dsql = checkpoint.create_clients()
-    if clusters := checkpoint.list_clusters_to_delete(rds, dsql):
-        description = f"the cluster{'s' if len(clusters) > 1 else ''} {', '.join(clusters)}, with all data,"
-        context.confirm(
-            f"Remove {description} from the region?", f"This would remove {description} from the region.", yes
-        )
-    for remove, client in ((checkpoint.delete_clusters, rds), (checkpoint.delete_dsql_clusters, dsql)):
-        remove(client, _print_status)
     lesson = load_lesson(paths.checks_path(exercise.partition(".")[0]))
-    checkpoint.run_lesson_setup(lesson, KernelRunner(folder, os.environ, lesson.id, lambda _text: None))
+    remove_lessons_clusters(paths, lesson.id, yes)
+    environment = {**os.environ, **lesson_environment(lesson.id)}
+    checkpoint.run_lesson_setup(lesson, KernelRunner(folder, environment, lesson.id, lambda _text: None))
 
 
 def prepare_kernel(session: JupyterSession, url: str, name: str, code: Sequence[str]) -> None:
@@ -63,6 +58,11 @@ def prepare_kernel(session: JupyterSession, url: str, name: str, code: Sequence[
     client.start_channels()
     try:
         _wait_until_ready(client)
+        # What the code creates is the lesson's, although no cell of the notebook runs it.
+        variables = lesson_environment(name[:2])
+        first = f"__import__('os').environ.update({variables!r})"
+        last = f"del __import__('os').environ[{APP_ID_VARIABLE!r}]"
+        code = [first, *code, last]
         for number, cell in enumerate(code, start=1):
             click.echo(f"\rPreparing the region: {number} of {len(code)} ", nl=False, err=True)
             # Some lesson cells fail on purpose.
@@ -111,7 +111,3 @@ def _ensure_kernel(session: JupyterSession, url: str, name: str) -> str:
         raise CommandError(
             f"JupyterLab didn't start a kernel ({error}). See its log: {session.log}"
         ) from error
-
-
-def _print_status(message: str) -> None:
-    click.echo(message, err=True)

@@ -14,7 +14,8 @@ from typing import Any
 from IPython.core.inputtransformer2 import TransformerManager
 from IPython.utils.capture import capture_output
 
-from aurora_lab.course.checkpoints import checkpoint
+from aurora_lab.common.home import Home, default_home
+from aurora_lab.course.checkpoints.cluster_removal import list_lesson_names, plan_removal, remove_clusters
 from aurora_lab.course.checkpoints.standalone_exercise import build_standalone_exercise
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.display.output import overwrite_line, print_line
@@ -22,6 +23,7 @@ from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.editions import select_edition_of_file
 from aurora_lab.course.kernel.kernel_guard import find_notebook_name
+from aurora_lab.course.kernel.request_author import attributed_to
 from aurora_lab.course.places import CourseError, CoursePaths
 
 REVEAL_CALL = re.compile(r"^lab\.reveal\(.*\)$", re.MULTILINE)
@@ -87,18 +89,19 @@ def set_up_exercise(
     """Set the exercise up, or return a card that asks first if that would delete clusters. Raises CourseError."""
     notebook = Path(find_notebook_name(namespace))
     steps = plan_setup(paths, exercise, notebook)
-    rds, dsql = checkpoint.create_clients()
-    clusters = checkpoint.list_clusters_to_delete(rds, dsql)
-    if clusters and not delete_clusters:
+    home = Home(default_home())
+    lesson = exercise.partition(".")[0]
+    removal = plan_removal(home, list_lesson_names(paths, lesson))
+    if removal.removed and not delete_clusters:
         rows = (
-            ("Deletes", f"{', '.join(f'`{name}`' for name in clusters)}, with all data."),
-            ("Keeps", "Your answers and your progress."),
+            *removal.describe(),
+            ("", "Your answers and your progress stay."),
             ("To go ahead", f'`lab.set_up("{exercise}", delete_clusters=True)`'),
         )
-        return Card(Status.INFO, f"Setting up {exercise} starts with an empty region.", rows)
-    checkpoint.delete_clusters(rds, print_line)
-    checkpoint.delete_dsql_clusters(dsql, print_line)
-    errors = run_steps(steps, namespace)
+        return Card(Status.INFO, f"Setting up {exercise} starts without the lessons' clusters.", rows)
+    remove_clusters(home, removal, print_line)
+    with attributed_to(lesson):
+        errors = run_steps(steps, namespace)
     summary = (
         f"{len(errors)} of {len(steps)} steps ended with an error. Some of a lesson's cells do so on purpose."
     )

@@ -72,6 +72,13 @@ def record_calls(home: Home, code: str, source: str) -> None:
         write_atomically(path, json.dumps(resource_ids))
 
 
+def forget_calls_since(home: Home, timestamp: float) -> None:
+    """Drop the records of calls that a rollback has undone, so that their cells send them."""
+    for path in _record_path(home, "").parent.glob(f"{'[0-9a-f]' * 32}.json"):
+        if path.stat().st_mtime > timestamp:
+            path.unlink(missing_ok=True)
+
+
 def skip_recorded_calls(home: Home, source: str) -> tuple[str, list[SkippedCalls]]:
     """Return a cell's source with the recorded calls blanked out, and those calls. Line numbers stay the same."""
     skipped: list[SkippedCalls] = []

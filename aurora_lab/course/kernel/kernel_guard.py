@@ -5,7 +5,7 @@ that reorder cells. This module is therefore an IPython extension. `etc/ipython/
 lab's Python environment loads it into every kernel, in any front end. Before a lesson's first cell, it takes the
 kernel offline until `lab` is imported. In other notebooks' kernels, it changes nothing and imports very little.
 
-With or without `lab`, it also lets cells run again (`kernel/rerun/`), and keeps a cell's first run from repeating calls
+With or without `lab`, it also lets cells run again (`kernel/rerun/`), and keeps a cell from repeating calls
 that were inserted from the console.
 
 A startup file wouldn't work, because IPython skips it if one of the user's startup files has failed.
@@ -33,21 +33,15 @@ MAX_NOTEBOOK_BYTES = 20_000_000
 def load_ipython_extension(shell: Any) -> None:
     """Inspect each cell before it runs, and isolate the kernel at the first cell of a lesson."""
     started_by_the_lab = NO_DOTFILES_VARIABLE in os.environ
-    runners: list[Any] = []
 
     def before_cell(info: Any) -> None:
         if started_by_the_lab or _is_running_lesson(shell, info.raw_cell):
             shell.events.unregister("pre_run_cell", before_cell)
             _isolate_kernel(shell)
             _explain_errors(shell)
-            for runner in get_runners():
+            if (runner := _start_cell_runner(shell)) is not None:
                 shell.events.register("pre_run_cell", runner.before_cell)
                 runner.before_cell(info)
-
-    def get_runners() -> list[Any]:
-        if not runners:
-            runners.extend(_start_cell_runner(shell))
-        return runners
 
     @cache
     def get_call_skipper() -> Any:
@@ -57,9 +51,7 @@ def load_ipython_extension(shell: Any) -> None:
         return CallSkipper(shell, Home(default_home()))
 
     def skip_console_calls(lines: list[str]) -> list[str]:
-        has_calls = any(line.startswith(BLOCK_START) for line in lines)
-        # A second run starts with a rollback, which undoes the console's calls, too.
-        if not has_calls or any(runner.has_run("".join(lines)) for runner in get_runners()):
+        if not any(line.startswith(BLOCK_START) for line in lines):
             return lines
         return list(get_call_skipper().transform(lines))
 
@@ -93,22 +85,22 @@ def _explain_errors(shell: Any) -> None:
         error_advice.show_advice_after_errors(shell, lambda: _read_lesson_cells(Path(notebook_name)))
 
 
-def _start_cell_runner(shell: Any) -> list[Any]:
-    """Return a new `CellRunner` in a list, or [] if no person is running a lesson in this kernel."""
+def _start_cell_runner(shell: Any) -> Any:
+    """Return a new `CellRunner`, or None if no person is running a lesson in this kernel."""
     name = find_notebook_name(shell.user_ns)
     path = next((path for path in (Path(name), Path(Path(name).name)) if is_lesson_notebook(path)), None)
     if path is None or not hasattr(shell, "get_parent"):
-        return []
+        return None
     from aurora_lab.common.home import Home, default_home  # noqa: PLC0415
     from aurora_lab.course.kernel.rerun.lesson_cells import LessonCells  # noqa: PLC0415
 
     try:
         cells = LessonCells(path.absolute())
     except (OSError, ValueError):
-        return []
+        return None
     from aurora_lab.course.kernel.rerun.runner import CellRunner  # noqa: PLC0415 - slow to import
 
-    return [CellRunner(shell, Home(default_home()), cells)]
+    return CellRunner(shell, Home(default_home()), cells)
 
 
 def _is_running_lesson(shell: Any, source: str) -> bool:

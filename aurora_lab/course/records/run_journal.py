@@ -20,9 +20,8 @@ class CellRun:
     source: str
     start: str
     """The id of the region's savepoint from before the run."""
-    end: str = ""
-    """The savepoint from after it. It is empty if the kernel died, or no savepoint could be made."""
     changes_region: bool = True
+    """Whether it changed the region, the lesson's files or its connections."""
     opens_sessions: bool = False
     """Whether it left database connections open. A rollback ends them, so the cell has to run again."""
     closes_sessions: bool = False
@@ -32,8 +31,10 @@ class CellRun:
     """The plain values that it assigned, pickled and in base64."""
     environment: dict[str, str] = field(default_factory=dict)
     """The environment variables that it set."""
-    files_before: dict[str, str | None] = field(default_factory=dict)
-    """The earlier content of the files that it changed, in base64. None means that there was no such file."""
+    files: dict[str, list[str | None]] = field(default_factory=dict)
+    """The content of the files that it changed, before and after."""
+    workload_tables: list[str] = field(default_factory=list)
+    """The tables to which the lesson's background clients write."""
 
 
 def journal_path(home: Home, lesson: str) -> Path:
@@ -43,8 +44,10 @@ def journal_path(home: Home, lesson: str) -> Path:
 def read_journal(home: Home, lesson: str) -> list[CellRun]:
     """Return the runs in order. The journal is a cache, so an unreadable one is empty."""
     try:
-        return [CellRun(**run) for run in json.loads(journal_path(home, lesson).read_bytes())]
-    except (OSError, ValueError, TypeError):
+        runs = json.loads(journal_path(home, lesson).read_bytes())
+        # Commit ca812e08 wrote two more fields.
+        return [CellRun(**{name: run[name] for name in run.keys() - {"end", "files_before"}}) for run in runs]
+    except (OSError, ValueError, TypeError, AttributeError):
         return []
 
 

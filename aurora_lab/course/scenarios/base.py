@@ -16,6 +16,9 @@ class Scenario:
 
     # The hooks of `kernel/rerun/`. They are private so that learners don't see them in `help()`.
 
+    _workload_tables: tuple[str, ...] = ()
+    """The tables to which background clients write between cells. Other rows from that time are the learner's own."""
+
     def _describe_clients(self) -> Any:
         """Return what `_after_rollback` needs to restart the background clients, or None if there are never any."""
 

@@ -194,6 +194,8 @@ class PizzeriaScenario(Scenario):
             self.cluster.client("sns").delete_topic(TopicArn=topic)
             self.cluster.client("sqs").delete_queue(QueueUrl=queue)
 
+    _workload_tables = ("orders", "stock", "takings", "positions", "complaints", "queues", "incidents")
+
     def _describe_clients(self) -> Any:
         return self._started or ()
 

@@ -363,6 +363,8 @@ class ShopMoveScenario(Scenario):
             for group_id in self._security_group_ids(NEW_GROUPS):
                 self._ec2.delete_security_group(GroupId=group_id)
 
+    _workload_tables = ("orders",)
+
     def _describe_clients(self) -> ShopClients:
         is_connected = self._forgotten_client is not None and not self._forgotten_client.closed
         return ShopClients(_checkout.host, _checkout.login, _checkout.is_running, is_connected)

@@ -125,6 +125,8 @@ class ToyShopScenario(Scenario):
             client.stopped.set()
             client.join()
 
+    _workload_tables = ("orders",)
+
     def _describe_clients(self) -> bool:
         return self.cluster.name in _clients
 

@@ -157,7 +157,7 @@ def start_region(
         home.ensure_private()
     except OSError as error:
         raise RegionError(
-            f"The home {home.folder} cannot be created ({error.strerror}). Choose another one with --home."
+            f"The home {home.folder} cannot be used ({error.strerror}). Choose another one with --home."
         ) from error
     while not timeout.expired(download_heartbeat()):
         try:

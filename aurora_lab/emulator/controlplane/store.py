@@ -50,19 +50,19 @@ class Kind(str, Generic[T]):
     """The name of a kind of document. The type parameter tells the type checker the document's fields."""
 
 
-CREATOR = Kind[dict[str, str]]("Creator")
-"""The lesson that created a document, stored by the document's kind and id."""
-_current_creator: ContextVar[str] = ContextVar("creator", default="")
+USER = "user"
+"""The author of every request that doesn't come from a lesson's own cell."""
+CURRENT_AUTHOR: ContextVar[str] = ContextVar("author", default="")
 
 
 @contextmanager
-def created_by(app_id: str) -> Iterator[None]:
-    """Attribute the documents that this thread creates in the block to a lesson or, with "", to nobody."""
-    token = _current_creator.set(app_id)
+def created_by(author: str) -> Iterator[None]:
+    """Attribute this thread's changes in the block to an author (`state/authors.py`) or, with "", to the region."""
+    token = CURRENT_AUTHOR.set(author)
     try:
         yield
     finally:
-        _current_creator.reset(token)
+        CURRENT_AUTHOR.reset(token)
 
 
 def pick_fields(document: Mapping[str, Any], names: Iterable[str]) -> Any:
@@ -85,6 +85,8 @@ class Store:
         self.path = path
         self._flush = flush
         self._lock = threading.RLock()
+        self.before_change: Callable[[str, str, Any], None] = lambda _kind, _id, _document: None
+        """Called inside the transaction, with a document's kind, id and new content, or None for a deletion."""
         self._write_hooks: dict[str, WriteHook] = {}
         self._commit_listener: CommitListener = lambda _changes: None
         self._views: dict[str, DocumentView] = {}
@@ -245,9 +247,7 @@ class Store:
         """Insert or replace a document."""
         text = json.dumps(document)
         with self.transaction():
-            if (app_id := _current_creator.get()) and self.get_uncached(kind, id) is None:
-                with created_by(""):
-                    self.put(CREATOR, f"{kind} {id}", {"app_id": app_id})
+            self.before_change(kind, id, document)
             self._db.execute(
                 "INSERT INTO resource VALUES (?, ?, ?) "
                 "ON CONFLICT (kind, id) DO UPDATE SET document = excluded.document",
@@ -258,14 +258,9 @@ class Store:
     def delete(self, kind: str, id: str) -> None:
         """Remove a document, if there is one."""
         with self.transaction():
+            self.before_change(kind, id, None)
             self._db.execute("DELETE FROM resource WHERE kind = ? AND id = ?", (kind, id))
             self._record_change(kind, id, None, "")
-            if self.creator(kind, id):
-                self.delete(CREATOR, f"{kind} {id}")
-
-    def creator(self, kind: str, id: str) -> str:
-        """Return the application id of the lesson that created a document, or ""."""
-        return (self.get_uncached(CREATOR, f"{kind} {id}") or {}).get("app_id", "")
 
     def _record_change(self, kind: str, id: str, document: Any, text: str) -> None:
         assert self._uncommitted_views is not None, "documents change in transactions"

@@ -23,6 +23,7 @@ from aurora_lab.emulator.dataplane.types import (
     TopologyRow,
 )
 from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
+from aurora_lab.emulator.dataplane.write_history import ANY_DATA, Period, Written
 from aurora_lab.emulator.runtime.base import Server
 from aurora_lab.emulator.runtime.cancellation import kill_processes_on_path
 from aurora_lab.emulator.runtime.lazy_imports import psycopg
@@ -354,6 +355,23 @@ class ClusterPlane(ABC):
         """Return a value that changes whenever a transaction that wrote has ended. Raise ClusterError."""
         with self.connect(resource_id) as connection:
             return str(connection.execute("SELECT pg_current_snapshot()::text").fetchall()[0][0])
+
+    def running_writer(self) -> str | None:
+        writer = self.layout.writer_state().writer
+        return writer if writer and self.is_running(writer) else None
+
+    def write_position(self) -> str:
+        """Return a value that separates earlier writes from later ones, or "" if it is unknown. Raise ClusterError."""
+        writer = self.running_writer()
+        return self.last_transaction(writer) if writer else ""
+
+    def find_writes(self, periods: Sequence[Period], _ignored_tables: Collection[str]) -> list[Written]:
+        """Return what was written between pairs of write positions. Raise ClusterError."""
+        return [ANY_DATA] if any(start != end for start, end in periods) else []
+
+    def export_statistics(self) -> dict[Path, bytes]:
+        """Return, by data directory, the statistics that a copy of the files would lack. Raise ClusterError."""
+        return {}
 
     def last_wal_sample(self) -> WalSample | None:
         """Return the WAL sample from the writer's last measurement, if any."""

@@ -5,13 +5,23 @@ from __future__ import annotations
 import math
 from collections.abc import Collection, Sequence
 from dataclasses import asdict
+from functools import partial
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.emulator.dataplane import power_cut, readers, replica_promotion, system_objects, volume
+from aurora_lab.emulator.dataplane import (
+    power_cut,
+    readers,
+    replica_promotion,
+    system_objects,
+    table_statistics,
+    volume,
+    write_history,
+)
 from aurora_lab.emulator.dataplane.cluster_servers import EventMessages
 from aurora_lab.emulator.dataplane.configuration import format_json
 from aurora_lab.emulator.dataplane.connections import ADMIN_USER
+from aurora_lab.emulator.dataplane.control_file import read_final_xid
 from aurora_lab.emulator.dataplane.health_check import run_health_check, run_idle_health_check
 from aurora_lab.emulator.dataplane.layout import ClusterLayout, WriterState
 from aurora_lab.emulator.dataplane.parameter_reload import reload_parameters
@@ -19,7 +29,7 @@ from aurora_lab.emulator.dataplane.parameters import effective_limits, filter_pa
 from aurora_lab.emulator.dataplane.plane import ClusterPlane
 from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
 from aurora_lab.emulator.dataplane.storage_nodes import StorageNodes
-from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
+from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate, parse_major_version
 from aurora_lab.emulator.dataplane.types import (
     InstanceSpec,
     MasterUser,
@@ -230,6 +240,28 @@ class PostgreSqlPlane(ClusterPlane):
         return self.servers.sessions.open(
             resource_id.lower(), dbname=dbname, user=user, password=password, sslmode=sslmode
         )
+
+    def write_position(self) -> str:
+        if writer := self.running_writer():
+            with self.connect(writer) as connection:
+                return str(connection.execute(write_history.NEXT_XID_SQL).fetchall()[0][0])
+        stopped = self.layout.writer_state().writer
+        return str(read_final_xid(self.layout.data_dir(stopped)) or "") if stopped else ""
+
+    def find_writes(
+        self, periods: Sequence[write_history.Period], ignored_tables: Collection[str]
+    ) -> list[write_history.Written]:
+        if writer := self.running_writer():
+            return write_history.find_writes(partial(self.connect, writer), periods, ignored_tables)
+        return super().find_writes(periods, ignored_tables)
+
+    def export_statistics(self) -> dict[Path, bytes]:
+        if (writer := self.running_writer()) is None or self.layout.writer_state().successor:
+            return {}
+        major = parse_major_version(self.servers.runtime.version())
+        template = self.servers.template.ensure_data_dir()
+        statistics = table_statistics.export_statistics(partial(self.connect, writer), major, template)
+        return {self.layout.data_dir(writer): statistics} if statistics else {}
 
     # Helpers.
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from aurora_lab.common.environment import use_environment
-from aurora_lab.course.checkpoints import checkpoint
+from aurora_lab.course.checkpoints.cluster_removal import plan_removal, remove_clusters
 from support.live.region import start_local_region
 
 
@@ -21,10 +21,15 @@ def test_global_database_is_listed_and_deleted_with_its_secondary(monkeypatch: p
             DBClusterIdentifier="far", Engine="aurora-postgresql", GlobalClusterIdentifier="world"
         )
         other_rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="far")
-        assert checkpoint.list_clusters_to_delete(region.rds, region.boto_client("dsql")) == [
-            name,
-            "far (eu-west-1)",
+        removal = plan_removal(region.home, [name])
+        assert [(item.name, item.region) for item in removal.removed] == [
+            (name, "us-west-2"),
+            ("far", "eu-west-1"),
         ]
-        checkpoint.delete_clusters(region.rds, print)
+        remove_clusters(region.home, removal, print)
         assert region.rds.describe_global_clusters()["GlobalClusters"] == []
-        assert checkpoint.list_cluster_ids(region.rds) == checkpoint.list_cluster_ids(other_rds) == []
+        assert (
+            region.rds.describe_db_clusters()["DBClusters"]
+            == other_rds.describe_db_clusters()["DBClusters"]
+            == []
+        )

@@ -23,6 +23,7 @@ RELEASES = {
     "361d4cf6": ("services", "mysql", "progress"),
     "0f7fcccb": ("services", "mysql", "progress"),
     "115121be": ("services", "mysql", "progress", "migration"),
+    "ca812e08": ("services", "mysql", "progress", "migration", "monitoring"),
 }
 """The released commits, each with the arguments of `releases/fill_home.py` for its home."""
 

@@ -1,4 +1,4 @@
-"""Finds and undoes what a cell has changed outside the region: variables, the environment, and the lesson's files."""
+"""Finds and undoes what a cell has changed outside the region: variables, connections and the environment."""
 
 from __future__ import annotations
 
@@ -12,7 +12,6 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import date, timedelta
 from decimal import Decimal
-from pathlib import Path
 from typing import Any
 
 import psutil
@@ -21,7 +20,6 @@ import psycopg
 from aurora_lab.course.scenarios.base import Scenario
 
 MAX_VALUE_BYTES = 200_000
-MAX_FILE_BYTES = 2_000_000
 CONTAINERS = (list, dict, set)
 SCALARS = (type(None), bool, int, float, str, bytes, Decimal, date, timedelta)
 KERNEL_NAMES = re.compile(r"_.*|In|Out|exit|quit|open|get_ipython|lab")
@@ -173,24 +171,6 @@ def open_sessions(ports: Iterable[int]) -> set[int]:
     if find():
         gc.collect(1)  # closes the connections that nothing refers to
     return find()
-
-
-def read_files(folders: Iterable[Path]) -> dict[str, str]:
-    """Return the content of the small files directly in the folders, in base64."""
-    paths = [path for folder in folders for path in folder.glob("*") if path.is_file()]
-    return {
-        str(path): base64.b64encode(path.read_bytes()).decode()
-        for path in paths
-        if path.stat().st_size <= MAX_FILE_BYTES
-    }
-
-
-def restore_files(contents: Mapping[str, str | None]) -> None:
-    for name, content in contents.items():
-        if content is None:
-            Path(name).unlink(missing_ok=True)
-        elif Path(name).parent.is_dir():
-            Path(name).write_bytes(base64.b64decode(content))
 
 
 def _copy(container: Any) -> Any:

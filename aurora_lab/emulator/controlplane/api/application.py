@@ -44,7 +44,7 @@ from aurora_lab.emulator.controlplane.api.errors import (
 )
 from aurora_lab.emulator.controlplane.api.long_polling import LongPollSlots, long_poll_context
 from aurora_lab.emulator.controlplane.api.models import service_protocol
-from aurora_lab.emulator.controlplane.store import created_by
+from aurora_lab.emulator.controlplane.store import USER, created_by
 
 if TYPE_CHECKING:
     from _typeshed.wsgi import StartResponse, WSGIApplication, WSGIEnvironment
@@ -58,7 +58,7 @@ ErrorSerializer = Callable[[AwsError], HttpResponse]
 RegionLookup = Callable[[str], "ApiApplication | None"]
 """Returns the application of another AWS Region by name, or None if there is none."""
 
-LESSON_APP_ID = re.compile(rf"{LESSON_APP_ID_PREFIX}[0-9]{{2}}")
+LESSON_APP_ID = re.compile(rf"{LESSON_APP_ID_PREFIX}([0-9]{{2}})")
 BOTOCORE_NAMES = {"monitoring": "cloudwatch", "tagging": "resourcegroupstaggingapi"}
 """Services whose signing name differs from botocore's name."""
 
@@ -148,7 +148,7 @@ class ApiApplication:
         if is_lab_request and self._lab_api is not None:
             return self._lab_api(environ, start_response)
         lesson = LESSON_APP_ID.search(request.header("user-agent"))
-        with created_by(lesson[0] if lesson else ""):
+        with created_by(lesson[1] if lesson else USER):
             return send_response(self._respond(environ, request_id), start_response, is_head=is_head)
 
     def close(self) -> None:

@@ -11,7 +11,7 @@ import os
 import shutil
 import stat
 import time
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -27,6 +27,10 @@ class DamagedChunkError(Exception):
     """A chunk is missing or has other content, as after a power cut. Chunks aren't flushed."""
 
 
+class NoRoomError(Exception):
+    """The next chunk would exceed a limit."""
+
+
 class Entry(NamedTuple):
     """A file, folder or symbolic link."""
 
@@ -39,15 +43,25 @@ class Entry(NamedTuple):
 
 
 Manifest = Mapping[str, Entry]
-"""Entries by absolute path. A folder comes before its content."""
+"""Entries by their path below the store's root, so that the root can be moved. A folder comes before its content."""
 
 
 class ChunkStore:
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, root: Path) -> None:
         self._folder = folder
+        self._root = root
         folder.mkdir(mode=0o700, exist_ok=True)
-        self._stored = {path.name for path in folder.iterdir()}
+        self._stored = {path.name: path.stat().st_size for path in folder.iterdir()}
+        """The size of each chunk."""
         self._content_by_version: dict[tuple[int, ...], str] = {}
+        self.reserve: Callable[[int], None] = lambda _size: None
+        """Called before a chunk is written. It may raise NoRoomError."""
+        self.bytes_done = 0
+        """Grows with each chunk that is read or written. Any thread may read it."""
+
+    @property
+    def size(self) -> int:
+        return sum(self._stored.values())
 
     def capture(self, roots: Iterable[Path]) -> Manifest:
         """Copy the folders. Files that change meanwhile are inconsistent, so compare two captures. Raises OSError."""
@@ -69,7 +83,9 @@ class ChunkStore:
             except FileNotFoundError:
                 continue
             modified_ns = status.st_mtime_ns if stat.S_ISREG(status.st_mode) else 0
-            manifest[path] = Entry(status.st_mode, status.st_uid, status.st_gid, modified_ns, content)
+            manifest[self._relative(path)] = Entry(
+                status.st_mode, status.st_uid, status.st_gid, modified_ns, content
+            )
         self._content_by_version = contents
         return manifest
 
@@ -79,38 +95,64 @@ class ChunkStore:
             path = self._folder / digest
             if not path.is_file() or hashlib.sha256(path.read_bytes()).hexdigest() != digest:
                 path.unlink(missing_ok=True)
-                self._stored.discard(digest)
+                self._stored.pop(digest, None)
                 self._content_by_version = {}
                 raise DamagedChunkError(digest)
+            self.bytes_done += self._stored.get(digest, 0)
+
+    def measure_growth(self, roots: Iterable[Path], manifest: Manifest) -> int:
+        """Return how much more of the disk the files would take after `restore`."""
+        unchanged, outdated = self._compare(roots, manifest)
+        added = (
+            entry for path, entry in manifest.items() if path not in unchanged and stat.S_ISREG(entry.mode)
+        )
+        freed = sum(status.st_blocks * 512 for _, status in outdated if status.st_nlink == 1)
+        return sum(self._stored.get(digest, 0) for entry in added for digest in entry.content.split()) - freed
 
     def restore(self, roots: Iterable[Path], manifest: Manifest) -> None:
         """Replace the folders `roots` by the manifest's content. No process may be using them. Raises OSError."""
-        unchanged = set()
-        for path, status in list(_walk(roots)):
-            entry = manifest.get(path)
-            if entry is not None and entry.mode == status.st_mode:
-                is_same = self._content_by_version.get(_file_version(status)) == entry.content
-                if is_same or stat.S_ISDIR(status.st_mode):
-                    unchanged.add(path)
-                    continue
+        unchanged, outdated = self._compare(roots, manifest)
+        for path, status in outdated:
             if stat.S_ISDIR(status.st_mode):
                 shutil.rmtree(path, ignore_errors=True)
             else:  # Never overwrite a file, because another resource may have a hard link to it.
                 Path(path).unlink(missing_ok=True)
         for path, entry in manifest.items():
             if path not in unchanged:
-                self._create(Path(path), entry)
+                self._create(self._root / path, entry)
 
     def remove_unused(self, manifests: Iterable[Manifest]) -> None:
-        unused = self._stored - _digests(manifests)
+        unused = self._stored.keys() - _digests(manifests)
         for digest in unused:
             (self._folder / digest).unlink(missing_ok=True)
-        self._stored -= unused
+            del self._stored[digest]
         self._content_by_version = {
             version: content
             for version, content in self._content_by_version.items()
             if unused.isdisjoint(content.split())
         }
+
+    def _compare(
+        self, roots: Iterable[Path], manifest: Manifest
+    ) -> tuple[set[str], list[tuple[str, os.stat_result]]]:
+        """Return the manifest's paths that are as they should be, and the existing entries that aren't."""
+        unchanged = set()
+        outdated = []
+        for path, status in _walk(roots):
+            entry = manifest.get(self._relative(path))
+            content = self._content_by_version.get(_file_version(status))
+            if (
+                entry
+                and entry.mode == status.st_mode
+                and (content == entry.content or stat.S_ISDIR(entry.mode))
+            ):
+                unchanged.add(self._relative(path))
+            else:
+                outdated.append((path, status))
+        return unchanged, outdated
+
+    def _relative(self, path: str) -> str:
+        return path.removeprefix(f"{self._root}{os.sep}")
 
     def _store_file(self, path: str) -> str:
         digests = []
@@ -118,8 +160,12 @@ class ChunkStore:
             while chunk := file.read(CHUNK_BYTES):
                 digests.append(digest := hashlib.sha256(chunk).hexdigest())
                 if digest not in self._stored:
+                    self.reserve(len(chunk))
+                    self._stored[digest] = len(
+                        chunk
+                    )  # First, so that an incomplete one is removed as unused.
                     (self._folder / digest).write_bytes(chunk)
-                    self._stored.add(digest)
+                self.bytes_done += len(chunk)
         return " ".join(digests)
 
     def _create(self, path: Path, entry: Entry) -> None:
@@ -127,16 +173,20 @@ class ChunkStore:
             path.symlink_to(entry.content)
             return
         if stat.S_ISDIR(entry.mode):
-            path.mkdir()
+            path.mkdir(exist_ok=True)
         else:
             with path.open("xb") as file:
                 for digest in entry.content.split():
-                    file.write((self._folder / digest).read_bytes())
+                    self.bytes_done += file.write((self._folder / digest).read_bytes())
             os.utime(path, ns=(entry.modified_ns, entry.modified_ns))
             self._content_by_version[_file_version(path.stat())] = entry.content
         path.chmod(stat.S_IMODE(entry.mode))
         if os.geteuid() == 0:
             os.chown(path, entry.uid, entry.gid)
+
+
+def measure(roots: Iterable[Path]) -> int:
+    return sum(status.st_size for _, status in _walk(roots))
 
 
 def _file_version(status: os.stat_result) -> tuple[int, ...]:

@@ -1,13 +1,16 @@
-"""Rolls a lesson's resources back to a savepoint.
+"""Replaces resources by a savepoint's copy of them.
 
-The lesson's servers are killed and its documents deleted. Then files and documents are put back, and new controllers
-start the servers, as after a restart of the region. If the region dies in between, the next rollback starts over.
+Their servers are killed and their documents deleted. Then files and documents are put back, and new controllers start
+the servers, as after a restart of the region. If the region dies in between, the next rollback starts over.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+import base64
+import zlib
+from collections.abc import Callable, Collection, Sequence
 from datetime import UTC, datetime, timedelta
+from pathlib import Path
 from typing import Any
 
 from aurora_lab.common.timeouts import wait_until
@@ -16,27 +19,27 @@ from aurora_lab.emulator.controlplane.controllers.registry import ControllerRegi
 from aurora_lab.emulator.controlplane.dsql.controller import DsqlComponent
 from aurora_lab.emulator.controlplane.dsql.documents import DSQL_CLUSTER, owns_server
 from aurora_lab.emulator.controlplane.global_databases.links import get_replication_links
-from aurora_lab.emulator.controlplane.lab_api.faults import UNDO, apply_fault
 from aurora_lab.emulator.controlplane.moto.mount import MotoMount
 from aurora_lab.emulator.controlplane.proxies.controller import ProxyController
-from aurora_lab.emulator.controlplane.savepoints.capture import LAG_SETTINGS, Savepoint
+from aurora_lab.emulator.controlplane.savepoints import settings
+from aurora_lab.emulator.controlplane.savepoints.capture import find_controllers
 from aurora_lab.emulator.controlplane.savepoints.chunk_store import ChunkStore
-from aurora_lab.emulator.controlplane.savepoints.ownership import (
-    LEDGER,
-    MOTO_KINDS,
-    Documents,
-    Owner,
+from aurora_lab.emulator.controlplane.savepoints.resources import (
+    Resource,
+    add_parts,
     find_folders,
-    find_owned_documents,
-    plane_id,
-    plane_ids,
+    find_plane,
+    list_resources,
 )
-from aurora_lab.emulator.controlplane.savepoints.summary import NOUNS, find_plane
-from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE, PROXY, REGION
+from aurora_lab.emulator.controlplane.savepoints.storage import Copy, Savepoint
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE, PROXY
+from aurora_lab.emulator.controlplane.state.authors import AUTHOR
+from aurora_lab.emulator.controlplane.state.billing_ledger import LEDGER_ENTRY
 from aurora_lab.emulator.controlplane.state.global_databases import secondary_storage_server
 from aurora_lab.emulator.controlplane.state.outages import failed_regions
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.store import Document, Kind, created_by
+from aurora_lab.emulator.controlplane.store import Document, Kind
+from aurora_lab.emulator.dataplane.table_statistics import install_statistics
 from aurora_lab.emulator.dataplane.types import ClusterError
 
 START_TIMEOUT_SECONDS = 60.0
@@ -48,213 +51,197 @@ MAX_SCALE_WHILE_STARTING = 10.0
 MountFinder = Callable[[RegionState], MotoMount]
 
 
-class RollbackError(Exception):
-    """The message is for the learner."""
+class Rollback:
+    def __init__(
+        self,
+        first: RegionState,
+        find_mount: MountFinder,
+        chunks: ChunkStore,
+        savepoint: Savepoint,
+        copy: Copy,
+    ) -> None:
+        self._first = first
+        self._find_mount = find_mount
+        self._chunks = chunks
+        self._savepoint = savepoint
+        self._copy = copy
 
+    def run(self, replaced: Sequence[Resource], changed_settings: Collection[str]) -> bool:
+        """Return whether the servers accept connections again. Raises OSError."""
+        first = self._first
+        self._stop_servers(replaced)
+        replaced = self._read_again(replaced)
+        folders = find_folders(first, [*replaced, *self._copy.resources])
+        self._delete_documents(replaced)
+        settings.restore_settings(first, self._savepoint.start.settings, changed_settings)
+        scale = first.clock.scale
+        settings.set_clock_scale(first, min(scale, MAX_SCALE_WHILE_STARTING))
+        try:
+            self._restore_files(folders)
+            for region in first.regions.all():
+                self._restore_records(region, _in(region, replaced))
+            for region in first.regions.all():
+                self._put_documents(region, _in(region, replaced))
+            return self._start_servers(replaced)
+        finally:
+            settings.set_clock_scale(first, scale)
 
-def roll_back(
-    first: RegionState,
-    owner: Owner,
-    chunks: ChunkStore,
-    savepoint: Savepoint,
-    find_mount: MountFinder,
-) -> None:
-    """Return when the servers accept connections again. Raises RollbackError, DamagedChunkError, OSError."""
-    regions = list(first.regions.all())
-    current = {region.name: find_owned_documents(region, owner) for region in regions}
-    saved = {region.name: savepoint.documents.get(region.name, {}) for region in regions}
-    if not owner.plane_ids.isdisjoint(savepoint.foreign_planes):
-        raise RollbackError(
-            "One of its databases wasn't the lesson's at that point, so there is no copy of it."
-        )
-    for region in regions:
-        _require_free_names(region, current[region.name], saved[region.name])
-    chunks.verify(savepoint.files)
+    def _stop_servers(self, replaced: Sequence[Resource]) -> None:
+        # Stop all controllers first, because those of a global database act on each other's servers.
+        controllers = find_controllers(self._first, replaced)
+        for controller in controllers:
+            controller.request_stop()
+        for controller in controllers:
+            controller.plane.kill_all()  # ends the steps that are waiting for a server
+        for controller in controllers:
+            controller.stop_reconciling()
+            controller.plane.kill_all()
 
-    _stop_servers(regions, current)
-    folders = []
-    for region in regions:
-        # A step may have stored more until its controller stopped.
-        owned = current[region.name] = find_owned_documents(region, owner)
-        folders += find_folders(region, owned, owner.plane_ids)
-        _delete_documents(region, owner, owned)
-    _restore_settings(first, savepoint)
-    chunks.restore(folders, savepoint.files)
-    with created_by(owner.app_id):
+    def _read_again(self, replaced: Sequence[Resource]) -> list[Resource]:
+        """Return the resources as they are now, because a step may have stored more until its controller stopped."""
+        resources = list_resources(self._first)
+        ids = {item.id for item in replaced}
+        roots = [item for item in resources if item.id in ids and item.parent is None]
+        existing = {address for item in resources for address in item.addresses}
+        former = {address for item in (*replaced, *self._copy.resources) for address in item.addresses}
+        return add_parts(roots, resources, former - existing)
+
+    def _delete_documents(self, replaced: Sequence[Resource]) -> None:
+        addresses = {address for item in replaced for address in item.addresses}
+        for region in self._first.regions.all():
+            with region.store.transaction():
+                for item in _in(region, replaced):
+                    if not _outlasts_servers(item):
+                        region.store.delete(item.kind, item.key)
+                # A deletion writes to the ledger.
+                for key, entry in region.store.view(LEDGER_ENTRY).items():
+                    if Resource(region.name, LEDGER_ENTRY, key, entry).parent in addresses:
+                        region.store.delete(LEDGER_ENTRY, key)
+            for item in _in(region, replaced):
+                _release(region, item)
+            region.publish_changes()
+
+    def _restore_files(self, folders: Sequence[Path]) -> None:
+        self._chunks.restore(folders, self._copy.files)
+        for directory, text in self._savepoint.statistics.items():
+            if f"{directory}/global/pg_control" in self._copy.files:
+                install_statistics(self._first.home.data / directory, zlib.decompress(base64.b64decode(text)))
+
+    def _restore_records(self, region: RegionState, replaced: Sequence[Resource]) -> None:
+        now = {(item.kind, item.key): item for item in replaced if item.rules.service}
+        saved = {
+            (item.kind, item.key): item for item in _in(region, self._copy.resources) if item.rules.service
+        }
+        changes: dict[str, dict[tuple[str, str], Document | None]] = {}
+        for key, item in (now | saved).items():
+            if now.get(key) != saved.get(key):
+                changes.setdefault(item.rules.service, {})[key] = item.document if key in saved else None
+        for service, records in changes.items():
+            self._find_mount(region).replace_records(service, records)
+
+    def _put_documents(self, region: RegionState, replaced: Sequence[Resource]) -> None:
+        saved = _in(region, self._copy.resources)
+        saved_ids = {item.id for item in saved}
+        with region.store.transaction():
+            for item in replaced:
+                if _outlasts_servers(item) and not item.rules.service and item.id not in saved_ids:
+                    region.store.delete(item.kind, item.key)
+            # With their ledger entries in place, the other documents add no new ones.
+            for item in sorted(saved, key=lambda item: (item.kind != LEDGER_ENTRY, item.kind)):
+                if not item.rules.service:
+                    region.store.put(Kind[Document](item.kind), item.key, item.document)
+            for name in saved_ids & self._copy.authors.keys():
+                region.store.put(AUTHOR, name.removeprefix(f"{region.name} "), self._copy.authors[name])
+            _ignore_metrics_for(region, saved, START_TIMEOUT_SECONDS)
+
+    def _start_servers(self, replaced: Sequence[Resource]) -> bool:
+        regions = self._first.regions.all()
         for region in regions:
-            _restore_records(region, current[region.name], saved[region.name], find_mount)
+            for item in _in(region, self._copy.resources):
+                if item.kind == DSQL_CLUSTER:
+                    region.component(DsqlComponent).wake()
+                elif item.plane_id:
+                    region.wake_controller(item.plane_id)
+            region.wake_components()
+            region.publish_changes()
+        running = [region for region in regions if region.name not in failed_regions(self._first)]
+        is_ready = wait_until(lambda: all(map(self._is_ready, running)), START_TIMEOUT_SECONDS, POLL_SECONDS)
         for region in regions:
-            _put_documents(region, saved[region.name])
-    for region in regions:
-        _start_servers(region, saved[region.name])
-    running = [region for region in regions if region.name not in failed_regions(first)]
-    is_ready = wait_until(
-        lambda: all(_is_ready(region, savepoint) for region in running), START_TIMEOUT_SECONDS, POLL_SECONDS
-    )
-    for region in regions:
-        _ignore_metrics_for(region, saved[region.name], RECONNECT_SECONDS)
-        if identifiers := _identifiers(current[region.name], saved[region.name]):
-            _discard_history(region, savepoint.at, identifiers)
-            find_mount(region).discard_metrics(datetime.fromisoformat(savepoint.at), identifiers)
-    _set_clock_scale(first, savepoint.clock_scale)
-    if not is_ready:
-        raise RollbackError("Its databases haven't started again. `aurora-lab status` shows why.")
+            _ignore_metrics_for(region, _in(region, self._copy.resources), RECONNECT_SECONDS)
+            if identifiers := {item.key for item in _in(region, [*replaced, *self._copy.resources])}:
+                self._discard_history(region, identifiers)
+        return is_ready
 
-
-def _require_free_names(region: RegionState, current: Documents, saved: Documents) -> None:
-    for kind in filter(NOUNS.__contains__, saved):
-        for key in saved[kind].keys() - current.get(kind, {}).keys():
-            if key in region.store.view(Kind(kind)) and kind != "Tags":
-                raise RollbackError(f"The {NOUNS[kind]} `{key}` that exists now isn't this lesson's.")
-
-
-def _stop_servers(regions: Collection[RegionState], current: Mapping[str, Documents]) -> None:
-    # Stop all controllers first, because those of a global database act on each other's servers.
-    controllers = [
-        controller
-        for region in regions
-        for name in plane_ids(current[region.name])
-        if (controller := region.component(ControllerRegistry).find(name)) is not None
-    ]
-    for controller in controllers:
-        controller.request_stop()
-    for controller in controllers:
-        controller.plane.kill_all()  # ends the steps that are waiting for a server
-    for controller in controllers:
-        controller.stop_reconciling()
-        controller.plane.kill_all()
-
-
-def _delete_documents(region: RegionState, owner: Owner, owned: Documents) -> None:
-    with region.store.transaction():
-        for kind in owned.keys() - MOTO_KINDS.keys():
-            for key in owned[kind]:
-                region.store.delete(kind, key)
-        for key in find_owned_documents(region, owner).get(LEDGER, {}):  # a deletion writes to the ledger
-            region.store.delete(LEDGER, key)
-    for name in plane_ids(owned):
-        region.remove_controller(name)
-    for name in owned.get(INSTANCE, {}):
-        region.router.end_blackhole(name)
-    clusters: dict[str, Any] = owned.get(CLUSTER, {})
-    for cluster in clusters.values():
-        region.frontend.resolver.unpin_answers([cluster["Endpoint"], cluster["ReaderEndpoint"]])
-        if (storage := secondary_storage_server(cluster)) is not None:
-            get_replication_links(region).close_link(storage["resource"])
-    for key, proxy in owned.get(PROXY, {}).items():
-        region.component(ProxyController).close_deleted_endpoints(key, [proxy["Endpoint"]])
-    for identifier, cluster in owned.get(DSQL_CLUSTER, {}).items():
-        region.component(DsqlComponent).kill_server(identifier, cluster["endpoint"])
-    region.publish_changes()
-
-
-def _restore_settings(first: RegionState, savepoint: Savepoint) -> None:
-    """Restore outages as faults, because they affect other people's clusters, too."""
-    for region in first.regions.all():
-        saved = savepoint.settings.get(region.name, {})
-        for key, kind, action in (("down", "region", "kill"), ("cut-off", "network", "cut")):
-            before = set(saved.get(key, {}).get("regions", ()))
-            for name in before ^ set(region.store.view(REGION).get(key, {}).get("regions", ())):
-                apply_fault(
-                    region, {"kind": kind, "name": name, "action": action if name in before else UNDO}
+    def _is_ready(self, region: RegionState) -> bool:
+        for name, servers in self._copy.serving.items():
+            if (controller := region.component(ControllerRegistry).find(name)) is not None:
+                # A server may pause or be deleted right after it has started.
+                expected = {item["DbiResourceId"] for item in _awake_servers(controller)}.intersection(
+                    servers
                 )
-        zones = saved.get("outages", {}).get("zones", {})
-        for zone in zones.keys() ^ region.store.view(REGION).get("outages", {}).get("zones", {}).keys():
-            apply_fault(region, {"kind": "az", "name": zone, "action": zones.get(zone, UNDO)})
-        for key in LAG_SETTINGS:
-            if key in saved:
-                region.store.put(REGION, key, saved[key])
-            else:
-                region.store.delete(REGION, key)
-    _set_clock_scale(first, min(savepoint.clock_scale, MAX_SCALE_WHILE_STARTING))
+                if not expected <= controller.serving_servers():
+                    return False
+        return all(self._is_available_again(region, item) for item in _in(region, self._copy.resources))
 
-
-def _set_clock_scale(first: RegionState, scale: float) -> None:
-    if first.clock.scale != scale:
-        first.clock.scale = scale
-        for region in first.regions.all():
-            region.ledger.record_clock_scale(scale)
-
-
-def _restore_records(
-    region: RegionState, current: Documents, saved: Documents, find_mount: MountFinder
-) -> None:
-    changes: dict[str, dict[tuple[str, str], Document | None]] = {}
-    for kind, service in MOTO_KINDS.items():
-        before, now = saved.get(kind, {}), current.get(kind, {})
-        for key in before.keys() | now.keys():
-            if before.get(key) != now.get(key):
-                changes.setdefault(service, {})[kind, key] = before.get(key)
-    for service, records in changes.items():
-        find_mount(region).replace_records(service, records)
-
-
-def _put_documents(region: RegionState, saved: Documents) -> None:
-    with region.store.transaction():
-        # With their ledger entries in place, the other documents add no new ones.
-        for kind in sorted(saved.keys() - MOTO_KINDS.keys(), key=lambda kind: (kind != LEDGER, kind)):
-            for key, document in saved[kind].items():
-                region.store.put(Kind[Document](kind), key, document)
-        _ignore_metrics_for(region, saved, START_TIMEOUT_SECONDS)
-
-
-def _ignore_metrics_for(region: RegionState, saved: Documents, seconds: float) -> None:
-    """Keep the scaling policies from taking the time without clients for a lack of load."""
-    seen = (datetime.now(UTC) + timedelta(seconds=seconds)).isoformat()
-    for key in saved.get(POLICY, {}):
-        region.update_document(POLICY, key, lambda policy: policy["_lab"].update({"seen": seen}))
-
-
-def _start_servers(region: RegionState, saved: Documents) -> None:
-    for kind in (CLUSTER, INSTANCE):
-        for name in {plane_id(kind, item) for item in saved.get(kind, {}).values()} - {""}:
-            region.wake_controller(name)
-    if DSQL_CLUSTER in saved:
-        region.component(DsqlComponent).wake()
-    region.wake_components()
-    region.publish_changes()
-
-
-def _is_ready(region: RegionState, savepoint: Savepoint) -> bool:
-    saved: dict[str, Any] = savepoint.documents.get(region.name, {})
-    for name, servers in savepoint.serving.get(region.name, {}).items():
-        controller = region.component(ControllerRegistry).find(name)
-        # A server may pause or be deleted right after it has started.
-        expected = {item["DbiResourceId"] for item in _awake_servers(controller)}.intersection(servers)
-        if controller is not None and not expected <= controller.serving_servers():
-            return False
-    for kind, status in ((CLUSTER, "Status"), (INSTANCE, "DBInstanceStatus")):
-        for key, before in saved.get(kind, {}).items():
-            now: Any = region.store.view(Kind[Document](kind)).get(key)
-            if before[status] == "available" and now is not None and now[status] != "available":
-                return False
-    for cluster in saved.get(DSQL_CLUSTER, {}).values():
-        if cluster["status"] == "ACTIVE" and owns_server(cluster):
-            if (plane := find_plane(region, DSQL_CLUSTER, cluster)) is None:
-                return False
+    def _is_available_again(self, region: RegionState, item: Resource) -> bool:
+        before: Any = item.document
+        if item.kind in (CLUSTER, INSTANCE):
+            status = "Status" if item.kind == CLUSTER else "DBInstanceStatus"
+            now = region.store.view(Kind[Document](item.kind)).get(item.key)
+            return before[status] != "available" or now is None or now[status] == "available"
+        if item.kind == DSQL_CLUSTER and before["status"] == "ACTIVE" and owns_server(before):
             try:
-                plane.last_transaction(plane_id(DSQL_CLUSTER, cluster))
+                plane = find_plane(self._first, item)
+                return plane is not None and bool(plane.last_transaction(item.plane_id))
             except ClusterError:
                 return False
-    return True
+        return True
+
+    def _discard_history(self, region: RegionState, identifiers: Collection[str]) -> None:
+        """Drop the evidence of what was undone, and of the restart. Otherwise a check could pass without its answer."""
+        since = self._savepoint.at
+        region.store.delete_events(since, identifiers)
+        region.connection_log.discard(since, identifiers)
+        region.metrics.discard(datetime.fromisoformat(since), identifiers)
+        region.frontend.resolver.flush_cache()
+        self._find_mount(region).discard_metrics(datetime.fromisoformat(since), identifiers)
+
+
+def _in(region: RegionState, resources: Sequence[Resource]) -> list[Resource]:
+    return [item for item in resources if item.region == region.name]
+
+
+def _outlasts_servers(item: Resource) -> bool:
+    """Return whether it is replaced in one step, because other people's resources may use it meanwhile."""
+    return bool(item.rules.service or item.rules.used_in) and item.kind not in (CLUSTER, INSTANCE)
+
+
+def _release(region: RegionState, item: Resource) -> None:
+    """Close what the region holds in memory for a resource whose document is gone."""
+    document: Any = item.document
+    if item.kind == DSQL_CLUSTER:
+        region.component(DsqlComponent).kill_server(item.key, document["endpoint"])
+    elif item.plane_id:
+        region.remove_controller(item.plane_id)
+    if item.kind == INSTANCE:
+        region.router.end_blackhole(item.key)
+    elif item.kind == CLUSTER:
+        region.frontend.resolver.unpin_answers([document["Endpoint"], document["ReaderEndpoint"]])
+        if (storage := secondary_storage_server(document)) is not None:
+            get_replication_links(region).close_link(storage["resource"])
+    elif item.kind == PROXY:
+        region.component(ProxyController).close_deleted_endpoints(item.key, [document["Endpoint"]])
+
+
+def _ignore_metrics_for(region: RegionState, saved: Sequence[Resource], seconds: float) -> None:
+    """Keep the scaling policies from taking the time without clients for a lack of load."""
+    seen = (datetime.now(UTC) + timedelta(seconds=seconds)).isoformat()
+    for item in saved:
+        if item.kind == POLICY:
+            region.update_document(POLICY, item.key, lambda policy: policy["_lab"].update({"seen": seen}))
 
 
 def _awake_servers(controller: Any) -> list[Any]:
-    target = controller.current_target() if controller is not None else None
-    return (
-        [item for item in controller.servers_to_measure(target) if not item["_lab"].get("pause")]
-        if target
-        else []
-    )
-
-
-def _identifiers(*documents: Documents) -> set[str]:
-    return {key for owned in documents for items in owned.values() for key in items}
-
-
-def _discard_history(region: RegionState, since: str, identifiers: Collection[str]) -> None:
-    """Drop the evidence of what was undone, and of the restart. Otherwise a check could pass without its answer."""
-    region.store.delete_events(since, identifiers)
-    region.connection_log.discard(since, identifiers)
-    region.metrics.discard(datetime.fromisoformat(since), identifiers)
-    region.frontend.resolver.flush_cache()
+    target = controller.current_target()
+    servers = controller.servers_to_measure(target) if target else []
+    return [item for item in servers if not item["_lab"].get("pause")]

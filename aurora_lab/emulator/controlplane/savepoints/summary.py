@@ -1,104 +1,120 @@
-"""Summarizes the state of a lesson's resources, to tell whether a cell changed them, and how."""
+"""Summarizes the state of a lesson's resources, to tell whether they have changed, and how."""
 
 from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import Any
+from typing import Any, NamedTuple
 
-from aurora_lab.emulator.controlplane.controllers.registry import ControllerRegistry
-from aurora_lab.emulator.controlplane.dsql.controller import DsqlComponent
-from aurora_lab.emulator.controlplane.dsql.documents import DSQL_CLUSTER
-from aurora_lab.emulator.controlplane.savepoints.ownership import HISTORY_KINDS, Documents, plane_id
-from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE
+from aurora_lab.common.changes import Change, Verb
+from aurora_lab.emulator.controlplane.savepoints.resources import Resource, find_plane
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, TAGS
+from aurora_lab.emulator.controlplane.state.authors import Author
+from aurora_lab.emulator.controlplane.state.deployments import BLUE_GREEN
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.plane import ClusterPlane
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
-Summary = dict[str, dict[str, str]]
-"""Maps a resource, such as "cluster shop", to digests of its `settings` and its `data`."""
-
-NOUNS = {
-    CLUSTER: "cluster",
-    INSTANCE: "instance",
-    DSQL_CLUSTER: "DSQL cluster",
-    "DBClusterEndpoint": "endpoint",
-    "DBClusterSnapshot": "snapshot",
-    "DBSnapshot": "snapshot",
-    "GlobalCluster": "global database",
-    "BlueGreenDeployment": "deployment",
-    "DBProxy": "proxy",
-    "DBProxyEndpoint": "proxy endpoint",
-    "DBSubnetGroup": "subnet group",
-    "DBClusterParameterGroup": "cluster parameter group",
-    "DBParameterGroup": "parameter group",
-    "ScalableTarget": "scalable target",
-    "ScalingPolicy": "scaling policy",
-    "MetricAlarm": "alarm",
-    "EventSubscription": "event subscription",
-    "SecurityGroup": "security group",
-    "kms:Key": "key",
-    "Tags": "tags of",
-}
-NAME_FIELDS = ("BlueGreenDeploymentName", "BranchName", "DBProxyName", "GroupName", "PolicyName", "name")
 VOLATILE_FIELDS = frozenset({"LatestRestorableTime", "EarliestRestorableTime", "awake_until", "Position"})
-UNREPORTED_KINDS = (*HISTORY_KINDS, "DBClusterAutomatedBackup", "DeletedDsqlCluster")
-MAX_LISTED_CHANGES = 4
+REWRITING_STATUSES = ("creating", "upgrading", "backtracking")
+"""In these, the region itself writes to a database."""
 
 
-def summarize(region: RegionState, documents: Documents) -> Summary:
-    summary: Summary = {}
-    for kind, items in documents.items():
-        for key, item in items.items():
-            if kind in UNREPORTED_KINDS or item.get("SnapshotType") == "automated":
-                continue
-            name = next((item[field] for field in NAME_FIELDS if field in item), key.rpartition(":")[2])
-            noun = NOUNS.get(kind, kind.rpartition(":")[2].lower())
-            settings = json.dumps(_without_volatile_fields(item), sort_keys=True)
-            plane = find_plane(region, kind, item)
-            summary[f"{noun} `{name}`"] = {
-                "settings": hashlib.sha256(settings.encode()).hexdigest(),
-                "data": _data_version(plane) if plane else "",
-                "faults": json.dumps(plane.nodes.faults(), sort_keys=True) if plane else "",
-            }
+class Digest(NamedTuple):
+    noun: str
+    name: str
+    region: str
+    settings: str
+    data: str
+    """A value that each write transaction changes, or "" if there is no writer to ask."""
+    faults: str
+
+
+Summary = dict[str, Digest]
+"""By resource id."""
+
+
+def summarize(first: RegionState, resources: Sequence[Resource], authors: Mapping[str, Author]) -> Summary:
+    summary = {}
+    writable = {item.id for item in find_writable(resources)}
+    tags = {item.key: [item.document, authors[item.id]] for item in resources if item.kind == TAGS}
+    for item in resources:
+        if not item.rules.noun or item.kind == TAGS or item.document.get("SnapshotType") == "automated":
+            continue
+        own_tags = tags.get(item.document.get(item.rules.arn_field, ""))
+        settings = json.dumps(
+            [_without_volatile_fields(item.document), authors[item.id], own_tags], sort_keys=True
+        )
+        plane = find_plane(first, item)
+        summary[item.id] = Digest(
+            item.rules.noun,
+            item.name,
+            item.region,
+            hashlib.sha256(settings.encode()).hexdigest(),
+            _data_version(plane) if plane and item.id in writable else "",
+            json.dumps(plane.nodes.faults(), sort_keys=True) if plane else "",
+        )
     return summary
 
 
-def find_plane(region: RegionState, kind: str, document: Mapping[str, Any]) -> ClusterPlane | None:
-    if kind == DSQL_CLUSTER:
-        return region.component(DsqlComponent).find_plane(document["identifier"])
-    controller = region.component(ControllerRegistry).find(plane_id(kind, document))
-    return controller.plane if controller else None
+def list_changes(before: Summary, after: Summary) -> Iterator[Change]:
+    for key, new in after.items():
+        if key not in before:
+            yield Change(Verb.CREATED, new.noun, new.name, new.region)
+    for key, old in before.items():
+        if key not in after:
+            yield Change(Verb.DELETED, old.noun, old.name, old.region)
+    for key, new in after.items():
+        old = before.get(key, new)
+        if old.name != new.name:
+            yield Change(Verb.RENAMED, old.noun, old.name, old.region, new.noun, new.name)
+        elif old.settings != new.settings:
+            yield Change(Verb.CHANGED, old.noun, old.name, old.region)
+        if old.data and new.data and old.data != new.data:
+            yield Change(Verb.WRITTEN, old.noun, old.name, old.region)
+        if old.faults != new.faults:
+            yield Change(Verb.STORAGE_FAULT, old.noun, old.name, old.region)
 
 
-def describe_changes(before: Summary, after: Summary) -> list[str]:
-    """Return what has happened in between, as phrases such as "created cluster `shop`"."""
-    changes = [f"created {name}" for name in after if name not in before]
-    changes += [f"deleted {name}" for name in before if name not in after]
-    for aspect, verb in (
-        ("data", "wrote to"),
-        ("faults", "broke or repaired the storage of"),
-        ("settings", "changed"),
-    ):
-        changes += [
-            f"{verb} {name}"
-            for name in before
-            if name in after
-            and before[name][aspect] != after[name][aspect]
-            and (aspect != "data" or (before[name][aspect] and after[name][aspect]))
-        ]
-    if len(changes) > MAX_LISTED_CHANGES + 1:
-        changes[MAX_LISTED_CHANGES:] = [f"{len(changes) - MAX_LISTED_CHANGES} more changes"]
-    return changes
+def find_writable(resources: Sequence[Resource]) -> list[Resource]:
+    """Return the databases that get their writes from clients, and not from another database."""
+    green = {
+        item.document["_lab"]["green"]
+        for item in resources
+        if item.kind == BLUE_GREEN and not item.document["_lab"].get("switched")
+    }
+
+    def is_replica(item: Resource) -> bool:
+        private = item.document["_lab"]
+        has_primary = item.kind == CLUSTER and (private.get("global") or private.get("replica") or {}).get(
+            "storage"
+        )
+        return bool(has_primary or item.document.get("ReadReplicaSourceDBInstanceIdentifier"))
+
+    return [
+        item for item in resources if item.plane_id and item.plane_id not in green and not is_replica(item)
+    ]
+
+
+def read_positions(first: RegionState, resources: Sequence[Resource]) -> dict[str, str]:
+    """Return the databases' write positions by resource id. One that is unknown is ""."""
+    positions = {}
+    for item in find_writable(resources):
+        positions[item.id] = ""
+        status = item.document.get("Status") or item.document.get("DBInstanceStatus")
+        is_rewritten = status in REWRITING_STATUSES or "upgrade" in item.document["_lab"]
+        if not is_rewritten and (plane := find_plane(first, item)):
+            with suppress(ClusterError, psycopg.Error):
+                positions[item.id] = plane.write_position()
+    return positions
 
 
 def _data_version(plane: ClusterPlane) -> str:
-    """Return a value that each write transaction changes, or "" if there is no writer to ask."""
-    if (writer := plane.layout.writer_state().writer) and plane.is_running(writer):
-        with suppress(ClusterError, psycopg.Error):
+    with suppress(ClusterError, psycopg.Error):
+        if writer := plane.running_writer():
             return plane.last_transaction(writer)
     return ""
 

@@ -16,6 +16,7 @@ from aurora_lab.common.home import Home
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue, VersionManager
 from aurora_lab.emulator.controlplane.schema.documents import Cluster, Instance
+from aurora_lab.emulator.controlplane.state.authors import track_authors
 from aurora_lab.emulator.controlplane.state.auto_pause import PausedInstances
 from aurora_lab.emulator.controlplane.state.billing_ledger import BillingLedger
 from aurora_lab.emulator.controlplane.state.clock import LabClock, iso_timestamp
@@ -74,6 +75,7 @@ class RegionState(ABC):
         self.engines = engines
         self.store = store
         self.identity = identity
+        track_authors(store)
         self.ledger = BillingLedger(store)
         self.metrics = MetricBuffer()
         self.changed = threading.Condition()

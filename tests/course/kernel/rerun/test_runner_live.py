@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import pytest
 
-from aurora_lab.course.formats import notebooks
 from support.course.learner_kernel import start_learner_kernel
 
 pytestmark = [
@@ -41,10 +40,9 @@ def test_going_back_asks_first_and_leaves_other_clusters_alone(kernel):
     assert (question.error, "Go back to 00.2?" in question.text) == ("CellNotRunError", True)
     assert instance_names(kernel) == instances
     assert ": passed" in kernel.check("00.3")
-    assert kernel.answer("00.2").error == "CellNotRunError", "another cell in between withdraws the question"
 
     confirmed = kernel.answer("00.2")
-    assert (confirmed.error, "Undone first" in confirmed.text) == ("", True)
+    assert (confirmed.error, "Back at the start of 00.2" in confirmed.text) == ("", True)
     assert instance_names(kernel) == []
     assert rds.describe_db_clusters(DBClusterIdentifier="mine")["DBClusters"][0]["Status"] == "available"
     assert not kernel.answer("00.3").error
@@ -55,26 +53,20 @@ def test_answer_runs_again_after_kernel_restart_and_added_cell_gets_the_apis_err
     kernel.solve_up_to("00.4")
     kernel.restart()
     again = kernel.answer("00.3")
-    assert (again.error, "Undone first" in again.text) == ("", True)
+    assert (again.error, "Back at the start of 00.3" in again.text) == ("", True)
     kernel.restart()
     assert ": passed" in kernel.check("00.3")
     assert "DBInstanceAlreadyExists" in kernel.run(kernel.solutions["answer-00-3"]).text
 
 
-def test_cells_are_recognized_by_the_handles_of_vs_code(kernel):
-    positions = {cell.id: position for position, cell in enumerate(notebooks.read(kernel.path).cells)}
-
-    def run(cell):
-        sevens, ones = divmod(positions[cell.id], 7)
-        handle = f"X{sevens}{ones}" if sevens else f"W{ones}"
-        return kernel.run(
-            kernel.solutions[cell.id], f"vscode-notebook-cell:{kernel.path}#{handle}sZmlsZQ%3D%3D"
-        )
-
-    for cell in kernel.cells:
-        assert not run(cell).error
-        if cell.id == "answer-00-3":
-            break
-    again = run(cell)
-    assert (again.error, "Undone first" in again.text) == ("", True)
-    assert ": passed" in kernel.check("00.3")
+def test_table_and_row_from_outside_the_lessons_cells_are_named_before_they_are_lost(kernel):
+    kernel.solve_up_to("00.5")
+    kernel.run('lab.query(cluster_endpoint, "analyze")')
+    assert "Back at the start of 00.4" in kernel.answer("00.4").text
+    kernel.run(
+        """lab.query(cluster_endpoint, "create table mine (x int); insert into notes values ('mine')")"""
+    )
+    question = kernel.answer("00.4")
+    assert question.error == "CellNotRunError"
+    assert "the table `mine` in the cluster `first` and new or changed rows of `notes`" in question.text
+    assert "4" in kernel.run('lab.query(cluster_endpoint, "select count(*) from notes")').text

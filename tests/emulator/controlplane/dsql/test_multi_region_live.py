@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import Any
 
 import psycopg
@@ -10,7 +11,7 @@ import pytest
 from botocore.exceptions import ClientError
 from psycopg.errors import SerializationFailure
 
-from aurora_lab.course.checkpoints import checkpoint
+from aurora_lab.course.checkpoints.cluster_removal import Removal, plan_removal, remove_clusters
 from aurora_lab.emulator.client import client
 from support.live.region import LocalRegion, eventually, start_local_region
 
@@ -223,7 +224,9 @@ def test_lesson_reset_deletes_linked_clusters_in_both_regions(
     for name, value in linked.lab.environment().items():
         monkeypatch.setenv(name, value)
     linked.apis[HOME_REGION].create_cluster(multiRegionProperties=WITNESS_PROPERTIES)
-    checkpoint.delete_dsql_clusters(linked.apis[HOME_REGION], lambda _message: None)
+    clusters = plan_removal(linked.lab.home, ()).kept
+    removal = Removal(HOME_REGION, [replace(cluster, is_lessons=True) for cluster in clusters], [])
+    remove_clusters(linked.lab.home, removal, lambda _message: None)
     for api in linked.apis.values():
         eventually(
             lambda api=api: not api.list_clusters()["clusters"], "the Region has no DSQL clusters left"

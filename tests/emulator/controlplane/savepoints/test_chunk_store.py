@@ -16,7 +16,7 @@ def data(tmp_path):
 
 
 def test_restore_brings_back_content_modes_and_links_and_removes_new_files(tmp_path, data):
-    store = ChunkStore(tmp_path / "chunks")
+    store = ChunkStore(tmp_path / "chunks", tmp_path)
     manifest = store.capture([data])
     (data / "wal").write_bytes(b"b")
     (data / "link").unlink()
@@ -28,7 +28,7 @@ def test_restore_brings_back_content_modes_and_links_and_removes_new_files(tmp_p
 
 
 def test_restore_leaves_a_hard_link_elsewhere_unchanged(tmp_path, data):
-    store = ChunkStore(tmp_path / "chunks")
+    store = ChunkStore(tmp_path / "chunks", tmp_path)
     manifest = store.capture([data])
     (data / "wal").write_bytes(b"newer")
     (tmp_path / "clone").hardlink_to(data / "wal")
@@ -37,7 +37,7 @@ def test_restore_leaves_a_hard_link_elsewhere_unchanged(tmp_path, data):
 
 
 def test_equal_chunks_are_stored_once_and_removed_with_their_last_manifest(tmp_path, data):
-    store = ChunkStore(tmp_path / "chunks")
+    store = ChunkStore(tmp_path / "chunks", tmp_path)
     first = store.capture([data])
     (data / "wal").write_bytes(b"other")
     second = store.capture([data])
@@ -49,7 +49,7 @@ def test_equal_chunks_are_stored_once_and_removed_with_their_last_manifest(tmp_p
 
 
 def test_truncated_chunk_is_found_before_a_restore(tmp_path, data):
-    store = ChunkStore(tmp_path / "chunks")
+    store = ChunkStore(tmp_path / "chunks", tmp_path)
     manifest = store.capture([data])
     next((tmp_path / "chunks").iterdir()).write_bytes(b"")
     with pytest.raises(DamagedChunkError):

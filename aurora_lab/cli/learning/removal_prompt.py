@@ -1,0 +1,24 @@
+"""Asks in the terminal before a lesson's clusters are removed."""
+
+from __future__ import annotations
+
+import click
+
+from aurora_lab.cli import context
+from aurora_lab.course.places import CoursePaths
+
+
+def remove_lessons_clusters(paths: CoursePaths, lesson: str, yes: bool) -> None:
+    """Ask, and remove the clusters that keep a lesson from starting over. Raise CourseError and CommandError."""
+    from aurora_lab.course.checkpoints import cluster_removal  # noqa: PLC0415 - boto3 is slow to import
+
+    home = context.get_home()
+    removal = cluster_removal.plan_removal(home, cluster_removal.list_lesson_names(paths, lesson))
+    if removal.removed:
+        for label, text in removal.describe():
+            click.echo(f"{label} {text}", err=True)
+        names = ", ".join(cluster.name for cluster in removal.removed)
+        context.confirm(
+            f"Remove {names} from the region?", f"This would remove {names} from the region.", yes
+        )
+    cluster_removal.remove_clusters(home, removal, lambda message: click.echo(message, err=True))

@@ -1,0 +1,59 @@
+"""What the region reports about a lesson's resources, for a notebook to decide by and to put into words."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from enum import StrEnum
+from typing import Any, NamedTuple
+
+
+class Verb(StrEnum):
+    # What has happened to a resource:
+    CREATED = "created"
+    DELETED = "deleted"
+    RENAMED = "renamed"
+    CHANGED = "changed"
+    WRITTEN = "written"
+    STORAGE_FAULT = "storage-fault"
+    SETTING = "setting"
+    """The noun is the kind of fault, or another setting of the whole lab."""
+    # Why a rollback keeps a resource, or isn't possible:
+    USED_BY = "used-by"
+    LINKED_TO = "linked-to"
+    BEING_COPIED_TO = "being-copied-to"
+    NAME_TAKEN = "name-taken"
+    MISSING = "missing"
+    NO_DISK_SPACE = "no-disk-space"
+
+
+class Change(NamedTuple):
+    verb: Verb
+    noun: str = ""
+    name: str = ""
+    region: str = ""
+    other_noun: str = ""
+    other_name: str = ""
+    """The new name, the object that was written to, or the other resource."""
+
+
+class Preview(NamedTuple):
+    """What a rollback to a savepoint would do."""
+
+    has_copy: bool = True
+    has_databases: bool = True
+    """Whether the lesson has any now."""
+    changes: tuple[Change, ...] = ()
+    """What it would take back."""
+    losses: tuple[Change, ...] = ()
+    """What it would take back although no cell of the lesson did it."""
+    kept: tuple[Change, ...] = ()
+    obstacles: tuple[Change, ...] = ()
+
+    @classmethod
+    def from_json(cls, fields: Mapping[str, Any]) -> Preview:
+        lists = (read_changes(fields[name]) for name in ("changes", "losses", "kept", "obstacles"))
+        return cls(fields["has_copy"], fields["has_databases"], *lists)
+
+
+def read_changes(rows: Any) -> tuple[Change, ...]:
+    return tuple(Change(Verb(verb), *rest) for verb, *rest in rows)

@@ -1,0 +1,52 @@
+"""Marks the AWS requests of a lesson's own cells, so that the region knows what the lesson has made."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+from botocore import handlers
+
+from aurora_lab.common.home import LESSON_APP_ID_PREFIX
+
+APP_ID_VARIABLE = "AWS_SDK_UA_APP_ID"
+"""The AWS CLI, Terraform and all SDKs send its value in their user agent."""
+_LESSON_APP_ID = re.compile(rf" ?app/{LESSON_APP_ID_PREFIX}\d\d")
+
+
+def lesson_environment(lesson: str) -> dict[str, str]:
+    return {APP_ID_VARIABLE: LESSON_APP_ID_PREFIX + lesson}
+
+
+def install_request_hook() -> None:
+    """Make the boto3 sessions that are created from now on read the variable at each request.
+
+    A client reads it only once, but a learner uses the lesson's clients in cells of their own, too.
+    """
+    hook: Any = ("before-send", _mark_request)
+    if hook not in handlers.BUILTIN_HANDLERS:
+        handlers.BUILTIN_HANDLERS.append(hook)
+
+
+@contextmanager
+def attributed_to(lesson: str) -> Iterator[None]:
+    before = os.environ.get(APP_ID_VARIABLE)
+    os.environ.update(lesson_environment(lesson))
+    try:
+        yield
+    finally:
+        os.environ.pop(APP_ID_VARIABLE, None)
+        if before is not None:
+            os.environ[APP_ID_VARIABLE] = before
+
+
+def _mark_request(request: Any, **_: object) -> None:
+    agent = request.headers.get("User-Agent", "")
+    agent = _LESSON_APP_ID.sub("", agent.decode() if isinstance(agent, bytes) else agent)
+    app_id = os.environ.get(APP_ID_VARIABLE, "")
+    request.headers["User-Agent"] = (
+        f"{agent} app/{app_id}" if app_id.startswith(LESSON_APP_ID_PREFIX) else agent
+    )

@@ -1,0 +1,205 @@
+"""Keeps the journal of a lesson's runs in step with the region's savepoints and the kernel's variables."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Sequence
+from contextlib import ExitStack, suppress
+from dataclasses import dataclass
+from typing import Any
+
+from IPython.utils.capture import capture_output
+
+from aurora_lab.common.changes import Preview, Verb
+from aurora_lab.common.home import Home
+from aurora_lab.course.formats.answer_insertion import BLOCK
+from aurora_lab.course.kernel.definitions import cell_definitions, execute_definitions
+from aurora_lab.course.kernel.request_author import attributed_to
+from aurora_lab.course.kernel.rerun import kernel_state, lesson_files
+from aurora_lab.course.kernel.rerun.kernel_state import KernelState
+from aurora_lab.course.kernel.rerun.lesson_cells import LessonCell, LessonCells
+from aurora_lab.course.kernel.rerun.savepoint_client import SavepointClient
+from aurora_lab.course.records.run_journal import CellRun, read_journal, write_journal
+from aurora_lab.emulator.client import client
+
+MYSQL_PORT = 3306
+
+
+@dataclass(slots=True)
+class ActiveRun:
+    run: CellRun
+    state: KernelState
+    files: dict[str, str]
+    sessions: set[int]
+    connections: list[Any]
+    attribution: ExitStack
+    is_in_place: bool
+    """Whether it runs without a rollback, although it or a later cell has run."""
+
+
+class History:
+    """Its methods raise RegionError and OSError."""
+
+    def __init__(
+        self, shell: Any, home: Home, cells: LessonCells, show_progress: Callable[[str], None]
+    ) -> None:
+        self._shell = shell
+        self._home = home
+        self._cells = cells
+        self._savepoints = SavepointClient(home, cells.lesson, show_progress)
+        self._undo_logs: dict[str, KernelState] = {}
+        """By cell id, for the runs whose variables this kernel has."""
+        self.active: ActiveRun | None = None
+
+    def read(self) -> list[CellRun]:
+        return [
+            run for run in read_journal(self._home, self._cells.lesson) if run.cell_id in self._cells.cells
+        ]
+
+    def find_first_undone(self, runs: Sequence[CellRun], cell: LessonCell) -> int | None:
+        """Return the index of the first run of this cell or of a later one."""
+        cells = (self._cells.cells[run.cell_id] for run in runs)
+        return next((index for index, other in enumerate(cells) if other.index >= cell.index), None)
+
+    def preview(self, runs: Sequence[CellRun], first: int) -> tuple[Preview, int]:
+        """Return what going back to `runs[first]` would do, and the index of the run that it would go back to.
+
+        That is an earlier one if given cells have opened connections that the rollback ends.
+        """
+        self._describe_lesson(runs)
+        preview = self._savepoints.preview([run.start for run in runs[first:]])
+        target = first
+        if preview.changes or any(run.closes_sessions for run in runs[first:]):
+            for index in reversed(range(first)):
+                if runs[index].role == "answer":
+                    break
+                target = index if runs[index].opens_sessions else target
+        if target != first:
+            preview = self._savepoints.preview([run.start for run in runs[target:]])._replace(
+                changes=preview.changes
+            )
+        edits = lesson_files.find_outside_edits(self._cells.folder, (run.files for run in runs[target:]))
+        return preview._replace(losses=(*preview.losses, *edits)), target
+
+    def roll_back(
+        self, runs: list[CellRun], first: int, target: int, preview: Preview
+    ) -> tuple[list[CellRun], str]:
+        """Go back to where `runs[first]` started. Return the remaining runs, and the savepoint of that point if any."""
+        namespace = self._shell.user_ns
+        restart = bool(preview.changes) or any(run.closes_sessions for run in runs[first:])
+        if restart:
+            for scenario in kernel_state.find_scenarios(namespace):
+                scenario._before_rollback()
+        self._savepoints.roll_back([run.start for run in runs[target:]], preview.losses, restart=restart)
+        undo_log = self._undo_logs.get(runs[target].cell_id) or KernelState({}, {}, {})
+        for run in reversed(runs[target:]):
+            lesson_files.restore_files(self._cells.folder, run.files)
+            self.undo_variables(run.cell_id)
+            self._undo_logs.pop(run.cell_id, None)
+        if restart:
+            with capture_output(), attributed_to(self._cells.lesson):
+                undo_log.reconnect(namespace)
+        kept = runs[:target]
+        start = runs[target].start
+        write_journal(self._home, self._cells.lesson, kept)
+        for run in runs[target:first]:
+            self.begin(self._cells.cells[run.cell_id], run.source, kept, start=start)
+            with suppress(Exception), capture_output():  # Some given cells fail on purpose.
+                exec(compile(self._shell.transform_cell(run.source), "<given cell>", "exec"), namespace)
+            kept = self.finish()
+            start = ""
+        return kept, start
+
+    def undo_variables(self, cell_id: str) -> None:
+        if (undo_log := self._undo_logs.get(cell_id)) is not None:
+            undo_log.restore(self._shell.user_ns)
+
+    def resume(self, runs: Sequence[CellRun]) -> None:
+        """Restore the definitions and values of the runs that an earlier kernel made."""
+        namespace = self._shell.user_ns
+        read_only_functions: set[str] = set()
+        missing = [run for run in runs if run.cell_id not in self._undo_logs]
+        for run in missing:
+            before = KernelState.capture(namespace)
+            os.environ.update(run.environment)
+            # Definitions may need the values, and would overwrite those that a later statement has changed.
+            kernel_state.load_values(run.values, namespace)
+            execute_definitions(
+                cell_definitions(run.source, self._shell.transform_cell, read_only_functions), namespace
+            )
+            kernel_state.load_values(run.values, namespace)
+            self._undo_logs[run.cell_id] = before.undo_log(KernelState.capture(namespace))
+        if missing and (scale := runs[-1].clock_scale):  # A region starts with the default clock.
+            client.call_lab_api(self._home, "scale", {"scale": scale})
+
+    def begin(
+        self,
+        cell: LessonCell,
+        source: str,
+        runs: list[CellRun],
+        *,
+        start: str = "",
+        is_in_place: bool = False,
+    ) -> str:
+        """Start a run after `runs`. Return the problem that keeps it from being undone later, if any."""
+        run = CellRun(cell.id, cell.role, cell.exercise, source, start)
+        self._describe_lesson([*runs, run])
+        problem = ""
+        if not start:
+            run.start, problem = self._savepoints.begin([earlier.start for earlier in runs])
+        if not is_in_place:
+            write_journal(self._home, self._cells.lesson, [*runs, run])
+        namespace = self._shell.user_ns
+        self.active = ActiveRun(
+            run,
+            KernelState.capture(namespace),
+            lesson_files.read_files(self._cells.folder, self._cells.written_folders()),
+            self._open_sessions(),
+            kernel_state.find_open_connections(namespace),
+            ExitStack(),
+            is_in_place,
+        )
+        self.active.attribution.enter_context(attributed_to(self._cells.lesson))
+        return problem
+
+    def finish(self) -> list[CellRun]:
+        """Record what the active run has changed, and return the journal."""
+        active, self.active = self.active, None
+        assert active is not None, "a run has begun"
+        active.attribution.close()
+        run = active.run
+        namespace = self._shell.user_ns
+        state = KernelState.capture(namespace)
+        undo_log = self._undo_logs[run.cell_id] = active.state.undo_log(state)
+        run.values = undo_log.assigned_values(namespace)
+        run.environment = {name: os.environ[name] for name in undo_log.environment if name in os.environ}
+        files = lesson_files.read_files(self._cells.folder, self._cells.written_folders())
+        run.files = lesson_files.compare_files(active.files, files)
+        run.opens_sessions = not state.clients and len(self._open_sessions()) > len(active.sessions)
+        run.closes_sessions = not all(map(kernel_state.is_open, active.connections))
+        run.clock_scale = client.fetch_clock_scale(self._home)
+        scenarios = kernel_state.find_scenarios(namespace)
+        run.workload_tables = sorted({table for scenario in scenarios for table in scenario._workload_tables})
+        changes = self._savepoints.finish(run.start)
+        if run.role == "given" and run.workload_tables and active.sessions and not run.opens_sessions:
+            changes = tuple(change for change in changes if change.verb is not Verb.WRITTEN)
+        run.changes_region = bool(changes or run.files or run.opens_sessions or run.closes_sessions)
+        runs = self.read()
+        first = self.find_first_undone(runs, self._cells.cells[run.cell_id])
+        before, after = (runs, []) if first is None else (runs[:first], runs[first:])
+        if active.is_in_place and not run.changes_region and after:
+            run.start = after[0].start
+            after = [other for other in after if other.cell_id != run.cell_id]
+        else:
+            after = []  # Their savepoints lack this run's changes.
+        write_journal(self._home, self._cells.lesson, runs := [*before, run, *after])
+        return runs
+
+    def _describe_lesson(self, runs: Sequence[CellRun]) -> None:
+        console_calls = (block["code"] for run in runs for block in BLOCK.finditer(run.source))
+        self._savepoints.names = self._cells.database_names(*console_calls)
+        self._savepoints.workload_tables = sorted({table for run in runs for table in run.workload_tables})
+
+    def _open_sessions(self) -> set[int]:
+        info = self._home.info()
+        return kernel_state.open_sessions({info.port, MYSQL_PORT} if info else ())

@@ -1,0 +1,80 @@
+"""Calls the region's route for savepoints (`controlplane/savepoints/api.py`), and shows progress while it is slow."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from concurrent.futures import Future, wait
+from contextlib import suppress
+from threading import Thread
+from typing import Any
+
+from aurora_lab.common.changes import Change, Preview, read_changes
+from aurora_lab.common.home import Home
+from aurora_lab.emulator.client import client
+
+REQUEST_TIMEOUT_SECONDS = 3600.0
+"""The region has its own stall timeouts."""
+PROGRESS_SECONDS = 2.0
+MIN_REPORTED_BYTES = 200_000_000
+"""More than a lesson's usual data."""
+
+
+class SavepointClient:
+    """Its methods raise RegionError."""
+
+    def __init__(self, home: Home, lesson: str, show_progress: Callable[[str], None]) -> None:
+        self._home = home
+        self._lesson = lesson
+        self._show_progress = show_progress
+        self.names: Sequence[str] = ()
+        self.workload_tables: Sequence[str] = ()
+
+    def begin(self, keep: Sequence[str]) -> tuple[str, str]:
+        """Return a new savepoint's id, and the problem that left it without a copy, if any."""
+        result = self._request(
+            "begin", keep, "Copying the lesson's databases, so that this cell can be undone"
+        )
+        return result["id"], result["problem"]
+
+    def finish(self, savepoint: str) -> tuple[Change, ...]:
+        return read_changes(self._request("finish", [savepoint])["changes"])
+
+    def preview(self, savepoints: Sequence[str]) -> Preview:
+        return Preview.from_json(self._request("preview", savepoints))
+
+    def roll_back(self, savepoints: Sequence[str], accepted: Collection[Change], *, restart: bool) -> None:
+        options = {"accepted": list(accepted), "restart": restart}
+        self._request("roll-back", savepoints, "Undoing this cell's last run", **options)
+
+    def _request(self, action: str, savepoints: Sequence[str], activity: str = "", **options: Any) -> Any:
+        body = {
+            "action": action,
+            "lesson": self._lesson,
+            "names": list(self.names),
+            "workload_tables": list(self.workload_tables),
+            "savepoints": list(dict.fromkeys(filter(None, savepoints))),
+            **options,
+        }
+        if not activity:
+            return self._send(body)
+        before = self._fetch_progress()
+        response: Future[Any] = Future()
+        # A daemon thread, so that an interrupt doesn't wait for the region.
+        Thread(target=self._send_into, args=(body, response), daemon=True).start()
+        while wait([response], PROGRESS_SECONDS).not_done:
+            with suppress(client.RegionError):
+                if (done := self._fetch_progress() - before) > MIN_REPORTED_BYTES:
+                    self._show_progress(f"{activity}: {done / 1e6:,.0f} MB so far ...")
+        return response.result()
+
+    def _fetch_progress(self) -> int:
+        return int(self._send({"action": "progress", "lesson": self._lesson})["bytes"])
+
+    def _send_into(self, body: dict[str, Any], response: Future[Any]) -> None:
+        try:
+            response.set_result(self._send(body))
+        except Exception as error:
+            response.set_exception(error)
+
+    def _send(self, body: dict[str, Any]) -> Any:
+        return client.call_lab_api(self._home, "savepoints", body, REQUEST_TIMEOUT_SECONDS)

@@ -1,0 +1,284 @@
+"""Makes one lesson's savepoints, compares the lab with them, and rolls back to them."""
+
+from __future__ import annotations
+
+import base64
+import logging
+import shutil
+import time
+import zlib
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from itertools import pairwise
+
+from aurora_lab.common.changes import Change, Preview, Verb
+from aurora_lab.emulator.controlplane.lab_api.api import LabError
+from aurora_lab.emulator.controlplane.savepoints import settings
+from aurora_lab.emulator.controlplane.savepoints.capture import (
+    StillChangingError,
+    copy_resources,
+    find_controllers,
+)
+from aurora_lab.emulator.controlplane.savepoints.chunk_store import DamagedChunkError, NoRoomError, measure
+from aurora_lab.emulator.controlplane.savepoints.plan import Plan, State, plan_rollback
+from aurora_lab.emulator.controlplane.savepoints.resources import (
+    Resource,
+    find_folders,
+    find_plane,
+    find_uses,
+    list_resources,
+    read_authors,
+    select_for_lesson,
+)
+from aurora_lab.emulator.controlplane.savepoints.rollback import MountFinder, Rollback
+from aurora_lab.emulator.controlplane.savepoints.storage import Copy, Mark, Savepoint, Storage
+from aurora_lab.emulator.controlplane.savepoints.summary import (
+    Summary,
+    find_writable,
+    list_changes,
+    read_positions,
+    summarize,
+)
+from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.dataplane.types import ClusterError
+from aurora_lab.emulator.dataplane.write_history import ANY_DATA
+from aurora_lab.emulator.runtime.lazy_imports import psycopg
+
+log = logging.getLogger(__name__)
+
+RESERVATION_BYTES = 32 << 20
+"""How much is written between two looks at the disk."""
+MIN_FREE_FOR_SERVERS = 64 << 20
+RETRY_FACTOR = 1.1
+"""A copy that didn't fit is tried again once the room has grown, or the files have shrunk, by this factor."""
+
+
+@dataclass(frozen=True, slots=True)
+class UndoRequest:
+    savepoints: Sequence[str]
+    """Those of the runs to undo, in order. The first is the target."""
+    workload_tables: Collection[str]
+    """The tables to which the lesson's own clients write between its cells."""
+
+
+class LessonSavepoints:
+    """Not thread-safe."""
+
+    def __init__(self, first: RegionState, find_mount: MountFinder, storage: Storage, lesson: str) -> None:
+        self._first = first
+        self._find_mount = find_mount
+        self._storage = storage
+        self._lesson = lesson
+        self.names: Collection[str] = ()
+        """The databases that the lesson's text names."""
+        self._reserved = 0
+        self._misfit: tuple[int, int] | None = None
+        """The size of the files that last didn't fit, and the room that there was."""
+
+    @property
+    def bytes_done(self) -> int:
+        return self._storage.open(self._lesson).chunks.bytes_done
+
+    def begin(self, keep: Sequence[str]) -> tuple[str, str]:
+        """Make a savepoint, and delete all others but `keep`. Return its id, and why it has no copy, if so."""
+        stored = self._storage.open(self._lesson)
+        resources = self._select()
+        savepoint = Savepoint(iso_timestamp(), self._summarize(resources), self._mark(resources))
+        savepoint.statistics = dict(self._export_statistics(resources))
+        identifier = str(time.time_ns())
+        latest = max(stored.list_ids(), default="")
+        previous = stored.read(latest)
+        is_unchanged = previous and not any(list_changes(previous.summary, savepoint.summary))
+        if is_unchanged and stored.has_copy(latest):
+            stored.share_copy(latest, identifier)
+        stored.keep_only([*keep, identifier])
+        problem = "" if stored.has_copy(identifier) else self._copy(identifier, resources)
+        stored.write(identifier, savepoint)
+        return identifier, problem
+
+    def finish(self, identifier: str) -> list[Change]:
+        """Record that the savepoint's cell has ended. Return what has changed while it ran."""
+        stored = self._storage.open(self._lesson)
+        if (savepoint := stored.read(identifier)) is None:
+            raise LabError("Its savepoint is gone.")
+        resources = self._select()
+        savepoint.end = self._mark(resources)
+        stored.write(identifier, savepoint)
+        stored.set_active(any(item.plane_id for item in resources))
+        self._storage.trim_inactive()
+        changed_settings = settings.find_changed(savepoint.start.settings, savepoint.end.settings)
+        return [*list_changes(savepoint.summary, self._summarize(resources)), *_describe(changed_settings)]
+
+    def complete_mark(self, identifier: str) -> bool:
+        """Add the positions of the databases that had no writer when the cell ended. Return whether that is all."""
+        stored = self._storage.open(self._lesson)
+        if (savepoint := stored.read(identifier)) is None or savepoint.end is None:
+            return True
+        positions = savepoint.end.positions
+        if all(positions.values()):
+            return True
+        resources = [item for item in self._select() if positions.get(item.id) == ""]
+        if known := {key: value for key, value in read_positions(self._first, resources).items() if value}:
+            positions.update(known)
+            stored.write(identifier, savepoint)
+        return len(known) == len(resources)
+
+    def preview(self, request: UndoRequest) -> Preview:
+        return self._inspect(request)[0]
+
+    def roll_back(self, request: UndoRequest, accepted: Collection[Change], *, restart: bool) -> Preview:
+        """Roll back, unless there is an obstacle or a loss that isn't `accepted`. Raises LabError and OSError.
+
+        With `restart`, the servers restart even if nothing has changed.
+        """
+        stored = self._storage.open(self._lesson)
+        target = request.savepoints[0]
+        preview, plan, changed_settings = self._inspect(request)
+        savepoint = stored.read(target)
+        copy = stored.read_copy(target)
+        if plan is None or savepoint is None or copy is None:
+            raise LabError("Its savepoint is gone.")
+        if preview.obstacles or not set(preview.losses) <= set(accepted):
+            raise LabError("Something else has just changed the lesson's resources.")
+        is_ready = True
+        if preview.changes or restart:
+            try:
+                stored.chunks.verify(copy.files)
+            except DamagedChunkError as error:
+                stored.drop_copies()
+                raise LabError("Its savepoint is damaged.") from error
+            rollback = Rollback(self._first, self._find_mount, stored.chunks, savepoint, copy)
+            is_ready = rollback.run(plan.replaced, changed_settings)
+        # The restart has changed boot times and transaction ids, which isn't a change by the learner.
+        saved_ids = {item.id for item in copy.resources}
+        restored = [item for item in self._select() if item.id in saved_ids]
+        stored.write(target, replace(savepoint, summary=self._summarize(restored), end=None))
+        stored.keep_only([name for name in stored.list_ids() if name <= target])
+        if not is_ready:
+            raise LabError("Its databases haven't started again. `aurora-lab status` shows why.")
+        return preview
+
+    def _inspect(self, request: UndoRequest) -> tuple[Preview, Plan | None, set[str]]:
+        stored = self._storage.open(self._lesson)
+        has_databases = any(item.plane_id for item in self._select())
+        target = stored.read(request.savepoints[0])
+        copy = stored.read_copy(request.savepoints[0])
+        if target is None or copy is None:
+            return Preview(has_copy=False, has_databases=has_databases), None, set()
+        runs = [target, *filter(None, map(stored.read, request.savepoints[1:]))]
+        resources = list_resources(self._first, with_referring=True)
+        authors = read_authors(self._first, [*copy.resources, *resources])
+        plan = plan_rollback(
+            self._lesson, State(resources, authors), State(copy.resources, copy.authors), copy.needed
+        )
+        now = self._mark(plan.replaced)
+        # Somebody else's outage stays.
+        changed_settings = settings.find_changed(target.start.settings, now.settings) & {
+            key
+            for run in runs
+            for key in settings.find_changed(run.start.settings, (run.end or now).settings)
+        }
+        changes = (
+            *list_changes(target.summary, self._summarize(plan.replaced)),
+            *_describe(changed_settings),
+        )
+        losses = (*plan.losses, *self._find_outside_writes(plan.replaced, runs, now, request.workload_tables))
+        obstacles = list(plan.obstacles)
+        growth = (
+            stored.chunks.measure_growth(find_folders(self._first, plan.replaced), copy.files)
+            if changes
+            else 0
+        )
+        if growth > 0 and shutil.disk_usage(stored.folder).free - growth < MIN_FREE_FOR_SERVERS:
+            obstacles.append(Change(Verb.NO_DISK_SPACE))
+        preview = Preview(True, has_databases, changes, losses, tuple(plan.kept), tuple(obstacles))
+        return preview, plan, changed_settings
+
+    def _find_outside_writes(
+        self,
+        resources: Sequence[Resource],
+        runs: Sequence[Savepoint],
+        now: Mark,
+        ignored_tables: Collection[str],
+    ) -> Iterator[Change]:
+        gaps = [(run.end or run.start, following.start) for run, following in pairwise(runs)]
+        gaps.append((runs[-1].end or runs[-1].start, now))
+        for item in find_writable(resources):
+            periods = [(start.positions.get(item.id), end.positions.get(item.id)) for start, end in gaps]
+            known = [(start, end) for start, end in periods if start and end and start != end]
+            if not known or (plane := find_plane(self._first, item)) is None:
+                continue
+            try:
+                written = plane.find_writes(known, ignored_tables)
+            except (ClusterError, psycopg.Error):
+                written = [ANY_DATA]
+            for what, name in written:
+                yield Change(Verb.WRITTEN, item.rules.noun, item.name, item.region, what, name)
+
+    def _select(self) -> list[Resource]:
+        resources = list_resources(self._first)
+        return select_for_lesson(resources, read_authors(self._first, resources), self._lesson, self.names)
+
+    def _summarize(self, resources: Sequence[Resource]) -> Summary:
+        return summarize(self._first, resources, read_authors(self._first, resources))
+
+    def _mark(self, resources: Sequence[Resource]) -> Mark:
+        return Mark(read_positions(self._first, resources), settings.read_settings(self._first))
+
+    def _export_statistics(self, resources: Sequence[Resource]) -> Iterator[tuple[str, str]]:
+        for item in find_writable(resources):
+            with suppress(ClusterError, psycopg.Error, OSError):
+                plane = find_plane(self._first, item)
+                for directory, content in (plane.export_statistics() if plane else {}).items():
+                    name = str(directory.relative_to(self._first.home.data))
+                    yield name, base64.b64encode(zlib.compress(content, 1)).decode()
+
+    def _copy(self, identifier: str, resources: Sequence[Resource]) -> str:
+        """Store the savepoint's copy. Return "", or why that wasn't possible."""
+        stored = self._storage.open(self._lesson)
+        size = measure(find_folders(self._first, resources))
+        room = self._storage.find_room()
+        if (
+            self._misfit
+            and size * RETRY_FACTOR > self._misfit[0]
+            and room < max(self._misfit[1], 1) * RETRY_FACTOR
+        ):
+            return "no-room"
+        self._reserved = 0
+        stored.chunks.reserve = self._reserve
+        try:
+            copied, files = copy_resources(self._first, self._select, stored.chunks)
+        except (NoRoomError, OSError) as error:
+            log.warning("no savepoint: %r", error)
+            stored.remove_unused_chunks()
+            self._misfit = size, self._storage.find_room()
+            return "no-room"
+        except StillChangingError as error:
+            log.warning("no savepoint, because files kept changing: %s", error)
+            stored.remove_unused_chunks()
+            return "still-changing"
+        self._misfit = None
+        copied_ids = {item.id for item in copied}
+        others = [item for item in list_resources(self._first) if item.id not in copied_ids]
+        needed = {item.id: item for _, item in find_uses(copied, others)}
+        serving = {
+            item.resource_id: sorted(item.serving_servers()) for item in find_controllers(self._first, copied)
+        }
+        authors = read_authors(self._first, copied)
+        stored.write_copy(identifier, Copy(copied, authors, list(needed.values()), serving, files))
+        return ""
+
+    def _reserve(self, size: int) -> None:
+        if self._reserved < size:
+            room = self._storage.make_room(self._storage.open(self._lesson), RESERVATION_BYTES)
+            self._reserved = min(room, RESERVATION_BYTES)
+        if self._reserved < size:
+            raise NoRoomError
+        self._reserved -= size
+
+
+def _describe(changed_settings: Collection[str]) -> list[Change]:
+    parts = (key.split(" ") for key in sorted(changed_settings))
+    return [Change(Verb.SETTING, kind, name, region) for kind, region, name in parts]

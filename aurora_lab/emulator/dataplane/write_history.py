@@ -1,0 +1,84 @@
+"""Finds what has been written to a PostgreSQL server during given periods, by the transaction ids in its rows."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any, cast
+
+from aurora_lab.emulator.runtime.lazy_imports import psycopg, sql
+
+if TYPE_CHECKING:
+    from aurora_lab.emulator.dataplane.connections import AdminConnection
+
+Connect = Callable[[str], "psycopg.Connection[Any]"]
+"""Connects to a database as the administrator."""
+Period = tuple[str, str]
+"""The write positions at a period's start and end."""
+Written = tuple[str, str]
+"""What was written, such as "table" or "rows", and the object's name. ANY_DATA stands for what can't be named."""
+ANY_DATA: Written = ("data", "")
+
+SCAN_TIMEOUT_SECONDS = 300.0
+NEXT_XID_SQL = "SELECT age('3'::xid)::bigint + 3"
+DATABASES_SQL = (
+    "SELECT datname::text FROM pg_database WHERE datallowconn AND NOT datistemplate AND datname <> 'rdsadmin'"
+)
+_IN_PERIODS = "xmin::text::int8 <@ %(periods)s::int8multirange"
+# The region itself changes the master user's password, and that of a user who signs in with a token.
+_SERVER_OBJECTS_SQL = f"""
+    SELECT 'database', datname::text FROM pg_database WHERE oid >= 16384 AND {_IN_PERIODS}
+    UNION ALL
+    SELECT 'role', rolname::text FROM pg_authid WHERE oid >= 16384 AND rolname !~ '^rds' AND {_IN_PERIODS}
+        AND oid NOT IN (
+            SELECT member FROM pg_auth_members WHERE roleid::regrole::text IN ('rds_superuser', 'rds_iam'))"""
+_OF_USERS = "NOT IN (SELECT oid FROM pg_roles WHERE rolname = current_user)"
+_DEFINITIONS_SQL = f"""
+    SELECT CASE relkind WHEN 'i' THEN 'index' WHEN 'v' THEN 'view' WHEN 'm' THEN 'view' ELSE 'table' END, relname::text
+    FROM pg_class WHERE relkind IN ('r', 'p', 'i', 'v', 'm') AND relpersistence <> 't' AND relowner {_OF_USERS}
+        AND relnamespace <> 'pg_toast'::regnamespace AND {_IN_PERIODS}
+        AND oid NOT IN (SELECT conindid FROM pg_constraint)
+    UNION ALL
+    SELECT 'function', proname::text FROM pg_proc WHERE proowner {_OF_USERS} AND {_IN_PERIODS}
+    UNION ALL
+    SELECT 'schema', nspname::text FROM pg_namespace WHERE nspowner {_OF_USERS} AND {_IN_PERIODS}
+    UNION ALL
+    SELECT 'trigger', tgname::text FROM pg_trigger WHERE NOT tgisinternal AND {_IN_PERIODS}
+    UNION ALL
+    SELECT 'extension', extname::text FROM pg_extension WHERE {_IN_PERIODS}"""
+_TABLES_SQL = f"""SELECT nspname::text, relname::text FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace
+    WHERE relkind = 'r' AND relpersistence <> 't' AND relowner {_OF_USERS}"""
+
+
+def find_writes(
+    connect: Connect, periods: Sequence[Period], ignored_tables: Collection[str]
+) -> list[Written]:
+    """Return the objects that were defined in the periods, and the tables that have rows from them.
+
+    A rollback loses exactly those. It reads the tables, so it takes as long as they are large. Raises ClusterError.
+    """
+    ranges = [f"[{start},{end})" for start, end in periods if int(start) < int(end)]
+    if not ranges:
+        return []
+    params = {"periods": f"{{{','.join(ranges)}}}"}
+    with connect("postgres") as connection:
+        written: list[Written] = connection.execute(_SERVER_OBJECTS_SQL, params).fetchall()
+        databases = connection.execute(DATABASES_SQL).fetchall()
+    for (database,) in databases:
+        with connect(database) as connection:
+            cast("AdminConnection", connection).seconds = SCAN_TIMEOUT_SECONDS
+            connection.execute("SET lock_timeout = '200ms'; SET statement_timeout = 0")
+            written += connection.execute(_DEFINITIONS_SQL, params).fetchall()
+            for schema, table in connection.execute(_TABLES_SQL).fetchall():
+                is_listed = table in ignored_tables or ("table", table) in written
+                if not is_listed and _has_rows_from(connection, schema, table, params["periods"]):
+                    written.append(("rows", table))
+    return written
+
+
+def _has_rows_from(connection: psycopg.Connection[Any], schema: str, table: str, periods: str) -> bool:
+    query = sql.SQL("SELECT FROM ONLY {} WHERE xmin::text::int8 <@ {}::int8multirange LIMIT 1")
+    # Lessons lock their tables on purpose.
+    with suppress(psycopg.errors.LockNotAvailable, psycopg.errors.UndefinedTable):
+        return connection.execute(query.format(sql.Identifier(schema, table), periods)).rowcount > 0
+    return False

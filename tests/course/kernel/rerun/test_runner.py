@@ -1,0 +1,273 @@
+"""Tests running cells again, in kernels of this process on the fake region."""
+
+from __future__ import annotations
+
+import json
+import shutil
+
+import pytest
+
+from aurora_lab.course.records.run_journal import journal_path
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.savepoints import storage
+from support.fakes.lesson_region import Kernel, start_lesson_region, write_lesson
+
+CREATE = "lab.create_cluster('shop')"
+
+
+@pytest.fixture
+def kernel(lab, tmp_path):
+    return Kernel(lab, write_lesson(tmp_path / "91.ipynb", "91"))
+
+
+@pytest.fixture
+def shop(kernel):
+    """A kernel whose first answer has created `shop`, and whose second has written a row."""
+    kernel.run("1", CREATE)
+    kernel.run("2", "lab.insert('shop', 'a')")
+    return kernel
+
+
+def test_correction_asks_nothing_and_says_what_the_lab_did(lab, kernel):
+    kernel.run("1", "lab.create_cluster('shpo')")
+    assert kernel.run("1", CREATE).endswith("Back at the start of 91.1: removed the cluster `shpo`.")
+    assert lab.names("DBCluster") == {"shop"}
+
+
+def test_deletion_and_rename_are_described_by_what_the_lab_did(lab, shop):
+    shop.run("3", "lab.rename_cluster('shop', 'new')")
+    assert "renamed `new` back to `shop`." in shop.run("3", "lab.delete_cluster('shop')")
+    assert "brought back the cluster `shop`." in shop.run("3", "lab.rows('shop')")
+    assert lab.rows("shop") == ["a"]
+
+
+def test_final_snapshot_goes_with_the_cell_that_asked_for_it(lab, shop):
+    for _ in range(2):
+        shop.run("3", "lab.delete_cluster('shop', FinalDBSnapshotIdentifier='last')")
+        assert shop.error is None
+    shop.run("3", "lab.rows('shop')")
+    assert "last" not in lab.names("DBClusterSnapshot")
+
+
+def test_final_snapshot_of_a_deletion_in_a_terminal_stays(lab, shop):
+    lab.delete_cluster("shop", FinalDBSnapshotIdentifier="last")
+    assert "You would lose: the deletion of the cluster `shop`" in shop.run("2", "lab.insert('shop', 'b')")
+    shop.run("2", "lab.insert('shop', 'b')")
+    assert (lab.rows("shop"), "last" in lab.names("DBClusterSnapshot")) == (["b"], True)
+
+
+def test_question_survives_other_requests_but_not_new_losses_or_another_cell_of_the_lesson(lab, shop):
+    assert "Go back to 91.1? That would: undo 91.2: remove the cluster `shop`." in shop.run("1", CREATE)
+    shop.run("3", "x = 1")
+    assert shop.run("1", CREATE) and shop.has_asked
+    lab.insert("shop", "mine")
+    assert "You would lose: what was written to the cluster `shop`." in shop.run("1", CREATE)
+    shop.run("check", "1 + 1")
+    shop.run("", "_names = dir()")
+    assert "Also undone" in shop.run("1", CREATE)
+    assert lab.rows("shop") == []
+
+
+def test_cell_that_changed_nothing_leaves_work_from_the_console_alone(lab, shop):
+    shop.run("3", "lab.rows('shop')")
+    lab.insert("shop", "mine")
+    assert shop.run("3", "lab.rows('shop')") == ""
+    lab.delete_cluster("shop")
+    assert shop.run("3", "lab.names('DBCluster')") == ""
+    assert lab.names("DBCluster") == set()
+
+
+@pytest.mark.parametrize("given", ["lab.cluster('own')", "!aws rds x --db-cluster-identifier own"])
+def test_named_cluster_from_a_terminal_is_rolled_back_but_never_deleted(lab, tmp_path, given):
+    kernel = Kernel(lab, write_lesson(tmp_path / "91.ipynb", "91", given))
+    kernel.run("1", "lab.create_group('g')")
+    lab.create_cluster("own")
+    for row in "ab":
+        kernel.run("2", f"lab.insert('own', '{row}')")
+    assert lab.rows("own") == ["b"]
+    for _ in range(2):
+        kernel.run("1", "lab.create_group('g')")
+    assert (kernel.error, lab.rows("own")) == (None, ["b"])
+
+
+def test_users_cluster_that_a_cell_renamed_is_not_deleted(lab, kernel):
+    lab.create_cluster("own")
+    kernel.run("1", "lab.create_group('g'); lab.rename_cluster('own', 'new')")
+    kernel.run("1", "lab.create_group('h')")
+    assert (lab.names("DBCluster"), lab.names("DBClusterParameterGroup")) == ({"new"}, {"h"})
+
+
+def test_network_and_key_that_another_cluster_uses_are_kept_with_their_parts(lab, kernel):
+    answer = """
+ec2 = lab.client('ec2')
+vpc = ec2.create_vpc(CidrBlock='10.9.0.0/16')['Vpc']['VpcId']
+subnets = [
+    ec2.create_subnet(VpcId=vpc, CidrBlock=f'10.9.{n}.0/24', AvailabilityZone=f'us-west-2{z}')['Subnet']['SubnetId']
+    for n, z in enumerate('ab')
+]
+lab.rds.create_db_subnet_group(DBSubnetGroupName='net', DBSubnetGroupDescription='x', SubnetIds=subnets)
+key = lab.client('kms').create_key()['KeyMetadata']['Arn']
+unused = ec2.create_security_group(GroupName='unused', Description='x', VpcId=vpc)['GroupId']
+"""
+    kernel.run("1", answer)
+    made = dict(kernel.shell.user_ns)
+    lab.create_cluster("own", DBSubnetGroupName="net", StorageEncrypted=True, KmsKeyId=made["key"])
+    cards = kernel.run("1", "lab.names('DBCluster')")
+    assert "removed the security group `unused`." in cards
+    assert "The subnet group `net`, because the cluster `own` uses it." in cards
+    in_vpc = {"Filters": [{"Name": "vpc-id", "Values": [made["vpc"]]}]}
+    ec2 = lab.client("ec2")
+    assert len(ec2.describe_subnets(**in_vpc)["Subnets"]) == 2
+    assert [group["GroupName"] for group in ec2.describe_security_groups(**in_vpc)["SecurityGroups"]] == [
+        "default"
+    ]
+    assert lab.client("kms").describe_key(KeyId=made["key"])["KeyMetadata"]["Enabled"]
+
+
+def test_rollback_that_would_leave_something_broken_changes_nothing(lab, kernel):
+    lab.create_group("mine")
+    kernel.run("1", "lab.create_cluster('shop', DBClusterParameterGroupName='mine')")
+    kernel.run("2", "lab.delete_cluster('shop')")
+    lab.rds.delete_db_cluster_parameter_group(DBClusterParameterGroupName="mine")
+    lab.create_cluster("shop")
+    cards = kernel.run("2", "lab.names('DBCluster')")
+    assert "The cluster `shop` that exists now isn't the lesson's" in cards
+    assert "the lesson needed the cluster parameter group `mine`, which was deleted" in cards
+    assert kernel.has_asked
+    kernel.run("2", "lab.names('DBCluster')")
+    assert (kernel.error, lab.rows("shop")) == (None, [])
+
+
+def test_only_the_cells_own_settings_and_events_are_undone(lab, shop):
+    def post(route, **body):
+        return f"from aurora_lab.emulator.client import client; client.call_lab_api(lab.home, {route!r}, {body!r})"
+
+    shop.run("3", post("global-lag", milliseconds=700) + "; lab.create_snapshot('shop', 'undone')")
+    assert shop.error is None
+    client.call_lab_api(lab.home, "scale", {"scale": 200})
+    assert "restored the lag between Regions" in shop.run("3", "lab.rows('shop')")
+    assert "global-lag" not in lab.names("Region")
+    assert lab.region.clock.scale == 200
+    assert not [event for event in lab.region.store.events() if event["SourceIdentifier"] == "undone"]
+
+
+def test_variables_of_the_first_run_are_gone_if_the_second_raises(kernel):
+    kernel.run("1", "missing = len(lab.names('DBCluster'))")
+    kernel.run("1", "lab.no_such_method(); missing = 1")
+    assert "missing" not in kernel.shell.user_ns
+
+
+def test_run_all_replays_a_half_solved_lesson_but_a_person_is_asked(lab, kernel):
+    cells = {
+        "first": CREATE,
+        "1": "lab.insert('shop', 'a')",
+        "check": "1 + 1",
+        "2": "lab.insert('shop', 'b')",
+    }
+    for _ in range(3):
+        for number, (cell, source) in enumerate(cells.items()):
+            kernel.run(cell, source, by_editor=number > 0)
+            assert kernel.error is None
+        assert lab.rows("shop") == ["a", "b"]
+    assert "has already run" in kernel.run("first", CREATE)
+    kernel.run("1", cells["1"])
+    assert kernel.has_asked
+
+
+def test_lesson_starts_over_after_its_cleanup_and_a_kernel_restart(lab, tmp_path, kernel):
+    kernel.run("first", CREATE)
+    kernel.run("1", "left = 1; lab.delete_cluster('shop')")
+    again = Kernel(lab, tmp_path / "91.ipynb")
+    again.run("first", CREATE)
+    assert (again.error, lab.names("DBCluster"), "left" in again.shell.user_ns) == (None, {"shop"}, False)
+
+
+def test_without_a_copy_a_finished_lesson_offers_set_up_instead_of_running(shop, monkeypatch):
+    monkeypatch.setattr(storage, "MAX_INACTIVE_BYTES", 0)
+    shop.run("3", "lab.delete_cluster('shop')")
+    assert 'To start over: `lab.set_up("91.2")`' in shop.run("2", "lab.insert('shop', 'b')")
+    assert shop.has_asked
+
+
+def test_copy_that_does_not_fit_leaves_nothing_behind_and_evicts_other_lessons_first(
+    lab, tmp_path, shop, monkeypatch
+):
+    def size(lesson):
+        return sum(path.stat().st_size for path in lab.home.data.glob(f"savepoints/{lesson}/chunks/*"))
+
+    monkeypatch.setattr(storage, "MAX_BYTES", 1500)
+    shop.run("3", "lab.insert('shop', 'x' * 1000)")
+    shop.run("4", "lab.insert('shop', 'x' * 1000)")
+    other = Kernel(lab, write_lesson(tmp_path / "92.ipynb", "92"))
+    other.run("1", "lab.create_cluster('other'); lab.insert('other', 'y' * 1000)")
+    assert other.run("2", "lab.insert('other', 'y' * 1000)") == ""
+    assert (size("91"), size("92")) == (0, 1001)
+    assert "won't be able to undo this cell. A copy" in other.run("3", "lab.insert('other', 'z')")
+    assert size("92") == 1001
+    assert "can't undo this cell's last run" in other.run("3", "lab.insert('other', 'z')")
+
+
+@pytest.mark.usefixtures("in_process_kernels")
+def test_savepoints_move_with_the_home(tmp_path):
+    notebook = write_lesson(tmp_path / "91.ipynb", "91")
+    with start_lesson_region(tmp_path / "old") as lab:
+        kernel = Kernel(lab, notebook)
+        kernel.run("1", f"{CREATE}; lab.insert('shop', 'a')")
+        kernel.run("2", "lab.insert('shop', 'b')")
+    shutil.move(tmp_path / "old", tmp_path / "new")
+    with start_lesson_region(tmp_path / "new") as lab:
+        Kernel(lab, notebook).run("2", "lab.insert('shop', 'c')")
+        assert lab.rows("shop") == ["a", "c"]
+    assert not (tmp_path / "old").exists()
+
+
+def test_damaged_copy_changes_nothing(lab, shop):
+    shop.run("3", "lab.insert('shop', 'b')")
+    for chunk in lab.home.data.glob("savepoints/91/chunks/*"):
+        chunk.write_text("?")
+    assert "Its savepoint is damaged" in shop.run("3", "lab.insert('shop', 'c')")
+    assert lab.rows("shop") == ["a", "b"]
+    shop.run("3", "lab.insert('shop', 'c')")
+    assert lab.rows("shop") == ["a", "b", "c"]
+
+
+def test_interrupted_rollback_can_be_repeated(lab, shop, monkeypatch):
+    shop.run("3", "lab.insert('shop', 'b')")
+    with monkeypatch.context() as patch:
+        patch.setattr(storage.ChunkStore, "_create", lambda *_: 1 / 0)
+        shop.run("3", "lab.insert('shop', 'c')")
+        assert shop.has_asked
+    shop.run("3", "lab.insert('shop', 'c')")
+    assert lab.rows("shop") == ["a", "c"]
+
+
+def test_journal_of_release_ca812e08_still_restores_variables(lab, tmp_path, kernel):
+    kernel.run("1", f"kept = 7; {CREATE}")
+    path = journal_path(lab.home, "91")
+    (run,) = json.loads(path.read_text())
+    del run["files"], run["workload_tables"]
+    path.write_text(json.dumps([{**run, "end": run["start"], "files_before": {}}]))
+    again = Kernel(lab, tmp_path / "91.ipynb")
+    again.run("2", "pass")
+    assert again.shell.user_ns["kept"] == 7
+
+
+def test_vs_code_names_a_cell_by_its_metadata_and_a_pasted_copy_is_the_learners(lab, kernel):
+    mark = {"aurora_lab": {"id": "1"}}
+    for name in ("shpo", "shop"):
+        kernel.run("vscode-notebook-cell:/a#W5s", f"lab.create_cluster('{name}')", **mark)
+    kernel.run("vscode-notebook-cell:/a#X11s", "lab.create_cluster('mine')", **mark)
+    assert lab.names("DBCluster") == {"shop", "mine"}
+
+
+def test_lessons_file_that_the_learner_has_edited_is_a_loss(lab, tmp_path):
+    kernel = Kernel(lab, write_lesson(tmp_path / "91.ipynb", "91", "%%writefile infra/main.tf"))
+    (tmp_path / "infra").mkdir()
+    file = tmp_path / "infra" / "main.tf"
+    append = f"with __import__('pathlib').Path({str(file)!r}).open('a') as out: out.write('cell')"
+    for _ in range(2):
+        kernel.run("1", append)
+    assert file.read_text() == "cell"
+    file.write_text("mine")
+    assert "You would lose: changes to the file `infra/main.tf`" in kernel.run("1", append)
+    assert file.read_text() == "mine"
