@@ -38,6 +38,8 @@ COMPOSE_SETTINGS = "COMPOSE_FILE=docker/compose.yml\n"
 """The `.env` that `docker compose up` needs. It isn't copied, because an instructor's may hold secrets."""
 IGNORE_INSTRUCTOR_FILES = shutil.ignore_patterns("__pycache__", ".*_cache", "tests", "grading", "conftest.py")
 """Tests contain the answers, and the grading tools are only for instructors."""
+INSTRUCTOR_COMMAND_PATTERN = re.compile(r"^ {4}.*(?:\bpytest\b|\bsolutions/).*\n", re.MULTILINE)
+"""Matches the README's commands that need the tests or the solutions."""
 PACKAGE = "aurora_lab"
 INSTRUCTOR_ARGUMENTS: Mapping[str, Mapping[str, int | None]] = {
     "Wrong": {"source": 0, "undo": 2},
@@ -64,6 +66,10 @@ def write_handout(paths: CoursePaths, target: Path) -> None:
             (target / name).parent.mkdir(exist_ok=True)
             shutil.copy(source, target / name)
     (target / ".env").write_text(COMPOSE_SETTINGS, encoding="utf-8")
+    if (readme := target / "README.md").exists():
+        readme.write_text(
+            INSTRUCTOR_COMMAND_PATTERN.sub("", readme.read_text(encoding="utf-8")), encoding="utf-8"
+        )
     for lesson in paths.lesson_numbers():
         files = CoursePaths(target).check_files(lesson)
         texts = _strip_answers(tuple(path.read_text(encoding="utf-8") for path in files))

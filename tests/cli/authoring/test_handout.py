@@ -97,6 +97,12 @@ def test_links_in_handout_point_to_existing_files(handout: CoursePaths) -> None:
     assert [(page, link) for page, link in links if not (page.parent / link).exists()] == []
 
 
+def test_readme_of_handout_names_neither_solutions_nor_tests(handout: CoursePaths) -> None:
+    readme = (handout.root / "README.md").read_text(encoding="utf-8")
+    assert "    uv run aurora-lab " in readme
+    assert re.findall(r".*(?:solutions/|tests/|run pytest).*", readme) == []
+
+
 def test_handout_has_what_docker_compose_needs(handout: CoursePaths) -> None:
     name, _, compose_file = (handout.root / ".env").read_text(encoding="utf-8").strip().partition("=")
     assert name == "COMPOSE_FILE"
