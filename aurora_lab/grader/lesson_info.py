@@ -1,13 +1,16 @@
-"""Looks up a lesson's extra exercises, and detects files that are named after another lesson."""
+"""Looks up a lesson's title, points and extra exercises, and detects files that are named after another lesson."""
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Mapping
 from functools import cache
 from pathlib import Path
 
-from aurora_lab.course.places import CatalogEntry, CourseError, find_places, read_catalog
+from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.places import COURSE_ENV_VAR, CatalogEntry, CourseError, find_places, read_catalog
+from aurora_lab.course.shift.record import SHIFT_LESSON_NUMBER, SHIFT_TITLE
 
 LESSON_NUMBER_PATTERN = re.compile(r"(?<![a-z])(?:lesson|lektion)[ _-]*(\d\d?)(?!\d)")
 """Matches `lesson 5` and the like, but no bare number: `05.ipynb` or `05_ann.ipynb` may be the fifth learner's."""
@@ -19,14 +22,23 @@ def extra_exercise_ids(lesson: str) -> frozenset[str]:
     return entry.optional_exercises if entry else frozenset()
 
 
-def format_points_breakdown(lesson: str, earned: Mapping[str, float], max_points: Mapping[str, int]) -> str:
-    """Return a suffix such as ` (core: 7 of 7, extras: 0 of 2)`, or "" if `max_points` has no extras."""
-    extras = extra_exercise_ids(lesson) & max_points.keys()
-    parts = [
-        f"{label}: {sum(earned.get(name, 0) for name in names):g} of {sum(max_points[name] for name in names)}"
-        for label, names in (("core", max_points.keys() - extras), ("extras", extras))
-    ]
-    return f" ({', '.join(parts)})" if extras else ""
+def lesson_titles() -> dict[str, str]:
+    titles = {number: entry.title for number, entry in _lessons_by_number().items()}
+    return titles | {SHIFT_LESSON_NUMBER: SHIFT_TITLE}
+
+
+@cache
+def max_points_by_exercise(lesson: str) -> Mapping[str, int]:
+    """Return the maximum points of each exercise from the lesson's checks, or {} for an unknown lesson.
+
+    Raise CheckLoadError if the checks can't be loaded.
+    """
+    try:
+        file = find_places().checks_path(lesson)
+    except CourseError:
+        return {}
+    exercises = load_lesson(file).exercises
+    return {name: exercise.points for name, exercise in exercises.items()}
 
 
 def describe_name_mismatch(path: str, lesson: str) -> str:
@@ -54,12 +66,12 @@ def _is_named_after(entry: CatalogEntry, name: str) -> bool:
 
 
 def _lessons_by_number() -> Mapping[str, CatalogEntry]:
-    try:
-        return _load_catalog(find_places().lessons)
-    except CourseError:
-        return {}
+    return _load_catalog(os.environ.get(COURSE_ENV_VAR))
 
 
 @cache
-def _load_catalog(lessons_folder: Path) -> Mapping[str, CatalogEntry]:
-    return {entry.number: entry for entry in read_catalog(lessons_folder)}
+def _load_catalog(_course_variable: str | None) -> Mapping[str, CatalogEntry]:
+    try:
+        return {entry.number: entry for entry in read_catalog(find_places().lessons)}
+    except CourseError:
+        return {}

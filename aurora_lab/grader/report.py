@@ -13,8 +13,9 @@ from xml.etree import ElementTree
 
 from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.course.checking.verdicts import CHECK_CRASHED, REGION_GONE, TOO_SLOW
+from aurora_lab.grader.counting import format_breakdown, is_counted
 from aurora_lab.grader.grade import Result
-from aurora_lab.grader.lesson_info import describe_name_mismatch, extra_exercise_ids, format_points_breakdown
+from aurora_lab.grader.lesson_info import describe_name_mismatch, extra_exercise_ids
 
 OPTIONAL_FIELDS = (
     "content",
@@ -26,6 +27,10 @@ OPTIONAL_FIELDS = (
     "contains",
     "assignment",
     "partners",
+    "platform",
+    "submitted",
+    "sequence",
+    "roster_id",
 )
 """Fields of a submission that are missing in reports of earlier releases."""
 ENVIRONMENT_DEPENDENT_VERDICTS = (REGION_GONE, "database-refused")
@@ -50,6 +55,8 @@ class Attempt:
     """Whether the learning platform marked it as late."""
     graded: str = ""
     """When it was graded, in ISO 8601."""
+    submitted: str = ""
+    sequence: int = 0
 
     @property
     def points(self) -> int:
@@ -90,13 +97,23 @@ class Submission:
     newer: str = ""
     """Why a newer file at this path could not be graded. If set, the grades are those of the previous file."""
     contains: str = ""
-    """The lesson that its cells belong to, if `--lesson` named another one."""
+    """The lesson that its cells belong to, if it was handed in for another one."""
     partial: Sequence[Result] = ()
     """The results of a run in which the grader itself failed. They don't count as grades and aren't stored."""
     assignment: str = ""
-    """The lesson that was known before grading. For a file that can't be read, it is the rest of the class's."""
+    """The lesson that it was handed in for."""
     partners: Sequence[Sequence[str]] = ()
     """The name and id of each other member, if the platform lists it as a group's submission."""
+    platform: str = ""
+    """The learning platform that named the file."""
+    submitted: str = ""
+    """When the platform received it, in ISO 8601."""
+    sequence: int = 0
+    """A number from the file's name that grows with each submission, or 0."""
+    roster_id: str | None = None
+    """The learner's id in the roster that it was graded with. "" if they weren't in it, and None without a roster."""
+    counted: Sequence[str] = ()
+    """The exercises that count; if empty, the core. They are the assignment's, which is where they are stored."""
 
     @property
     def points(self) -> int:
@@ -114,26 +131,49 @@ class Submission:
     @property
     def expected_lesson(self) -> str:
         """The lesson that it was submitted for, graded or not, or "" if that is unknown."""
-        return self.lesson or self.assignment
+        return self.assignment or self.lesson
+
+    @property
+    def is_stray(self) -> bool:
+        """Whether it is a notebook of another lesson than it was handed in for."""
+        return self.contains not in ("", self.expected_lesson)
 
     @property
     def without_extras(self) -> Submission:
         """A copy without the results of the lesson's extra exercises."""
-        extras = extra_exercise_ids(self.lesson)
-        return replace(self, results=[result for result in self.results if result.exercise not in extras])
+        return replace(self, counted=()).only_counted
 
     @property
-    def points_breakdown(self) -> str:
-        """The core and extra points as a suffix for the total, or "" if the lesson has no extras."""
+    def only_counted(self) -> Submission:
+        """A copy with the results that count toward the mark."""
+        return replace(self, results=[result for result in self.results if self.counts(result)])
+
+    def counts(self, result: Result) -> bool:
+        return not self.is_stray and is_counted(result.exercise, self.counted)
+
+    def format_score(self, unit: str = " points") -> str:
+        """Return the points that count, and the others beside them."""
+        counted = self.only_counted
         max_points = {result.exercise: result.of for result in self.results}
-        return format_points_breakdown(self.lesson, self.as_attempt().exercises, max_points)
+        breakdown = format_breakdown(self.as_attempt().exercises, max_points, self.counted)
+        return f"{counted.points} of {counted.max_points}{unit}{breakdown}"
 
     @property
     def mismatch_warning(self) -> str:
         """Why this may be the wrong file, or "" if nothing suggests that."""
-        if self.contains and self.lesson:
-            return f"It contains lesson {self.contains}, but was graded as lesson {self.lesson}."
+        if self.is_stray:
+            return f"It contains lesson {self.contains}, but the assignment is lesson {self.expected_lesson}."
         return describe_name_mismatch(self.name, self.lesson)
+
+    def as_reported(self) -> Submission:
+        """Return the submission, or an ungraded copy of a stray one, whose results give no mark."""
+        if not self.is_stray:
+            return self
+        return replace(self, results=(), trouble=self.mismatch_warning, assignment=self.expected_lesson)
+
+    @property
+    def attempts(self) -> list[Attempt]:
+        return [*self.earlier, *([self.as_attempt()] if self.results and not self.is_stray else [])]
 
     def as_ungraded(self) -> Submission:
         """Return a copy without grades, whose `trouble` lists the grader's errors in its results."""
@@ -159,16 +199,21 @@ class Submission:
             self.content,
             late=self.late,
             graded=self.graded,
+            submitted=self.submitted,
+            sequence=self.sequence,
         )
 
     def as_dict(self) -> dict[str, Any]:
-        core, extras = self.without_extras, extra_exercise_ids(self.lesson)
+        extras = extra_exercise_ids(self.lesson)
+        core = replace(self, results=[result for result in self.results if result.exercise not in extras])
+        counted = self.only_counted
         return {
             "notebook": self.name,
             "lesson": self.lesson,
             "sandbox": self.sandbox,
             "points": self.points,
             "of": self.max_points,
+            "counted": {"points": counted.points, "of": counted.max_points},
             "core": {"points": core.points, "of": core.max_points},
             "extras": {"points": self.points - core.points, "of": self.max_points - core.max_points},
             "mismatch": self.mismatch_warning,
@@ -185,7 +230,7 @@ class Submission:
                     for name, value in asdict(result).items()
                     if name not in ("notebook", "lesson", "kind")
                 }
-                | {"extra": result.exercise in extras}
+                | {"extra": result.exercise in extras, "counted": self.counts(result)}
                 for result in self.results
             ],
         }
@@ -207,6 +252,8 @@ def submission_from_dict(stored: dict[str, Any]) -> Submission:
         )
         for item in stored["exercises"]
     ]
+    # Earlier releases stored the platform only as the start of the feedback's path.
+    stored = {"platform": stored.get("feedback", "").partition("/")[0], **stored}
     submission = Submission(
         stored["notebook"],
         stored["sandbox"],
@@ -227,6 +274,7 @@ def _upgrade_result_fields(stored: dict[str, Any]) -> dict[str, Any]:
     # Earlier releases stopped a check after one second, however busy the machine was.
     fields = {"in_doubt": stored["name"] == TOO_SLOW, **stored, "cells": tuple(stored["cells"])}
     fields.pop("extra", None)  # derived from the lesson
+    fields.pop("counted", None)  # derived from the assignment
     if "error" not in stored:  # earlier releases also stored a crashed check as 0 points
         fields["error"] = stored["seen"] if stored["name"] == CHECK_CRASHED else ""
         fields["in_doubt"] |= stored["name"] in ENVIRONMENT_DEPENDENT_VERDICTS
@@ -236,10 +284,11 @@ def _upgrade_result_fields(stored: dict[str, Any]) -> dict[str, Any]:
 def write_reports(folder: Path, submissions: Sequence[Submission]) -> list[Path]:
     """Write `grades.json`, `grades.xml` (JUnit) and `grades.md`, and return their paths."""
     folder.mkdir(parents=True, exist_ok=True)
+    reported = [item.as_reported() for item in submissions]
     texts = {
         "grades.json": json.dumps([item.as_dict() for item in submissions], indent=1) + "\n",
-        "grades.xml": format_junit(submissions),
-        "grades.md": format_markdown(submissions),
+        "grades.xml": format_junit(reported),
+        "grades.md": format_markdown(reported),
     }
     paths = []
     for name, text in texts.items():
@@ -251,10 +300,13 @@ def write_reports(folder: Path, submissions: Sequence[Submission]) -> list[Path]
 
 
 def format_junit(submissions: Sequence[Submission]) -> str:
-    """Return JUnit XML with a test suite per submission and a test case per exercise."""
+    """Return JUnit XML with a test suite per submission and a test case per exercise.
+
+    An unsolved exercise that doesn't count is skipped.
+    """
     root = ElementTree.Element("testsuites", name="aurora-lab grade")
     for submission in submissions:
-        failed = sum(not result.passed for result in submission.results)
+        failed = sum(not result.passed for result in submission.only_counted.results)
         suite = ElementTree.SubElement(
             root,
             "testsuite",
@@ -268,7 +320,9 @@ def format_junit(submissions: Sequence[Submission]) -> str:
             ElementTree.SubElement(case, "error", message=submission.trouble)
         for result in submission.results:
             case = ElementTree.SubElement(suite, "testcase", classname=submission.name, name=result.item)
-            if not result.passed:
+            if not result.passed and not submission.counts(result):
+                ElementTree.SubElement(case, "skipped", message=f"It doesn't count. {result.seen}")
+            elif not result.passed:
                 failure = ElementTree.SubElement(case, "failure", type=result.name, message=result.seen)
                 failure.text = "\n".join(filter(None, [result.expected, result.explanation, *result.cells]))
             if result.exercise in extra_exercise_ids(result.lesson):
@@ -291,11 +345,7 @@ def format_markdown(
     entries = _label_submissions(submissions, name_owner)
     lines = ["# Grades", "", *summary, "## Files", "", "| learner | file | points |", "|---|---|---|"]
     for owner, file, submission in entries:
-        points = (
-            "not graded"
-            if submission.trouble
-            else f"{submission.points} of {submission.max_points}{submission.points_breakdown}"
-        )
+        points = "not graded" if submission.trouble else submission.format_score(unit="")
         lines.append(format_table_row(owner, file, points))
     sandboxes = Counter(submission.sandbox for submission in submissions if submission.sandbox)
     for sandbox, count in sandboxes.most_common():
@@ -321,7 +371,7 @@ def format_markdown(
         )
         lines += (
             [f"Is this the right file? {submission.mismatch_warning}", ""]
-            if submission.mismatch_warning
+            if submission.mismatch_warning and submission.results
             else []
         )
         for result in submission.results:
@@ -363,6 +413,12 @@ def name_sort_key(name: str) -> tuple[str, str]:
     """Sort without regard to case and accents."""
     letters = unicodedata.normalize("NFKD", name.casefold())
     return "".join(letter for letter in letters if not unicodedata.combining(letter)), name
+
+
+def join_names(names: Iterable[str]) -> str:
+    """Sort and join names. Some platforms write a name as `Smith, Ann`, which needs another separator."""
+    ordered = sorted(names, key=name_sort_key)
+    return ("; " if any("," in name for name in ordered) else ", ").join(ordered)
 
 
 def format_table_row(*cells: str) -> str:

@@ -35,9 +35,10 @@ from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.emulator.client.cleanup import clean_up_orphans
 from aurora_lab.emulator.runtime import ownership
 from aurora_lab.grader.batch import grade_notebooks
+from aurora_lab.grader.counting import format_breakdown, is_counted, sum_counted
 from aurora_lab.grader.grade import GradeOptions, Result
 from aurora_lab.grader.items import BY_CHECKPOINT
-from aurora_lab.grader.lesson_info import describe_name_mismatch, extra_exercise_ids, format_points_breakdown
+from aurora_lab.grader.lesson_info import describe_name_mismatch, extra_exercise_ids
 from aurora_lab.grader.report import exercise_title
 from aurora_lab.grader.sandbox.base import SandboxError
 
@@ -143,7 +144,13 @@ def grade_to_cards(path: Path, paths: CoursePaths, solved: Collection[str]) -> l
             f"{path.name} is not the notebook of a lesson. Specify a lesson's notebook or number."
         )
     original, copy_name = _original_notebook(notebook, number, paths)
-    exercises = load_lesson(paths.checks_path(number)).exercises
+    # An earlier edition may lack exercises, and isn't graded on them.
+    in_edition = {block.exercise for block in merge_answers(original, original)}
+    exercises = {
+        name: exercise
+        for name, exercise in load_lesson(paths.checks_path(number)).exercises.items()
+        if name in in_edition
+    }
     answered = _answered_exercises(notebook, original)
     graded: dict[str, Result] = {}
     if answered:
@@ -289,7 +296,11 @@ def _total_card(
 ) -> Card:
     earned = {result.exercise: result.points for result in results}
     max_points = max_points or {result.exercise: result.of for result in results}
-    failed = [result.exercise for result in results if not result.passed]
+    failed = [
+        result.exercise
+        for result in results
+        if not result.passed and (result.exercise in answered or is_counted(result.exercise, ()))
+    ]
     rows = (
         [("", FIRST_FAILURE_MESSAGE.format(failed[0]))]
         if any(name in answered for name in failed[1:])
@@ -297,11 +308,11 @@ def _total_card(
     )
     if mismatch := describe_name_mismatch(path.name, lesson):
         rows.append(("", f"Is this the right file? {mismatch}"))
-    total = _format_points(sum(earned.values()), sum(max_points.values()))
-    title = f"{escape_controls(path.name)} would get {total}{format_points_breakdown(lesson, earned, max_points)}."
-    is_done = all(
-        earned.get(name, 0) == max_points[name] for name in max_points.keys() - extra_exercise_ids(lesson)
-    )
+    points = int(sum_counted(earned, ()))
+    maximum = int(sum_counted(max_points, ()))
+    total = f"{_format_points(points, maximum)}{format_breakdown(earned, max_points, ())}"
+    title = f"{escape_controls(path.name)} would get {total}."
+    is_done = points == maximum
     return Card(Status.PASS if is_done and not mismatch else Status.INFO, title, tuple(rows))
 
 

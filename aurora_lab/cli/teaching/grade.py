@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import re
 import sys
-from dataclasses import dataclass
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from datetime import datetime
 from pathlib import Path
 
@@ -12,38 +12,53 @@ import click
 
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.options import RUNTIMES
+from aurora_lab.cli.teaching.grade_options import (
+    PassMark,
+    parse_column,
+    parse_count_option,
+    parse_lessons,
+    parse_maximum,
+    parse_pass_mark,
+)
 from aurora_lab.course.formats.own_words import lessons_with_variants
 from aurora_lab.course.places import find_places
 from aurora_lab.grader.batch import default_job_count
 from aurora_lab.grader.distributed import DistributedGradingError
 from aurora_lab.grader.grade import GradeOptions
+from aurora_lab.grader.lesson_info import lesson_titles
 from aurora_lab.grader.report import Submission, exercise_title
 from aurora_lab.grader.sandbox.base import SandboxError
 from aurora_lab.grader.sandbox.factory import SANDBOX_LEVELS
+from aurora_lab.grader.submissions.assignments import (
+    BEST_ATTEMPT,
+    LAST_ATTEMPT,
+    AssignmentError,
+    AssignmentOptions,
+    Assignments,
+)
 from aurora_lab.grader.submissions.autograder import (
     AUTOGRADER_FORMATS,
     autograder_results_path,
     write_autograder_results,
 )
-from aurora_lab.grader.submissions.column_maxima import parse_points
 from aurora_lab.grader.submissions.csv_tables import TableError
 from aurora_lab.grader.submissions.discovery import TooManyFilesError
 from aurora_lab.grader.submissions.grade_store import GradeStore, GradeStoreError
-from aurora_lab.grader.submissions.gradebook import GradebookOptions, lesson_titles
+from aurora_lab.grader.submissions.gradebook_columns import assign_columns
 from aurora_lab.grader.submissions.learners import LearnerIndex
 from aurora_lab.grader.submissions.matching import describe_matches
 from aurora_lab.grader.submissions.mismatches import merged_attempt_warnings, wrong_lesson_warnings
-from aurora_lab.grader.submissions.outliers import LessonOutlier, find_lesson_outliers
+from aurora_lab.grader.submissions.proposal import choose_lessons
 from aurora_lab.grader.submissions.results import write_class_results
 from aurora_lab.grader.submissions.roster import Roster, RosterError, read_roster
 from aurora_lab.grader.submissions.run import (
     GradingSummary,
     PreparedRun,
+    apply_assignments,
+    assign_files,
     grade_submissions,
-    mark_late_files,
     prepare_run,
 )
-from aurora_lab.grader.submissions.scoring import BEST_ATTEMPT, LAST_ATTEMPT
 from aurora_lab.grader.submissions.similarity import find_similar_submissions
 from aurora_lab.grader.submissions.teams import Teams, read_teams
 
@@ -51,42 +66,26 @@ EXIT_INTERRUPTED = 130
 """The shell's conventional exit code after Ctrl-C."""
 
 
-@dataclass(frozen=True, slots=True)
-class PassMark:
-    """A number of points, or a percentage of a lesson's core points."""
-
-    value: float
-    is_percentage: bool
-
-    def format_shortfall(self, submission: Submission) -> str:
-        """Return a message if the submission is below the pass mark, or an empty string."""
-        if self.is_percentage:
-            core = submission.without_extras
-            is_below = 100 * core.points < self.value * core.max_points
-            detail = f"{core.points} of {core.max_points} core points, and needs {self.value:g}%"
-        else:
-            is_below = submission.points < self.value
-            detail = f"{submission.points} of {submission.max_points} points, and needs {self.value:g}"
-        return f"Below the pass mark: {submission.name} has {detail}." if is_below else ""
-
-
-def _parse_pass_mark(_context: click.Context, _parameter: click.Parameter, text: str) -> PassMark:
-    match = re.fullmatch(r"(\d+(?:\.\d+)?) ?(%?)", text.strip())
-    if match is None or (float(match[1]) > 100 if match[2] else "." in match[1]):
-        raise click.BadParameter(
-            f"{text!r} is neither a whole number of points, such as 5, nor a percentage, such as 80%."
-        )
-    return PassMark(float(match[1]), bool(match[2]))
-
-
 @click.command("grade")
-@click.argument("notebooks", nargs=-1, required=True, type=click.Path(path_type=Path))
+@click.argument("notebooks", nargs=-1, type=click.Path(path_type=Path))
 @click.option(
     "--report",
     type=click.Path(path_type=Path),
     help="Write the grades to this folder, and merge them with earlier ones.",
 )
-@click.option("--lesson", default="", help="Grade as this lesson, whatever the notebooks' metadata says.")
+@click.option(
+    "--lesson",
+    "lessons",
+    multiple=True,
+    metavar="NUMBER",
+    help="The assignment's lesson. Notebooks of other lessons give no mark. Repeat it to grade several at once.",
+)
+@click.option(
+    "--count",
+    multiple=True,
+    metavar="core|all|EXERCISES",
+    help="What counts: the core (default), all exercises with the extras, or a list such as core,05.5 or 05.1,05.2.",
+)
 @click.option(
     "--sandbox",
     type=click.Choice(["auto", *SANDBOX_LEVELS]),
@@ -124,9 +123,9 @@ def _parse_pass_mark(_context: click.Context, _parameter: click.Parameter, text:
 @click.option(
     "--need",
     default="0",
-    callback=_parse_pass_mark,
+    callback=parse_pass_mark,
     metavar="POINTS|PERCENT%",
-    help="The pass mark: exit code 1 if a notebook has fewer points, or a smaller share of the core points.",
+    help="The pass mark: exit code 1 if a notebook has fewer of the points that count, or a smaller share.",
 )
 @click.option(
     "--roster",
@@ -140,18 +139,15 @@ def _parse_pass_mark(_context: click.Context, _parameter: click.Parameter, text:
     "--column",
     "columns",
     multiple=True,
-    metavar="LESSON=NAME",
-    help=(
-        "The roster column for a lesson's points, such as 05=Homework (default: matched by the lesson's title and "
-        "number)."
-    ),
+    metavar="[LESSON=]NAME",
+    help="The assignment's column in the roster (default: the one named after the lesson).",
 )
 @click.option(
     "--out-of",
     "maxima",
     multiple=True,
-    metavar="LESSON=NUMBER",
-    help="The maximum of a lesson's column, to which points are scaled (default: what the roster says).",
+    metavar="[LESSON=]NUMBER",
+    help="The maximum of the assignment's column, to which points are scaled (default: what the roster says).",
 )
 @click.option(
     "--due",
@@ -178,8 +174,7 @@ def _parse_pass_mark(_context: click.Context, _parameter: click.Parameter, text:
 @click.option(
     "--attempt",
     type=click.Choice([BEST_ATTEMPT, LAST_ATTEMPT]),
-    default=BEST_ATTEMPT,
-    help="Which submission counts if a learner has several.",
+    help="Which submission counts if a learner has several (default: the best).",
 )
 @click.option("--again", is_flag=True, help="Regrade everything, even if unchanged since the last report.")
 @click.option(
@@ -192,7 +187,8 @@ def grade_command(
     *,
     notebooks: tuple[Path, ...],
     report: Path | None,
-    lesson: str,
+    lessons: tuple[str, ...],
+    count: tuple[str, ...],
     sandbox: str,
     runtime: str,
     cell_seconds: float,
@@ -209,7 +205,7 @@ def grade_command(
     adjustments: Path | None,
     teams_file: Path | None,
     seed: str,
-    attempt: str,
+    attempt: str | None,
     again: bool,
     platform: str | None,
 ) -> None:
@@ -217,9 +213,11 @@ def grade_command(
 
     The lesson's original cells and checks are used, even if a notebook has changed them. Points depend on the state
     of the region afterwards. With --report, unchanged submissions keep their grades, and new ones are added.
+
+    The report folder remembers each assignment's --count, --column, --out-of, --attempt and --due. With --lesson and
+    no NOTEBOOKS, its reports are written again from the stored grades.
     """
-    if missing := [path for path in notebooks if not path.exists()]:
-        raise CommandError(f"There is no notebook {missing[0]}.")
+    _validate_notebooks(notebooks, has_assignment=bool(report and report.is_dir() and any(lessons)))
     _validate_option_dependencies(
         bool(report or dry_run),
         roster,
@@ -228,31 +226,39 @@ def grade_command(
     )
     if jobs and scheduler_address:
         click.echo("--jobs doesn't apply with --on: each worker uses all of its own CPUs.", err=True)
+    wanted = AssignmentOptions(
+        parse_lessons(lessons),
+        parse_count_option(count),
+        dict(map(parse_column, columns)),
+        dict(map(parse_maximum, maxima)),
+        attempt or "",
+        due,
+    )
+    lesson = min(wanted.lessons) if len(wanted.lessons) == 1 else ""
     options = GradeOptions(
         lesson=lesson, runtime=runtime, sandbox=sandbox, cell_timeout_seconds=cell_seconds, memory_mib=memory
     )
-    try:
+    with _explain_errors(report):
         class_roster = read_roster(roster) if roster else None
         grades = GradeStore(report, regrade=again)
+        assignments = Assignments(report, grades.inherited_lessons)
         teams = Teams(report, class_roster)
         members = read_teams(teams_file, class_roster) if teams_file and class_roster else None
-        column_names = dict(map(_parse_column, columns))
-        column_maxima = dict(map(_parse_maximum, maxima))
         with prepare_run(
             notebooks, grades, lesson=lesson, reports=report, roster=class_roster, seed=seed
         ) as run:
-            if not run.files and not platform:
+            if notebooks and not run.files and not platform:
                 raise CommandError(
                     f"{notebooks[0]} contains no notebook of a lesson, such as 05_hands_on_psql.ipynb."
                 )
+            announcements = _set_up_assignments(run, grades, assignments, class_roster, wanted)
             if members is not None:
                 teams.set_teams(run.lessons, members)
-            gradebook_options = GradebookOptions(column_names, run.lessons, overwrite, column_maxima)
-            announced = _announce_matches(
-                run, grades, class_roster, teams=teams, options=gradebook_options, folder=report, due=due
-            )
+            announced = _announce_matches(run, grades, class_roster, teams)
+            _print_notes(*announcements)
             if dry_run:
                 return
+            assignments.save()
             teams.save()
             try:
                 graded = grade_submissions(
@@ -266,7 +272,55 @@ def grade_command(
                 )
             finally:
                 grades.save()
-    except (RosterError, GradeStoreError, TooManyFilesError, DistributedGradingError) as error:
+    is_complete = not run.skipped and not any(item.trouble for item in graded.submissions)
+    _report_suspicious_files(run, graded, grades, class_roster, teams, report=report)
+    if report is not None:
+        try:
+            result = write_class_results(
+                report,
+                grades.all_submissions(),
+                class_roster,
+                assignments=assignments,
+                lessons=run.lessons,
+                teams=teams,
+                overwrite=overwrite,
+                adjustments_file=adjustments,
+                left_out=run.left_out,
+                announcements=announcements,
+            )
+        except TableError as error:
+            raise CommandError(
+                f"{error} The grades are saved. Run the same command again to resume."
+            ) from error
+        notes = [note for note in result.notes if note not in announced]
+        _print_notes(*notes, *result.errors, f"The grades are in {report}.")
+        is_complete &= not result.errors
+    if platform:
+        _write_platform_results(platform, graded)
+        is_complete = (
+            True  # the results file lists what is missing, and the platform reads it only after exit code 0
+        )
+    shortfalls = [
+        (item, message)
+        for item in graded.submissions
+        if (message := need.format_shortfall(item, assignments.get(item.expected_lesson)))
+    ]
+    _print_notes(*(message for item, message in shortfalls if item.results))
+    if shortfalls or not is_complete:
+        sys.exit(1)
+
+
+@contextmanager
+def _explain_errors(report: Path | None) -> Iterator[None]:
+    try:
+        yield
+    except (
+        AssignmentError,
+        RosterError,
+        GradeStoreError,
+        TooManyFilesError,
+        DistributedGradingError,
+    ) as error:
         raise CommandError(str(error)) from error
     except SandboxError as error:
         raise CommandError(f"That sandbox can't be used: {error}.") from error
@@ -276,63 +330,59 @@ def grade_command(
         )
         click.echo(f"Stopped.{resume_hint}", err=True)
         sys.exit(EXIT_INTERRUPTED)
-    is_complete = not run.skipped and not any(item.trouble for item in graded.submissions)
-    outliers = _report_suspicious_files(run, graded, grades, class_roster, teams, report=report)
-    if report is not None:
-        is_complete &= _write_reports(
-            report,
-            grades.all_submissions(),
-            class_roster,
-            gradebook_options,
-            attempt=attempt,
-            adjustments=adjustments,
-            teams=teams,
-            outliers=outliers,
-            left_out=run.left_out,
-            announced=announced,
+
+
+def _set_up_assignments(
+    run: PreparedRun,
+    grades: GradeStore,
+    assignments: Assignments,
+    roster: Roster | None,
+    wanted: AssignmentOptions,
+) -> list[str]:
+    """Decide the run's assignments, apply them to its files, and describe them. Raise AssignmentError."""
+    lessons = choose_lessons(run, grades, assignments, roster, wanted)
+    assign_files(run, lessons, grades, assignments, roster)
+    assignments.apply_options(lessons, wanted)
+    notes = []
+    for lesson in sorted(lessons):
+        rules = assignments.get(lesson).describe()
+        if roster is not None or rules or len(lessons) > 1:
+            notes.append(
+                f"The assignment is lesson {lesson}, {lesson_titles().get(lesson, '')}. {rules}".strip()
+            )
+    if roster is not None:
+        notes += assign_columns(roster, assignments, lessons, wanted.columns)
+    elif len(lessons) > 1 and not wanted.lessons:
+        notes.append(
+            "Each notebook is graded as its own lesson. If only one was assigned, name it with --lesson."
         )
-    if platform:
-        _write_platform_results(platform, graded)
-        is_complete = (
-            True  # the results file lists what is missing, and the platform reads it only after exit code 0
+    without_due = apply_assignments(run, grades, assignments, roster)
+    if wanted.due and len(without_due) == sum(not item.submission.trouble for item in run.files):
+        raise AssignmentError(
+            "--due applies to none of these files. It needs a download that has times and doesn't mark late work "
+            "itself: Blackboard's, Brightspace's, Gradescope's, or GitHub Classroom's with its grades as the roster."
         )
-    below_pass_mark = [item for item in graded.submissions if need.format_shortfall(item)]
-    _print_notes(*(need.format_shortfall(item) for item in below_pass_mark if item.results))
-    if below_pass_mark or not is_complete:
-        sys.exit(1)
+    if wanted.due and without_due:
+        notes.append(f"--due doesn't apply to: {', '.join(without_due)}.")
+    return notes
 
 
 def _announce_matches(
-    run: PreparedRun,
-    grades: GradeStore,
-    roster: Roster | None,
-    *,
-    teams: Teams,
-    options: GradebookOptions,
-    folder: Path | None,
-    due: datetime | None,
-) -> set[str]:
-    """Print how files, learners and columns match, and return the messages. Raise RosterError or CommandError."""
-    without_due = mark_late_files(run, roster, options.columns, due and due.astimezone())
+    run: PreparedRun, grades: GradeStore, roster: Roster | None, teams: Teams
+) -> Sequence[str]:
+    """Print how files and learners match, and return the messages. Raise RosterError."""
     current = [item.submission for item in run.files]
-    if without_due and len(without_due) == sum(not item.trouble for item in current):
-        raise CommandError(
-            "--due applies to none of these files, because their platform marks late work itself or gives no times. "
-            "It needs the export of Blackboard or Gradescope, or GitHub Classroom's grades as the roster."
-        )
     replaced = {stored.place for item in current if (stored := grades.find_previous(item.name))}
     earlier = [
         item
         for item in grades.all_submissions()
-        if item.place not in replaced and (item.student or item.results)
+        if item.place not in replaced
+        and item.expected_lesson in run.lessons
+        and (item.student or item.results)
     ]
     _print_notes(*(f"Left out: {name}: {reason}." for name, reason in run.skipped.items()))
-    messages = set()
-    for message in describe_matches(current, earlier, roster, teams=teams, options=options, folder=folder):
-        _print_notes(message)
-        messages.add(message)
-    if without_due:
-        _print_notes(f"--due doesn't apply to: {', '.join(without_due)}.")
+    messages = list(describe_matches(current, earlier, roster, teams=teams, lessons=run.lessons))
+    _print_notes(*messages)
     return messages
 
 
@@ -344,29 +394,21 @@ def _report_suspicious_files(
     teams: Teams,
     *,
     report: Path | None,
-) -> list[LessonOutlier]:
-    """Warn of wrong lessons, merged attempts and similar work. Return the submissions of a wrong lesson."""
-    submitted, all_learners = (
-        LearnerIndex(graded.submissions, roster),
-        LearnerIndex(grades.all_submissions(), roster),
-    )
-    assigned_lessons, outliers = find_lesson_outliers(submitted)
+) -> None:
+    """Warn of misnamed files, merged attempts and similar work."""
+    all_learners = LearnerIndex(grades.all_submissions(), roster)
     current_names = {
         stored.name for item in graded.submissions if (stored := grades.find_previous(item.name))
     }
     _print_notes(
-        *wrong_lesson_warnings(submitted),
+        *wrong_lesson_warnings(LearnerIndex(graded.submissions, roster)),
         *merged_attempt_warnings(all_learners, current_names),
         *_withdrawn_grade_notes(grades, current_names),
+        *teams.describe_team_sizes(run.lessons),
     )
-    _print_notes(
-        *dict.fromkeys(outlier.teacher_message() for outlier in outliers),
-        *teams.describe_team_sizes(assigned_lessons),
-    )
-    _report_similar_submissions(
-        assigned_lessons, all_learners, teams, run, report, has_seed=run.variants is not None
-    )
-    return outliers
+    # Without the files, the comparison would lose some of its findings.
+    if run.files:
+        _report_similar_submissions(all_learners, teams, run, report)
 
 
 def _withdrawn_grade_notes(grades: GradeStore, current: set[str]) -> list[str]:
@@ -377,6 +419,15 @@ def _withdrawn_grade_notes(grades: GradeStore, current: set[str]) -> list[str]:
         for item in grades.all_submissions()
         if item.partial and item.name not in current
     ]
+
+
+def _validate_notebooks(notebooks: Sequence[Path], *, has_assignment: bool) -> None:
+    if not notebooks and not has_assignment:
+        raise click.UsageError(
+            "Name the NOTEBOOKS, or else an assignment's --lesson and its --report folder."
+        )
+    if missing := [path for path in notebooks if not path.exists()]:
+        raise CommandError(f"There is no notebook {missing[0]}.")
 
 
 def _validate_option_dependencies(
@@ -392,59 +443,19 @@ def _validate_option_dependencies(
         raise CommandError(f"There is no file {adjustments}.")
 
 
-def _write_reports(
-    folder: Path,
-    submissions: list[Submission],
-    roster: Roster | None,
-    gradebook_options: GradebookOptions,
-    *,
-    attempt: str,
-    adjustments: Path | None,
-    teams: Teams,
-    outliers: list[LessonOutlier],
-    left_out: dict[str, str],
-    announced: set[str],
-) -> bool:
-    """Write the feedback and the gradebook, and print the notes that are new. Return whether there were no problems."""
-    remarks = {outlier.content_hash: outlier.learner_message() for outlier in outliers}
-    try:
-        result = write_class_results(
-            folder,
-            submissions,
-            roster,
-            policy=attempt,
-            gradebook_options=gradebook_options,
-            adjustments_file=adjustments,
-            teams=teams,
-            remarks=remarks,
-            left_out=left_out,
-        )
-    except TableError as error:
-        raise CommandError(f"{error} The grades are saved. Run the same command again to resume.") from error
-    notes = [note for note in result.notes if note not in announced]
-    _print_notes(*notes, *result.errors, f"The grades are in {folder}.")
-    return not result.errors
-
-
 def _print_notes(*messages: str) -> None:
     for message in messages:
         click.echo(message, err=True)
 
 
 def _report_similar_submissions(
-    lessons: set[str],
-    learners: LearnerIndex,
-    teams: Teams,
-    run: PreparedRun,
-    folder: Path | None,
-    *,
-    has_seed: bool,
+    learners: LearnerIndex, teams: Teams, run: PreparedRun, folder: Path | None
 ) -> None:
     """Report similar submissions. They go in a separate file, because learners may see the other reports."""
     paths = find_places()
     # Skip personalized lessons, where two learners who got the same names would look similar.
-    personalized = lessons_with_variants(paths.checks) if has_seed else ()
-    for lesson in sorted(lessons.intersection(paths.lesson_numbers()).difference(personalized)):
+    personalized = lessons_with_variants(paths.checks) if run.variants else ()
+    for lesson in sorted(run.lessons.intersection(paths.lesson_numbers()).difference(personalized)):
         submissions = [item for item in learners.submissions if item.lesson == lesson]
         by_author = [(teams.find_team(item) or learners.learner_for(item).name, item) for item in submissions]
         similarities = (
@@ -479,34 +490,14 @@ def _write_platform_results(platform: str, graded: GradingSummary) -> None:
     click.echo(f"The results for {platform} are in {path}.", err=True)
 
 
-def _parse_column(text: str) -> tuple[str, str]:
-    """Parse LESSON=NAME into a lesson number and a column name. Raise CommandError if it is malformed."""
-    lesson, equals, name = text.partition("=")
-    if not equals or not name.strip() or not lesson.strip().isdecimal():
-        raise CommandError(f"--column {text} is not of the form LESSON=NAME, such as 05=Homework.")
-    return lesson.strip().zfill(2), name.strip()
-
-
-def _parse_maximum(text: str) -> tuple[str, float]:
-    lesson, _, number = text.partition("=")
-    if not lesson.strip().isdecimal() or not (maximum := parse_points(number)):
-        raise CommandError(f"--out-of {text} is not of the form LESSON=NUMBER, such as 05=20.")
-    if (lesson := lesson.strip().zfill(2)) not in lesson_titles():
-        raise CommandError(f"--out-of {text}: there is no lesson {lesson}.")
-    return lesson, maximum
-
-
 def _print_grade(submission: Submission, is_cached: bool) -> None:
     if submission.trouble:
         click.echo(f"{submission.name}: not graded. {submission.trouble}")
         return
-    lines = [
-        f"{submission.name}: {submission.points} of {submission.max_points} "
-        f"points{submission.points_breakdown}{', as before' if is_cached else ''}"
-    ]
+    lines = [f"{submission.name}: {submission.format_score()}{', as before' if is_cached else ''}"]
     lines += [
         f"  {exercise_title(result)}: {result.seen} [{result.name}]"
         for result in submission.results
-        if not (result.passed or is_cached)
+        if not (result.passed or is_cached) and (result.answered or submission.counts(result))
     ]
     click.echo("\n".join(lines))

@@ -2,13 +2,14 @@
 
     learner      exercise   points      reason
     Ann Smith    05.4       2           Her answer is right, too.
-    Ann Smith    05         8           Explained it in person.
+    Ann Smith    05         5           Explained it in person.
+    Cy Fox       05         17 of 20    Handed in on paper.
     Bo Lee       05         on time     Was ill until Monday.
     everybody    05.6       1           The question was unclear.
     late                    50%         Half the points for late work.
 
-Points are final values, not differences. If rows conflict, a row for one learner beats a row for everybody. Next, a
-row for one lesson beats a row for all lessons. Otherwise the later row wins.
+Points replace those earned, and are scaled to the gradebook's column like them. If rows conflict, a row for one learner
+beats a row for everybody. Next, a row for one lesson beats a row for all lessons. Otherwise the later row wins.
 """
 
 from __future__ import annotations
@@ -34,6 +35,9 @@ MONTHS = (
 YEAR_SUFFIX_PATTERN = re.compile(r"(?<=\w)[ .-]+20\d\d$")
 DAY_MONTH_PATTERN = re.compile(r"\d+(?:\. ?|-)[^\W\d]{3,5}\.?")
 """Matches a day and a month name in any language."""
+MARK_PATTERN = re.compile(
+    r"(\d+(?:[.,]\d+)?)\s*(?:/|of|out of|von|sur|de)\s*(\d+(?:[.,]\d+)?)", re.IGNORECASE
+)
 MaxPointsLookup = Callable[[str], Mapping[str, int]]
 """Returns the maximum points of a lesson's exercises, or {} for an unknown lesson."""
 
@@ -53,6 +57,8 @@ class Adjustment:
     is_for_late: bool = False
     """Whether it applies only to late work."""
     points: float | None = None
+    out_of: float | None = None
+    """The scale of `points`, if it isn't the lesson's."""
     fraction: float | None = None
     """The fraction of the earned points to award. If this and `points` are None, late work counts as on time."""
 
@@ -134,10 +140,17 @@ def _parse_adjustment(
         adjustment = (
             replace(adjustment, fraction=value / 100) if is_fraction else replace(adjustment, points=value)
         )
+    elif mark := MARK_PATTERN.fullmatch(points):
+        value, out_of = (float(number.replace(",", ".")) for number in mark.groups())
+        if exercise or not out_of:
+            raise ValueError(f"“{points}” must be for a whole lesson, and have a maximum above 0.")
+        adjustment = replace(adjustment, points=value, out_of=out_of)
     elif normalize_text(points) in ON_TIME_WORDS:
         adjustment = replace(adjustment, exercise="")  # lateness applies to a whole lesson
     else:
-        raise ValueError(f"“{points}” is not a number of points, a percentage such as 50%, or `on time`.")
+        raise ValueError(
+            f"“{points}” is not a number of points, a mark such as 17 of 20, a percentage such as 50%, or `on time`."
+        )
     if adjustment.is_for_late and adjustment.exercise:
         raise ValueError(f"only a whole lesson can be late. Write {lesson} instead of {exercise}.")
     if adjustment.points is not None and not lesson:

@@ -8,11 +8,12 @@ from datetime import datetime
 from pathlib import Path
 
 from aurora_lab.common.home import Home
+from aurora_lab.course.overview.classroom import read_typed_name
 from aurora_lab.course.places import CatalogEntry
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.course.shift.record import SHIFT_TITLE, load_recent_shift
-from aurora_lab.grader.submissions.gradebook import escape_formula, write_csv
+from aurora_lab.grader.submissions.csv_tables import escape_formula, write_csv
 
 HEADER = ("learner", "lesson", "solved", "of", "done", "exercises", "first solved", "last solved")
 
@@ -22,7 +23,8 @@ def write_attendance(
 ) -> None:
     """Write a row for each learner and started lesson, and one for each learner who only signed in. Raise OSError."""
     lines: list[Sequence[str]] = [HEADER]
-    for name, home in homes.items():
+    for home in homes.values():
+        name = read_typed_name(home.folder.parent)
         rows = [*_lesson_rows(home, lessons), *(_shift_rows(home) if include_shift else ())]
         lines += [[escape_formula(name), *line] for line in rows or [["", "0", "", "no", "", "", ""]]]
     write_csv(path, lines)

@@ -1,6 +1,7 @@
 """Identifies who submitted a file, from the names that platforms give to files and folders, and from the roster.
 
     Canvas        smithann_LATE_4711_815_05_hands_on_psql.ipynb, also a zip with such a name
+    anonymous     LATE_anon_a1B2c_815_05_hands_on_psql.ipynb, also from Canvas
     Moodle        Ann Smith_4711_assignsubmission_file/05_hands_on_psql.ipynb
     ILIAS         Abgaben/Smith_Ann_asmith_4711/05_hands_on_psql.ipynb
     Blackboard    Lesson 05_asmith_attempt_2026-12-01-18-00-00_05_hands_on_psql.ipynb
@@ -17,15 +18,15 @@ If several parts of a path match, the outermost one counts, because the platform
 from __future__ import annotations
 
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime
 from functools import cache
 from itertools import pairwise
 from pathlib import Path, PurePosixPath
 
+from aurora_lab.course.overview.classroom import read_typed_name
 from aurora_lab.course.places import find_places
 from aurora_lab.grader.submissions.discovery import (
     REGION_FOLDER,
@@ -36,15 +37,33 @@ from aurora_lab.grader.submissions.discovery import (
 from aurora_lab.grader.submissions.folder_layout import assign_learner_folders
 from aurora_lab.grader.submissions.github_classroom import identify_repository_owners
 from aurora_lab.grader.submissions.gradescope import GradescopeSubmission
-from aurora_lab.grader.submissions.roster import Roster, Submitter
+from aurora_lab.grader.submissions.roster import (
+    BLACKBOARD,
+    BRIGHTSPACE,
+    CANVAS,
+    GRADESCOPE,
+    ILIAS,
+    MOODLE,
+    SAKAI,
+    Roster,
+    Submitter,
+)
+from aurora_lab.grader.submissions.timestamps import parse_timestamp
 
 FEEDBACK_FILE = "feedback.html"
 MOODLE_PATTERN = re.compile(r"(?P<name>.+?)_(?P<id>\d+)_assignsubmission_\w+")
 CANVAS_PATTERN = re.compile(r"(?P<name>[^_]+)(?P<late>_[^\W\d_a-z]+)?_(?P<id>\d+)_(?P<file>\d{3,})_.+")
+ANONYMOUS_PATTERN = re.compile(r"(?P<late>LATE_)?(?P<name>anon_[^\W_]{5})_(?P<file>\d+)_.+")
+ANONYMOUS = "canvas-anonymous"
+"""The platform of a download for anonymous grading, whose ids are in no roster."""
 ILIAS_PATTERN = re.compile(r"(?P<last>.+)_(?P<first>[A-Z][^_]*)_(?P<id>[^_]+|[a-z].*)_(?P<number>\d+)")
-BLACKBOARD_PATTERN = re.compile(r".+?_(?P<id>.+)_attempt_(?P<time>\d{4}(?:-\d\d){5})(?:_.*|\..*)?")
-BRIGHTSPACE_PATTERN = re.compile(r"\d+-\d+ - (?P<name>.+?) - .+")
+BLACKBOARD_PATTERN = re.compile(r"(?P<id>.+?_.+)_attempt_(?P<time>\d{4}(?:-\d\d){5})(?:_.*|\..*)?")
+BRIGHTSPACE_PATTERN = re.compile(
+    r"(?P<folder>(?P<id>\d+)-\d+ - (?P<name>.+?) - (?P<time>.+?))(?P<file> - .+)?"
+)
 SAKAI_PATTERN = re.compile(r"(?P<name>[^,()]+, [^()]+?) ?\((?P<id>[^()\s]{3,})\)")
+INDEX_FILE_PATTERN = re.compile(r"index\.html?|.+\.xlsx?", re.IGNORECASE)
+"""Matches the list of submissions that Brightspace and ILIAS add to a download."""
 CLASS_FOLDER_PATTERN = re.compile(
     r"\d\d_[a-z_]+|(?:submissions?|hand(?:ed)?[ _-]?ins?|class|course|group|homeworks?|assignments?|exercises?|lessons?"
     r"|notebooks?|weeks?|day|sheet|abgaben?|einreichungen?|klasse|kurs|gruppe|hausaufgaben?|aufgaben?|übung(?:en)?"
@@ -62,7 +81,7 @@ def identify_submitters(files: Sequence[SubmittedFile], roster: Roster | None = 
         known or _submitter_from_folder(folder)
         for known, folder in zip(_identify_by_name(files, roster), folders, strict=True)
     ]
-    return _strip_group_prefixes(submitters, roster) if roster else submitters
+    return _strip_prefixes(submitters, roster)
 
 
 def identify_other_files(
@@ -92,8 +111,7 @@ def identify_other_files(
         or _submitter_from_folder(folders.get(file.name, ""))
         for file, known in zip(others, _identify_by_name([*others, *notebooks], roster), strict=False)
     ]
-    if roster:
-        owners = _strip_group_prefixes([*owners, *submitters], roster)
+    owners = _strip_prefixes([*owners, *submitters], roster)
     pairs = list(zip(others, owners, strict=False))
     seen = {identity(person, roster) for person in (*submitters, *owners[: len(skipped)])}
     lone = {
@@ -101,7 +119,12 @@ def identify_other_files(
         for file, owner in pairs[len(skipped) :]
         if owner.name and (key := identity(owner, roster)) not in seen
     }
-    return [*pairs[: len(skipped)], *lone.values()]
+    is_download = any(submitter.platform for submitter in submitters)
+    return [
+        (file, owner)
+        for file, owner in (*pairs[: len(skipped)], *lone.values())
+        if owner.platform or not (is_download and INDEX_FILE_PATTERN.fullmatch(file.path.name))
+    ]
 
 
 def identity(submitter: Submitter, roster: Roster | None) -> int | tuple[str, str]:
@@ -124,9 +147,38 @@ def _identify_by_name(files: Sequence[SubmittedFile], roster: Roster | None) -> 
     ]
 
 
+def _strip_prefixes(submitters: Sequence[Submitter], roster: Roster | None) -> list[Submitter]:
+    stripped = _strip_assignment_names(submitters, roster)
+    return _strip_group_prefixes(stripped, roster) if roster else stripped
+
+
+def _strip_assignment_names(submitters: Sequence[Submitter], roster: Roster | None) -> list[Submitter]:
+    """Cut Blackboard's ASSIGNMENT_USER down to the user. Both may have underscores.
+
+    The assignment's name is the prefix that leaves most of the roster's user names.
+    """
+
+    def splits(text: str) -> list[tuple[str, str]]:
+        return [(text[: match.start()], text[match.end() :]) for match in re.finditer("_", text)]
+
+    # Until it is stripped, the name comes without an id.
+    texts = {item.name for item in submitters if item.platform == BLACKBOARD and not item.id}
+    prefixes = Counter(
+        prefix
+        for text in texts
+        for prefix, user in splits(text)
+        if roster and roster.find_row(Submitter(user, user)) is not None
+    )
+    users = {text: max(splits(text), key=lambda split: prefixes[split[0]])[1] for text in texts}
+    return [
+        replace(item, name=users[item.name], id=users[item.name]) if item.name in users else item
+        for item in submitters
+    ]
+
+
 def _strip_group_prefixes(submitters: Sequence[Submitter], roster: Roster) -> list[Submitter]:
     """Remove the group name that Moodle may put before a learner's, as in `Group A-Ann Smith`."""
-    names = {submitter.name for submitter in submitters if submitter.feedback_path.startswith("moodle/")}
+    names = {submitter.name for submitter in submitters if submitter.platform == MOODLE}
     if not all("-" in name for name in names):
         return list(submitters)
     # A lone Mary-Ann Smith who isn't in the roster must not be mistaken for Ann Smith of group Mary.
@@ -143,7 +195,7 @@ def _strip_group_prefix(submitter: Submitter, roster: Roster) -> Submitter:
     """Try each hyphen as the end of the group name, and return the first remainder that is in the roster."""
     ends = [match.end() for match in re.finditer("-", submitter.name)]
     candidates = [submitter, *(replace(submitter, name=submitter.name[end:]) for end in ends)]
-    return next((candidate for candidate in candidates if roster.find_row(candidate) is not None), submitter)
+    return next((item for item in candidates if roster.matching_rows(Submitter(item.name))), submitter)
 
 
 def moodle_feedback_path(name: str, number: str) -> str:
@@ -151,47 +203,69 @@ def moodle_feedback_path(name: str, number: str) -> str:
     return f"moodle/{name.replace('_', ' ')}_{number}_assignsubmission_file/{FEEDBACK_FILE}"
 
 
-def is_canvas_file(file: SubmittedFile) -> bool:
-    submitter = _identify_by_platform(file, None)
-    return is_marked_late(file) or bool(submitter and submitter.feedback_path.startswith("canvas/"))
-
-
 def is_marked_late(file: SubmittedFile) -> bool:
     """Return whether Canvas marked the file as late."""
-    parts = [part for part in _path_parts(file) if not BLACKBOARD_PATTERN.fullmatch(part)]
-    return not file.gradescope and any(
-        match["late"] for part in parts if (match := CANVAS_PATTERN.fullmatch(part))
-    )
+    match = _find_canvas_name(file)
+    return bool(match and match["late"])
+
+
+def find_canvas_file_id(file: SubmittedFile) -> int:
+    """Return Canvas's id for the file, which grows with each upload, or 0."""
+    match = _find_canvas_name(file)
+    return int(match["file"]) if match else 0
 
 
 def find_submission_time(file: SubmittedFile) -> datetime | None:
-    """Return the time that Gradescope or Blackboard recorded. Blackboard's is taken as this machine's local time."""
-    for part in _path_parts(file):
-        if file.gradescope is None and (match := BLACKBOARD_PATTERN.fullmatch(part)):
-            with suppress(ValueError, OverflowError):
-                return datetime.strptime(match["time"], "%Y-%m-%d-%H-%M-%S").astimezone()
-    return file.gradescope.created_at if file.gradescope else None
+    """Return the time that Gradescope, Blackboard or Brightspace recorded. A name has this machine's local time."""
+    if file.gradescope:
+        return file.gradescope.created_at
+    for part in (*file.root.parts[-2:], *_path_parts(file)):
+        if match := BLACKBOARD_PATTERN.fullmatch(part) or BRIGHTSPACE_PATTERN.fullmatch(part):
+            return parse_timestamp(match["time"])
+    return None
+
+
+def _find_canvas_name(file: SubmittedFile) -> re.Match[str] | None:
+    return next(filter(None, map(_match_canvas_name, (*_learner_upload(file), *_path_parts(file)))), None)
+
+
+def _match_canvas_name(name: str) -> re.Match[str] | None:
+    return ANONYMOUS_PATTERN.fullmatch(name) or CANVAS_PATTERN.fullmatch(name)
+
+
+def _learner_upload(file: SubmittedFile) -> list[str]:
+    """Return the name of the argument that holds the file, if it may be one learner's upload."""
+    # Blackboard's zip, gradebook_COURSE_ASSIGNMENT_TIME.zip, can look like one of Canvas's files.
+    is_zip = file.root.suffix.lower() == ".zip" and not file.root.name.startswith("gradebook_")
+    return [file.root.name] if is_zip or BRIGHTSPACE_PATTERN.fullmatch(file.root.name) else []
 
 
 def _identify_by_platform(file: SubmittedFile, roster: Roster | None) -> Submitter | None:
     for part in (*file.root.parts, *_path_parts(file)):
         if match := MOODLE_PATTERN.match(part):
-            return Submitter(match["name"], match["id"], moodle_feedback_path(match["name"], match["id"]))
+            feedback_path = moodle_feedback_path(match["name"], match["id"])
+            return Submitter(match["name"], match["id"], feedback_path, platform=MOODLE)
         if file.gradescope and part == file.gradescope.folder:
             break
-    # Blackboard's zip, gradebook_COURSE_ASSIGNMENT_TIME.zip, can look like one of Canvas's files.
-    is_learner_zip = file.root.suffix.lower() == ".zip" and not file.root.name.startswith("gradebook_")
-    zip_name = file.root.name if is_learner_zip else ""
-    for part in (zip_name, *_path_parts(file)):
+    for part in (*_learner_upload(file), *_path_parts(file)):
         if file.gradescope and file.gradescope.folder in (part, file.root.name):
             return _submitter_from_gradescope(file.gradescope, roster)
-        if match := BLACKBOARD_PATTERN.fullmatch(part):
-            return _parse_blackboard_name(match["id"], roster)
-        # Skip folders, which may be named like `course_12_2026_handed_in`. `_find_learner_folders` handles them.
-        if ("." in part or part == _path_parts(file)[-1]) and (match := CANVAS_PATTERN.fullmatch(part)):
-            return _submitter_from_canvas_match(match)
-        if match := BRIGHTSPACE_PATTERN.fullmatch(part) or SAKAI_PATTERN.fullmatch(part):
-            return Submitter(match["name"], match.groupdict().get("id", ""))
+        if submitter := _parse_platform_name(part, is_file="." in part or part == _path_parts(file)[-1]):
+            return submitter
+    return None
+
+
+def _parse_platform_name(name: str, *, is_file: bool) -> Submitter | None:
+    if match := BLACKBOARD_PATTERN.fullmatch(name):
+        return Submitter(match["id"], platform=BLACKBOARD)
+    # Skip folders, which may be named like `course_12_2026_handed_in`. `_find_learner_folders` handles them.
+    if is_file and (match := _match_canvas_name(name)):
+        return _submitter_from_canvas_match(match)
+    if match := BRIGHTSPACE_PATTERN.fullmatch(name):
+        feedback_path = f"brightspace/{match['folder']}{' - ' if match['file'] else '/'}{FEEDBACK_FILE}"
+        return Submitter(match["name"], match["id"], feedback_path, platform=BRIGHTSPACE)
+    if match := SAKAI_PATTERN.fullmatch(name):
+        return Submitter(match["name"], match["id"], platform=SAKAI)
     return None
 
 
@@ -201,16 +275,16 @@ def _submitter_from_gradescope(submission: GradescopeSubmission, roster: Roster 
         ids = [value for key in ("sid", "email") if (value := member.get(key))] or [""]
         known = (value for value in ids if roster and roster.find_row(Submitter("", value)) is not None)
         members.append((member.get("name") or ids[-1], next(known, ids[0])))
-    return Submitter(*members[0], partners=tuple(members[1:]))
+    return Submitter(*members[0], partners=tuple(members[1:]), platform=GRADESCOPE)
 
 
 def _identify_by_workshop_home(file: SubmittedFile) -> Submitter | None:
     folders = _folder_names(file)
     if WORKSPACE_FOLDER in folders[1:]:
-        return Submitter(folders[folders.index(WORKSPACE_FOLDER, 1) - 1])
+        return Submitter(read_typed_name(file.root.joinpath(*folders[: folders.index(WORKSPACE_FOLDER, 1)])))
     home = file.root if file.root.is_dir() else file.root.parent
     is_learner_home = home.name == WORKSPACE_FOLDER and (home.parent / REGION_FOLDER).is_dir()
-    return Submitter(home.parent.name) if is_learner_home else None
+    return Submitter(read_typed_name(home.parent)) if is_learner_home else None
 
 
 def _identify_by_roster(file: SubmittedFile, roster: Roster) -> Submitter | None:
@@ -296,27 +370,20 @@ def _learner_folder_depth(paths: Sequence[tuple[str, ...]], *, is_explicit: bool
     return max(len(levels) - 1, 0)
 
 
-def _parse_blackboard_name(text: str, roster: Roster | None) -> Submitter:
-    """Return the suffix of `text` that is in the roster. Assignment and user names may both have underscores."""
-    ends = [0, *(match.end() for match in re.finditer("_", text))]
-    submitters = [Submitter(text[end:], text[end:]) for end in ends]
-    return next(
-        (submitter for submitter in submitters if roster and roster.find_row(submitter) is not None),
-        submitters[0],
-    )
-
-
 def _submitter_from_canvas_match(match: re.Match[str]) -> Submitter:
+    if match.re is ANONYMOUS_PATTERN:
+        feedback_path = f"canvas/{match['name']}_{match['file']}_{FEEDBACK_FILE}"
+        return Submitter(match["name"], "", feedback_path, platform=ANONYMOUS)
     feedback_path = f"canvas/{match['name']}_{match['id']}_{match['file']}_{FEEDBACK_FILE}"
-    return Submitter(match["name"], match["id"], feedback_path)
+    return Submitter(match["name"], match["id"], feedback_path, platform=CANVAS)
 
 
 def _submitter_from_folder(folder: str) -> Submitter:
-    if match := CANVAS_PATTERN.fullmatch(folder):
+    if match := _match_canvas_name(folder):
         return _submitter_from_canvas_match(match)
     if match := ILIAS_PATTERN.fullmatch(folder):
         name = f"{match['first']} {match['last'].replace('_', ' ')}"
-        return Submitter(name, match["id"], f"ilias/multi_feedback/{folder}/{FEEDBACK_FILE}")
+        return Submitter(name, match["id"], f"ilias/multi_feedback/{folder}/{FEEDBACK_FILE}", platform=ILIAS)
     return Submitter(folder)
 
 

@@ -4,7 +4,8 @@
     Gradescope     /autograder/results/results.json
 
 Outside the platform, both files go into the current folder. Both platforms read the file only after exit code 0, so
-the learner's mistakes are reported in the file. If a lesson has several notebooks, the best one counts.
+the learner's mistakes are reported in the file. If a lesson has several notebooks, the best one counts. An exercise
+that doesn't count is listed with 0 of 0 points.
 
 Neither format can express "no score". So no file is written if the grader itself fails, as on an overloaded machine.
 """
@@ -19,7 +20,6 @@ from pathlib import Path
 from typing import Any
 
 from aurora_lab.grader.grade import Result
-from aurora_lab.grader.lesson_info import extra_exercise_ids
 from aurora_lab.grader.report import Submission
 
 
@@ -28,9 +28,9 @@ def _classroom50_report(submissions: Sequence[Submission], environ: Mapping[str,
         {
             "test-name": result.item,
             "passed": result.passed,
-            "score": result.points,
-            "max-score": result.of,
-            "output": _format_result(result),
+            "score": result.points * submission.counts(result),
+            "max-score": result.of * submission.counts(result),
+            "output": _format_result(submission, result),
         }
         for submission in submissions
         for result in submission.results
@@ -58,20 +58,20 @@ def _classroom50_report(submissions: Sequence[Submission], environ: Mapping[str,
         "release": environ.get("RELEASE_URL", ""),
         "review": environ.get("REVIEW_URL") or commit,
         "datetime": datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ"),
-        "score": sum(submission.points for submission in submissions),
-        "max-score": sum(submission.max_points for submission in submissions),
+        "score": sum(test["score"] for test in tests),
+        "max-score": sum(test["max-score"] for test in tests),
         "tests": tests,
     }
 
 
 def _gradescope_report(submissions: Sequence[Submission], _environ: Mapping[str, str]) -> dict[str, Any]:
-    tests = [
+    tests: list[dict[str, Any]] = [
         {
             "name": result.item,
-            "score": result.points,
-            "max_score": result.of,
+            "score": result.points * submission.counts(result),
+            "max_score": result.of * submission.counts(result),
             "status": "passed" if result.passed else "failed",
-            "output": _format_result(result),
+            "output": _format_result(submission, result),
             "output_format": "text",
         }
         for submission in submissions
@@ -89,12 +89,10 @@ def _gradescope_report(submissions: Sequence[Submission], _environ: Mapping[str,
         for note in _submission_notes(submission)
     ]
     notes += [
-        f"{submission.name}: {submission.points} of {submission.max_points} points{submission.points_breakdown}"
-        for submission in submissions
-        if submission.points_breakdown
+        f"{submission.name}: {submission.format_score()}" for submission in submissions if submission.results
     ]
     output = "\n".join([*errors, *notes])
-    return {"score": sum(submission.points for submission in submissions), "output": output, "tests": tests}
+    return {"score": sum(test["score"] for test in tests), "output": output, "tests": tests}
 
 
 AUTOGRADER_FORMATS: Mapping[
@@ -125,7 +123,7 @@ def _select_submissions(submissions: Sequence[Submission]) -> list[Submission]:
     """Return the best submission of each lesson, and those that couldn't be graded."""
     best = {
         submission.lesson: submission
-        for submission in sorted(submissions, key=lambda submission: submission.points)
+        for submission in sorted(submissions, key=lambda item: (item.only_counted.points, item.points))
         if submission.results
     }
     return [
@@ -135,15 +133,14 @@ def _select_submissions(submissions: Sequence[Submission]) -> list[Submission]:
     ]
 
 
-def _format_result(result: Result) -> str:
-    extra = "This exercise is an extra." if result.exercise in extra_exercise_ids(result.lesson) else ""
+def _format_result(submission: Submission, result: Result) -> str:
+    remark = "" if submission.counts(result) else "This exercise doesn't count."
     expected = "" if result.passed else result.expected
-    return "\n".join(filter(None, [result.seen, expected, result.explanation, extra]))
+    return "\n".join(filter(None, [result.seen, expected, result.explanation, remark]))
 
 
 def _submission_notes(submission: Submission) -> list[str]:
     """Return the messages for the learner that concern the whole notebook."""
-    notes = [f"Not graded. {submission.trouble}"] if submission.trouble else []
-    return notes + (
-        [f"Is this the right file? {submission.mismatch_warning}"] if submission.mismatch_warning else []
-    )
+    if submission.trouble:
+        return [f"Not graded. {submission.trouble}"]
+    return [f"Is this the right file? {submission.mismatch_warning}"] if submission.mismatch_warning else []

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
+from aurora_lab.grader.counting import format_points
 from aurora_lab.grader.grade import Result
 from aurora_lab.grader.report import exercise_title, format_table_row, name_sort_key
+from aurora_lab.grader.submissions.assignments import Assignment, Assignments
 from aurora_lab.grader.submissions.grade_store import is_same_file
-from aurora_lab.grader.submissions.gradebook import format_points
 from aurora_lab.grader.submissions.learners import Learner, LearnerIndex
-from aurora_lab.grader.submissions.outliers import find_rare_lessons
 from aurora_lab.grader.submissions.scoring import FinalGrade
 
 MAX_PRINTED_EXERCISES = 3
@@ -32,7 +32,7 @@ class MissedExercise:
 def find_missed_exercises(learners: LearnerIndex, grades: Sequence[FinalGrade]) -> list[MissedExercise]:
     """Return the exercises that somebody missed, the worst first. Only each learner's counted attempt is used.
 
-    An extra that a learner left unanswered isn't missed.
+    An exercise that doesn't count isn't missed if the learner left it unanswered.
     """
     counted = {(grade.learner_key, grade.attempt.lesson): grade.attempt for grade in grades}
     by_exercise: defaultdict[str, list[Result]] = defaultdict(list)
@@ -40,9 +40,8 @@ def find_missed_exercises(learners: LearnerIndex, grades: Sequence[FinalGrade]) 
         key = (learners.learner_for(submission).key, submission.lesson)
         if key in counted and is_same_file(submission.as_attempt(), counted[key]):
             del counted[key]  # the same file may be in two downloads
-            core = submission.without_extras.results
             for result in submission.results:
-                if result.answered or result in core:
+                if result.answered or submission.counts(result):
                     by_exercise[result.exercise].append(result)
     missed = [
         _summarize(results) for results in by_exercise.values() if not all(each.passed for each in results)
@@ -75,12 +74,12 @@ def format_missed_exercises(missed: Sequence[MissedExercise]) -> Iterator[str]:
 def format_learners(
     learners: LearnerIndex,
     grades: Sequence[FinalGrade],
-    marks: Mapping[tuple[int | None, str], str],
+    assignments: Assignments,
     shorten: Callable[[str], str],
 ) -> Iterator[str]:
     """Yield a table of everyone who is in the roster or submitted a file.
 
-    `marks` has the gradebook's cells by row and lesson. `shorten` abbreviates a path that stands in for a name.
+    `shorten` abbreviates a path that stands in for a name.
     """
     rows: dict[tuple[Learner, str], str] = {}
     for grade in grades:
@@ -89,8 +88,7 @@ def format_learners(
         rows[learner, grade.attempt.lesson] = f"{format_points(grade.points)} of {grade.attempt.of}{late}"
     for submission in learners.submissions:
         rows.setdefault((learners.learner_for(submission), submission.expected_lesson), "not graded")
-    lessons = [lesson for _, lesson in rows if lesson]
-    for lesson in set(lessons) - find_rare_lessons(lessons) or {""}:
+    for lesson in [assignment.lesson for assignment in assignments if assignment.column] or [""]:
         for learner in learners.without_submission(lesson):
             rows.setdefault((learner, lesson), "no submission")
     if not rows:
@@ -103,13 +101,19 @@ def format_learners(
             shorten(learner.name) if learner.key[0] == "file" else learner.name,
             lesson,
             points,
-            "not in the roster" if learner.row is None else marks.get((learner.row, lesson), ""),
+            "not in the roster" if learner.row is None else _format_mark(learner, assignments.get(lesson)),
         )
         for (learner, lesson), points in rows.items()
     ]
     for cells in sorted(table, key=lambda cells: (name_sort_key(cells[0]), cells[1])):
         yield format_table_row(*cells[:width])
     yield ""
+
+
+def _format_mark(learner: Learner, assignment: Assignment) -> str:
+    if (mark := assignment.marks.get(learner.name)) is None:
+        return ""
+    return f"{assignment.format_mark(mark)}{' (kept)' if mark.is_kept else ''}"
 
 
 def _summarize(results: Sequence[Result]) -> MissedExercise:

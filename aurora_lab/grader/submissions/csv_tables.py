@@ -20,13 +20,16 @@ from io import StringIO
 from itertools import islice, product
 from pathlib import Path
 
-from aurora_lab.course.formats.notebooks import decode_text
+from aurora_lab.common.atomic_write import write_atomically
 
 MAX_TABLE_BYTES = 10_000_000
 HEADER_SEARCH_ROWS = 50
 SEPARATORS = ",;\t|"
 SEPARATOR_LINE_PATTERN = re.compile(r'"?sep=([^"\r\n])"?[,;\t| ]*(?:\r\n?|\n)', re.IGNORECASE)
 """A first line that tells Excel which character separates the cells."""
+QUOTED_PATTERN = re.compile(r'"[^"]*"')
+FORMULA_PREFIXES = ("=", "+", "-", "@", "\t", "\r", "\n", "\uff1d", "\uff0b", "\uff0d", "\uff20")
+"""Characters that start a spreadsheet formula. The last four are the full-width forms of Asian keyboards."""
 WORKBOOK_SIGNATURES = (b"PK", b"\xd0\xcf\x11\xe0")
 BOM = "\ufeff"
 CP1252_ERROR_HANDLER = "aurora-lab-windows"
@@ -71,6 +74,8 @@ class CsvTable:
     rows: list[Row]
     """The non-empty rows below the header."""
     dialect: CsvDialect = DEFAULT_DIALECT
+    head: Sequence[list[str]] = ()
+    """The header as it is written, and the rows above it."""
 
 
 def read_csv_table(path: Path, count_known_columns: Callable[[Sequence[list[str]]], int]) -> CsvTable | None:
@@ -87,7 +92,9 @@ def read_csv_table(path: Path, count_known_columns: Callable[[Sequence[list[str]
         for candidate, separator in product(_candidate_texts(text, separators), separators):
             sample = [
                 cells
-                for _, cells in islice(_parse_rows(candidate, separator, line_offset), HEADER_SEARCH_ROWS)
+                for _, cells in islice(
+                    filter(_has_text, _parse_rows(candidate, separator, line_offset)), HEADER_SEARCH_ROWS
+                )
             ]
             for header_index, cells in enumerate(sample):
                 # A wrong separator splits names, which makes rows wider than the header.
@@ -98,11 +105,23 @@ def read_csv_table(path: Path, count_known_columns: Callable[[Sequence[list[str]
         if best_reading is None:
             return None
         candidate, separator, header_index = best_reading
-        rows = list(_parse_rows(candidate, separator, line_offset))
+        all_rows = list(_parse_rows(candidate, separator, line_offset))
     except csv.Error as error:
         raise TableError(f"{path} is not a CSV file: {error}.") from error
     dialect = replace(dialect, separator=separator, has_separator_line=bool(separator_line))
-    return CsvTable([name.strip() for name in rows[header_index][1]], rows[header_index + 1 :], dialect)
+    header, *rows = list(filter(_has_text, all_rows))[header_index:]
+    head = [cells for _, cells in all_rows[: all_rows.index(header) + 1]]
+    return CsvTable([name.strip() for name in header[1]], rows, dialect, head)
+
+
+def write_csv(path: Path, rows: Iterable[Sequence[str]], dialect: CsvDialect = DEFAULT_DIALECT) -> None:
+    write_atomically(path, dialect.encode(rows))
+
+
+def escape_formula(value: str) -> str:
+    """Prefix a quote if a spreadsheet would evaluate `value` as a formula."""
+    is_harmless = re.fullmatch(r"[-+][\d\s.,()/%-]*", value)
+    return f"'{value}" if value[:1] in FORMULA_PREFIXES and not is_harmless else value
 
 
 def _candidate_texts(text: str, separators: str) -> list[str]:
@@ -122,11 +141,16 @@ def _candidate_texts(text: str, separators: str) -> list[str]:
 
 
 def _parse_rows(text: str, separator: str, line_offset: int) -> Iterator[Row]:
-    has_space_before_quote = f'{separator} "' in text  # common in hand-typed files
+    # Hand-typed files often have a space before an opening quote. In an export, that occurs only inside of quotes.
+    has_space_before_quote = f'{separator} "' in text and f'{separator} "' in QUOTED_PATTERN.sub('"', text)
     reader = csv.reader(
         StringIO(text, newline=""), delimiter=separator, skipinitialspace=has_space_before_quote
     )
-    return ((reader.line_num + line_offset, row) for row in reader if any(map(str.strip, row)))
+    return ((reader.line_num + line_offset, row) for row in reader)
+
+
+def _has_text(row: Row) -> bool:
+    return any(map(str.strip, row[1]))
 
 
 def _read_and_decode(path: Path) -> tuple[str, CsvDialect]:
@@ -139,7 +163,7 @@ def _read_and_decode(path: Path) -> tuple[str, CsvDialect]:
     if content.startswith(WORKBOOK_SIGNATURES):
         raise TableError(f"{path} is a spreadsheet workbook. Save it as CSV.")
     try:
-        text, dialect = decode_text(content), _detect_unicode_dialect(content)
+        text, dialect = content.decode(json.detect_encoding(content)), _detect_unicode_dialect(content)
     except UnicodeDecodeError:
         text = content.decode("utf-8", CP1252_ERROR_HANDLER)
         is_mixed = not content.decode("utf-8", "ignore").isascii()

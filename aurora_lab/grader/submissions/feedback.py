@@ -1,10 +1,6 @@
 """Writes HTML feedback with each exercise's points, explanation, answer and output.
 
-Each learner gets a page. Each platform gets a zip with one page per file submitted there. To upload a zip:
-
-    feedback-moodle.zip   View all submissions > Upload multiple feedback files in a zip
-    feedback-canvas.zip   Re-Upload Submissions, on the assignment's page (each page becomes a comment)
-    feedback-ilias.zip    Submissions and Grades > Multi-Feedback
+Each learner gets a page for the whole term. Each platform gets a zip with a page for each submission to the assignment.
 """
 
 from __future__ import annotations
@@ -12,19 +8,20 @@ from __future__ import annotations
 import html
 import re
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
-from zipfile import ZIP_DEFLATED, ZipFile
+from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
 
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.shift.record import SHIFT_LESSON_NUMBER, SHIFT_TITLE
+from aurora_lab.grader.counting import format_breakdown, format_points, is_counted
 from aurora_lab.grader.grade import Result
-from aurora_lab.grader.lesson_info import extra_exercise_ids, format_points_breakdown
+from aurora_lab.grader.lesson_info import max_points_by_exercise
 from aurora_lab.grader.report import Submission, exercise_title
+from aurora_lab.grader.submissions.assignments import Assignments
 from aurora_lab.grader.submissions.grade_store import is_same_file
-from aurora_lab.grader.submissions.gradebook import format_points
 from aurora_lab.grader.submissions.learners import LearnerIndex
-from aurora_lab.grader.submissions.scoring import FinalGrade, max_points_by_exercise
+from aurora_lab.grader.submissions.scoring import FinalGrade
 
 PAGE_TEMPLATE = """<!doctype html>
 <html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width">
@@ -51,16 +48,16 @@ def write_feedback_pages(
     folder: Path,
     learners: LearnerIndex,
     grades: Sequence[FinalGrade],
-    remarks: Mapping[str, str] | None = None,
+    assignments: Assignments,
+    lessons: Collection[str],
 ) -> int:
-    """Write a page for each learner and a zip for each platform. Return the number of pages. Raise OSError."""
-    remarks = remarks or {}
+    """Write each learner's page, and each platform's zip for `lessons`. Return the number of pages. Raise OSError."""
     submissions_by_learner: defaultdict[tuple[str, ...], list[Submission]] = defaultdict(list)
     by_platform: defaultdict[str, defaultdict[str, list[Submission]]] = defaultdict(lambda: defaultdict(list))
     for submission in learners.submissions:
         submissions_by_learner[learners.learner_for(submission).key].append(submission)
         platform, _, zip_path = submission.feedback.partition("/")
-        if zip_path:
+        if zip_path and submission.expected_lesson in (*lessons, ""):
             by_platform[platform][zip_path].append(submission)
     grades_by_learner: defaultdict[tuple[str, ...], list[FinalGrade]] = defaultdict(list)
     names = {learner.key: learner.name for learner in learners.with_submissions()}
@@ -76,7 +73,7 @@ def write_feedback_pages(
         used_names.add(name.casefold())
         (folder / f"{name}.html").write_text(
             _render_page(
-                student, _deduplicate_files(submissions_by_learner[key]), grades_by_learner[key], remarks
+                student, _deduplicate_files(submissions_by_learner[key]), grades_by_learner[key], assignments
             ),
             encoding="utf-8",
         )
@@ -88,39 +85,37 @@ def write_feedback_pages(
         ):
             path.unlink()
     for platform, by_zip_path in by_platform.items():
-        with ZipFile(folder.parent / f"feedback-{platform}.zip", "w", ZIP_DEFLATED) as archive:
+        with ZipFile(folder.parent / f"feedback-{platform}.zip", "w") as archive:
             for zip_path, items in by_zip_path.items():
                 learner = learners.learner_for(items[0])
-                lessons = {entry.lesson for entry in items}
+                own_lessons = {entry.expected_lesson for entry in items}
                 learner_grades = [
-                    entry for entry in grades_by_learner[learner.key] if entry.attempt.lesson in lessons
+                    entry for entry in grades_by_learner[learner.key] if entry.attempt.lesson in own_lessons
                 ]
-                archive.writestr(zip_path, _render_page(learner.name, items, learner_grades, remarks))
+                page = _render_page(learner.name, _deduplicate_files(items), learner_grades, assignments)
+                archive.writestr(
+                    ZipInfo(zip_path), page, ZIP_DEFLATED
+                )  # without a time, so reruns give equal files
     return len(names)
 
 
 def _deduplicate_files(submissions: Sequence[Submission]) -> list[Submission]:
     """Keep only the newest grades of each file, which may also be in an earlier download."""
-    newest_last = sorted(submissions, key=lambda submission: submission.graded)
-    return list(
-        {
-            submission.content or (submission.place, submission.name): submission
-            for submission in newest_last
-        }.values()
-    )
+    newest = {
+        (item.content or (item.place, item.name), item.expected_lesson, item.sequence): item
+        for item in sorted(submissions, key=lambda submission: submission.graded)
+    }
+    return list(newest.values())
 
 
 def _render_page(
-    student: str, submissions: Sequence[Submission], grades: Sequence[FinalGrade], remarks: Mapping[str, str]
+    student: str, submissions: Sequence[Submission], grades: Sequence[FinalGrade], assignments: Assignments
 ) -> str:
-    page_remarks = dict.fromkeys(
-        remarks[submission.content] for submission in submissions if submission.content in remarks
-    )
-    parts = [f"<p><b>{html.escape(remark)}</b></p>" for remark in page_remarks]
     grades = sorted(grades, key=lambda grade: grade.attempt.lesson)
-    parts += [_render_overview(grades)] if grades else []
+    marks = {grade.attempt.lesson: _describe_mark(grade, assignments) for grade in grades}
+    parts = [_render_overview(grades, marks)] if grades else []
     for grade in grades:
-        parts.append(_render_lesson_summary(grade))
+        parts.append(_render_lesson_summary(grade, marks[grade.attempt.lesson]))
         parts += [
             _render_attempt(submission, grade)
             for submission in submissions
@@ -129,44 +124,73 @@ def _render_page(
     for submission in submissions:
         if submission.trouble:
             name = html.escape(Path(submission.name).name)
-            parts.append(f"<h2>{name}</h2>\n<p>Not graded: {html.escape(submission.trouble)}</p>")
+            heading = f"<p><b>{name}</b></p>" if submission.is_stray else f"<h2>{name}</h2>"
+            parts.append(f"{heading}\n<p>Not graded: {html.escape(submission.trouble)}</p>")
     return PAGE_TEMPLATE.format(mark=GENERATOR_TAG, title=html.escape(student), body="\n".join(parts))
 
 
-def _render_overview(grades: Sequence[FinalGrade]) -> str:
-    """Render a row for each lesson, with the core exercises that are worth another look."""
-    rows = []
+def _describe_mark(grade: FinalGrade, assignments: Assignments) -> str:
+    """Return the learner's mark as the gradebook has it, or "" if none was entered."""
+    assignment = assignments.get(grade.attempt.lesson)
+    if grade.row is None or (mark := assignment.marks.get(grade.student)) is None:
+        return ""
+    return f"{assignment.format_mark(mark)}{', entered by your teacher' if mark.is_kept else ''}"
+
+
+def _render_overview(grades: Sequence[FinalGrade], marks: Mapping[str, str]) -> str:
+    """Render a row for each lesson, with the exercises that count and are worth another look."""
+    width = 4 if any(marks.values()) else 3
+    rows = ["".join(f"<th>{name}</th>" for name in ("Summary", "Points", "Missed", "Mark")[:width])]
     for grade in grades:
-        lesson, extras = grade.attempt.lesson, extra_exercise_ids(grade.attempt.lesson)
+        lesson = grade.attempt.lesson
+        earned = grade.exercise_points
         missed = [
             exercise
-            for exercise, points in max_points_by_exercise(lesson).items()
-            if exercise not in extras and grade.exercise_points.get(exercise, 0) < points
+            for exercise, points in _max_points(grade).items()
+            if is_counted(exercise, grade.counted) and earned.get(exercise, 0) < points
         ]
         cells = (
             _lesson_title(lesson),
             f"{format_points(grade.points)} / {grade.attempt.of}",
             ", ".join(missed),
+            marks[lesson],
         )
-        rows.append(f"<tr>{''.join(f'<td>{html.escape(cell)}</td>' for cell in cells)}</tr>")
-    return f"<table><tr><th>Summary</th><th>Points</th><th>Missed</th></tr>{''.join(rows)}</table>"
+        rows.append("".join(f"<td>{html.escape(cell)}</td>" for cell in cells[:width]))
+    return f"<table>{''.join(f'<tr>{row}</tr>' for row in rows)}</table>"
+
+
+def _max_points(grade: FinalGrade) -> dict[str, int]:
+    """Return the points of the exercises that the learner's edition of the lesson has."""
+    exercises = grade.attempt.exercises
+    all_points = max_points_by_exercise(grade.attempt.lesson)
+    return {name: points for name, points in all_points.items() if name in exercises or not exercises}
 
 
 def _lesson_title(lesson: str) -> str:
     return SHIFT_TITLE if lesson == SHIFT_LESSON_NUMBER else f"Lesson {lesson}"
 
 
-def _render_lesson_summary(grade: FinalGrade) -> str:
-    """Render a lesson's points and the teacher's adjustments."""
+def _render_lesson_summary(grade: FinalGrade, mark: str) -> str:
+    """Render a lesson's points, its mark, what counts, and the teacher's adjustments."""
     lesson, earned = grade.attempt.lesson, grade.attempt.exercises
     text = _lesson_title(lesson)
-    suffix = format_points_breakdown(lesson, grade.exercise_points, max_points_by_exercise(lesson))
+    max_points = _max_points(grade)
+    suffix = format_breakdown(grade.exercise_points, max_points, grade.counted)
     lines = [f"<h2>{text}: {format_points(grade.points)} of {grade.attempt.of} points{suffix}</h2>"]
+    if mark:
+        lines.append(f"<p><b>Your mark in the gradebook: {html.escape(mark)}.</b></p>")
+    if suffix:
+        counted = [name for name in max_points if is_counted(name, grade.counted)]
+        lines.append(f"<p>These exercises count: {', '.join(counted)}.</p>")
     for change in grade.changes:
         before = earned.get(change.target, 0)
         text = f"{change.target}: {format_points(before + change.points)} instead of {before}."
         if change.target == lesson:
-            text = f"{change.points:+g} points." if change.points else "It counts as handed in on time."
+            text = (
+                f"{round(change.points, 2):+g} points."
+                if change.points
+                else "It counts as handed in on time."
+            )
         lines.append(f"<p>Changed by your teacher. {text} {html.escape(change.reason)}</p>")
     return "\n".join(lines)
 
@@ -176,7 +200,7 @@ def _render_attempt(submission: Submission, grade: FinalGrade) -> str:
     details = [html.escape(Path(submission.name).name), *(["handed in late"] if submission.late else [])]
     if grade.attempt_count > 1:
         counted_note = " This one counts." if is_same_file(submission.as_attempt(), grade.attempt) else ""
-        details.append(f"{submission.points} of {submission.max_points} points.{counted_note}")
+        details.append(f"{submission.format_score()}.{counted_note}")
     lines = [f"<p>{', '.join(details)}</p>"]
     if submission.mismatch_warning:
         lines.append(f"<p><b>Is this the right file? {html.escape(submission.mismatch_warning)}</b></p>")

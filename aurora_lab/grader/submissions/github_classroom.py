@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
 
-from aurora_lab.grader.submissions.roster import Roster, Submitter
+from aurora_lab.grader.submissions.roster import GITHUB, Roster, Submitter
 
 CLONE_FOLDER_SUFFIX = "-submissions"
 
@@ -45,7 +45,8 @@ def identify_repository_owners(
         return next((owner for owner in owners if owner.casefold() in users), "".join(owners[-1:]))
 
     return [
-        users.get(owner.casefold(), Submitter(owner)) if owner else None for owner in map(find_owner, paths)
+        users.get(owner.casefold(), Submitter(owner, owner, platform=GITHUB)) if owner else None
+        for owner in map(find_owner, paths)
     ]
 
 

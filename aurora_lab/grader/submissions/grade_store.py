@@ -7,7 +7,7 @@ import json
 import os
 import threading
 from collections import defaultdict
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from datetime import datetime
 from functools import cache
@@ -67,12 +67,15 @@ class GradeStore:
         self._by_path: dict[str, Submission] = {}
         self._paths_by_learner: defaultdict[tuple[str, str], set[str]] = defaultdict(set)
         """Keyed by the learner's name and id."""
+        self.inherited_lessons: set[str] = set()
+        """The lessons that a release without assignments has graded."""
         if folder is None or not (folder / GRADES_FILE).exists():
             return
         try:
             stored = json.loads((folder / GRADES_FILE).read_text(encoding="utf-8"))
             for submission in map(submission_from_dict, stored):
                 self._put(submission.place or self._relative_path(submission.name), submission)
+            self.inherited_lessons = {item["lesson"] for item in stored if "counted" not in item} - {""}
         except (OSError, ValueError, KeyError, TypeError) as error:
             raise GradeStoreError(
                 f"The stored grades in {folder / GRADES_FILE} cannot be read ({type(error).__name__}: {error}). "
@@ -81,7 +84,22 @@ class GradeStore:
 
     def all_submissions(self) -> list[Submission]:
         with self._lock:
-            return list(self._by_path.values())
+            return [submission.as_reported() for submission in self._by_path.values()]
+
+    def find_attempts(self, submission: Submission) -> list[Attempt]:
+        """Return the stored attempts by the same learner at the same assignment."""
+        with self._lock:
+            paths = self._paths_by_learner.get((submission.student, submission.student_id), ())
+            stored = [self._by_path[path] for path in sorted(paths) if path in self._by_path]
+        return [
+            attempt for item in stored for attempt in item.attempts if attempt.lesson == submission.assignment
+        ]
+
+    def update_all(self, change: Callable[[Submission], Submission]) -> None:
+        with self._lock:
+            changed = {path: change(submission) for path, submission in self._by_path.items()}
+            self._is_saved &= changed == self._by_path
+            self._by_path = changed
 
     def find_previous(self, name: str) -> Submission | None:
         """Return the stored submission for a notebook's path, whatever the current folder is."""
@@ -110,8 +128,9 @@ class GradeStore:
             ]
         for stored in candidates:
             in_doubt = any(result.in_doubt for result in stored.results)
-            if stored.results and not in_doubt and stored.digest == grading_digest(content, stored.lesson):
-                return replace(stored, name=name, newer="")
+            is_reliable = stored.results and not in_doubt and stored.contains in ("", stored.lesson)
+            if is_reliable and stored.digest == grading_digest(content, stored.lesson):
+                return replace(stored, name=name, newer="", contains="")
         return None
 
     def add(self, submission: Submission) -> Submission:
@@ -127,11 +146,15 @@ class GradeStore:
             if previous is not None and previous.results and submission.trouble:
                 is_newer = submission.content != previous.content
                 stored = replace(previous, newer=submission.trouble) if is_newer else previous
+                if (
+                    submission.is_stray and not is_newer
+                ):  # its results may be reused when its lesson is assigned
+                    stored = replace(previous, assignment=submission.assignment, contains=submission.contains)
             elif previous is not None:
-                earlier = [*previous.earlier, *([previous.as_attempt()] if previous.results else [])]
-                stored = replace(
-                    stored, name=previous.name, earlier=_attempts_with_other_files(earlier, stored)
-                )
+                earlier = _attempts_with_other_files(previous.attempts, stored)
+                stored = replace(stored, name=previous.name, earlier=earlier)
+                if not stored.results and stored.content == previous.content:
+                    stored = replace(stored, graded=previous.graded or now)
             else:
                 stored = replace(stored, earlier=())
             self._put(path, stored)
@@ -146,8 +169,8 @@ class GradeStore:
             roots = {Path(self._relative_path(str(path))) for path in paths}
             current = set(map(self._relative_path, names))
             for path, item in list(self._by_path.items()):
-                is_stray = not (item.student or item.results or item.earlier or item.partial)
-                if is_stray and path not in current and not roots.isdisjoint(Path(path).parents):
+                is_orphan = not (item.student or item.results or item.earlier or item.partial)
+                if is_orphan and path not in current and not roots.isdisjoint(Path(path).parents):
                     del self._by_path[path]
                     self._is_saved = False
 
@@ -180,14 +203,18 @@ class GradeStore:
 
 def _attempts_with_other_files(earlier: Sequence[Attempt], submission: Submission) -> list[Attempt]:
     """Drop the attempts that are the same file as `submission`. Regrading a file isn't a new attempt."""
-    return [attempt for attempt in earlier if not is_same_file(attempt, submission.as_attempt())]
+    return [
+        item for item in earlier if not (submission.results and is_same_file(item, submission.as_attempt()))
+    ]
 
 
 def is_same_file(first: Attempt, second: Attempt) -> bool:
-    """Return whether two attempts of a learner are the same file.
+    """Return whether two attempts of a learner are the same file, submitted once.
 
     Earlier releases stored no content hash, so their attempts are compared by time.
     """
+    if first.sequence and second.sequence and first.sequence != second.sequence:
+        return False
     if first.content and second.content:
         return first.content == second.content
     return first.handed_in == second.handed_in

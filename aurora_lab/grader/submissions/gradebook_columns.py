@@ -1,97 +1,242 @@
-"""Finds the gradebook column for a lesson's points.
+"""Finds an assignment's column in the roster, and its maximum.
 
 The rules, in order of priority:
 
-    --column 05=NAME              the teacher's choice
-    Grade, Total Score            the points in an export of one assignment, if this run has one lesson
+    --column NAME                 the instructor's choice
+    Homework (501)                the column that the assignment already has
+    Grade, Total Score            the points in an export of one assignment
     Hands-on with psql (102)      the lesson's title, unless the column is for something else, such as a quiz
-    Lesson 05 (98765)             the lesson's number, if only one column has it
+    Lesson 05 (98765)             the lesson's number
+    05 Hands-on with psql         a new column, if the roster has no free one that might be meant
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass, field
+from collections.abc import Collection, Iterable, Mapping, Sequence
 
-from aurora_lab.grader.submissions.column_maxima import TYPED_PATTERN
+from aurora_lab.grader.counting import format_points, sum_counted
+from aurora_lab.grader.lesson_info import lesson_titles, max_points_by_exercise
+from aurora_lab.grader.submissions.assignments import THIS_RUN, Assignment, AssignmentError, Assignments
+from aurora_lab.grader.submissions.column_maxima import TYPED_PATTERN, read_column_maximum
 from aurora_lab.grader.submissions.column_roles import KEYWORDS, is_keyword, normalize_text
-from aurora_lab.grader.submissions.roster import Roster, RosterError
+from aurora_lab.grader.submissions.roster import Roster
 
 PLATFORM_SUFFIX_PATTERN = re.compile(
-    r"\(\d+\)\s*$|\[[^\]]*\]\s*(?:\|\s*\d+)?\s*$|<[^>]*>\s*$|\(real\)\s*$", re.IGNORECASE
+    r"\(\d+\)\s*$|\[[^\]]*\]\s*(?:\|\s*\d+)?\s*$|(?:points grade\s*)?<[^>]*>\s*$|points grade$|\(real\)\s*$",
+    re.IGNORECASE,
 )
 """Matches the suffixes that Canvas, Blackboard, Brightspace and Moodle add to an assignment's name."""
+MOODLE_PREFIX_PATTERN = re.compile(r"^\w+ ?: (?=.*\(real\)\s*$)", re.IGNORECASE)
+PLATFORM_ID_PATTERN = re.compile(r"(?:\((\d+)\)|\| *(\d+))$")
+"""Matches the id that stays when an assignment is renamed on Canvas or Blackboard."""
 
 
-@dataclass(slots=True)
-class LessonColumns:
-    """The gradebook columns that were found for lessons."""
+def assign_columns(
+    roster: Roster, assignments: Assignments, lessons: Collection[str], names: Mapping[str, str]
+) -> list[str]:
+    """Set the column and maximum of each of `lessons`, and return a note on each. Raise AssignmentError.
 
-    matched: dict[str, int] = field(default_factory=dict)
-    """The index of each lesson's column."""
-    ambiguous: dict[str, list[str]] = field(default_factory=dict)
-    """The names of the candidate columns, for lessons that match several."""
-
-
-def match_lesson_columns(
-    roster: Roster,
-    titles: Mapping[str, str],
-    lessons: Collection[str],
-    column_names: Mapping[str, str],
-    current_lessons: Collection[str] = (),
-) -> LessonColumns:
-    """Find each lesson's column in the roster. Raise RosterError if one of `column_names` doesn't exist.
-
-    `column_names` has the teacher's choices by lesson. `current_lessons` are those graded in this run.
+    `names` has the instructor's choices by lesson.
     """
-    result = LessonColumns()
-    header = {
+    notes = []
+    for key, name in names.items():
+        for lesson in lessons if key == THIS_RUN else [key]:
+            assignments.add(lesson).column = _find_named_column(roster, name, lesson)
+    for lesson in sorted(lessons):
+        assignment = assignments.add(lesson)
+        if lesson not in names and THIS_RUN not in names:
+            assignment.column = _propose_column(roster, assignment, assignments)
+        notes.append(_set_maximum(roster, assignment))
+    for lesson in sorted(lessons):
+        notes += _describe_shared_column(roster, assignments.get(lesson), assignments, lessons)
+    return notes
+
+
+def find_column(roster: Roster, header: str) -> int | None:
+    """Return the column that had this header, which the platform may have extended or the instructor renamed."""
+    matches = _columns_named(roster, header)
+    if not matches and (old := PLATFORM_ID_PATTERN.search(header)):
+        matches = [
+            number
+            for number, name in _mark_columns(roster).items()
+            if (new := PLATFORM_ID_PATTERN.search(name)) and new.groups() == old.groups()
+        ]
+    matches = matches or _columns_named(roster, _visible_name(header))
+    return matches[0] if len(matches) == 1 else None
+
+
+def _mark_columns(roster: Roster) -> dict[int, str]:
+    return {
         number: name
         for number, name in enumerate(roster.header)
         if name and roster.roles[number] is None and not _is_detail(name)
     }
-    for lesson, name in column_names.items():
-        matches = [
-            number for number, other in header.items() if normalize_text(other) == normalize_text(name)
-        ]
-        if not matches:
-            available = ", ".join(header.values())
-            raise RosterError(f"The roster has no column “{name}” for lesson {lesson}. It has: {available}.")
-        result.matched[lesson] = matches[0]
-    own_column = roster.assignment_column if len(current_lessons) == 1 else None
-    if own_column is not None and own_column not in result.matched.values():
-        # Without a stated maximum, it may be a teacher's list that has a column for the lesson, too.
-        lesson = min(current_lessons)
-        is_named = any(
-            score(name, lesson, titles.get(lesson, ""))
-            for name in header.values()
-            for score in (_score_by_title, _score_by_number)
+
+
+def _columns_named(roster: Roster, name: str) -> list[int]:
+    """Return the columns with this header, or else those that the platform shows under this name."""
+    columns = _mark_columns(roster)
+    for convert in (str, _visible_name):
+        for normalize in (str, normalize_text):
+            if name and (
+                matches := [
+                    key for key, other in columns.items() if normalize(convert(other)) == normalize(name)
+                ]
+            ):
+                return matches
+    return []
+
+
+def _find_named_column(roster: Roster, name: str, lesson: str) -> str:
+    matches = [roster.header[number] for number in _columns_named(roster, name)]
+    if len(matches) == 1:
+        return matches[0]
+    if matches:
+        raise AssignmentError(
+            f"Several columns are called “{name}”. Give the whole header: {_quote(matches)}."
         )
-        if not is_named or roster.find_companion_column(own_column, "maximum") is not None:
-            result.matched.setdefault(lesson, own_column)
-    for score_column in (_score_by_title, _score_by_number):
-        for lesson in sorted(set(lessons) - {*result.matched, *result.ambiguous}):
-            unmatched_columns = [number for number in header if number not in result.matched.values()]
-            scores = {
-                number: score_column(header[number], lesson, titles.get(lesson, ""))
-                for number in unmatched_columns
-            }
-            best = max(scores.values(), default=0)
-            columns = [number for number, score in scores.items() if score == best > 0]
-            if len(columns) == 1:
-                result.matched[lesson] = columns[0]
-            elif columns:
-                result.ambiguous[lesson] = [header[number] for number in columns]
-    return result
+    if normalize_text(_visible_name(name)) == normalize_text(_new_name(lesson)):
+        return _new_header(roster, lesson)
+    available = ", ".join(_mark_columns(roster).values()) or "no column for marks"
+    raise AssignmentError(f"The roster has no column “{name}” for lesson {lesson}. It has: {available}.")
+
+
+def _propose_column(roster: Roster, assignment: Assignment, assignments: Assignments) -> str:
+    lesson = assignment.lesson
+    if (column := find_column(roster, assignment.column)) is not None:
+        return roster.header[column]
+    is_new = _visible_name(assignment.column) == _new_name(lesson)
+    if assignment.column and not is_new and roster.assignment_column is None:
+        raise AssignmentError(
+            f"Lesson {lesson} goes into the column “{assignment.column}”, which this roster lacks. Export the "
+            "roster with that column, or name another with --column NAME."
+        )
+    taken = {find_column(roster, other.column) for other in assignments}
+    free = {number: name for number, name in _mark_columns(roster).items() if number not in taken}
+    candidates = _best_matches(free.values(), lesson)
+    # Without a stated maximum, it may be an instructor's list that has a column for the lesson, too.
+    if (column := roster.assignment_column) is not None and (
+        not candidates or roster.find_companion_column(column, "maximum") is not None
+    ):
+        return roster.header[column]
+    if len(candidates) == 1:
+        return candidates[0]
+    if not candidates and not is_new:
+        candidates = [name for number, name in free.items() if _may_be_assignment(roster, number)]
+    if candidates:
+        raise AssignmentError(
+            f"Which column is for lesson {lesson}? Add --column with one of {_quote(candidates)}, or with "
+            f"“{_new_name(lesson)}” for a new column. Nothing was graded."
+        )
+    return _new_header(roster, lesson)
+
+
+def _may_be_assignment(roster: Roster, column: int) -> bool:
+    """Return whether a column is a platform's assignment, and not named after a lesson, a quiz or the like."""
+    name = roster.header[column]
+    words = _column_words(name)
+    if _has_keyword(words, "other") or any(
+        _score_by_title(name, title) or _score_by_number(name, lesson) > 1
+        for lesson, title in lesson_titles().items()
+    ):
+        return False
+    has_maximum = roster.find_companion_column(column, "maximum") is not None
+    return has_maximum or bool(PLATFORM_SUFFIX_PATTERN.search(name))
+
+
+def _set_maximum(roster: Roster, assignment: Assignment) -> str:
+    """Set the maximum that marks are scaled to, and return the note on the column."""
+    lesson = assignment.lesson
+    column = find_column(roster, assignment.column)
+    points = sum_counted(max_points_by_exercise(lesson), assignment.counted)  # 0 for a shift
+    try:
+        stated = None if column is None else read_column_maximum(roster, column)
+    except ValueError as error:
+        if assignment.out_of is None:
+            raise AssignmentError(
+                f"The column “{assignment.column}” for lesson {lesson} {error}. Change it on the platform and export "
+                "the roster again, or give the number for a perfect notebook: --out-of NUMBER."
+            ) from error
+        stated = None
+    assignment.maximum = assignment.out_of or stated or (points if column is None else 0) or None
+    place = "gets a new column," if column is None else "goes into the column"
+    note = f"Lesson {lesson} {place} “{assignment.column}”. {_describe_scale(points, assignment.maximum)}"
+    if stated and stated != assignment.maximum:
+        note += f" That maximum is from --out-of. The roster says {format_points(stated)}."
+    return note
+
+
+def _describe_scale(points: float, maximum: float | None) -> str:
+    if maximum is None:
+        out_of = f", out of {points:g}" if points else ""
+        return (
+            f"The roster gives no maximum for it, so points are entered as earned{out_of}. "
+            "If it has another maximum, add --out-of NUMBER."
+        )
+    text = f"Its maximum is {format_points(maximum)}"
+    if maximum == points:
+        return f"{text}, like the lesson's."
+    example = f": {points:g} of {points:g} is entered as {format_points(maximum)}" if points else ""
+    return f"{text}, so points are scaled{example}."
+
+
+def _describe_shared_column(
+    roster: Roster, assignment: Assignment, assignments: Assignments, lessons: Collection[str]
+) -> list[str]:
+    """Warn of a column that another assignment has. Raise AssignmentError if both are about to be written."""
+    column = find_column(roster, assignment.column)
+    others = [
+        other.lesson
+        for other in assignments
+        if other is not assignment and column is not None and find_column(roster, other.column) == column
+    ]
+    if clash := [lesson for lesson in others if lesson in lessons]:
+        raise AssignmentError(
+            f"Lessons {assignment.lesson} and {clash[0]} can't share the column “{assignment.column}”. Name one of "
+            "them with --lesson."
+        )
+    if column == roster.assignment_column:  # every such export has the same header
+        return []
+    return [
+        f"That is also the column of lesson {lesson}. If it is wrong, add --column NAME." for lesson in others
+    ]
+
+
+def _new_name(lesson: str) -> str:
+    return f"{lesson} {lesson_titles().get(lesson, 'lesson')}"
+
+
+def _new_header(roster: Roster, lesson: str) -> str:
+    """Brightspace imports a numeric column only if its header says so."""
+    is_brightspace = roster.find_column("endofline") is not None or "OrgDefinedId" in roster.header
+    return f"{_new_name(lesson)} Points Grade" if is_brightspace else _new_name(lesson)
+
+
+def _quote(names: Sequence[str]) -> str:
+    return ", ".join(f"“{name}”" for name in names)
 
 
 def _is_detail(name: str) -> bool:
     """Return whether a column describes another one, as Gradescope's `Lesson 05 - Max Points` does."""
-    return any(is_keyword(name.rpartition(" - ")[2], kind) for kind in ("maximum", "lateness", "time"))
+    return any(
+        is_keyword(name.rpartition(" - ")[2], kind) for kind in ("maximum", "lateness", "time", "endofline")
+    )
 
 
-def _score_by_title(name: str, _lesson: str, title: str) -> int:
+def _best_matches(names: Collection[str], lesson: str) -> list[str]:
+    """Return the names that best match a lesson's title, or else its number."""
+    title = lesson_titles().get(lesson, "")
+    for scores in (
+        [_score_by_title(name, title) for name in names],
+        [_score_by_number(name, lesson) for name in names],
+    ):
+        if best := max(scores, default=0):
+            return [name for name, score in zip(names, scores, strict=True) if score == best]
+    return []
+
+
+def _score_by_title(name: str, title: str) -> int:
     """Score how well a column's name matches a lesson's title. 0 means no match."""
     words, title_words = _column_words(name), _column_words(title)
     offsets = range(len(words) - len(title_words) + 1)
@@ -109,7 +254,7 @@ def _score_by_title(name: str, _lesson: str, title: str) -> int:
     return 0 if _has_keyword(rest, "other") else 100 - len(rest)
 
 
-def _score_by_number(name: str, lesson: str, _title: str) -> int:
+def _score_by_number(name: str, lesson: str) -> int:
     """Score how well a column's name matches a lesson's number. `Lesson 5` matches 05, but `Homework 5` doesn't."""
     words = _column_words(name)
     if _has_keyword(words, "other") or re.search(rf"(?<!\d){lesson}[.:/-]\d|\d[.:/-]{lesson}(?!\d)", name):
@@ -117,6 +262,12 @@ def _score_by_number(name: str, lesson: str, _title: str) -> int:
     if lesson in words:
         return 2 if _has_keyword(words, "lesson") or len(words) == 1 else 1
     return 2 if str(int(lesson)) in words and _has_keyword(words, "lesson") else 0
+
+
+def _visible_name(header: str) -> str:
+    """Return a column's name without what the platform's export adds, and without a maximum such as `(10 points)`."""
+    name = PLATFORM_SUFFIX_PATTERN.sub("", MOODLE_PREFIX_PATTERN.sub("", header))
+    return TYPED_PATTERN.sub("", name.strip()).rstrip(" ([")
 
 
 def _column_words(name: str) -> list[str]:

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
 
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.submissions.column_roles import normalize_text
-from aurora_lab.grader.submissions.roster import Roster, Submitter, name_variants
+from aurora_lab.grader.submissions.roster import MOODLE, Roster, Submitter, name_variants
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,7 +27,8 @@ class LearnerIndex:
     def __init__(self, submissions: Iterable[Submission], roster: Roster | None = None) -> None:
         self.roster = roster
         self.submissions = list(submissions)
-        self._ambiguous_names = _find_ambiguous_names(self.submissions)
+        self._namesakes = _find_namesakes(self.submissions)
+        self._ambiguous_names = {name for name, _ in self._namesakes}
         keys = [self._learner_key(submission) for submission in self.submissions]
         keys_by_name: defaultdict[str, set[tuple[str, ...]]] = defaultdict(set)
         for submission, key in zip(self.submissions, keys, strict=True):
@@ -80,24 +82,45 @@ class LearnerIndex:
             self.roster.display_name(other) == name for other in self.roster.matching_rows(Submitter(name))
         )
         return Learner(
-            f"{name} ({self.roster.stable_id(row)})" if namesakes > 1 else name, ("row", str(row)), row
+            f"{name} ({self.roster.lasting_id(row)})" if namesakes > 1 else name, ("row", str(row)), row
         )
 
     def _learner_key(self, submission: Submission) -> tuple[str, ...]:
         name = normalize_text(submission.student)
-        if self.roster is not None:
-            row = self.roster.find_row(Submitter(submission.student, submission.student_id))
-            if row is not None:
-                return "row", str(row)
+        if self.roster is not None and (row := self._find_row(submission, self.roster)) is not None:
+            return "row", str(row)
         if not name:
             return "file", *_submission_location(submission)
         return ("person", name, submission.student_id) if name in self._ambiguous_names else ("person", name)
+
+    def _find_row(self, submission: Submission, roster: Roster) -> int | None:
+        row = roster.find_row(submitter_of(submission))
+        if (normalize_text(submission.student), submission.expected_lesson) not in self._namesakes:
+            return row
+        by_id = Submitter("", submission.student_id, platform=submission.platform)
+        return row if row == roster.find_row(by_id) else None
 
     def _build_learner(self, submission: Submission, key: tuple[str, ...], has_namesake: bool) -> Learner:
         if key[0] == "row":
             return self.learner_in_row(int(key[1]))
         name = _submitter_name(submission)
+        if self.roster is not None and submission.student_id not in ("", name):
+            has_namesake |= bool(self.roster.matching_rows(Submitter(name)))
         return Learner(f"{name} ({submission.student_id or submission.place})" if has_namesake else name, key)
+
+
+def submitter_of(submission: Submission) -> Submitter:
+    return Submitter(submission.student, submission.student_id, platform=submission.platform)
+
+
+def with_lasting_ids(submissions: Iterable[Submission], lessons: Collection[str]) -> list[Submission]:
+    """Replace Moodle's participant numbers outside of `lessons`, since no other assignment's worksheet has them."""
+    return [
+        replace(item, student_id=item.roster_id or item.student_id, platform="")
+        if item.platform == MOODLE and item.expected_lesson not in lessons and item.roster_id != ""
+        else item
+        for item in submissions
+    ]
 
 
 def _submission_location(submission: Submission) -> tuple[str, str]:
@@ -108,13 +131,17 @@ def _submitter_name(submission: Submission) -> str:
     return submission.student or submission.name
 
 
-def _find_ambiguous_names(submissions: Sequence[Submission]) -> set[str]:
-    """Return the names that belong to several people, because they have several ids within one lesson.
+def _find_namesakes(submissions: Sequence[Submission]) -> set[tuple[str, str]]:
+    """Return each name and lesson for which several people, with different ids, have submitted.
 
-    Ids aren't compared across lessons, because Moodle gives the same person a new id for each one.
+    Moodle gives the same person a new id for each assignment, so its ids are compared only within a download.
     """
-    ids: defaultdict[tuple[str, str], set[str]] = defaultdict(set)
-    for submission in submissions:
-        if submission.expected_lesson:
-            ids[normalize_text(submission.student), submission.expected_lesson].add(submission.student_id)
-    return {name for (name, _), student_ids in ids.items() if len(student_ids - {""}) > 1}
+    ids: defaultdict[tuple[str, str, str, Path | None], set[str]] = defaultdict(set)
+    for item in submissions:
+        if item.expected_lesson and item.student_id:
+            folder = Path(item.name.partition("_assignsubmission_")[0]).parent
+            download = folder if "_assignsubmission_" in item.name else None
+            ids[normalize_text(item.student), item.expected_lesson, item.platform, download].add(
+                item.student_id
+            )
+    return {(name, lesson) for (name, lesson, *_), student_ids in ids.items() if len(student_ids) > 1}

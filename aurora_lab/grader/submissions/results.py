@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from aurora_lab.grader.report import Submission, escape_markdown, format_markdown, path_shortener
+from aurora_lab.grader.counting import format_points, is_counted
+from aurora_lab.grader.lesson_info import max_points_by_exercise
+from aurora_lab.grader.report import Submission, escape_markdown, format_markdown, join_names, path_shortener
 from aurora_lab.grader.submissions.adjustments import ADJUSTMENTS_FILE, Adjustments, read_adjustments
+from aurora_lab.grader.submissions.assignments import Assignments
 from aurora_lab.grader.submissions.class_summary import (
     find_missed_exercises,
     format_learners,
@@ -15,17 +18,11 @@ from aurora_lab.grader.submissions.class_summary import (
     format_most_missed,
 )
 from aurora_lab.grader.submissions.feedback import write_feedback_pages
-from aurora_lab.grader.submissions.gradebook import (
-    GradebookOptions,
-    GradebookResult,
-    format_points,
-    write_gradebook,
-    write_grades_csv,
-)
-from aurora_lab.grader.submissions.learners import LearnerIndex
-from aurora_lab.grader.submissions.matching import describe_unmatched_learners, join_names
+from aurora_lab.grader.submissions.gradebook import write_gradebook, write_grades_csv
+from aurora_lab.grader.submissions.learners import LearnerIndex, with_lasting_ids
+from aurora_lab.grader.submissions.matching import describe_unmatched_learners
 from aurora_lab.grader.submissions.roster import Roster
-from aurora_lab.grader.submissions.scoring import BEST_ATTEMPT, compute_final_grades, max_points_by_exercise
+from aurora_lab.grader.submissions.scoring import FinalGrade, compute_final_grades
 from aurora_lab.grader.submissions.teams import Teams
 
 
@@ -39,26 +36,25 @@ class TeacherMessages:
 def write_class_results(
     folder: Path,
     submissions: Sequence[Submission],
-    roster: Roster | None = None,
+    roster: Roster | None,
     *,
-    policy: str = BEST_ATTEMPT,
-    gradebook_options: GradebookOptions | None = None,
-    adjustments_file: Path | None = None,
-    teams: Teams | None = None,
-    remarks: Mapping[str, str] | None = None,
-    left_out: Mapping[str, str] | None = None,
+    assignments: Assignments,
+    lessons: Collection[str],
+    teams: Teams,
+    overwrite: bool,
+    adjustments_file: Path | None,
+    left_out: Mapping[str, str],
+    announcements: Sequence[str],
 ) -> TeacherMessages:
-    """Write all outputs to the reports folder. Raise OSError, RosterError or TableError.
+    """Write all outputs to the reports folder. Raise OSError or TableError.
 
-    `policy` says which attempt counts. `adjustments_file` defaults to `adjustments.csv` in `folder`, if that exists.
-    `remarks` maps a file's content hash to a remark for its feedback page. `left_out` has the reason for each file
-    that came with a notebook and isn't one.
+    The gradebook and the platforms' zips are for `lessons`, and the other reports for the whole folder.
+    `adjustments_file` defaults to `adjustments.csv` in `folder`, if that exists. `left_out` has the reason for each
+    file that came with a notebook and isn't one. `announcements` describe the assignments.
     """
     messages = TeacherMessages()
-    teams = teams or Teams(None, roster)
-    learners = LearnerIndex(
-        (member_copy for item in submissions for member_copy in teams.copies_for_members(item)), roster
-    )
+    matchable = with_lasting_ids(submissions, lessons) if roster else submissions
+    learners = LearnerIndex((copy for item in matchable for copy in teams.copies_for_members(item)), roster)
     adjustments_file = adjustments_file or folder / ADJUSTMENTS_FILE
     adjustments = (
         read_adjustments(adjustments_file, learners, max_points_by_exercise)
@@ -66,39 +62,50 @@ def write_class_results(
         else Adjustments()
     )
     messages.errors += adjustments.errors
-    grades = compute_final_grades(learners, policy, adjustments, max_points_by_exercise)
+    grades = compute_final_grades(learners, assignments, adjustments)
+    gradebook_notes = []
+    if roster is not None:
+        gradebook_notes += write_gradebook(
+            folder / "gradebook.csv", roster, grades, assignments, lessons, overwrite=overwrite
+        )
+        assignments.save()
+        current = [item for item in learners.submissions if item.expected_lesson in (*lessons, "")]
+        gradebook_notes += describe_unmatched_learners(LearnerIndex(current, roster), roster)
     write_grades_csv(folder / "grades.csv", grades)
-    write_feedback_pages(folder / "feedback", learners, grades, remarks)
+    write_feedback_pages(folder / "feedback", learners, grades, assignments, lessons)
     changes = [
-        (item.student, change.target, f"{change.points:+g}", change.reason)
+        (item.student, change.target, f"{round(change.points, 2):+g}", change.reason)
         for item in grades
         for change in item.changes
     ]
-    missed = find_missed_exercises(learners, grades)
-    gradebook = GradebookResult()
-    if roster is not None:
-        gradebook = write_gradebook(folder / "gradebook.csv", roster, grades, options=gradebook_options)
-        gradebook.notes += describe_unmatched_learners(learners, roster)
-    shorten = path_shortener([*(item.name for item in submissions), *(left_out or {})])
+    shorten = path_shortener([*(item.name for item in submissions), *left_out])
     summary = [
-        *format_missed_exercises(missed),
-        *format_learners(learners, grades, gradebook.marks, shorten),
-        *_format_list("Gradebook", gradebook.notes),
-        *_format_list(
-            "Left out", [f"{shorten(name)}: {why}." for name, why in sorted((left_out or {}).items())]
-        ),
+        *format_missed_exercises(find_missed_exercises(learners, grades)),
+        *format_learners(learners, grades, assignments, shorten),
+        *_format_list("Gradebook" if roster else "Assignment", [*announcements, *gradebook_notes]),
+        *_format_list("Left out", [f"{shorten(name)}: {why}." for name, why in sorted(left_out.items())]),
     ]
 
     def name_owners(submission: Submission) -> str:
         copies = teams.copies_for_members(submission)
         return " and ".join(learners.learner_for(copy).name for copy in copies if copy.student)
 
-    markdown = format_markdown(submissions, changes, summary, name_owners)
+    markdown = format_markdown(matchable, changes, summary, name_owners)
     (folder / "grades.md").write_text(markdown, encoding="utf-8")
-    messages.notes += format_most_missed(missed)
+    grades = [grade for grade in grades if grade.attempt.lesson in lessons]
+    messages.notes += format_most_missed(find_missed_exercises(learners, grades))
+    messages.notes += _describe_adjustments(grades, adjustments, assignments)
+    messages.notes += gradebook_notes
+    return messages
+
+
+def _describe_adjustments(
+    grades: Sequence[FinalGrade], adjustments: Adjustments, assignments: Assignments
+) -> Iterator[str]:
+    """Yield a note on each effect of the adjustments that their author may not expect."""
     late = {item.student for item in grades if item.attempt.late}
-    if late and not any(line.is_for_late for line in adjustments.entries):
-        messages.notes.append(
+    if late and not any(entry.is_for_late for entry in adjustments.entries):
+        yield (
             f"Handed in late: {join_names(late)}. No late penalty was applied. To set one, add a `late` line to "
             f"{ADJUSTMENTS_FILE}."
         )
@@ -107,9 +114,23 @@ def write_class_results(
         for item in grades
         if item.points > item.attempt.of
     ]:
-        messages.notes.append(f"Because of {ADJUSTMENTS_FILE}, {'; '.join(above_maximum)}.")
-    messages.notes += gradebook.notes
-    return messages
+        yield f"Because of {ADJUSTMENTS_FILE}, {'; '.join(above_maximum)}."
+    max_points = {grade.attempt.lesson: grade.attempt.of for grade in grades}
+    for entry in adjustments.entries:
+        if not (of := max_points.get(entry.lesson)):
+            continue
+        assignment = assignments.get(entry.lesson)
+        place = f"{ADJUSTMENTS_FILE}, line {entry.line_number}"
+        if entry.exercise and not is_counted(entry.exercise, assignment.counted):
+            yield f"{place} changes no mark, because {entry.exercise} doesn't count."
+        elif entry.points and not (entry.exercise or entry.out_of) and assignment.maximum not in (None, of):
+            points = format_points(entry.points)
+            maximum = format_points(assignment.maximum or 0)
+            yield (
+                f"{place} gives {points} of the lesson's {of} points, which is entered as "
+                f"{format_points(assignment.scale(entry.points, of))} of {maximum}. If you mean the mark, write "
+                f"`{points} of {maximum}`."
+            )
 
 
 def _format_list(heading: str, items: Sequence[str]) -> list[str]:

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
+from typing import TypeVar
 
 from aurora_lab.course.formats.own_words import derive_learner_key
 from aurora_lab.grader.submissions.column_roles import (
@@ -32,11 +33,24 @@ KEY_FIRST_NAME_COLUMNS, KEY_LAST_NAME_COLUMNS = (
     frozenset({"lastname", "surname", "familyname"}),
 )
 
+LOGIN_COLUMNS = ("username", "login", "displayid", "benutzername", "anmeldename")
+Key = TypeVar("Key")
+
 TRANSLITERATIONS = str.maketrans(
     {"ä": "ae", "ö": "oe", "ü": "ue", "ß": "ss", "ø": "oe", "å": "aa", "æ": "ae"}
 )
 PARTICIPANT_PATTERN = re.compile(r"[^\W\d]{4,}(?:/[^\W\d]+)? ?(\d+)")
 """Matches an anonymous entry in Moodle's list for blind marking, such as `Participant 4711` or `Teilnehmer/in4711`."""
+CANVAS = "canvas"
+MOODLE = "moodle"
+BLACKBOARD = "blackboard"
+BRIGHTSPACE = "brightspace"
+GRADESCOPE = "gradescope"
+GITHUB = "github"
+ILIAS = "ilias"
+SAKAI = "sakai"
+INTERNAL_ID_PLATFORMS = (CANVAS, MOODLE, BRIGHTSPACE)
+"""The platforms that put a number of their own into a file's name. It may equal somebody's student number."""
 
 
 def variant_identity(header: Sequence[str], row: Sequence[str]) -> str:
@@ -83,6 +97,8 @@ class Submitter:
     """The destination of the feedback page, such as `moodle/…`: the platform's name, then a path in its zip."""
     partners: tuple[tuple[str, str], ...] = ()
     """The name and id of each other member, if the platform lists it as a group's submission."""
+    platform: str = ""
+    """The platform that `id` is from."""
 
 
 class Roster:
@@ -94,11 +110,18 @@ class Roster:
         rows: Sequence[Sequence[str]],
         roles: Sequence[ColumnRole | None] | None = None,
         dialect: CsvDialect = DEFAULT_DIALECT,
+        head: Sequence[Sequence[str]] = (),
     ) -> None:
-        """`rows` may repeat a person for each group, and may include rows such as Canvas's "Points Possible"."""
+        """`rows` may repeat a person for each group, and may include rows such as Canvas's "Points Possible".
+
+        `head` is the header as it is written, and the rows above it.
+        """
+        self.head = head or [header]
         self.header, self.rows, self.dialect = header, rows, dialect
         self.roles = detect_column_roles(header) if roles is None else list(roles)
         self._by_id: dict[str, set[int]] = {}
+        self._by_exact_id: dict[tuple[int, str], set[int]] = {}
+        """Keyed by the column and the id."""
         self._by_name: dict[str, set[int]] = {}
         self._rows_by_first_row: dict[int, list[int]] = {}
         self._companion_columns: dict[tuple[int, str], int | None] = {}
@@ -113,16 +136,38 @@ class Roster:
             self._rows_by_first_row.setdefault(first, []).append(number)
             _add_to_index(self._by_id, self._row_id_variants(number), first)
             _add_to_index(self._by_name, names, first)
+            _add_to_index(self._by_exact_id, self._row_exact_ids(number), first)
+        self._id_columns = self._find_platform_id_columns()
+        """The columns with a platform's ids, for the platforms whose ids this roster has."""
+
+    def detect_platform_ids(self, submitters: Iterable[Submitter]) -> None:
+        """Find out whether this roster has a platform's ids, as it does if both name and id of somebody match."""
+        columns = [number for number, role in enumerate(self.roles) if role is ColumnRole.ID]
+        for submitter in submitters:
+            if submitter.platform and not self.has_ids_of(submitter.platform):
+                rows = self._rows_with_exact_id(submitter.id, columns)
+                is_nameless = submitter.name == submitter.id or set(self.roles) <= {ColumnRole.ID, None}
+                if rows and (is_nameless or rows & self._rows_with_name(submitter.name)):
+                    self._id_columns[submitter.platform] = columns
+
+    def has_ids_of(self, platform: str) -> bool:
+        return platform in self._id_columns
 
     def matching_rows(self, submitter: Submitter) -> set[int]:
-        """Return the first row of everyone who matches `submitter`. Several rows mean that the match is ambiguous."""
-        by_id = {row for key in _id_variants(submitter.id) for row in self._by_id.get(key, ())}
-        by_name = {row for key in name_variants(submitter.name) for row in self._by_name.get(key, ())}
+        """Return the first row of everyone who matches `submitter`. Several rows mean that the match is ambiguous.
+
+        If the roster has the platform's ids, the id alone decides.
+        """
+        by_name = self._rows_with_name(submitter.name)
+        if submitter.id and self.has_ids_of(submitter.platform):
+            by_id = self._rows_with_exact_id(submitter.id, self._id_columns[submitter.platform])
+            return by_id & by_name or by_id
+        by_id = set() if submitter.platform in INTERNAL_ID_PLATFORMS else self._rows_with_id(submitter.id)
         # The submitter's id may come from another numbering than the roster's ids and match by accident. So a name
         # that matches exactly one person takes priority.
         if by_id and len(by_name) != 1:
             return by_id & by_name or by_id
-        return by_name or {row for key in _id_variants(submitter.name) for row in self._by_id.get(key, ())}
+        return by_name or self._rows_with_id(submitter.name)
 
     def find_row(self, submitter: Submitter) -> int | None:
         """Return the person's row, or None if no row or several rows match."""
@@ -165,17 +210,10 @@ class Roster:
             self._companion_columns[column, kind] = next(named, default)
         return self._companion_columns[column, kind]
 
-    @cached_property
+    @property
     def is_moodle_worksheet(self) -> bool:
         """Whether this is Moodle's grading worksheet for one assignment, in which everyone has a participant number."""
-        # User names such as `asmith12` look alike, but don't share one word.
-        words = Counter(
-            cell[: match.start(1)]
-            for row in range(len(self.rows))
-            for cell in self._cells_with_role(row, ColumnRole.ID)
-            if (match := PARTICIPANT_PATTERN.fullmatch(cell))
-        )
-        return max(words.values(), default=0) > len(self.rows) / 2
+        return self._participant_column is not None
 
     def person_rows(self) -> list[int]:
         """Return the first row of each person. If some rows have an id, those without one aren't people."""
@@ -197,9 +235,64 @@ class Roster:
         """Return an id that distinguishes the person in a row from all others, also in later exports."""
         return _normalize_id(next(iter(self._cells_with_role(row, ColumnRole.ID)), self.display_name(row)))
 
+    def lasting_id(self, row: int) -> str:
+        """Like `stable_id`, but also valid for other assignments, for which Moodle has other participant numbers."""
+        if not self.is_moodle_worksheet:
+            return self.stable_id(row)
+        ids = self._cells_with_role(row, ColumnRole.ID)
+        participant = self.cell(row, self._participant_column)
+        return next((cell for cell in ids if cell != participant), self.stable_id(row))
+
     def variant_key(self, row: int, seed: str) -> str:
         """Return the key that selects the personalized course of the person in a row."""
         return derive_learner_key(seed, variant_identity(self.header, self.rows[row]))
+
+    @cached_property
+    def _participant_column(self) -> int | None:
+        # User names such as `asmith12` look alike, but don't share one word. Those like `student12` have their header.
+        words = Counter(
+            (column, cell[: match.start(1)])
+            for column, role in enumerate(self.roles)
+            if role is ColumnRole.ID and normalize_text(self.header[column]) not in LOGIN_COLUMNS
+            for row in range(len(self.rows))
+            if (match := PARTICIPANT_PATTERN.fullmatch(cell := self.cell(row, column)))
+        )
+        return next((column for (column, _), count in words.items() if count > len(self.rows) / 2), None)
+
+    def _find_platform_id_columns(self) -> dict[str, list[int]]:
+        """Recognize a platform's own export, which has its ids even if none of the submitters is in it."""
+        headers = [normalize_text(name) for name in self.header]
+
+        def find(*names: str) -> list[int]:
+            return [number for number, name in enumerate(headers) if name in names]
+
+        participants = self._participant_column
+        columns = {
+            CANVAS: find("id") if self.maxima_rows or find("sisuserid", "sisloginid") else [],
+            MOODLE: [] if participants is None or self.assignment_column is None else [participants],
+            GRADESCOPE: find("sid", "email") if find("sid") else [],
+            GITHUB: find(*KEYWORDS["export"]["github"].split()),
+            **{platform: find(*LOGIN_COLUMNS) for platform in (BLACKBOARD, ILIAS, SAKAI)},
+        }
+        return {platform: numbers for platform, numbers in columns.items() if numbers}
+
+    def _rows_with_name(self, name: str) -> set[int]:
+        return {row for key in name_variants(name) for row in self._by_name.get(key, ())}
+
+    def _rows_with_id(self, text: str) -> set[int]:
+        return {row for key in _id_variants(text) for row in self._by_id.get(key, ())}
+
+    def _rows_with_exact_id(self, text: str, columns: Iterable[int]) -> set[int]:
+        return {row for column in columns for row in self._by_exact_id.get((column, _exact_id(text)), ())}
+
+    def _row_exact_ids(self, row: int) -> set[tuple[int, str]]:
+        ids = set()
+        for column, role in enumerate(self.roles):
+            if role is ColumnRole.ID and (cell := self.cell(row, column)):
+                match = PARTICIPANT_PATTERN.fullmatch(cell) if column == self._participant_column else None
+                forms = (cell, match[1] if match else cell.partition("@")[0])
+                ids |= {(column, _exact_id(form)) for form in forms}
+        return ids
 
     def _is_maxima_row(self, row: int) -> bool:
         # Canvas indents the label in every language.
@@ -259,7 +352,7 @@ def read_roster(path: Path) -> Roster:
         raise RosterError(
             f"{path} lists no learners. It needs a header line, followed by a line for each learner."
         )
-    return Roster(table.header, [cells for _, cells in table.rows], roles, table.dialect)
+    return Roster(table.header, [cells for _, cells in table.rows], roles, table.dialect, table.head)
 
 
 def _infer_roles_from_cells(lines: Sequence[Sequence[str]]) -> list[ColumnRole | None]:
@@ -288,7 +381,7 @@ def _infer_roles_from_cells(lines: Sequence[Sequence[str]]) -> list[ColumnRole |
     return roles
 
 
-def _add_to_index(index: dict[str, set[int]], keys: Iterable[str], row: int) -> None:
+def _add_to_index(index: dict[Key, set[int]], keys: Iterable[Key], row: int) -> None:
     for key in keys:
         index.setdefault(key, set()).add(row)
 
@@ -301,6 +394,12 @@ def _id_variants(cell: str) -> set[str]:
         _normalize_id(cell.partition("@")[0]),
         _normalize_id(match[1]) if match else "",
     } - {""}
+
+
+def _exact_id(cell: str) -> str:
+    """Like `_normalize_id`, but `b.lee` isn't `blee`. Brightspace puts a `#` before each id."""
+    text = cell.strip().removeprefix("#").casefold()
+    return _normalize_id(text) if re.fullmatch(r"\d+(?:[.,]0+)?", text) else text
 
 
 def _normalize_id(cell: str) -> str:

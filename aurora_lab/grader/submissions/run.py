@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import tempfile
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from datetime import datetime
@@ -21,18 +21,17 @@ from aurora_lab.emulator.runtime import ownership
 from aurora_lab.grader.batch import grade_notebooks
 from aurora_lab.grader.distributed import grade_on_dask
 from aurora_lab.grader.grade import GradeOptions
+from aurora_lab.grader.lesson_info import max_points_by_exercise
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.sandbox.factory import create_sandbox
+from aurora_lab.grader.submissions.assignments import Assignments
 from aurora_lab.grader.submissions.attribution import identify_other_files, identify_submitters, identity
 from aurora_lab.grader.submissions.discovery import SubmittedFile, collect_submissions
 from aurora_lab.grader.submissions.folder_layout import CATEGORY_FOLDER_PATTERN
 from aurora_lab.grader.submissions.grade_store import GradeStore, content_hash, grading_digest
-from aurora_lab.grader.submissions.gradebook import lesson_titles
-from aurora_lab.grader.submissions.gradebook_columns import match_lesson_columns
-from aurora_lab.grader.submissions.lateness import decide_lateness
-from aurora_lab.grader.submissions.outliers import find_rare_lessons
+from aurora_lab.grader.submissions.gradebook_columns import find_column
+from aurora_lab.grader.submissions.lateness import apply_deadline, set_time_and_lateness
 from aurora_lab.grader.submissions.roster import Roster, Submitter
-from aurora_lab.grader.submissions.scoring import max_points_by_exercise
 from aurora_lab.grader.submissions.similarity import extract_fingerprints
 from aurora_lab.grader.submissions.variants import ClassVariants
 
@@ -58,6 +57,10 @@ class PreparedFile:
     is_cached: bool = False
     copy: Path | None = None
     """The file to grade, or None if it has grades or can't be graded."""
+    is_surplus: bool = False
+    """Whether it is of another lesson, and its learner has also handed in the assignment."""
+    is_graded_elsewhere: bool = False
+    """Whether it is of another lesson, for which it has been graded."""
 
 
 @dataclass(slots=True)
@@ -71,7 +74,7 @@ class PreparedRun:
     left_out: dict[str, str] = field(default_factory=dict)
     """The reason for each file that came with a notebook and isn't one, by name."""
     lessons: set[str] = field(default_factory=set)
-    """The lessons that the class submitted."""
+    """The lessons of this run's assignments."""
     fingerprints: dict[str, set[bytes]] = field(default_factory=dict)
     """Each file's fingerprints for `similarity.py`, by content hash."""
 
@@ -94,6 +97,8 @@ def prepare_run(
 ) -> Iterator[PreparedRun]:
     """Read every submission in the given files, folders and zips. Unpacked files last until the context ends.
 
+    `lesson` is for notebooks whose contents don't show theirs.
+
     If the learners got personalized lessons, `roster` and `seed` must be the ones that were passed to `handout`.
     Raise TooManyFilesError, or CheckLoadError if a lesson's checks are broken.
     """
@@ -108,6 +113,8 @@ def prepare_run(
             # Fail early if these checks are broken, since the gradebook needs them.
             max_points_by_exercise(stored.lesson)
         submitters = identify_submitters(collected.files, roster)
+        if roster is not None:
+            roster.detect_platform_ids([*submitters, *map(_stored_submitter, store.all_submissions())])
         for number, (file, submitter) in enumerate(zip(collected.files, submitters, strict=True)):
             previous = None if submitter.name else store.find_previous(file.name)
             # Grades of earlier releases may have a folder such as `late/` as their learner.
@@ -133,46 +140,68 @@ def prepare_run(
                 run.files.append(
                     PreparedFile(file, owner, replace(_new_submission(file, owner), trouble=trouble))
                 )
-        _assign_lessons(run, store, roster, lesson)
         yield run
 
 
-def _assign_lessons(run: PreparedRun, store: GradeStore, roster: Roster | None, default_lesson: str) -> None:
-    """Find the lessons that the class submitted. If there is only one, unreadable files were meant for it."""
-    submitted = {
-        (identity(item.submitter, roster) if item.submitter.name else item.file.name, lesson)
-        for item in run.files
-        if (lesson := item.submission.expected_lesson)
+def assign_files(
+    run: PreparedRun, lessons: set[str], store: GradeStore, assignments: Assignments, roster: Roster | None
+) -> None:
+    """Take every file as handed in for one of `lessons`. A notebook of another lesson won't be graded."""
+    run.lessons = lessons
+    have_assignment = {
+        identity(item.submitter, roster) for item in run.files if item.submission.assignment in lessons
     }
-    lessons = [lesson for _, lesson in submitted]
-    run.lessons = set(lessons) - find_rare_lessons(lessons)
-    fallback = default_lesson or (min(run.lessons) if len(run.lessons) == 1 else "")
     for item in run.files:
+        submission = item.submission
         previous = store.find_previous(item.file.name)
-        lesson = item.submission.expected_lesson or fallback or (previous.expected_lesson if previous else "")
-        item.submission = replace(item.submission, assignment=lesson)
+        earlier_lesson = previous.expected_lesson if previous else ""
+        if not submission.assignment:  # it can't be read
+            submission = replace(submission, assignment=min(lessons) if len(lessons) == 1 else earlier_lesson)
+        elif submission.assignment not in lessons:
+            lesson = earlier_lesson if earlier_lesson in lessons else max(lessons)
+            submission = replace(submission, contains=submission.assignment, assignment=lesson).as_reported()
+            item.copy = None
+            item.is_surplus = identity(item.submitter, roster) in have_assignment
+            # A platform's download is for one assignment, whatever an earlier release has graded in it.
+            item.is_graded_elsewhere = (
+                previous is not None
+                and (previous.content, earlier_lesson) == (submission.content, submission.contains)
+                and earlier_lesson in assignments
+                and bool(assignments.get(earlier_lesson).column or not submission.platform)
+            )
+        item.submission = submission
 
 
-def mark_late_files(
-    run: PreparedRun, roster: Roster | None, column_names: Mapping[str, str], due: datetime | None
+def apply_assignments(
+    run: PreparedRun, store: GradeStore, assignments: Assignments, roster: Roster | None
 ) -> list[str]:
-    """Set each submission's `late`, and return the files for which `due` decides nothing. Raise RosterError.
+    """Set what counts in each submission, its time, and whether it is late.
 
-    Where nothing is known, an unchanged file stays as an earlier run marked it.
+    Return the files for which the deadline decides nothing.
     """
-    lessons = {item.submission.assignment for item in run.files} - {""}
-    columns = (
-        match_lesson_columns(roster, lesson_titles(), lessons, column_names, run.lessons).matched
-        if roster
-        else {}
-    )
+    lessons = {item.expected_lesson for item in store.all_submissions()}
+    lessons |= {item.submission.assignment for item in run.files}
+    by_lesson = {lesson: assignments.get(lesson) for lesson in lessons}
+    columns = {lesson: find_column(roster, by_lesson[lesson].column) for lesson in lessons} if roster else {}
+
+    def update(submission: Submission) -> Submission:
+        assignment = by_lesson[submission.expected_lesson]
+        return apply_deadline(replace(submission, counted=assignment.counted), assignment.due)
+
+    store.update_all(update)
     unaffected = []
     for item in run.files:
-        row = roster.find_row(item.submitter) if roster else None
-        late, used_due = decide_lateness(item.file, roster, row, columns.get(item.submission.assignment), due)
-        if late is not None:
-            item.submission = replace(item.submission, late=late)
-        if due and not used_due and not item.submission.trouble:
+        submission = update(item.submission)
+        cell = None
+        if roster is not None:
+            row = roster.find_row(item.submitter)
+            column = columns[submission.assignment]
+            submission = replace(submission, roster_id="" if row is None else roster.lasting_id(row))
+            cell = None if row is None or column is None else (roster, row, column)
+        item.submission, used_due = set_time_and_lateness(
+            submission, item.file, cell, by_lesson[submission.assignment].due, store.find_attempts(submission)
+        )
+        if not used_due and not submission.trouble:
             unaffected.append(item.file.name)
     return unaffected
 
@@ -217,7 +246,12 @@ def grade_submissions(
 
     store.forget_removed_files(run.paths, [item.file.name for item in run.files])
     for item in run.files:
-        if item.file.skip_reason:
+        if item.submission.is_stray:
+            if not item.is_graded_elsewhere:
+                store.add(item.submission)
+            if not item.is_surplus:
+                submissions[item.file.name] = item.submission
+        elif item.file.skip_reason:
             store.add(item.submission)
         elif item.copy is None:
             store_result(item.submission, item.is_cached)
@@ -245,7 +279,9 @@ def grade_submissions(
 
 def _stored_submitter(submission: Submission) -> Submitter:
     partners = tuple((name, student_id) for name, student_id in submission.partners)
-    return Submitter(submission.student, submission.student_id, submission.feedback, partners)
+    return Submitter(
+        submission.student, submission.student_id, submission.feedback, partners, submission.platform
+    )
 
 
 def _new_submission(file: SubmittedFile, submitter: Submitter) -> Submission:
@@ -255,6 +291,7 @@ def _new_submission(file: SubmittedFile, submitter: Submitter) -> Submission:
         student_id=submitter.id,
         feedback=submitter.feedback_path,
         partners=submitter.partners,
+        platform=submitter.platform,
     )
 
 
@@ -290,22 +327,22 @@ def _prepare_submission(
     ):
         try:
             notebook = _read_notebook(file.path)
-            lesson_number = lesson or detect_lesson(notebook, file.name)
-            if (actual_lesson := detect_lesson(notebook)) not in ("", lesson_number):
-                submission = replace(submission, contains=actual_lesson)
+            lesson_number = detect_lesson(notebook) or lesson or detect_lesson(notebook, file.name)
             key = _variant_key(notebook, lesson_number, submitter, variants)
             cached = store.find_unchanged(file.name, content + key.encode(), submitter)
         except NotebookError as error:
             read_error = _describe_read_error(file, content, error)
         except CourseError:
             read_error = "Its lesson can't be detected. Specify the lesson with --lesson."
-    if cached is not None and lesson in ("", cached.lesson):
-        cached = replace(
-            cached, student=submission.student, student_id=submission.student_id, feedback=submission.feedback
-        )
-        return True, replace(cached, partners=submission.partners, content=submission.content), None
+            lesson_number = ""
+    if cached is not None and lesson_number in ("", cached.lesson):
+        fields = ("student", "student_id", "feedback", "partners", "platform", "content")
+        cached = replace(cached, **{name: getattr(submission, name) for name in fields})
+        return True, replace(cached, assignment=cached.lesson), None
     if read_error:
-        return False, replace(submission, trouble=read_error), None
+        # An empty notebook is for no lesson, whatever its name says.
+        lesson_number = lesson_number if lesson_number and notebook.cells else ""
+        return False, replace(submission, trouble=read_error, assignment=lesson_number), None
     max_points_by_exercise(lesson_number)  # report broken checks now, not after other files have been graded
     # The copy's file name tells the grader which lesson and which personalized variant it is.
     copy_folder.mkdir()

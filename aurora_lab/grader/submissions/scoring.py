@@ -3,18 +3,17 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import cache
+from datetime import datetime
 
-from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.places import CourseError, find_places
+from aurora_lab.grader.counting import is_counted, sum_counted
+from aurora_lab.grader.lesson_info import max_points_by_exercise
 from aurora_lab.grader.report import Attempt
 from aurora_lab.grader.submissions.adjustments import Adjustment, Adjustments
+from aurora_lab.grader.submissions.assignments import LAST_ATTEMPT, Assignment, Assignments
 from aurora_lab.grader.submissions.grade_store import is_same_file
 from aurora_lab.grader.submissions.learners import Learner, LearnerIndex
-
-BEST_ATTEMPT, LAST_ATTEMPT = "best", "last"
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,16 +33,20 @@ class FinalGrade:
 
     student: str
     attempt: Attempt
+    """Its `of` is the maximum of the exercises that count."""
     attempt_count: int
     row: int | None = None
     """The learner's row in the roster."""
     changes: Sequence[PointsChange] = ()
     learner_key: tuple[str, ...] = ()
     attempt_points: Sequence[float] = ()
+    counted: Sequence[str] = ()
 
     @property
     def points(self) -> float:
-        return round(self.attempt.points + sum(change.points for change in self.changes), 2)
+        """The points that count. They aren't rounded, since they are yet to be scaled."""
+        for_lesson = sum(change.points for change in self.changes if change.target == self.attempt.lesson)
+        return round(sum_counted(self.exercise_points, self.counted) + for_lesson, 9)
 
     @property
     def exercise_points(self) -> dict[str, float]:
@@ -56,20 +59,14 @@ class FinalGrade:
 
 
 def compute_final_grades(
-    learners: LearnerIndex,
-    policy: str,
-    adjustments: Adjustments | None = None,
-    get_max_points: Callable[[str], Mapping[str, int]] = lambda _lesson: {},
+    learners: LearnerIndex, assignments: Assignments, adjustments: Adjustments | None = None
 ) -> list[FinalGrade]:
-    """Return a grade for each learner and lesson, from the best or the last attempt as `policy` says.
-
-    `get_max_points` returns a lesson's exercises with their current points, which also apply to earlier attempts.
-    """
+    """Return a grade for each learner and lesson. The exercises' current points also apply to earlier attempts."""
     adjustments = adjustments or Adjustments()
     learners_by_key = {learner.key: learner for learner in learners.with_submissions()}
     attempts_by_key: defaultdict[tuple[tuple[str, ...], str], list[Attempt]] = defaultdict(list)
     for submission in learners.submissions:
-        for attempt in (*submission.earlier, *([submission.as_attempt()] if submission.results else [])):
+        for attempt in submission.attempts:
             attempts_by_key[learners.learner_for(submission).key, attempt.lesson].append(attempt)
     for adjustment in adjustments.entries:
         # These points apply even without a submission.
@@ -78,47 +75,68 @@ def compute_final_grades(
             attempts_by_key[adjustment.learner.key, adjustment.lesson] += []
     grades = []
     for (key, lesson), attempts in attempts_by_key.items():
+        assignment = assignments.get(lesson)
         rescored = [
-            _apply_current_points(attempt, get_max_points(lesson)) for attempt in _distinct_attempts(attempts)
+            _apply_current_points(attempt, max_points_by_exercise(lesson), assignment.counted)
+            for attempt in _distinct_attempts(attempts) or [Attempt(lesson, "", 0, {})]
         ]
-        empty_attempt = Attempt(lesson, "", sum(get_max_points(lesson).values()), {})
         applicable = adjustments.applying_to(learners_by_key[key], lesson)
-        grades.append(_select_grade(learners_by_key[key], rescored or [empty_attempt], applicable, policy))
+        grades.append(_select_grade(learners_by_key[key], rescored, applicable, assignment))
     return sorted(grades, key=lambda grade: (grade.student, grade.attempt.lesson))
 
 
 def _distinct_attempts(attempts: Sequence[Attempt]) -> list[Attempt]:
-    """Return the most recently graded attempt of each file, in order of submission."""
+    """Return the most recently graded attempt of each file, in order of submission.
+
+    The platform decides the order. Where it doesn't, the file's time does, and then the time of grading.
+    """
     distinct: list[Attempt] = []
-    newest_last = sorted(attempts, key=lambda item: item.graded)
+    newest_last = sorted(attempts, key=lambda item: _to_seconds(item.graded))
     for attempt in reversed(newest_last):
         if not any(is_same_file(attempt, other) for other in distinct):
-            distinct.append(attempt)
-    return sorted(distinct, key=lambda item: item.handed_in)
+            distinct.insert(0, attempt)
+    if all(item.sequence for item in distinct):
+        return sorted(distinct, key=lambda item: item.sequence)
+    return sorted(
+        distinct,
+        key=lambda item: (_to_seconds(item.submitted or item.handed_in), _to_seconds(item.handed_in)),
+    )
+
+
+def _to_seconds(time: str) -> float:
+    return datetime.fromisoformat(time).timestamp() if time else 0
 
 
 def _select_grade(
-    learner: Learner, attempts: Sequence[Attempt], adjustments: Sequence[Adjustment], policy: str
+    learner: Learner, attempts: Sequence[Attempt], adjustments: Sequence[Adjustment], assignment: Assignment
 ) -> FinalGrade:
-    attempt_points = [attempt.points for attempt in attempts]
+    attempt_points = [sum_counted(attempt.exercises, assignment.counted) for attempt in attempts]
     attempt_count = sum(bool(attempt.handed_in or attempt.exercises) for attempt in attempts)
+    if assignment.attempt == LAST_ATTEMPT:
+        # One submission may hold several files, such as a backup. Of those, the best counts.
+        last = attempts[-1]
+        attempts = [item for item in attempts if item is last or 0 < item.sequence == last.sequence]
     grades = [
         FinalGrade(
             learner.name,
             attempt,
             attempt_count,
             learner.row,
-            _compute_changes(attempt, adjustments),
+            _compute_changes(attempt, adjustments, assignment.counted),
             learner.key,
             attempt_points,
+            assignment.counted,
         )
         for attempt in attempts
     ]
-    return grades[-1] if policy == LAST_ATTEMPT else max(grades, key=lambda grade: grade.points)
+    return max(grades, key=lambda grade: (grade.points / (grade.attempt.of or 1), grade.attempt.points))
 
 
-def _apply_current_points(attempt: Attempt, max_points: Mapping[str, int]) -> Attempt:
-    """Drop the exercises that no longer exist from an attempt, and cap the others at their current points."""
+def _apply_current_points(attempt: Attempt, max_points: Mapping[str, int], counted: Sequence[str]) -> Attempt:
+    """Drop the exercises that no longer exist from an attempt, and cap the others at their current points.
+
+    An exercise that the notebook's edition lacks doesn't raise its maximum.
+    """
     if not max_points:
         return attempt
     exercises = {
@@ -126,20 +144,26 @@ def _apply_current_points(attempt: Attempt, max_points: Mapping[str, int]) -> At
         for name, points in attempt.exercises.items()
         if name in max_points
     }
-    return replace(attempt, of=sum(max_points.values()), exercises=exercises)
+    maximum = sum_counted({name: max_points[name] for name in exercises}, counted)
+    return replace(attempt, of=int(maximum or sum_counted(max_points, counted)), exercises=exercises)
 
 
-def _compute_changes(attempt: Attempt, adjustments: Sequence[Adjustment]) -> list[PointsChange]:
+def _compute_changes(
+    attempt: Attempt, adjustments: Sequence[Adjustment], counted: Sequence[str]
+) -> list[PointsChange]:
     """Apply adjustments in order: to exercises, for late work, then to the whole lesson."""
     changes = []
     by_exercise = {adjustment.exercise: adjustment for adjustment in adjustments if adjustment.exercise}
     for exercise, adjustment in by_exercise.items():
         earned = attempt.exercises.get(exercise, 0)
         changes.append(
-            PointsChange(exercise, _adjusted_points(adjustment, earned) - earned, adjustment.reason)
+            PointsChange(
+                exercise, _adjusted_points(adjustment, earned, attempt.of) - earned, adjustment.reason
+            )
         )
     for_lesson = [adjustment for adjustment in adjustments if not adjustment.exercise]
-    total = attempt.points + sum(change.points for change in changes)
+    total = sum_counted(attempt.exercises, counted)
+    total += sum(change.points for change in changes if is_counted(change.target, counted))
     for_late_work = [
         adjustment
         for adjustment in for_lesson
@@ -148,27 +172,15 @@ def _compute_changes(attempt: Attempt, adjustments: Sequence[Adjustment]) -> lis
     unconditional = [adjustment for adjustment in for_lesson if adjustment not in for_late_work]
     for group in (for_late_work if attempt.late else [], unconditional):
         if group:
-            adjusted = _adjusted_points(group[-1], total)
+            adjusted = _adjusted_points(group[-1], total, attempt.of)
             changes.append(PointsChange(attempt.lesson, adjusted - total, group[-1].reason))
             total = adjusted
     return changes
 
 
-def _adjusted_points(adjustment: Adjustment, earned: float) -> float:
+def _adjusted_points(adjustment: Adjustment, earned: float, lesson_points: int) -> float:
     if adjustment.points is not None:
-        return adjustment.points
-    return earned if adjustment.fraction is None else round(earned * adjustment.fraction, 2)
-
-
-@cache
-def max_points_by_exercise(lesson: str) -> Mapping[str, int]:
-    """Return the maximum points of each exercise from the lesson's checks, or {} for an unknown lesson.
-
-    Raise CheckLoadError if the checks can't be loaded.
-    """
-    try:
-        file = find_places().checks_path(lesson)
-    except CourseError:
-        return {}
-    exercises = load_lesson(file).exercises
-    return {name: exercise.points for name, exercise in exercises.items()}
+        return (
+            adjustment.points * lesson_points / adjustment.out_of if adjustment.out_of else adjustment.points
+        )
+    return earned if adjustment.fraction is None else earned * adjustment.fraction

@@ -13,6 +13,7 @@ from pathlib import Path
 
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.submissions.column_roles import KEYWORDS, normalize_text
+from aurora_lab.grader.submissions.learners import submitter_of
 from aurora_lab.grader.submissions.roster import Roster, RosterError, Submitter, read_roster
 
 TEAMS_FILE = "teams.json"
@@ -46,7 +47,7 @@ def read_teams(path: Path, roster: Roster) -> TeamMembers:
     first_spelling = {normalize_text(team): team for team in reversed(team_by_row.values())}
     teams = defaultdict(list)
     for row, team in team_by_row.items():
-        teams[first_spelling[normalize_text(team)]].append([roster.display_name(row), roster.stable_id(row)])
+        teams[first_spelling[normalize_text(team)]].append([roster.display_name(row), roster.lasting_id(row)])
     return dict(teams)
 
 
@@ -83,7 +84,7 @@ class Teams:
 
     def find_team(self, submission: Submission) -> str:
         """Return a submission's team, or "" if none. It may be submitted under a member's name or the team's."""
-        if (row := self._find_row(submission.student, submission.student_id)) is not None:
+        if (row := self._find_row(submitter_of(submission))) is not None:
             return self._by_row.get((submission.expected_lesson, row), "")
         return self._by_name.get((submission.expected_lesson, normalize_text(submission.student)), "")
 
@@ -91,11 +92,12 @@ class Teams:
         """Return a copy of the submission for each member of its team, or of the group that the platform lists."""
         members: Sequence[Sequence[str]]
         if team := self.find_team(submission):
-            submitter_row = self._find_row(submission.student, submission.student_id)
+            submitter_row = self._find_row(submitter_of(submission))
             members = sorted(
                 self._members[submission.expected_lesson][team],
-                key=lambda member: self._find_row(*member) != submitter_row,
+                key=lambda member: self._find_member(member) != submitter_row,
             )
+            submission = replace(submission, platform="")  # the members have the roster's ids
         elif submission.partners:
             team, members = "group", [(submission.student, submission.student_id), *submission.partners]
         else:
@@ -135,8 +137,11 @@ class Teams:
         self._member_roster = self._roster or Roster(["name", "id"], all_members)
         self._by_name = {(lesson, normalize_text(team)): team for lesson, team, _ in teams}
         self._by_row = {
-            (lesson, self._find_row(*member)): team for lesson, team, members in teams for member in members
+            (lesson, self._find_member(member)): team for lesson, team, members in teams for member in members
         }
 
-    def _find_row(self, name: str, student_id: str) -> int | None:
-        return self._member_roster.find_row(Submitter(name, student_id)) if self._members else None
+    def _find_member(self, member: Sequence[str]) -> int | None:
+        return self._find_row(Submitter(member[0], member[1]))
+
+    def _find_row(self, submitter: Submitter) -> int | None:
+        return self._member_roster.find_row(submitter) if self._members else None

@@ -22,9 +22,11 @@ from click.testing import CliRunner
 from playwright.sync_api import expect
 
 from aurora_lab.cli.authoring.handout import write_handout
+from aurora_lab.cli.learning import points
 from aurora_lab.cli.learning.points import _reword_shell_error
 from aurora_lab.cli.main import main
 from aurora_lab.common.home import Home
+from aurora_lab.course.display.cards import Status
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.lesson_source import strip_solution_markers
 from aurora_lab.course.formats.own_words import derive_learner_key, derive_numbered_key, write_lesson_variant
@@ -35,6 +37,7 @@ from aurora_lab.emulator.runtime.processes import is_alive
 from support.commands import run_command
 from support.course.browser import find_code_cell, open_browser_page, run_cell
 from support.course.jupyterlab import JupyterLab, learner_environment, start_jupyterlab
+from support.grader.graded_class import make_results, write_answered_notebook
 from support.temp_folders import temporary_server_folder
 from support.waiting import eventually
 
@@ -329,3 +332,16 @@ def test_points_button_saves_notebook_shows_cards_and_cancels_on_close(
         expect(panel).to_have_count(0)
         eventually(lambda: not learner.leftovers(), "nothing is left", seconds=25)
     assert not (learner.folder / "home" / "progress.txt").exists()
+
+
+@pytest.mark.parametrize(
+    ("solved", "title", "status"),
+    [(5, "3 of 3 points (extras: 2 of 6)", Status.PASS), (3, "1 of 3 points (extras: 2 of 6)", Status.INFO)],
+)
+def test_total_is_the_core_with_the_extras_beside_it(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, solved: int, title: str, status: Status
+) -> None:
+    monkeypatch.setattr(points, "_grade_copy", lambda *_: make_results("01", solved))
+    path = write_answered_notebook(tmp_path, "01", {"01.1": "answer = 1"})
+    total = points.grade_to_cards(path, PLACES, ())[-1]
+    assert (total.title, total.status) == (f"{path.name} would get {title}.", status)

@@ -86,6 +86,8 @@ def test_valid_adjustment_changes_gradebook_points(
         ("Ann Smith,00.1 and 00.5,1,x", "“00.1 and 00.5” may be a date, or several"),
         ("Ann Smith,00,five,x", "“five” is not a number"),
         ("Ann Smith,00,+1,x", "“+1” is not a number"),
+        ("Ann Smith,00.1,1 of 2,x", "“1 of 2” must be for a whole lesson"),
+        ("Ann Smith,00,1/0,x", "have a maximum above 0"),
         ("Ann Smith,,5,x", "names no exercise or lesson"),
         ("late,00.1,50%,x", "only a whole lesson can be late. Write 00"),
         ("Ann Smith,9.1,1,x", "may be 09.1 or 09.10"),
@@ -98,6 +100,21 @@ def test_invalid_line_is_reported_and_other_lines_still_apply(
     assert message in output
     assert points == ["3", "6", ""]
     assert graded_class.grade("--roster", "roster.csv").exit_code == 1
+
+
+@pytest.mark.parametrize(
+    ("points", "mark"),
+    [("5", "25"), ("5 of 30", "5"), ("17/30", "17"), ('"8,5 of 10"', "25.5"), ("50%", "7.5")],
+)
+def test_feedback_shows_the_mark_that_an_adjustment_gives(
+    graded_class: GradedClass, points: str, mark: str
+) -> None:
+    (graded_class.folder / "grades" / "adjustments.csv").write_text(f"{HEADER}Ann Smith,00,{points},x")
+    gradebook, output = graded_class.grade_with_roster("Name,Lesson 00 /30\nAnn Smith,\n")
+    assert gradebook[1][1] == mark
+    assert f"Your mark in the gradebook: {mark} of 30." in graded_class.read_report("feedback/Ann_Smith.html")
+    note = "gives 5 of the lesson's 6 points, which is entered as 25 of 30. If you mean the mark, write `5 of 30`."
+    assert (note in output) == (points == "5")
 
 
 def test_points_above_maximum_are_applied_with_warning(graded_class: GradedClass) -> None:

@@ -74,7 +74,15 @@ def test_missing_maximum_is_reported_and_the_teachers_is_remembered(graded_class
     assert gradebook[1][1] == "3"
     assert "gives no maximum for it, so points are entered as earned, out of 6." in output
     assert graded_class.grade_with_roster(f"{roster}3.00", "--out-of", "00=100")[0][1][1] == "50"
-    assert graded_class.grade_with_roster(f"{roster}50.00")[0][1][1] == "50"
+    assert graded_class.grade_with_roster(f"{roster}50.00")[0][1][1] == "50.00"
+    assert graded_class.grade_with_roster(f"{roster}-")[0][1][1] == "50"
+
+
+def test_teachers_maximum_beats_the_rosters_in_later_runs_too(graded_class: GradedClass) -> None:
+    for options in (["--out-of", "10"], []):
+        gradebook, output = graded_class.grade_with_roster("Name,Lesson 00 /20\nann,", *options)
+        assert gradebook[1][1] == "5"
+        assert "That maximum is from --out-of. The roster says 20." in output
 
 
 def test_somebody_elses_mark_is_compared_on_the_columns_scale(graded_class: GradedClass) -> None:
@@ -83,7 +91,7 @@ def test_somebody_elses_mark_is_compared_on_the_columns_scale(graded_class: Grad
     assert "ann has 3 in the gradebook but earned 10" in output
 
 
-@pytest.mark.parametrize("value", ["20", "00=0", "00=-1", "00=nan", "77=20"])
+@pytest.mark.parametrize("value", ["twenty", "00=0", "00=-1", "00=nan", "77=20"])
 def test_invalid_maximum_is_refused(graded_class: GradedClass, value: str) -> None:
     (graded_class.folder / "roster.csv").write_text("Name\nann")
     result = graded_class.grade("--roster", "roster.csv", "--out-of", value)

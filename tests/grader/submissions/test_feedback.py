@@ -11,9 +11,10 @@ from zipfile import ZipFile
 import pytest
 
 from aurora_lab.grader.report import Submission
+from aurora_lab.grader.submissions.assignments import Assignments
 from aurora_lab.grader.submissions.feedback import write_feedback_pages
 from aurora_lab.grader.submissions.learners import LearnerIndex
-from aurora_lab.grader.submissions.scoring import BEST_ATTEMPT, compute_final_grades
+from aurora_lab.grader.submissions.scoring import compute_final_grades
 from support.grader.graded_class import GradedClass, make_results
 
 HOSTILE = '</pre></details><script>alert(1)</script><img src=x onerror=alert(1)> `code` $x$ & "quotes"'
@@ -24,6 +25,10 @@ UPLOADS = {
         "Bo de Lee_4711_assignsubmission_file/feedback.html",
     ),
     "canvas": ("submissions/leebo_LATE_4711_98765_00_start_here.ipynb", "leebo_4711_98765_feedback.html"),
+    "brightspace": (
+        "4711-815 - Bo Lee - Dec 1, 2026 600 PM/00_start_here.ipynb",
+        "4711-815 - Bo Lee - Dec 1, 2026 600 PM/feedback.html",
+    ),
     "ilias": (
         "Abgaben/Lee_Bo_blee_4711/00_start_here.ipynb",
         "multi_feedback/Lee_Bo_blee_4711/feedback.html",
@@ -52,7 +57,7 @@ def test_page_shows_answer_and_output_as_escaped_text(tmp_path: Path) -> None:
     results = [replace(each, answer=HOSTILE, printed=f"{HOSTILE}!") for each in make_results("00", 1)[:2]]
     submission = Submission("00.ipynb", student="Ann", results=results, newer=HOSTILE)
     learners = LearnerIndex([submission])
-    write_feedback_pages(tmp_path, learners, compute_final_grades(learners, BEST_ATTEMPT))
+    write_feedback_pages(tmp_path, learners, compute_final_grades(learners, Assignments()), Assignments(), ())
     page = (tmp_path / "Ann.html").read_text(encoding="utf-8")
     parsed = ParsedPage(page)
     assert not parsed.tags & {"script", "img"}
@@ -66,7 +71,7 @@ def test_cell_error_in_passed_exercise_is_shown_as_remark(tmp_path: Path) -> Non
     first, *others = make_results("00", 2)
     results = [replace(first, cells=("the answer cell: NameError: name 'shopp' is not defined",)), *others]
     learners = LearnerIndex([Submission("00.ipynb", student="Ann", results=results)])
-    write_feedback_pages(tmp_path, learners, compute_final_grades(learners, BEST_ATTEMPT))
+    write_feedback_pages(tmp_path, learners, compute_final_grades(learners, Assignments()), Assignments(), ())
     texts = " ".join(ParsedPage((tmp_path / "Ann.html").read_text(encoding="utf-8")).texts)
     assert (
         "No points were lost for an error in the answer cell: NameError: name 'shopp' is not defined" in texts

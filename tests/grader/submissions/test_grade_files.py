@@ -10,13 +10,15 @@ import pytest
 
 from aurora_lab.grader.grade import Result
 from aurora_lab.grader.report import Submission
+from aurora_lab.grader.submissions.assignments import LAST_ATTEMPT, Assignments
 from aurora_lab.grader.submissions.autograder import write_autograder_results
 from aurora_lab.grader.submissions.feedback import write_feedback_pages
 from aurora_lab.grader.submissions.grade_store import GradeStore, GradeStoreError, grading_digest
 from aurora_lab.grader.submissions.gradebook import write_gradebook, write_grades_csv
+from aurora_lab.grader.submissions.gradebook_columns import assign_columns
 from aurora_lab.grader.submissions.learners import LearnerIndex
 from aurora_lab.grader.submissions.roster import RosterError, Submitter, read_roster
-from aurora_lab.grader.submissions.scoring import BEST_ATTEMPT, LAST_ATTEMPT, compute_final_grades
+from aurora_lab.grader.submissions.scoring import compute_final_grades
 
 CANVAS = """\
 Student,ID,SIS User ID,SIS Login ID,Section,Lesson 05 (98765),Current Score
@@ -52,7 +54,7 @@ def make_submission(
     return Submission(name, "", results, "", student, identifier, submitted_at, f"digest-{name}-{points}")
 
 
-def test_canvas_gradebook_gets_best_or_last_attempt_and_escapes_formulas(tmp_path: Path) -> None:
+def test_canvas_gradebook_gets_best_or_last_attempt_and_keeps_other_cells(tmp_path: Path) -> None:
     (tmp_path / "canvas.csv").write_text(CANVAS, encoding="utf-8-sig")
     roster = read_roster(tmp_path / "canvas.csv")
     submissions = [
@@ -61,14 +63,17 @@ def test_canvas_gradebook_gets_best_or_last_attempt_and_escapes_formulas(tmp_pat
         make_submission("3", "muellerjoerg", 3, "2025-12-31"),
         make_submission("4", "nobody", 3),
     ]
-    grades = compute_final_grades(LearnerIndex(submissions, roster), BEST_ATTEMPT)
-    write_gradebook(tmp_path / "back.csv", roster, grades, {"05": "Hands on with psql"})
+    assignments = Assignments()
+    assign_columns(roster, assignments, ["05"], {})
+    grades = compute_final_grades(LearnerIndex(submissions, roster), assignments)
+    write_gradebook(tmp_path / "back.csv", roster, grades, assignments, ["05"])
     lines = list(csv.reader((tmp_path / "back.csv").read_text(encoding="utf-8-sig").splitlines()))
     assert lines[0] == CANVAS.splitlines()[0].split(",")
     assert [line[5] for line in lines[1:]] == ["10", "6.67", "3", ""]
-    assert lines[4][0] == "'=2+5, Bo"
+    assert lines[4][0] == "=2+5, Bo"
     assert [item.student for item in grades if item.row is None] == ["nobody"]
-    last = compute_final_grades(LearnerIndex(submissions, roster), LAST_ATTEMPT)
+    assignments.get("05").attempt = LAST_ATTEMPT
+    last = compute_final_grades(LearnerIndex(submissions, roster), assignments)
     assert {item.student: (item.attempt.points, item.attempt_count) for item in last}["Müller, Jörg"] == (
         1,
         2,
@@ -85,14 +90,12 @@ def test_moodle_roster_gets_new_lesson_column_in_original_encoding(tmp_path: Pat
         0,
         None,
     ]
-    write_gradebook(
-        tmp_path / "back.csv",
-        roster,
-        compute_final_grades(LearnerIndex([make_submission("1", "ann", 2)], roster), BEST_ATTEMPT),
-        {"05": "Psql"},
-    )
+    assignments = Assignments()
+    assign_columns(roster, assignments, ["05"], {})
+    grades = compute_final_grades(LearnerIndex([make_submission("1", "ann", 2)], roster), assignments)
+    write_gradebook(tmp_path / "back.csv", roster, grades, assignments, ["05"])
     lines = (tmp_path / "back.csv").read_text(encoding=encoding).splitlines()
-    assert [line.rpartition(";")[2] for line in lines] == ["05 Psql", "2", ""]
+    assert [line.rpartition(";")[2] for line in lines] == ["05 Hands-on with psql", "4", ""]
 
 
 def test_empty_missing_or_xlsx_roster_raises_roster_error(tmp_path: Path) -> None:
@@ -128,7 +131,7 @@ def test_grade_store_reuses_unchanged_grades_and_keeps_earlier_attempts(tmp_path
     assert {name: item.points for name, item in stored.items()} == {"ann": 3, "bo": 1}
     assert [attempt.points for attempt in stored["ann"].earlier] == [1]
     assert [
-        item.attempt_count for item in compute_final_grades(LearnerIndex([stored["ann"]]), BEST_ATTEMPT)
+        item.attempt_count for item in compute_final_grades(LearnerIndex([stored["ann"]]), Assignments())
     ] == [2]
     (tmp_path / "grades.json").write_text("{")
     with pytest.raises(GradeStoreError, match="remove that file"):
@@ -147,11 +150,16 @@ def test_hostile_learner_name_is_escaped_in_feedback_page_and_csv(tmp_path: Path
     hostile = '=HYPERLINK("x")<script>'
     submission = make_submission("05.ipynb", hostile, 1)
     learners = LearnerIndex([submission, make_submission("b", "Ann", 2)])
-    assert write_feedback_pages(tmp_path, learners, compute_final_grades(learners, BEST_ATTEMPT)) == 2
+    assert (
+        write_feedback_pages(
+            tmp_path, learners, compute_final_grades(learners, Assignments()), Assignments(), ()
+        )
+        == 2
+    )
     page = next(path for path in tmp_path.glob("*.html") if path.stem != "Ann").read_text(encoding="utf-8")
     assert "<script" not in page
     assert "1 of 3 points" in page
-    write_grades_csv(tmp_path / "grades.csv", compute_final_grades(LearnerIndex([submission]), BEST_ATTEMPT))
+    write_grades_csv(tmp_path / "grades.csv", compute_final_grades(LearnerIndex([submission]), Assignments()))
     lines = list(csv.reader((tmp_path / "grades.csv").read_text(encoding="utf-8-sig").splitlines()))
     assert lines[1] == [f"'{hostile}", "05", "05.1", "1", "1"]
 

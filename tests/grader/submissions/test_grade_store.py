@@ -13,11 +13,13 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.course.places import COURSE_ENV_VAR, find_places
+from aurora_lab.grader.lesson_info import max_points_by_exercise
 from aurora_lab.grader.report import Submission
-from aurora_lab.grader.submissions import grade_store
+from aurora_lab.grader.submissions import grade_store, scoring
+from aurora_lab.grader.submissions.assignments import Assignments
 from aurora_lab.grader.submissions.grade_store import GradeStore
 from aurora_lab.grader.submissions.learners import LearnerIndex
-from aurora_lab.grader.submissions.scoring import compute_final_grades, max_points_by_exercise
+from aurora_lab.grader.submissions.scoring import compute_final_grades
 from support.grader.graded_class import GradedClass, make_results
 
 ROSTER = "Name\nAnn Smith\nBo Lee\n"
@@ -92,15 +94,14 @@ def test_unloadable_check_aborts_run_and_leaves_reports_unchanged(
     assert {path: path.read_bytes() for path in grades.rglob("*.*")} == before
 
 
-def test_removed_exercise_earns_no_points_in_earlier_attempts() -> None:
+def test_removed_exercise_earns_no_points_in_earlier_attempts(monkeypatch: pytest.MonkeyPatch) -> None:
     first = replace(
         Submission("a", student="Ann", results=make_results("00", 6), content="1"), handed_in="2026-01-01"
     )
     second = replace(first, name="b", content="2", handed_in="2026-01-08", results=make_results("00", 4))
     max_points = {f"00.{number}": int(number < 6) for number in range(1, 7)}
-    (grade,) = compute_final_grades(
-        LearnerIndex([first, second]), "best", get_max_points=lambda _lesson: max_points
-    )
+    monkeypatch.setattr(scoring, "max_points_by_exercise", lambda _lesson: max_points)
+    (grade,) = compute_final_grades(LearnerIndex([first, second]), Assignments())
     assert (grade.points, grade.attempt.of, grade.attempt_count) == (5, 5, 2)
 
 
@@ -155,7 +156,7 @@ def test_unattributed_files_with_same_name_get_separate_grades() -> None:
         Submission("00.ipynb", place=f"../{n}/00.ipynb", results=make_results("00", n), content=str(n))
         for n in (3, 5)
     ]
-    grades = compute_final_grades(LearnerIndex(files), "best")
+    grades = compute_final_grades(LearnerIndex(files), Assignments())
     assert [(item.student, item.points) for item in grades] == [
         ("00.ipynb (../3/00.ipynb)", 3),
         ("00.ipynb (../5/00.ipynb)", 5),
@@ -179,7 +180,7 @@ def test_duplicate_attempt_stored_by_earlier_release_is_dropped(tmp_path: Path) 
     (tmp_path / "grades.json").write_text(json.dumps([stored]))
     assert [
         (each.points, each.attempt_count)
-        for each in compute_final_grades(LearnerIndex(GradeStore(tmp_path).all_submissions()), "best")
+        for each in compute_final_grades(LearnerIndex(GradeStore(tmp_path).all_submissions()), Assignments())
     ] == [(4, 1)]
 
 

@@ -11,6 +11,7 @@ import json
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from datetime import datetime
 from io import StringIO
 from pathlib import Path
 from xml.etree import ElementTree
@@ -248,16 +249,22 @@ def test_every_mark_and_report_line_of_an_export_is_right(
         "entered as 20."
     )
     assert exit_code == 1
-    assert output[:6] == [
+    assignment = "The assignment is lesson 00, Start here."
+    if export.options:
+        assignment += (
+            f" It was due {datetime.fromisoformat(export.options[1]).astimezone():%Y-%m-%d %H:%M %z}."
+        )
+    assert output[:7] == [
         f"Left out: {paths[FLO]}: {HTML_REASON}.",
         "Found 5 files of 5 learners. The roster has 6 learners.",
         f"No submission for lesson 00: {names[DI]}.",
         f"No file that can be graded: {names[FLO]}.",
         f"Late: {names[BO]}.",
+        assignment,
         scale,
     ]
-    assert output[6].startswith("Each notebook is graded ")
-    assert sorted(line for line in output[7:-2] if not line.startswith("  00.")) == sorted(
+    assert output[7].startswith("Each notebook is graded ")
+    assert sorted(line for line in output[8:-2] if not line.startswith("  00.")) == sorted(
         f"{paths[n]}: {points} of 6 points" for n, points in POINTS.items()
     )
     assert output[-2:] == [
@@ -281,7 +288,10 @@ def test_every_mark_and_report_line_of_an_export_is_right(
         FLO: "not graded | ",
     }
     assert read_section(tmp_path, "Learners")[2:] == [f"| {names[n]} | 00 | {rows[n]} |" for n in order]
-    assert read_section(tmp_path, "Gradebook") == [f"- {scale}".replace("[", r"\[").replace("|", r"\|")]
+    assert read_section(tmp_path, "Gradebook") == [
+        f"- {assignment}",
+        f"- {scale}".replace("[", r"\[").replace("|", r"\|"),
+    ]
     earned = {FLO: "not graded"} | {n: f"{points} of 6" for n, points in POINTS.items()}
     assert read_section(tmp_path, "Files")[2:] == [
         *(f"| {names[n]} | {Path(paths[n]).name} | {earned[n]} |" for n in order if n != DI),
@@ -331,7 +341,7 @@ def test_dry_run_says_what_matches_and_writes_nothing(tmp_path: Path) -> None:
     export = gradescope()
     download(tmp_path, export, {CY: '{"cells": ['})
     exit_code, output = grade(tmp_path, export, "--dry-run")
-    assert (exit_code, len(output)) == (0, 6)
+    assert (exit_code, len(output)) == (0, 7)
     assert "No file that can be graded: Cy Young, Flo Diaz." in output
     assert not (tmp_path / "grades").exists()
 

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import json
 from pathlib import Path
+from zipfile import ZipFile
 
 import pytest
 
 from aurora_lab.grader.lesson_info import describe_name_mismatch
 from aurora_lab.grader.submissions.grade_store import GradeStore
 from support.grader.graded_class import GradedClass
+
+MERGE_CONFLICT = '{\n "cells": [\n<<<<<<< HEAD\n  1\n=======\n  2\n>>>>>>> main\n ]\n}\n'
 
 
 @pytest.fixture
@@ -33,7 +36,7 @@ def test_maxima_of_core_and_extras_are_independent_of_the_points(
 
 def test_reports_show_core_and_extra_points_separately(graded_class: GradedClass) -> None:
     graded_class.submit("ann/work.ipynb", 7, "01")
-    gradebook, output = graded_class.grade_with_roster("Name\nann\n")
+    gradebook, output = graded_class.grade_with_roster("Name\nann\n", "--count", "all")
     for text in (
         output,
         read_report(graded_class, "grades.md"),
@@ -45,7 +48,7 @@ def test_reports_show_core_and_extra_points_separately(graded_class: GradedClass
     assert (stored["core"], stored["extras"]) == ({"points": 3, "of": 3}, {"points": 4, "of": 6})
     extras = ["01.2", "01.3", "01.6", "01.7", "01.8", "01.9"]
     assert [each["exercise"] for each in stored["exercises"] if each["extra"]] == extras
-    assert [row[2] for row in graded_class.read_csv("grades.csv") if row[-1] == "yes"] == extras
+    assert [row[2] for row in graded_class.read_csv("grades.csv") if row[5] == "yes"] == extras
     assert "01.8 A title (extra)" in read_report(graded_class, "feedback/ann.html")
 
 
@@ -160,3 +163,26 @@ def test_gradebook_keeps_separator_encoding_and_decimal_mark_of_roster(
         (graded_class.folder / "roster.csv").write_bytes(roster)
         assert "existing grades were kept" not in graded_class.grade("--roster", "roster.csv").output
         assert (graded_class.folder / "grades" / "gradebook.csv").read_bytes() == csv_bytes(points)
+
+
+@pytest.mark.parametrize(
+    ("content", "message"),
+    [
+        (MERGE_CONFLICT.encode(), "mine.ipynb has git conflict markers, starting at line 3."),
+        (
+            MERGE_CONFLICT.replace("\n", "\r\n").encode("utf-16"),
+            "mine.ipynb has git conflict markers, starting at line 3.",
+        ),
+        (b"{", "mine.ipynb is not a notebook"),
+    ],
+    ids=["merge conflict", "merge conflict in UTF-16 with CRLF", "truncated"],
+)
+def test_error_for_broken_notebook_in_zip_uses_original_file_name(
+    tmp_path: Path, content: bytes, message: str
+) -> None:
+    with ZipFile(tmp_path / "class.zip", "w") as archive:
+        archive.writestr("ann/mine.ipynb", content)
+    output = GradedClass(tmp_path).grade(paths=["class.zip"]).output
+    assert f"not graded. {message}" in output
+    assert "unpacked" not in output
+    assert message in (tmp_path / "grades" / "feedback" / "ann.html").read_text()

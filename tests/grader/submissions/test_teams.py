@@ -46,9 +46,11 @@ def test_teams_are_stored_per_lesson(tmp_path: Path) -> None:
     gradebook_points(graded_class, TEAMS)
     first.unlink()
     graded_class.submit("Ann Smith/second.ipynb", 1, "01")
-    expected = [["4", "1"], ["4", ""], ["", "1"]]
+    expected = [["1"], [""], ["1"]]
     assert gradebook_points(graded_class, "Name,Team\nAnn Smith,1\nCy Young,1\n")[:3] == expected
     assert gradebook_points(graded_class)[:3] == expected
+    graded_class.grade("--roster", "roster.csv", "--lesson", "00", paths=[])
+    assert graded_class.read_marks("00 Start here")[:3] == ["4", "4", ""]
     graded_class.grade()
     assert {row[0] for row in graded_class.read_csv("grades.csv")[1:]} == {"Ann Smith", "Bo Lee", "Cy Young"}
 

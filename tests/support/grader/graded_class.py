@@ -7,7 +7,9 @@ import os
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
+from zipfile import ZipFile, ZipInfo
 
 import pytest
 from click.testing import CliRunner
@@ -18,11 +20,13 @@ from aurora_lab.course.formats import notebooks
 from aurora_lab.course.places import find_places
 from aurora_lab.grader import batch
 from aurora_lab.grader.grade import BatchResult, GradeOptions, Result
+from aurora_lab.grader.lesson_info import max_points_by_exercise
 from aurora_lab.grader.report import Submission
+from aurora_lab.grader.sandbox.factory import create_sandbox
+from aurora_lab.grader.submissions import run
 from aurora_lab.grader.submissions.attribution import identify_submitters, is_marked_late
 from aurora_lab.grader.submissions.discovery import collect_submissions
 from aurora_lab.grader.submissions.grade_store import GradeStore, content_hash, grading_digest
-from aurora_lab.grader.submissions.scoring import max_points_by_exercise
 
 
 def make_results(lesson: str, solved: int, *, seen: str = "seen", answer: str = "") -> list[Result]:
@@ -57,10 +61,12 @@ def write_answered_notebook(folder: Path, lesson: str, answers: Mapping[str, str
     return folder / original.name
 
 
-def scored_notebook(solved: int) -> str:
-    """Return lesson 00 with a cell that tells `stub_grading` how many exercises pass."""
-    notebook = notebooks.read(find_places().notebook_path("00"))
-    notebook.cells[-1].source += f"\n# solved: {solved}"
+@cache
+def scored_notebook(solved: int, lesson: str = "00", note: str = "") -> str:
+    """Return a lesson with a cell that tells `stub_grading` how many exercises pass. `note` makes it another file."""
+    notebook = notebooks.read(find_places().notebook_path(lesson))
+    notebook.cells = [cell for cell in notebook.cells if notebooks.cell_mark(cell).get("role") == "check"]
+    notebook.cells[-1].source += f"\n# solved: {solved} of lesson {lesson} {note}"
     return notebooks.dumps(notebook)
 
 
@@ -68,11 +74,13 @@ def stub_grading(monkeypatch: pytest.MonkeyPatch, sandbox: str = "") -> None:
     """Grade each `scored_notebook` without a kernel or a region."""
 
     def grade_batch(paths: Sequence[Path], _options: GradeOptions) -> BatchResult:
-        counts = [re.findall(r"# solved: (\d+)", path.read_text(encoding="utf-8"))[0] for path in paths]
-        return BatchResult(
-            results=tuple(make_results("00", int(count)) for count in counts), sandbox=sandbox, output=""
-        )
+        pattern = re.compile(r"# solved: (\d+) of lesson (\d\d)")
+        scores = [pattern.findall(path.read_text(encoding="utf-8"))[0] for path in paths]
+        results = tuple(make_results(lesson, int(solved)) for solved, lesson in scores)
+        return BatchResult(results=results, sandbox=sandbox, output="")
 
+    monkeypatch.setattr(run, "clean_up_orphans", lambda: None)
+    monkeypatch.setattr(run, "create_sandbox", lambda _level: create_sandbox("limits"))
     monkeypatch.setattr(batch, "grade_batch", grade_batch)
     monkeypatch.setattr(batch, "sharing", lambda *_: batch.nullcontext(batch.NOTHING_SHARED))
 
@@ -107,6 +115,7 @@ class GradedClass:
                     content=content_hash(data),
                     late=is_marked_late(file),
                     feedback=person.feedback_path,
+                    platform=person.platform,
                 )
                 grades.add(submission)
         grades.save()
@@ -129,6 +138,26 @@ class GradedClass:
         path.write_bytes(roster if isinstance(roster, bytes) else roster.encode())
         result = self.grade("--roster", str(path), *options)
         return self.read_csv("gradebook.csv"), result.output
+
+    def download(self, files: Mapping[str, str | bytes], name: str = "download.zip") -> str:
+        """Write a platform's zip, in which every file has the same time, and return its name."""
+        with ZipFile(self.folder / name, "w") as archive:
+            for member, content in files.items():
+                archive.writestr(ZipInfo(member, (2026, 12, 3, 9, 0, 0)), content)
+        return name
+
+    def grade_download(self, files: Mapping[str, str | bytes], roster: str, *options: str) -> CliResult:
+        """Grade a zip of `scored_notebook`s, which needs `stub_grading`. Without files, use the stored grades."""
+        (self.folder / "roster.csv").write_bytes(roster.encode())
+        return self.grade("--roster", "roster.csv", *options, paths=[self.download(files)] if files else [])
+
+    def read_marks(self, column: str) -> list[str]:
+        """Return a column of the gradebook, without Canvas's row of maxima."""
+        header, *rows = self.read_csv("gradebook.csv")
+        return [row[header.index(column)] for row in rows if "Points Possible" not in row[0]]
+
+    def read_report(self, name: str) -> str:
+        return (self.folder / "grades" / name).read_text(encoding="utf-8")
 
     def read_csv(self, name: str) -> list[list[str]]:
         text = (self.folder / "grades" / name).read_text(encoding="utf-8-sig")

@@ -1,0 +1,77 @@
+"""Decides which exercises count toward a mark, and formats the result.
+
+A `count` is the instructor's choice, such as `core`, `all` or `core,05.5`. `counted` is the exercises that it stands
+for. If that is empty, the core counts.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Mapping
+
+from aurora_lab.grader.lesson_info import extra_exercise_ids, max_points_by_exercise
+
+CORE = "core"
+ALL = "all"
+
+
+def parse_count(text: str) -> str:
+    """Validate and normalize a `count`. Raise ValueError with the reason."""
+    words = []
+    for word in re.findall(r"[^\s,;]+", text.lower()) or [text]:
+        if word in (CORE, ALL):
+            words.append(word)
+            continue
+        if not (match := re.fullmatch(r"(\d\d?)\.(\d+)", word)):
+            raise ValueError(f"“{word}” is not {CORE}, {ALL} or an exercise such as 05.4.")
+        lesson = match[1].zfill(2)
+        exercise = f"{lesson}.{match[2]}"
+        if exercise not in (known := max_points_by_exercise(lesson)):
+            choices = f" Lesson {lesson} has {', '.join(known)}." if known else ""
+            raise ValueError(f"there is no exercise {exercise}.{choices}")
+        words.append(exercise)
+    return ",".join(words)
+
+
+def lessons_in_count(count: str) -> set[str]:
+    return set(re.findall(r"(\d\d)\.\d", count))
+
+
+def resolve_count(count: str, lesson: str) -> list[str]:
+    """Return the exercises of a lesson that `count` stands for, in the lesson's order."""
+    words = count.split(",")
+    return [
+        exercise
+        for exercise in max_points_by_exercise(lesson)
+        if ALL in words or exercise in words or (CORE in words and is_counted(exercise, ()))
+    ]
+
+
+def is_counted(exercise: str, counted: Collection[str]) -> bool:
+    return exercise in counted if counted else exercise not in extra_exercise_ids(exercise.partition(".")[0])
+
+
+def sum_counted(points: Mapping[str, float], counted: Collection[str]) -> float:
+    return sum(value for exercise, value in points.items() if is_counted(exercise, counted))
+
+
+def format_breakdown(
+    earned: Mapping[str, float], max_points: Mapping[str, int], counted: Collection[str]
+) -> str:
+    """Return what stands beside a mark, such as ` (extras: 0 of 2)`, or "" if the mark says it all."""
+
+    def format_part(label: str, exercises: Collection[str]) -> str:
+        points = format_points(sum(earned.get(name, 0) for name in exercises))
+        return f"{label}: {points} of {sum(max_points[name] for name in exercises)}"
+
+    extras = {name for name in max_points if not is_counted(name, ())}
+    if others := {name for name in max_points if not is_counted(name, counted)}:
+        return f" ({format_part('extras' if others == extras else 'not counted', others)})"
+    if extras:
+        return f" ({format_part('core', max_points.keys() - extras)}, {format_part('extras', extras)})"
+    return ""
+
+
+def format_points(value: float) -> str:
+    """Format points with up to two decimals and no trailing zeros."""
+    return f"{value:.2f}".rstrip("0").rstrip(".")

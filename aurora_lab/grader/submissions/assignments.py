@@ -1,0 +1,205 @@
+"""Stores a class's assignments in the report folder. Each lesson has at most one."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import asdict, dataclass, field
+from datetime import datetime
+from pathlib import Path
+
+from aurora_lab.common.atomic_write import write_atomically
+from aurora_lab.grader.counting import ALL, CORE, format_points, lessons_in_count, resolve_count
+
+ASSIGNMENTS_FILE = "assignments.json"
+FORMAT_VERSION = 1
+OLD_MAXIMA_FILE = "maxima.json"
+BEST_ATTEMPT = "best"
+LAST_ATTEMPT = "last"
+INHERITED = "inherited"
+"""The count in a report folder of an earlier release, in which every exercise counted."""
+THIS_RUN = ""
+"""Stands for the lesson in an option that names none, such as `--column Homework`."""
+
+
+class AssignmentError(Exception):
+    """An assignment is unclear, or can't be read. The message says what to do."""
+
+
+@dataclass(frozen=True, slots=True)
+class Mark:
+    """A learner's cell in the gradebook."""
+
+    value: str
+    is_kept: bool = False
+    """Whether somebody else entered it."""
+
+
+@dataclass(slots=True)
+class Assignment:
+    lesson: str
+    count: str = ""
+    """The instructor's `--count`, INHERITED, or "" for the default."""
+    counted: list[str] = field(default_factory=list)
+    """The exercises that count. They are stored, so that an update of the course doesn't change marks."""
+    column: str = ""
+    """The column's header."""
+    out_of: float | None = None
+    """The instructor's maximum for the column, which beats the roster's."""
+    maximum: float | None = None
+    """The maximum that the marks are scaled to. None if they are entered as earned."""
+    attempt: str = BEST_ATTEMPT
+    due: str = ""
+    """The deadline, in ISO 8601."""
+    marks: dict[str, Mark] = field(default_factory=dict)
+    """By the learner's name."""
+
+    def set_count(self, count: str) -> None:
+        self.count = count
+        self.counted = resolve_count(ALL if count == INHERITED else count or CORE, self.lesson)
+
+    def scale(self, points: float, max_points: float) -> float:
+        return round(points * self.maximum / max_points if self.maximum and max_points else points, 2)
+
+    def format_mark(self, mark: Mark) -> str:
+        """Return a mark with its maximum, unless it is a word such as Canvas's `EX`."""
+        has_scale = self.maximum and mark.value[:1].isdecimal()
+        return f"{mark.value} of {format_points(self.maximum or 0)}" if has_scale else mark.value
+
+    def describe(self) -> str:
+        """Say what counts, or return "" if there is nothing to choose and nothing was chosen."""
+        notes = []
+        exercises = ", ".join(self.counted)
+        if self.count == INHERITED:
+            notes.append(
+                "Every exercise counts, extras included, because this report folder is from an earlier release. "
+                f"To change that, add --count {CORE}."
+            )
+        elif self.counted == resolve_count(ALL, self.lesson):
+            notes += ["Every exercise counts."] if self.count else []
+        elif self.counted == resolve_count(CORE, self.lesson):
+            notes.append(f"The core counts: {exercises}. To count the extras too, add --count {ALL}.")
+        else:
+            notes.append(f"These exercises count: {exercises}.")
+        if self.attempt == LAST_ATTEMPT:
+            notes.append("The last attempt counts.")
+        if self.due:
+            notes.append(f"It was due {datetime.fromisoformat(self.due):%Y-%m-%d %H:%M %z}.")
+        return " ".join(notes)
+
+
+@dataclass(frozen=True, slots=True)
+class AssignmentOptions:
+    """What the command line says about assignments. The mappings are keyed by lesson, or by THIS_RUN."""
+
+    lessons: frozenset[str] = frozenset()
+    count: str = ""
+    columns: Mapping[str, str] = field(default_factory=dict)
+    maxima: Mapping[str, float] = field(default_factory=dict)
+    attempt: str = ""
+    due: datetime | None = None
+
+    @property
+    def named_lessons(self) -> set[str]:
+        return {*self.columns, *self.maxima, *lessons_in_count(self.count)} - {THIS_RUN}
+
+
+class Assignments:
+    def __init__(self, folder: Path | None = None, inherited_lessons: Collection[str] = ()) -> None:
+        """Load the assignments stored in `folder`. Raise AssignmentError.
+
+        `inherited_lessons` are those that an earlier release has graded there.
+        """
+        self._folder = folder
+        self._default_count = ""
+        self._by_lesson: dict[str, Assignment] = {}
+        if folder is None:
+            return
+        path = folder / ASSIGNMENTS_FILE
+        try:
+            if path.exists():
+                self._load(path)
+            elif inherited_lessons:
+                path = folder / OLD_MAXIMA_FILE
+                self._migrate(inherited_lessons, path)
+        except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:
+            raise AssignmentError(
+                f"{path} cannot be read ({type(error).__name__}: {error}). Restore it, or remove it and give each "
+                "assignment's options again."
+            ) from error
+
+    def __iter__(self) -> Iterator[Assignment]:
+        return iter([self._by_lesson[lesson] for lesson in sorted(self._by_lesson)])
+
+    def __contains__(self, lesson: str) -> bool:
+        return lesson in self._by_lesson
+
+    def get(self, lesson: str) -> Assignment:
+        """Return a lesson's assignment, or else one with the defaults, which isn't stored."""
+        if lesson in self._by_lesson:
+            return self._by_lesson[lesson]
+        assignment = Assignment(lesson)
+        assignment.set_count(self._default_count)
+        return assignment
+
+    def add(self, lesson: str) -> Assignment:
+        return self._by_lesson.setdefault(lesson, self.get(lesson))
+
+    def apply_options(self, lessons: Collection[str], options: AssignmentOptions) -> None:
+        """Apply all options but the columns, which need the roster. Raise AssignmentError.
+
+        `lessons` are this run's.
+        """
+        if len(lessons) > 1 and THIS_RUN in (*options.columns, *options.maxima):
+            raise AssignmentError(
+                f"This run has lessons {', '.join(sorted(lessons))}. Name one with --lesson, or write --column and "
+                "--out-of with their lesson, such as 05=Homework."
+            )
+        counted_lessons = lessons_in_count(options.count)
+        if others := counted_lessons.difference(lessons):
+            raise AssignmentError(
+                f"--count names an exercise of lesson {min(others)}, which isn't being graded."
+            )
+        for lesson in options.lessons:
+            self.add(lesson)
+        if options.count == CORE:
+            self._default_count = ""
+        for lesson in lessons:
+            if options.count and (not counted_lessons or resolve_count(options.count, lesson)):
+                self.add(lesson).set_count(options.count)
+            if options.attempt:
+                self.add(lesson).attempt = options.attempt
+            if options.due:
+                self.add(lesson).due = options.due.astimezone().isoformat()
+        for key, maximum in options.maxima.items():
+            for lesson in lessons if key == THIS_RUN else [key]:
+                self.add(lesson).out_of = maximum
+
+    def save(self) -> None:
+        """Raise OSError."""
+        if self._folder is not None and self._by_lesson:
+            stored = {
+                "version": FORMAT_VERSION,
+                "default_count": self._default_count,
+                "assignments": [asdict(assignment) for assignment in self],
+            }
+            self._folder.mkdir(parents=True, exist_ok=True)
+            write_atomically(self._folder / ASSIGNMENTS_FILE, json.dumps(stored, indent=1) + "\n")
+
+    def _load(self, path: Path) -> None:
+        stored = json.loads(path.read_bytes())
+        if stored["version"] > FORMAT_VERSION:
+            raise AssignmentError(f"{path} was written by a newer release. Update aurora-lab.")
+        self._default_count = stored["default_count"]
+        for fields in stored["assignments"]:
+            marks = {name: Mark(**mark) for name, mark in fields["marks"].items()}
+            self._by_lesson[fields["lesson"]] = Assignment(**{**fields, "marks": marks})
+
+    def _migrate(self, lessons: Collection[str], maxima_file: Path) -> None:
+        """Adopt a folder of ca812e08 or earlier, which stored no assignments, and `--out-of` in a file of its own."""
+        self._default_count = INHERITED
+        for lesson in lessons:
+            self.add(lesson)
+        if maxima_file.exists():
+            for lesson, maximum in json.loads(maxima_file.read_bytes()).items():
+                self.add(lesson).out_of = float(maximum)

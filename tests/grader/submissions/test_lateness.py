@@ -1,0 +1,119 @@
+"""Tests that the platform decides the order of attempts, and which are late."""
+
+from __future__ import annotations
+
+from datetime import datetime
+from pathlib import Path
+
+import pytest
+
+from aurora_lab.grader.submissions.timestamps import parse_timestamp
+from support.grader.graded_class import GradedClass, scored_notebook, stub_grading
+
+ROSTER = "Name,Username,Lesson 00\nAnn Smith,asmith,\n"
+BRIGHTSPACE = "4711-815 - Ann Smith - {}/a.ipynb"
+BLACKBOARD = "HW_asmith_attempt_2026-12-{}-09-00-00_a.ipynb"
+ATTEMPTS = {
+    "Blackboard": (BLACKBOARD.format("01"), BLACKBOARD.format("02")),
+    "Brightspace": (BRIGHTSPACE.format("Nov 30, 2026 900 AM"), BRIGHTSPACE.format("Dec 2, 2026 1205 AM")),
+    "Brightspace, without folders": (
+        "4711-815 - Ann Smith - Dec 1, 2026 900 AM - a - b.ipynb",
+        "4711-815 - Ann Smith - Dec 10, 2026 100 PM - a - b.ipynb",
+    ),
+    "Canvas": ("smithann_11_999_a.ipynb", "smithann_LATE_11_1000_a.ipynb"),
+}
+
+
+@pytest.fixture
+def graded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> GradedClass:
+    stub_grading(monkeypatch)
+    (tmp_path / "grades").mkdir()
+    (tmp_path / "grades" / "adjustments.csv").write_text("learner,exercise,points\nlate,,50%\n")
+    return GradedClass(tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("Dec 1, 2026 900 AM", "12-01 09:00"),
+        ("Dec 1, 2026 1205 AM", "12-01 00:05"),
+        ("Dec 1, 2026 1205 PM", "12-01 12:05"),
+        ("13 September 2026 310\N{NARROW NO-BREAK SPACE}PM", "09-13 15:10"),
+        ("1 mrt. 2026 2026", "03-01 20:26"),
+        ("Tuesday, 1 December 2026, 6:00 PM", "12-01 18:00"),
+        ("mardi 1 décembre 2026, 18:00", "12-01 18:00"),
+        ("Dienstag, 3. März 2026, 08:15", "03-03 08:15"),
+        ("2026-12-01-18-00-00", "12-01 18:00"),
+        ("Feb 30, 2026 900 AM", None),
+        ("1 грудня 2026 900", None),
+        ("-", None),
+    ],
+)
+def test_platforms_time_is_parsed(text: str, expected: str | None) -> None:
+    assert parse_timestamp(text) == (expected and datetime.fromisoformat(f"2026-{expected}").astimezone())
+
+
+@pytest.mark.parametrize("platform", ATTEMPTS)
+@pytest.mark.parametrize("order", [1, -1])
+def test_last_attempt_is_the_platforms_last_in_whichever_order_they_are_graded(
+    graded: GradedClass, platform: str, order: int
+) -> None:
+    (graded.folder / "grades" / "adjustments.csv").unlink()
+    for name, solved in list(zip(ATTEMPTS[platform], (5, 2), strict=True))[::order]:
+        graded.grade_download({name: scored_notebook(solved)}, ROSTER, "--attempt", "last")
+    assert graded.read_marks("Lesson 00") == ["2"]
+
+
+def test_file_that_is_submitted_again_is_the_last_attempt_and_still_on_time(graded: GradedClass) -> None:
+    download = {
+        BLACKBOARD.format(day): scored_notebook(solved) for day, solved in (("01", 4), ("02", 1), ("03", 4))
+    }
+    graded.grade_download(download, ROSTER, "--due", "2026-12-02T18:00")
+    assert graded.read_marks("Lesson 00") == ["4"]
+    graded.grade_download(download, ROSTER, "--attempt", "last")
+    assert graded.read_marks("Lesson 00") == ["2"]
+
+
+@pytest.mark.parametrize("solved", [(4, 0), (0, 4)])
+def test_best_file_of_the_last_submission_counts(graded: GradedClass, solved: tuple[int, int]) -> None:
+    download = {
+        f"{BLACKBOARD.format('02')}.{n}.ipynb": scored_notebook(count) for n, count in enumerate(solved)
+    }
+    graded.grade_download(
+        {BLACKBOARD.format("01"): scored_notebook(6), **download}, ROSTER, "--attempt", "last"
+    )
+    assert graded.read_marks("Lesson 00") == ["4"]
+
+
+@pytest.mark.parametrize("platform", ["Blackboard", "Brightspace"])
+def test_deadline_is_remembered_and_can_be_moved(graded: GradedClass, platform: str) -> None:
+    early, late = ATTEMPTS[platform]
+    result = graded.grade_download({early: scored_notebook(1)}, ROSTER, "--due", "2026-12-01T18:00")
+    assert (result.exit_code, graded.read_marks("Lesson 00")) == (0, ["1"])
+    graded.grade_download({late: scored_notebook(6)}, ROSTER)
+    assert graded.read_marks("Lesson 00") == ["3"]
+    graded.grade_download({early: scored_notebook(1)}, ROSTER, "--due", "2026-12-24T18:00")
+    assert graded.read_marks("Lesson 00") == ["6"]
+
+
+def test_time_that_cannot_be_read_is_reported(graded: GradedClass) -> None:
+    output = graded.grade_download(
+        {BRIGHTSPACE.format("1 грудня 2026 900"): scored_notebook(1)}, ROSTER
+    ).output
+    assert "The time in these names can't be read, so attempts may be out of order" in output
+
+
+def test_moodles_worksheet_describes_only_the_latest_attempt(graded: GradedClass) -> None:
+    def grade(solved: int, status: str, day: int, *options: str) -> list[str]:
+        header = "Identifier,Full name,Status,Grade,Last modified (submission)"
+        worksheet = f'{header}\nParticipant 7,Ann,{status},,"{day} December 2026, 9:00 AM"\n'
+        graded.grade_download(
+            {"Ann_7_assignsubmission_file/a.ipynb": scored_notebook(solved)}, worksheet, *options
+        )
+        return graded.read_marks("Grade")
+
+    late = "Submitted - 1 day late"
+    assert grade(4, "Submitted", 1) == ["4"]
+    assert grade(6, late, 3) == ["4"]
+    assert grade(4, late, 3) == ["4"]  # the first download again, with the new worksheet
+    assert grade(4, late, 3, "--attempt", "last") == ["3"]
