@@ -76,9 +76,9 @@ EXIT_INTERRUPTED = 130
 @click.option(
     "--lesson",
     "lessons",
-    multiple=True,
+    default="",
     metavar="NUMBER",
-    help="The assignment's lesson. Notebooks of other lessons give no mark. Repeat it to grade several at once.",
+    help="The assignment's lesson. Notebooks of other lessons give no mark. For several at once, write 05,06.",
 )
 @click.option(
     "--count",
@@ -187,7 +187,7 @@ def grade_command(
     *,
     notebooks: tuple[Path, ...],
     report: Path | None,
-    lessons: tuple[str, ...],
+    lessons: str,
     count: tuple[str, ...],
     sandbox: str,
     runtime: str,
@@ -217,7 +217,11 @@ def grade_command(
     The report folder remembers each assignment's --count, --column, --out-of, --attempt and --due. With --lesson and
     no NOTEBOOKS, its reports are written again from the stored grades.
     """
-    _validate_notebooks(notebooks, has_assignment=bool(report and report.is_dir() and any(lessons)))
+    _validate_notebooks(
+        notebooks,
+        has_assignment=bool(report and report.is_dir() and lessons),
+        needs_notebooks=bool(platform or need.value or again or due),
+    )
     _validate_option_dependencies(
         bool(report or dry_run),
         roster,
@@ -421,11 +425,13 @@ def _withdrawn_grade_notes(grades: GradeStore, current: set[str]) -> list[str]:
     ]
 
 
-def _validate_notebooks(notebooks: Sequence[Path], *, has_assignment: bool) -> None:
+def _validate_notebooks(notebooks: Sequence[Path], *, has_assignment: bool, needs_notebooks: bool) -> None:
     if not notebooks and not has_assignment:
         raise click.UsageError(
             "Name the NOTEBOOKS, or else an assignment's --lesson and its --report folder."
         )
+    if not notebooks and needs_notebooks:
+        raise click.UsageError("--results-for, --need, --again and --due need the NOTEBOOKS, too.")
     if missing := [path for path in notebooks if not path.exists()]:
         raise CommandError(f"There is no notebook {missing[0]}.")
 

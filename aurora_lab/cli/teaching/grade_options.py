@@ -57,8 +57,8 @@ def parse_count_option(texts: Sequence[str]) -> str:
         raise CommandError(f"--count {','.join(texts)}: {error}") from error
 
 
-def parse_lessons(texts: Sequence[str]) -> frozenset[str]:
-    return frozenset(_parse_lesson(text, f"--lesson {text}") for text in texts if text)
+def parse_lessons(text: str) -> frozenset[str]:
+    return frozenset(_parse_lesson(part, f"--lesson {text}") for part in text.split(",") if text)
 
 
 def parse_column(text: str) -> tuple[str, str]:

@@ -75,13 +75,16 @@ def write_gradebook(
     entered_file = path.with_name(ENTERED_POINTS_FILE)
     book = _Gradebook(roster, _read_entered_marks(entered_file))
     notes: list[str] = []
-    for assignment in assignments:
+    columns = [find_column(roster, assignment.column) for assignment in assignments]
+    for assignment, column in zip(assignments, columns, strict=True):
         lesson = assignment.lesson
         own_grades = [grade for grade in grades if grade.attempt.lesson == lesson and grade.row is not None]
         if lesson in lessons:
-            notes += book.enter_marks(assignment, own_grades, overwrite=overwrite)
+            notes += book.enter_marks(assignment, own_grades, column, overwrite=overwrite)
         elif assignment.marks:
-            notes += book.compare_marks(assignment, own_grades)
+            # If there is a roster for each assignment, the same header holds another one's marks.
+            is_shared = column == roster.assignment_column or columns.count(column) > 1
+            notes += book.compare_marks(assignment, own_grades, None if is_shared else column)
     # Record the marks first, so that the gradebook never has one that counts as somebody else's.
     write_atomically(entered_file, json.dumps(book.entered, indent=1) + "\n")
     write_csv(path, [*book.head, *book.rows], roster.dialect)
@@ -99,10 +102,9 @@ class _Gradebook:
         self._decimal_mark = _detect_decimal_mark(roster)
 
     def enter_marks(
-        self, assignment: Assignment, grades: Sequence[FinalGrade], *, overwrite: bool
+        self, assignment: Assignment, grades: Sequence[FinalGrade], column: int | None, *, overwrite: bool
     ) -> Iterator[str]:
-        """Fill in an assignment's column, and yield notes."""
-        column = find_column(self._roster, assignment.column)
+        """Fill in an assignment's column, or a new one, and yield notes."""
         target = self._add_column(assignment.column) if column is None else column
         for row in self._roster.maxima_rows:
             if not self._roster.cell(row, column) and grades:
@@ -141,11 +143,10 @@ class _Gradebook:
                 f"{assignment.lesson}. Correct it on the platform: {join_names(unfounded)}."
             )
 
-    def compare_marks(self, assignment: Assignment, grades: Sequence[FinalGrade]) -> Iterator[str]:
+    def compare_marks(
+        self, assignment: Assignment, grades: Sequence[FinalGrade], column: int | None
+    ) -> Iterator[str]:
         """Learn the marks of another assignment from the roster, and yield a note if some are out of date."""
-        column = find_column(self._roster, assignment.column)
-        if column == self._roster.assignment_column:  # the export of one assignment has no other's marks
-            column = None
         outdated = []
         for grade in grades:
             assert grade.row is not None

@@ -40,6 +40,7 @@ def assign_columns(
     `names` has the instructor's choices by lesson.
     """
     notes = []
+    previous_columns = {lesson: find_column(roster, assignments.get(lesson).column) for lesson in lessons}
     for key, name in names.items():
         for lesson in lessons if key == THIS_RUN else [key]:
             assignments.add(lesson).column = _find_named_column(roster, name, lesson)
@@ -47,6 +48,9 @@ def assign_columns(
         assignment = assignments.add(lesson)
         if lesson not in names and THIS_RUN not in names:
             assignment.column = _propose_column(roster, assignment, assignments)
+        is_new = _visible_name(assignment.column) == _new_name(lesson)
+        if is_new or find_column(roster, assignment.column) != previous_columns[lesson]:
+            assignment.maximum = None
         notes.append(_set_maximum(roster, assignment))
     for lesson in sorted(lessons):
         notes += _describe_shared_column(roster, assignments.get(lesson), assignments, lessons)
@@ -146,7 +150,10 @@ def _may_be_assignment(roster: Roster, column: int) -> bool:
 
 
 def _set_maximum(roster: Roster, assignment: Assignment) -> str:
-    """Set the maximum that marks are scaled to, and return the note on the column."""
+    """Set the maximum that marks are scaled to, and return the note on the column.
+
+    It stays if the roster no longer states one, as when a spreadsheet has lost Canvas's "Points Possible".
+    """
     lesson = assignment.lesson
     column = find_column(roster, assignment.column)
     points = sum_counted(max_points_by_exercise(lesson), assignment.counted)  # 0 for a shift
@@ -159,7 +166,9 @@ def _set_maximum(roster: Roster, assignment: Assignment) -> str:
                 "the roster again, or give the number for a perfect notebook: --out-of NUMBER."
             ) from error
         stated = None
-    assignment.maximum = assignment.out_of or stated or (points if column is None else 0) or None
+    assignment.maximum = (
+        assignment.out_of or stated or (points if column is None else assignment.maximum) or None
+    )
     place = "gets a new column," if column is None else "goes into the column"
     note = f"Lesson {lesson} {place} “{assignment.column}”. {_describe_scale(points, assignment.maximum)}"
     if stated and stated != assignment.maximum:

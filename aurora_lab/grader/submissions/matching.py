@@ -35,7 +35,7 @@ def describe_matches(
         [*(copy for item in earlier for copy in teams.copies_for_members(item)), *copies], roster
     )
     people = {learners.learner_for(item) for item in copies if item.student}
-    if roster is not None or len(current) > 1:
+    if len(current) > (0 if roster else 1):
         owners = f" of {_count(len(people), 'learner')}" if people else ""
         found = f"Found {_count(len(current), 'file')}{owners}."
         yield f"{found} The roster has {_count(len(roster.person_rows()), 'learner')}." if roster else found

@@ -45,7 +45,9 @@ def choose_lessons(
             learner = identity(item.submitter, roster) if item.submitter.name else item.file.name
             files.append(_Notebook(learner, earlier_lesson if is_known else lesson, is_known))
     if options.lessons:
-        expected = {item.submission.assignment for item in run.files} | {item.lesson for item in assignments}
+        expected = {item.submission.assignment for item in run.files}
+        if len({file.learner for file in files}) == 1:  # one learner may hand in the wrong file, but not all
+            expected |= {assignment.lesson for assignment in assignments}
         if roster is not None and files and (absent := options.lessons - expected):
             raise AssignmentError(
                 f"No notebook is of lesson {min(absent)}. {_describe_lessons(files)} Check --lesson and the download."

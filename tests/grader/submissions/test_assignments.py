@@ -104,6 +104,17 @@ def test_update_of_the_course_does_not_change_what_counts(
     assert graded.read_marks("Lesson 01 /20") == ["13.33"]
 
 
+def test_column_of_the_same_name_in_another_list_is_not_taken_for_an_earlier_mark(
+    graded: GradedClass,
+) -> None:
+    graded.grade_download(DOWNLOAD, "Name,Homework\nann,\n", "--column", "Homework")
+    result = graded.grade_download(
+        {"ann/next.ipynb": scored_notebook(6)}, "Name,Homework\nann,5\n", "--column", "Homework"
+    )
+    assert "That is also the column of lesson 01." in result.output
+    assert "| ann | 00 | 6 of 6 | 5 (kept) |\n| ann | 01 | 2 of 3 | 2 |" in graded.read_report("grades.md")
+
+
 def test_adjustment_of_an_exercise_that_does_not_count_is_reported(graded: GradedClass) -> None:
     (graded.folder / "mine.csv").write_text("learner,exercise,points\nann,01.9,1\n")
     output = graded.grade_download(DOWNLOAD, ROSTER, "--adjustments", "mine.csv").output

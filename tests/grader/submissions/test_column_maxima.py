@@ -78,6 +78,12 @@ def test_missing_maximum_is_reported_and_the_teachers_is_remembered(graded_class
     assert graded_class.grade_with_roster(f"{roster}-")[0][1][1] == "50"
 
 
+def test_maximum_stays_if_a_later_roster_has_lost_it(graded_class: GradedClass) -> None:
+    for maxima in ("Points Possible,20\n", ""):
+        assert graded_class.grade_with_roster(f"Name,Lesson 00\n{maxima}ann,")[0][-1][1] == "10"
+    assert graded_class.grade_with_roster("Name,Lesson 00,Other\nann,,", "--column", "Other")[0][-1][2] == "3"
+
+
 def test_teachers_maximum_beats_the_rosters_in_later_runs_too(graded_class: GradedClass) -> None:
     for options in (["--out-of", "10"], []):
         gradebook, output = graded_class.grade_with_roster("Name,Lesson 00 /20\nann,", *options)

@@ -54,7 +54,7 @@ def cells(graded: GradedClass) -> list[str]:
         (files(ann="00 01", bo="00 01"), ["--column", "01=Lesson 01"], ["....", "11.."]),
         (files(ann="00 01", bo="00 01"), ["--count", "01.1"], ["....", "11.."]),
         (files(ann="00", bo="01"), ["--out-of", "00=6"], ["1...", "...."]),
-        (files(ann="00 01", bo="00 01"), ["--lesson", "00", "--lesson", "01"], ["11..", "11.."]),
+        (files(ann="00 01", bo="00 01"), ["--lesson", "00,01"], ["11..", "11.."]),
     ],
 )
 def test_only_the_assignments_column_is_written_and_the_choice_is_remembered(
@@ -77,7 +77,7 @@ def test_only_the_assignments_column_is_written_and_the_choice_is_remembered(
         (files(ann="01"), ["--column", "00=Lesson 00"], QUESTION),
         (files(ann="01", bo="01"), ["--lesson", "00"], "No notebook is of lesson 00."),
         (files(ann="01"), ["--lesson", "77"], "there is no lesson 77"),
-        (files(ann="00 01"), ["--lesson=00", "--lesson=01", "--column=Lesson 00"], "Name one with --lesson"),
+        (files(ann="00 01"), ["--lesson=00,01", "--column=Lesson 00"], "Name one with --lesson"),
         (files(ann="00 01"), ["--column=00=Lesson 00", "--column=01=Lesson 00"], "can't share the column"),
     ],
 )
@@ -109,6 +109,14 @@ def test_stray_notebook_is_reported_and_is_no_attempt_at_a_later_assignment(
     output = graded.grade_download(files(ann="01", bo="01"), ROSTER).output
     assert cells(graded) == ["....", "11.."]
     assert "No submission for lesson 01: cy, di." in output
+
+
+def test_last_weeks_command_is_refused_for_this_weeks_download(graded: GradedClass) -> None:
+    graded.grade_download(files(ann="00", bo="00"), ROSTER, "--lesson", "00")
+    second = files(ann="01", bo="01")
+    assert "No notebook is of lesson 00." in graded.grade_download(second, ROSTER, "--lesson", "00").output
+    graded.grade_download(second, ROSTER)
+    assert cells(graded) == ["....", "11.."]
 
 
 def test_lone_file_starts_no_assignment_but_joins_one(graded: GradedClass) -> None:
@@ -160,3 +168,7 @@ def test_notebooks_are_needed_unless_a_stored_assignment_is_named(graded: Graded
     result = graded.grade("--lesson", "00", paths=[])
     assert result.exit_code != 0
     assert "Name the NOTEBOOKS" in result.output
+    graded.grade_download(files(ann="00"), ROSTER)
+    result = graded.grade("--lesson", "00", "--results-for", "gradescope", paths=[])
+    assert "need the NOTEBOOKS, too" in result.output
+    assert not (graded.folder / "results.json").exists()
