@@ -129,6 +129,15 @@ def record_typed_name(folder: Path, typed_name: str) -> None:
         (learner_folder / TYPED_NAME_FILE).write_text(typed_name, encoding="utf-8")
 
 
+def read_typed_name(learner_folder: Path) -> str:
+    """Return a learner's name with its capitals. Learners can edit the file, so it may change only the case."""
+    name = learner_folder.name
+    with suppress(OSError, ValueError), (learner_folder / TYPED_NAME_FILE).open(encoding="utf-8") as file:
+        if (typed_name := file.read(2 * len(name))).lower() == name:
+            return typed_name
+    return name
+
+
 def stop_regions(folder: Path) -> None:
     """Stop every region of the class, including those that a checkpoint started for learners who are signed out.
 
@@ -294,13 +303,10 @@ def _read_learner_status(name: str, home: Home, lesson: str, entry: CatalogEntry
     passed = [exercise for exercise, summary in attempts.items() if summary.passed]
     is_done = entry is not None and bool(entry.exercises) and not entry.unsolved_required(passed)
     shift = load_recent_shift(home, MAX_SHIFT_AGE_SECONDS)
-    signed_in_seconds, typed_name = None, ""
+    signed_in_seconds = None
     with suppress(OSError):
         signed_in_seconds = max(0.0, time.time() - home.info_file.stat().st_mtime)
-    with suppress(OSError, ValueError), (home.folder.parent / TYPED_NAME_FILE).open(encoding="utf-8") as file:
-        typed_name = file.read(2 * len(name))
-    # Learners can edit the file, so it may change only the case.
-    typed_name = typed_name if typed_name.lower() == name else ""
+    typed_name = read_typed_name(home.folder.parent)
     return LearnerStatus(name, attempts, idle_seconds, is_done, shift, signed_in_seconds, typed_name)
 
 
