@@ -14,6 +14,7 @@ from aurora_lab.cli.options import aws_region_option, home_option, startup_optio
 from aurora_lab.cli.region.env import EVAL_COMMANDS, detect_shell, parent_process_names
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.launchers import configure_shell_clients
+from aurora_lab.emulator.controlplane.orphans import stop_orphans
 from aurora_lab.emulator.controlplane.startup_notices import pop_startup_notices
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.runtime.progress_bar import download_progress
@@ -45,8 +46,10 @@ def stop_command() -> None:
     home = context.get_home()
     if home.folder.is_dir() and client.stop_region(home):
         print_message("The region has stopped. Its clusters are kept, and resume with `aurora-lab start`.")
-    else:
-        click.echo("The region is not running.")
+        return
+    if info := home.info():  # the region was killed, and its servers may still run
+        stop_orphans(home, (info.runtime,))
+    click.echo("The region is not running.")
 
 
 @click.command("status")

@@ -7,9 +7,10 @@ import os
 import re
 import signal
 import subprocess
+import sys
 import threading
 import time
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -27,6 +28,8 @@ from aurora_lab.emulator.runtime import (
     probe,
     processes,
     resource_usage,
+    sysv_ipc,
+    sysv_limits,
 )
 from aurora_lab.emulator.runtime.base import (
     BackgroundTool,
@@ -43,6 +46,7 @@ from aurora_lab.emulator.runtime.server_log import (
     HOST,
     ServerLog,
     output_tail,
+    read_log_end,
     startup_failure_message,
     startup_timeout_message,
 )
@@ -63,6 +67,7 @@ class EmbeddedServer:
         self.spec = spec
         self._main = main
         self._pss_cache: resource_usage.PssCache = {}
+        self._cpu_counter = resource_usage.CpuCounter()
 
     @property
     def address(self) -> tuple[str, int]:
@@ -101,6 +106,7 @@ class EmbeddedServer:
         if not processes.is_frozen(self._main):
             processes.send_signal([self._main], signum)
             if self.wait(seconds):
+                sysv_ipc.free_exited_servers()
                 return
         self.kill()
 
@@ -120,7 +126,8 @@ class EmbeddedServer:
         return resource_usage.memory_bytes(processes.server_pids(self._main), self._pss_cache)
 
     def cpu_seconds(self) -> float:
-        return resource_usage.cpu_seconds(processes.server_pids(self._main))
+        pids = processes.server_pids(self._main)
+        return resource_usage.cpu_seconds(pids) if sys.platform == "linux" else self._cpu_counter.read(pids)
 
     def activity_marker(self) -> object:
         """Return the server's process ids, whether it is frozen, and when it last wrote WAL."""
@@ -195,7 +202,11 @@ class EmbeddedRuntime(files.ServerFiles):
             except BaseException:
                 _kill_process_group(process.pid)
                 raise
+            finally:
+                if process.wait():
+                    _free_ipc_objects_of_tool(command)
         if process.returncode:
+            sysv_limits.raise_if_limit_reported(errors)
             raise ToolError(f"{name} failed: {files.add_disk_full_advice(output_tail(errors or output))}")
         return output
 
@@ -216,6 +227,7 @@ class EmbeddedRuntime(files.ServerFiles):
                 if (other := self.find(spec)) is not None and other.pid != server.pid:
                     server = other
                     continue
+                sysv_limits.raise_if_limit_reported(read_log_end(spec.log_file))
                 raise ServerStartError(startup_failure_message(spec))
             if timeout.expired(server.recovery_progress):
                 server.kill()
@@ -243,7 +255,8 @@ class EmbeddedRuntime(files.ServerFiles):
     def find_orphans(self, below: Path, known_names: Collection[str]) -> list[Server]:
         """Return the servers under `below` whose names aren't in `known_names`.
 
-        Also kill a dead region's tools, because they would write to files that the new region uses.
+        Also kill a dead region's tools, because they would write to files that the new region uses. And free
+        the System V objects of servers that died unobserved.
         """
         below = below.resolve()
         servers: list[Server] = []
@@ -254,8 +267,11 @@ class EmbeddedRuntime(files.ServerFiles):
             if name not in known_names:
                 servers.append(EmbeddedServer(ServerSpec(name, below, data, int(port)), main))
         for tool in processes.find_orphaned_tools(below, self.binaries.folder, ownership.OWNER_VARIABLE):
+            command = processes.read_command_line(tool)
             _kill_process_group(tool.pid)
             processes.wait_for_exit(tool, _KILL_WAIT_SECONDS)
+            _free_ipc_objects_of_tool(command)
+        sysv_ipc.free_exited_servers()
         return servers
 
     def start_background_tool(self, spec: BackgroundToolSpec) -> background_tools.LocalBackgroundTool:
@@ -278,7 +294,7 @@ class EmbeddedRuntime(files.ServerFiles):
         return HOST
 
     def close(self) -> None:
-        """Nothing to release."""
+        sysv_ipc.free_exited_servers()
 
     def _spawn_server(self, spec: ServerSpec) -> EmbeddedServer:
         """Start the server's process without waiting for it."""
@@ -292,6 +308,7 @@ class EmbeddedRuntime(files.ServerFiles):
             raise ServerStartError(
                 f"PostgreSQL {spec.name} could not be started: {files.add_disk_full_advice(str(error))}."
             ) from error
+        sysv_ipc.record_server(main.pid, spec.data)
         return EmbeddedServer(spec, main)
 
     def _spawn_detached(self, command: list[str], root: Path, cwd: Path, log_file: Path) -> psutil.Process:
@@ -309,7 +326,7 @@ class EmbeddedRuntime(files.ServerFiles):
             )
         main = psutil.Process(process.pid)
         # Reap the process when it exits, even if its handle was discarded.
-        threading.Thread(target=process.wait, name=f"reap-{log_file.stem}", daemon=True).start()
+        threading.Thread(target=_reap, args=(process,), name=f"reap-{log_file.stem}", daemon=True).start()
         return main
 
     def _server_environment(self, root: Path) -> dict[str, str]:
@@ -327,6 +344,17 @@ class EmbeddedRuntime(files.ServerFiles):
                 self.binaries.folder.with_name("lib"), package_cache.cache_folder(), self.user.uid
             ),
         }
+
+
+def _reap(process: subprocess.Popen[bytes]) -> None:
+    if process.wait():  # it may have been killed from outside
+        sysv_ipc.free_exited_servers()
+
+
+def _free_ipc_objects_of_tool(command: Sequence[str]) -> None:
+    """Clean up after a tool that may have run a server in its data directory, as initdb does."""
+    if "-D" in command[:-1]:
+        processes.free_ipc_objects(Path(command[command.index("-D") + 1]))
 
 
 def _remove_stale_pid_file(data: Path) -> None:

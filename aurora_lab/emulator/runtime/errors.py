@@ -1,7 +1,11 @@
-"""Start failures that no retry can fix."""
+"""Start failures that need something other than the usual retries."""
 
-from aurora_lab.emulator.runtime.base import ServerStartError
+from aurora_lab.emulator.runtime.base import ServerStartError, ToolError
 
 
 class PermanentStartError(ServerStartError):
     """A server rejected its options or its data. A resource that is being created fails without a retry."""
+
+
+class IpcLimitError(ServerStartError, ToolError):
+    """A server, or a tool that runs one, reached a limit on System V objects. It starts once others are freed."""

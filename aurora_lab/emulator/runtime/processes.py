@@ -8,7 +8,6 @@ reuses the id from being mistaken for the server.
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import functools
 import itertools
 import os
@@ -25,6 +24,7 @@ from weakref import WeakKeyDictionary
 import psutil
 
 from aurora_lab.common.timeouts import wait_until
+from aurora_lab.emulator.runtime import sysv_ipc
 from aurora_lab.emulator.runtime.base import ServerSpec
 
 PROC = Path("/proc")
@@ -46,8 +46,6 @@ class PidFile:
     port: int
     status: str
     """`starting`, `ready`, `standby` (up, but not consistent yet), `stopping`, or empty."""
-    shmem_id: int | None = None
-    """The id of the server's System V shared memory segment."""
 
 
 def read_pid_file(data: Path) -> PidFile | None:
@@ -58,7 +56,6 @@ def read_pid_file(data: Path) -> PidFile | None:
             pid=abs(int(lines[0])),
             port=int(lines[3]),
             status=lines[7].strip() if len(lines) > 7 else "",
-            shmem_id=int(lines[6].split()[1]) if len(lines) > 6 and lines[6].strip() else None,
         )
     except (OSError, ValueError, IndexError):
         return None
@@ -347,7 +344,7 @@ def is_frozen(process: psutil.Process) -> bool:
 
 
 def kill_server(main: psutil.Process, data: Path) -> None:
-    """Kill a server's processes, and wait until all have exited.
+    """Kill a server's processes, wait until all have exited, and free its System V objects.
 
     Also kill backends that an earlier main process left behind. A frozen backend can't notice that its parent has
     died, and would keep the next server from starting.
@@ -355,14 +352,13 @@ def kill_server(main: psutil.Process, data: Path) -> None:
     targets = freeze(main)
     target_pids = {process.pid for process in targets}
     targets += [process for process in _find_processes_in(data) if process.pid not in target_pids]
-    pid_file = read_pid_file(data)
+    creator = sysv_ipc.record_server(main.pid, data)  # pg_upgrade or an earlier release may have started it
     # Kill the main process last, so that the server can still be found if this process dies midway.
     send_signal(reversed(targets), signal.SIGKILL)
     deadline = time.monotonic() + _SIGNAL_WAIT_SECONDS
     for process in targets:
         wait_for_exit(process, max(0.0, deadline - time.monotonic()))
-    if pid_file is not None and pid_file.pid == main.pid:
-        _remove_shared_memory(pid_file.shmem_id)
+    sysv_ipc.free_exited_servers(creator)
 
 
 def stop_servers_on(data: Path, seconds: float = 30.0) -> bool:
@@ -381,7 +377,14 @@ def stop_servers_on(data: Path, seconds: float = 30.0) -> bool:
     send_signal(orphans, signal.SIGKILL)
     for process in orphans:
         wait_for_exit(process, _SIGNAL_WAIT_SECONDS)
+    free_ipc_objects(data)
     return bool(postmasters)
+
+
+def free_ipc_objects(data: Path) -> None:
+    """Free the System V objects of exited servers, including the one that left its pid file in `data`."""
+    pid_file = read_pid_file(data)
+    sysv_ipc.free_exited_servers(sysv_ipc.record_server(pid_file.pid, data) if pid_file else None)
 
 
 def _find_processes_in(data: Path, commands: Iterable[CommandLine] | None = None) -> list[psutil.Process]:
@@ -394,16 +397,6 @@ def _find_processes_in(data: Path, commands: Iterable[CommandLine] | None = None
                 if process.cwd() == str(data):
                     matches.append(process)
     return matches
-
-
-def _remove_shared_memory(shmem_id: int | None) -> None:
-    """Remove a killed server's System V segment, which would leak once the server's files are removed.
-
-    The segment has only 56 bytes, which a server uses to detect another server on its files. But a system allows few
-    segments (macOS: 32). All other shared memory disappears with its processes, or is in the data directory.
-    """
-    if shmem_id is not None:
-        ctypes.CDLL(None).shmctl(shmem_id, 0, None)  # IPC_RMID, harmless if already removed
 
 
 @functools.cache

@@ -6,6 +6,7 @@ import contextlib
 import os
 import re
 import sys
+import threading
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -17,6 +18,27 @@ _MEMORY_FIELD = re.compile(r"^(Pss|RssAnon|RssFile|RssShmem):\s+(\d+) kB", re.MU
 
 PssCache = dict[int, tuple[bytes, int]]
 """Maps a process id to its resident page counts and its PSS at the last measurement."""
+
+
+class CpuCounter:
+    """Counts the CPU time of a server's processes where the kernel forgets that of exited ones, as macOS does.
+
+    A counter that falls would be taken for a restart. What a process uses after its last reading is lost.
+    """
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._seconds_by_pid: dict[int, float] = {}
+        self._total = 0.0
+
+    def read(self, pids: Iterable[int]) -> float:
+        with self._lock:
+            previous = self._seconds_by_pid
+            self._seconds_by_pid = {pid: cpu_seconds([pid]) for pid in pids}
+            self._total += sum(
+                max(0.0, now - previous.get(pid, 0.0)) for pid, now in self._seconds_by_pid.items()
+            )
+            return self._total
 
 
 def cpu_seconds(pids: Iterable[int]) -> float:

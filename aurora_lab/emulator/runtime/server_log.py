@@ -34,16 +34,21 @@ class ServerLog:
         os.close(self.descriptor)
 
 
-def read_log_tail(log: Path, lines: int = 6) -> str:
-    """Return the last lines of a log, joined into one line."""
+def read_log_end(log: Path) -> str:
+    """Return the last 4 kB of a log."""
     try:
         with log.open("rb") as file:
             file.seek(0, os.SEEK_END)
             file.seek(max(0, file.tell() - 4096))
-            text = file.read().decode("utf-8", "replace")
+            return file.read().decode("utf-8", "replace")
     except OSError:
         return "(no log)"
-    return " / ".join(line.strip() for line in text.splitlines()[-lines:] if line.strip()) or "(empty)"
+
+
+def read_log_tail(log: Path, lines: int = 6) -> str:
+    """Return the last lines of a log, joined into one line."""
+    tail = read_log_end(log).splitlines()[-lines:]
+    return " / ".join(line.strip() for line in tail if line.strip()) or "(empty)"
 
 
 def startup_failure_message(spec: ServerSpec) -> str:

@@ -47,3 +47,12 @@ def test_cpu_and_memory_track_live_process_and_are_zero_after_exit() -> None:
     assert not processes.is_alive(process)
     assert resource_usage.cpu_seconds([program.pid]) == 0
     assert resource_usage.memory_bytes([program.pid], cache) == 0
+
+
+def test_cpu_counter_keeps_the_time_of_exited_processes(monkeypatch: pytest.MonkeyPatch) -> None:
+    counter = resource_usage.CpuCounter()
+    totals = []
+    for reading in ({1: 1.0, 2: 5.0}, {1: 2.0}, {1: 2.0, 2: 0.5}):
+        monkeypatch.setattr(resource_usage, "cpu_seconds", lambda pids, reading=reading: reading[pids[0]])
+        totals.append(counter.read(reading))
+    assert totals == [6.0, 7.0, 7.5]

@@ -130,7 +130,7 @@ def test_kill_leaves_no_process_or_shared_memory_and_keeps_commits(
     earlier_zombies = zombie_children()  # left by other tests
     server = server_factory.runtime.start(spec)
     query_value(server, "CREATE TABLE kept AS SELECT 42 AS answer")
-    segment = processes.read_pid_file(spec.data).shmem_id
+    segment = int((spec.data / "postmaster.pid").read_text().splitlines()[6].split()[1])
     if server_factory.runtime.name == "embedded":
         assert segment in shared_memory_ids()
     if frozen:
@@ -260,6 +260,7 @@ def test_memory_bytes_includes_backend_processes(shared_server: SharedServer) ->
         assert shared_server.server.memory_bytes() > idle + 20_000_000
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux reports the CPU time of exited children")
 def test_cpu_seconds_includes_exited_backend_processes(shared_server: SharedServer) -> None:
     before = shared_server.server.cpu_seconds()
     query_value(shared_server.server, "SELECT count(*) FROM generate_series(1, 3000000)")
@@ -306,12 +307,9 @@ def test_server_does_not_inherit_learner_environment_variables(shared_server: Sh
 
 
 def shared_memory_ids() -> list[int]:
-    if sys.platform == "linux":
-        lines = Path("/proc/sysvipc/shm").read_text().splitlines()[1:]
-    else:
-        output = run_command(["ipcs", "-m"], timeout=20, check=True).stdout
-        lines = [line for line in output.splitlines() if line.startswith("m ")]
-    return [int(line.split()[1]) for line in lines]
+    """Parse `ipcs`, whose lines begin with the key on Linux, and with `m` on macOS."""
+    lines = run_command(["ipcs", "-m"], timeout=20, check=True).stdout.splitlines()
+    return [int(line.split()[1]) for line in lines if line.startswith(("0x", "m "))]
 
 
 def zombie_children() -> list[psutil.Process]:
