@@ -61,14 +61,19 @@ class _Wheel(NamedTuple):
     size: int
 
 
-def download_package(package: str, folder: Path, downloads: Path | None = None) -> None:
+def download_package(package: str, folder: Path, downloads: Path | None = None, title: str = "") -> None:
     """Unpack a PyPI package, such as `name==1.0`, into a folder. Raises RuntimeUnavailableError.
 
-    An interrupted download is resumed by the next call with the same `downloads` folder.
+    An interrupted download is resumed by the next call with the same `downloads` folder. `title` replaces the
+    package in progress bars and errors.
     """
     installer, staging, downloads = _installer_command(), folder.parent, downloads or download_folder(folder)
     run = partial(
-        run_download, title=package, staging=staging, folder=downloads, environment=_INSTALLER_ENVIRONMENT
+        run_download,
+        title=title or package,
+        staging=staging,
+        folder=downloads,
+        environment=_INSTALLER_ENVIRONMENT,
     )
     install = [*installer, "install", "--quiet", *_WHEEL_OPTIONS, "--target", str(folder)]
     requirements = staging / "requirements.txt"

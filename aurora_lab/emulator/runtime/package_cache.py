@@ -266,7 +266,7 @@ def unpack_conda_archive(archive: PinnedArchive, title: str, staging: Path, targ
 
 def _run_conda_forge(arguments: Sequence[str], title: str, staging: Path, target: Path) -> None:
     folder = download_folder(target)
-    download_package(RATTLER_PACKAGE, staging / "library", folder)
+    download_package(RATTLER_PACKAGE, staging / "library", folder, f"the installer (py-rattler) for {title}")
     command = [*PYTHON_COMMAND, "-m", "aurora_lab.emulator.runtime.conda_forge", str(staging), str(folder)]
     downloads.reset_progress(folder)
     downloads.run_download([*command, *arguments], title, staging, folder)

@@ -82,15 +82,19 @@ class ResponseWriter:
         self.received += len(data)
         try:
             self._file.write(data)
-            if self.offset and len(self._response_head) < HEAD_BYTES:
+            if len(self._response_head) < HEAD_BYTES:
                 self._response_head += data
-                if self._response_head.startswith(self._file_head):
+                if self.offset and self._response_head.startswith(self._file_head):
                     self.offset = self._file.truncate(0)
                     self._file.write(self._response_head)
             self._file.flush()
         except OSError as error:
             self.error = error
             raise
+
+    def has_received_text(self) -> bool:
+        """Whether the response is text, which no part of a compressed archive is."""
+        return "\ufffd" not in self._response_head[:HEAD_BYTES].decode(errors="replace")[:-1]
 
 
 Transport = Callable[[str, dict[str, str], ResponseWriter], None]
@@ -130,26 +134,33 @@ class Downloader:
         )
 
     def _complete(self, archive: Archive, file: BinaryIO) -> bool:
-        """Request the rest of the file until it has arrived. Return whether it was pieced together."""
+        """Request the rest of the file until it has arrived. Return whether it was pieced together.
+
+        Some firewalls refuse or reset range requests. So the last attempt before giving up asks for the whole file.
+        """
         furthest, advanced_at, failures = file.seek(0, os.SEEK_END), monotonic(), 0
+        use_range = True
         while True:
             writer = ResponseWriter(file)
             try:
-                self._request(archive, file, writer)
+                self._request(archive, file, writer, use_range)
             except RequestError as error:
                 if writer.offset and error.status == HTTPStatus.REQUESTED_RANGE_NOT_SATISFIABLE:
                     return True
-                if error.status // 100 == 4 and error.status not in _TRANSIENT_STATUSES:
-                    raise RuntimeUnavailableError(f"{archive.name}: {error}") from error
                 if (size := file.seek(0, os.SEEK_END)) > furthest:
                     furthest, advanced_at, failures = size, monotonic(), 0
                     self._has_received = True
+                    use_range = True
                 failures += 1
-                if monotonic() - advanced_at > RETRY_SECONDS or (
+                is_refused = error.status // 100 == 4 and error.status not in _TRANSIENT_STATUSES
+                is_exhausted = monotonic() - advanced_at > RETRY_SECONDS or (
                     failures >= FIRST_ATTEMPTS and not self._has_received
-                ):
-                    if not size:
-                        raise RuntimeUnavailableError(f"{archive.name}: {error}") from error
+                )
+                if (is_refused or is_exhausted) and use_range and writer.offset:
+                    use_range = False
+                elif is_refused or (is_exhausted and not size):
+                    raise RuntimeUnavailableError(f"{archive.name}: {error}") from error
+                elif is_exhausted:
                     raise DownloadInterruptedError(
                         f"{archive.name} stopped after {size:,} bytes, and the next attempt resumes there ({error})"
                     ) from error
@@ -158,19 +169,19 @@ class Downloader:
                 self._has_received = True
                 return writer.offset > 0
 
-    def _request(self, archive: Archive, file: BinaryIO, writer: ResponseWriter) -> None:
+    def _request(self, archive: Archive, file: BinaryIO, writer: ResponseWriter, use_range: bool) -> None:
+        headers = {"Range": f"bytes={writer.offset}-"} if writer.offset and use_range else {}
         try:
-            self._transport(
-                archive.url, {"Range": f"bytes={writer.offset}-"} if writer.offset else {}, writer
-            )
+            self._transport(archive.url, headers, writer)
         finally:
             if writer.error:
                 raise writer.error
-        if writer.offset + writer.received < archive.size:
-            file.truncate(
-                writer.offset
-            )  # a complete but short response is something else, such as a Wi-Fi's login page
-            raise RequestError(f"the server sent {writer.received:,} bytes that aren't this archive")
+        if writer.offset + writer.received >= archive.size:
+            return
+        if headers and not writer.has_received_text():  # RFC 9110, 15.3.7
+            raise RequestError("the server sent only a part of the range")
+        file.truncate(writer.offset)  # it is something else, such as a Wi-Fi's login page
+        raise RequestError(f"the server sent {writer.received:,} bytes that aren't this archive")
 
 
 def _sha256(file: BinaryIO) -> str:

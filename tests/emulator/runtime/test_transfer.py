@@ -87,6 +87,22 @@ def test_server_that_ignores_ranges_sends_the_archive_once_more(
     assert fetch(tmp_path, archive) == CONTENT
 
 
+@pytest.mark.parametrize("status", [400, 403, 501, 0])
+def test_refused_range_falls_back_to_the_whole_archive(
+    mirror: PackageMirror, archive: Archive, tmp_path: Path, status: int
+) -> None:
+    write_partial(tmp_path, CONTENT[:50_000])
+    mirror.range_status = status
+    assert fetch(tmp_path, archive) == CONTENT
+
+
+def test_parts_of_a_range_are_kept(mirror: PackageMirror, archive: Archive, tmp_path: Path) -> None:
+    write_partial(tmp_path, CONTENT[:50_000])
+    mirror.max_range_bytes = 20_000
+    assert fetch(tmp_path, archive) == CONTENT
+    assert mirror.offsets == [50_000, 70_000, 90_000]
+
+
 def test_server_that_ignores_ranges_and_always_cuts_is_given_up(
     mirror: PackageMirror, archive: Archive, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

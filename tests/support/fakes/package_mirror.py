@@ -6,6 +6,7 @@ import hashlib
 import io
 import json
 import random
+import sys
 import tarfile
 import threading
 import zipfile
@@ -31,6 +32,9 @@ class PackageMirror(ThreadingHTTPServer):
         self.goes_silent = False
         """Whether a cut leaves the connection open."""
         self.supports_ranges = True
+        self.range_status: int | None = None
+        """The error with which a range is refused. With 0, the connection is closed without a response."""
+        self.max_range_bytes = sys.maxsize
         self.chunk_seconds = 0.0
         self.offsets: list[int] = []
         """The position from which each request asked for an archive."""
@@ -96,10 +100,15 @@ class _Handler(BaseHTTPRequestHandler):
         if offset >= len(body):
             self.send_error(416)
             return
+        if offset and mirror.range_status is not None:
+            if mirror.range_status:
+                self.send_error(mirror.range_status)
+            return
         if offset and mirror.supports_ranges:
+            end = min(len(body), offset + mirror.max_range_bytes)
             self.send_response(206)
-            self.send_header("Content-Range", f"bytes {offset}-{len(body) - 1}/{len(body)}")
-            body = body[offset:]
+            self.send_header("Content-Range", f"bytes {offset}-{end - 1}/{len(body)}")
+            body = body[offset:end]
         else:
             self.send_response(200)
         self.send_header("Content-Type", "text/html" if path.endswith("/") else "application/octet-stream")
