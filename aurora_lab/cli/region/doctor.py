@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import json
 import os
+import shlex
 import shutil
 import socket
 import subprocess
@@ -33,8 +34,11 @@ from aurora_lab.common.home import Home
 from aurora_lab.course.kernel.kernel_connection import find_psql_folder
 from aurora_lab.emulator.client import client, launchers
 from aurora_lab.emulator.client.environment import is_lab_environment, program_folders
+from aurora_lab.emulator.client.moved_environment import find_former_python
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from aurora_lab.emulator.runtime.binaries import find_binaries
+from aurora_lab.emulator.runtime.binaries import BIN_VARIABLE, find_binaries, parse_version_output
+from aurora_lab.emulator.runtime.errors import IpcLimitError
+from aurora_lab.emulator.runtime.sysv_limits import require_room_for_server
 
 MIN_AWS_CLI_V1 = (1, 46)
 COURSE_CHECKS = frozenset({"JupyterLab", "Browser"})
@@ -76,6 +80,7 @@ def run_checks(home: Home, environ: Mapping[str, str]) -> list[Finding]:
         "Home": lambda: check_home(home),
         "Disk": lambda: check_disk(home),
         "Memory": check_memory,
+        "System V IPC": check_sysv_limits,
         "Ports": lambda: check_ports(home),
         "Region": lambda: check_region(home),
         "Clock": lambda: check_clock(home, datetime.now(UTC)),
@@ -123,17 +128,25 @@ def check_aws_cli(environ: Mapping[str, str]) -> Finding:
     bundled_cli = shutil.which("aws", path=os.pathsep.join(program_folders(None)))
     shell_cli = shutil.which("aws", path=environ.get("PATH", ""))
     selected_cli = user_cli or bundled_cli or shell_cli
+    # Lessons need `aws`. The small install comes without it.
+    failure = _note_finding if small_install.is_small_install() else _missing_finding
     if selected_cli is None:
-        return _note_finding("not found", "Install it with `pip install 'awscli>=1.46'`, or use boto3.")
+        return failure("not found", "Install it with `pip install 'awscli>=1.46'`.")
+    if former_python := find_former_python(Path(selected_cli)):
+        return failure(
+            f"{selected_cli} does not start: it needs {former_python}, but the folder has moved",
+            "`aurora-lab start` repairs it. If that doesn't help, run `uv sync --reinstall`.",
+        )
     cli_version = launchers.aws_cli_version(selected_cli)
     if not cli_version:
-        return _note_finding(
+        return failure(
             f"{selected_cli} did not report its version",
-            f"Run `{selected_cli} --version`. The lab needs v1.46 or later, or v2.13 or later.",
+            f"Run `{shlex.quote(selected_cli)} --version` to see why. The lab needs v1.46 or later, or v2.13 or "
+            "later. In a clone, `uv sync --reinstall` installs it again.",
         )
     text = f"{'.'.join(map(str, cli_version))} ({'your own, ' if user_cli else ''}{selected_cli})"
     if not _supports_endpoint_url(cli_version):
-        return _note_finding(
+        return failure(
             f"{text} does not support AWS_ENDPOINT_URL",
             "Commands could reach real AWS. Install a newer one: `pip install 'awscli>=1.46'`.",
         )
@@ -151,8 +164,11 @@ def check_psql() -> Finding:
     if psql_folder is None:
         return _note_finding("not found", "psql comes with PostgreSQL. See the PostgreSQL check above.")
     output = _command_output(str(psql_folder / "psql"), "--version")
-    if "PostgreSQL" not in output:
-        return _note_finding(f"{psql_folder / 'psql'} does not run", "Lessons can use psycopg instead.")
+    if parse_version_output(output) is None:
+        return _missing_finding(
+            f"{psql_folder / 'psql'} does not run ({output or 'no output'})",
+            f"Repair this PostgreSQL, or set {BIN_VARIABLE} to the folder of another.",
+        )
     return _ok_finding(f"{output} ({psql_folder / 'psql'})")
 
 
@@ -188,6 +204,17 @@ def check_memory(available: int | None = None) -> Finding:
     if free_bytes < MIN_MEMORY_BYTES:
         return _note_finding(text, "Close other programs: the lab and a browser need 1 GB.")
     return _ok_finding(text)
+
+
+def check_sysv_limits() -> Finding:
+    """Check that the kernel has the semaphores and the shared memory segment for one more server."""
+    try:
+        require_room_for_server(find_binaries().path("postgres"))
+    except IpcLimitError as error:
+        return _missing_finding(str(error))
+    except RuntimeUnavailableError:
+        return _note_finding("not checked, because PostgreSQL is missing")
+    return _ok_finding("there is room for another server")
 
 
 def check_ports(home: Home) -> Finding:

@@ -27,17 +27,16 @@ from aurora_lab.common.environment import is_aws_redirect
 from aurora_lab.course.iac import terraform_download
 from aurora_lab.course.iac.terraform_download import AWS_PROVIDER, OPENTOFU
 from aurora_lab.emulator.client.environment import is_connected_to_region
+from aurora_lab.emulator.client.launchers import LAUNCHER_MARK, TERRAFORM_PROGRAMS, is_launcher
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.downloads import NoBuildError
 
-PROGRAM_NAMES = ("tofu", "terraform")
 OLDEST_VERSION = (1, 6)
 """The first release of OpenTofu. Older programs on the PATH are passed over."""
 SETTING_PREFIXES = ("TF_", "TOFU_", "TERRAFORM_", "OTEL_")
 """The user's variables that would add arguments, select another state or workspace, or send traces."""
 FIXED_SETTINGS = {"CHECKPOINT_DISABLE": "1", "TF_IN_AUTOMATION": "1", "TF_INPUT": "0"}
 """No check for updates, no advice about the next command, and no prompts, which a notebook can't answer."""
-LAUNCHER_MARK = "# A launcher of aurora-lab."
 VERSION_TIMEOUT_SECONDS = 60.0
 
 
@@ -67,23 +66,26 @@ class Terraform:
             )
         folder = folder.absolute()
         folder.mkdir(parents=True, exist_ok=True)
-        for name in PROGRAM_NAMES:
+        for name in TERRAFORM_PROGRAMS:
             (folder / name).write_text(
                 f'#!/bin/sh\n{LAUNCHER_MARK}\nexec {shlex.quote(str(self.program))} "$@"\n', encoding="utf-8"
             )
             (folder / name).chmod(0o755)
         configuration = folder / "lab.tfrc"
-        configuration.write_text(self._cli_configuration(), encoding="utf-8")
+        configuration.write_text(format_cli_configuration(self.mirror), encoding="utf-8")
         configuration.chmod(0o644)
         path = dict.fromkeys([str(folder), *filter(None, variables.get("PATH", "").split(os.pathsep))])
         return {**variables, "TF_CLI_CONFIG_FILE": str(configuration), "PATH": os.pathsep.join(path)}
 
-    def _cli_configuration(self) -> str:
-        if self.mirror is None:
-            return "disable_checkpoint = true\n"
-        # Without a `direct` block, the mirror is the only source of providers.
-        path = json.dumps(str(self.mirror), ensure_ascii=False)
-        return f"disable_checkpoint = true\nprovider_installation {{\n  filesystem_mirror {{ path = {path} }}\n}}\n"
+
+def format_cli_configuration(mirror: Path | None, *, allow_other_providers: bool = False) -> str:
+    """Return the replacement for ~/.terraformrc, in which the AWS provider comes only from the mirror."""
+    if mirror is None:
+        return "disable_checkpoint = true\n"
+    sources = f"  filesystem_mirror {{ path = {json.dumps(str(mirror), ensure_ascii=False)} }}\n"
+    if allow_other_providers:
+        sources += '  direct { exclude = ["registry.opentofu.org/hashicorp/aws"] }\n'
+    return f"disable_checkpoint = true\nprovider_installation {{\n{sources}}}\n"
 
 
 def ensure_terraform(*, use_own: bool = True, allow_registry: bool = False) -> Terraform:
@@ -104,7 +106,12 @@ def ensure_terraform(*, use_own: bool = True, allow_registry: bool = False) -> T
         (provider,) = terraform_download.ensure_packages([AWS_PROVIDER])
         return Terraform(*own, mirror=provider / "plugins")
     opentofu, provider = terraform_download.ensure_packages([OPENTOFU, AWS_PROVIDER])
-    return Terraform(opentofu / "bin" / "tofu", OPENTOFU.title.replace(" ", " v"), provider / "plugins")
+    program = opentofu / "bin" / "tofu"
+    if not os.access(program, os.X_OK):
+        raise RuntimeUnavailableError(
+            f"{program} is missing or may not be run. Delete {opentofu}, and the lab downloads it again."
+        )
+    return Terraform(program, OPENTOFU.title.replace(" ", " v"), provider / "plugins")
 
 
 def _download_unpinned_opentofu() -> tuple[Path, str]:
@@ -123,7 +130,7 @@ def _download_unpinned_opentofu() -> tuple[Path, str]:
 
 def find_own_program(environ: Mapping[str, str]) -> tuple[Path, str] | None:
     """Return the path and version of the first `tofu` or `terraform` on the PATH that works and is recent enough."""
-    for name in PROGRAM_NAMES:
+    for name in TERRAFORM_PROGRAMS:
         for folder in filter(None, environ.get("PATH", "").split(os.pathsep)):
             program = shutil.which(name, path=folder)
             if program and (version := _probe_version(Path(program), environ)):
@@ -133,10 +140,9 @@ def find_own_program(environ: Mapping[str, str]) -> tuple[Path, str] | None:
 
 def _probe_version(program: Path, environ: Mapping[str, str]) -> str:
     """Return a usable program's name and version, or "". A version manager's shim may have no program behind it."""
+    if is_launcher(program):
+        return ""
     try:
-        with program.open("rb") as file:
-            if LAUNCHER_MARK.encode() in file.read(100):
-                return ""
         result = subprocess.run(
             [program, "version"],
             env={**_without_settings(environ), "TF_CLI_CONFIG_FILE": os.devnull},

@@ -66,6 +66,16 @@ def has_build() -> bool:
     return (sys.platform, platform.machine()) == ("linux", "x86_64")
 
 
+def find_opentofu() -> Path | None:
+    """Return the lab's `tofu` if it has been downloaded."""
+    folder = OPENTOFU.find() if has_build() else _find_folder(_unpinned_name())
+    return folder / "bin" / "tofu" if folder else None
+
+
+def _unpinned_name() -> str:
+    return f"opentofu-{sys.platform}-{platform.machine()}"
+
+
 def ensure_packages(packages: Sequence[Package]) -> list[Path]:
     """Return the packages' folders. Announce and download the missing ones. Raise RuntimeUnavailableError."""
     store = package_cache.packages_folder()
@@ -83,7 +93,8 @@ def ensure_packages(packages: Sequence[Package]) -> list[Path]:
                 )
             print_line(
                 f"Downloading {titles} from conda-forge: {download_bytes / MEGABYTE:,.0f} MB, and "
-                f"{disk_bytes / MEGABYTE:,.0f} MB on disk in {store}. This happens only once."
+                f"{disk_bytes / MEGABYTE:,.0f} MB on disk in {store}. A small installer comes first. "
+                "This happens only once."
             )
             for package in missing:
                 # Another process may be downloading it.
@@ -100,7 +111,7 @@ def ensure_packages(packages: Sequence[Package]) -> list[Path]:
 
 def ensure_unpinned_opentofu() -> Path:
     """Return the folder of OpenTofu on a system without pinned builds. Raise RuntimeUnavailableError."""
-    target = package_cache.packages_folder() / f"opentofu-{sys.platform}-{platform.machine()}"
+    target = package_cache.packages_folder() / _unpinned_name()
     if folder := _find_folder(target.name):
         return folder
     try:

@@ -1,4 +1,4 @@
-"""Writes launcher scripts for `aws`, `mysql` and `mysqldump` into the home. They are first on a lab shell's PATH.
+"""Writes launcher scripts for `aws`, MySQL's clients and Terraform into the home, first on a lab shell's PATH.
 
 `aws` runs the learner's AWS CLI if that is version 2. The lab ships version 1, which lacks newer commands such as
 `aws rds create-branch`, and needs a plugin to stay in the lab. We can't simply put the folder of the learner's `aws`
@@ -27,10 +27,15 @@ from aurora_lab.common.environment import PYTHON_COMMAND, internal_environment
 from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, Home, RegionInfo
 from aurora_lab.common.home_layout import is_launcher
 from aurora_lab.common.timeouts import wait_until
+from aurora_lab.emulator.client.moved_environment import repair_scripts
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
 
 MYSQL_PROGRAMS = ("mysql", "mysqldump")
 MYSQL_CLIENT_MODULE = "aurora_lab.testing.mysql_client"
+TERRAFORM_PROGRAMS = ("tofu", "terraform")
+TERRAFORM_MODULE = "aurora_lab.course.iac.terminal_launcher"
+LAUNCHER_MARK = "# A launcher of aurora-lab."
+"""The second line of a launcher, by which a search for the user's own program passes it over."""
 MIN_AWS_CLI_VERSION = (2, 13)
 """The earliest AWS CLI v2 release that honors AWS_ENDPOINT_URL. With older ones, commands would reach real AWS."""
 VERSION_TIMEOUT_SECONDS = 20.0
@@ -65,9 +70,12 @@ def configure_shell_clients(home: Home, info: RegionInfo, environ: Mapping[str, 
     Do nothing if the home belongs to another user, because these files were written when that user started the region.
     """
     file = Path(home.environment(info)["AWS_CONFIG_FILE"])
+    with suppress(OSError):  # `doctor` reports an environment that stays broken
+        repair_scripts(Path(lab_bin_folders()[0]))
     with suppress(PermissionError):
         update_aws_launcher(home.programs_folder, environ)
         write_mysql_launchers(home.programs_folder)
+        update_terraform_launchers(home.programs_folder, environ)
         old_text = file.read_text(encoding="utf-8") if file.exists() else ""
         text = LEGACY_PLUGIN_ENTRY.sub("", old_text)
         for header, marker, lines in (
@@ -95,6 +103,26 @@ def write_mysql_launchers(folder: Path) -> None:
     for program in MYSQL_PROGRAMS:
         command = shlex.join([*PYTHON_COMMAND, "-m", MYSQL_CLIENT_MODULE, program])
         _write_script(folder / program, f'exec {command} "$@"\n')
+
+
+def update_terraform_launchers(folder: Path, environ: Mapping[str, str]) -> None:
+    """Offer the lab's OpenTofu under both names, unless the user has either program. Raise OSError."""
+    programs = (
+        shutil.which(name, path=path) for name in TERRAFORM_PROGRAMS for path in os.get_exec_path(environ)
+    )
+    has_own = any(program and not is_launcher(Path(program)) for program in programs)
+    command = shlex.join([*PYTHON_COMMAND, "-m", TERRAFORM_MODULE, str(folder)])
+    for name in TERRAFORM_PROGRAMS:
+        if has_own:
+            (folder / name).unlink(missing_ok=True)
+        else:
+            _write_script(folder / name, f'exec {command} "$@"\n')
+
+
+def is_launcher(program: Path) -> bool:
+    with suppress(OSError), program.open("rb") as file:
+        return LAUNCHER_MARK.encode() in file.read(100)
+    return False
 
 
 def lab_bin_folders() -> list[str]:
@@ -199,6 +227,6 @@ def _cached_version(program: str, cache_file: Path | None) -> tuple[int, ...]:
 
 
 def _write_script(file: Path, commands: str) -> None:
-    text = f"#!/bin/sh\n# Written by aurora-lab.\n{commands}"
+    text = f"#!/bin/sh\n{LAUNCHER_MARK}\n{commands}"
     if not file.exists() or (is_launcher(file) and file.read_text(encoding="utf-8") != text):
         write_atomically(file, text, mode=0o755)

@@ -26,9 +26,9 @@ def select_runtime(name: str, home_folder: Path) -> tuple[Runtime, str]:
     if name not in RUNTIME_NAMES:
         raise RuntimeUnavailableError(f"There is no runtime {name!r}: use auto, embedded or containers.")
     if name == "embedded":
-        return _create_embedded_runtime(), "embedded: asked for"
+        return _create_embedded_runtime(), "embedded: chosen with --runtime"
     if name == "containers":
-        return _create_container_runtime(home_folder), "containers: asked for"
+        return _create_container_runtime(home_folder), "containers: chosen with --runtime"
     reason = _containers_unavailable_reason()
     if reason is None:
         try:

@@ -69,3 +69,14 @@ def test_doctor_flags_low_memory_old_python_and_aws_profile() -> None:
     assert doctor.check_python((3, 10)).level is Level.MISSING
     assert doctor.check_python((3, 15)).level is Level.GOOD
     assert doctor.check_environment({"AWS_PROFILE": "work"}).found.endswith("AWS_PROFILE may point elsewhere")
+
+
+def test_aws_or_psql_that_does_not_run_is_missing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in ("aws", "psql"):
+        (tmp_path / name).write_text("#!/bin/sh\necho cannot load the library of PostgreSQL >&2; exit 127\n")
+        (tmp_path / name).chmod(0o755)
+    monkeypatch.setattr(doctor, "program_folders", lambda _: [str(tmp_path)])
+    monkeypatch.setattr(doctor, "find_psql_folder", lambda: tmp_path)
+    assert doctor.check_aws_cli({"PATH": ""}).level is Level.MISSING
+    assert doctor.check_psql().level is Level.MISSING
+    assert "cannot load the library" in doctor.check_psql().found

@@ -25,7 +25,7 @@ CONNECTED = {
 
 
 def write_program(file: Path, script: str) -> Path:
-    file.parent.mkdir(exist_ok=True)
+    file.parent.mkdir(parents=True, exist_ok=True)
     file.write_text(f"#!/bin/sh\n{script}\n")
     file.chmod(0o755)
     return file
@@ -38,6 +38,8 @@ def requested(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> list[Package]:
 
     def ensure_packages(wanted: Sequence[Package]) -> list[Path]:
         packages.extend(wanted)
+        if OPENTOFU in wanted and not (tmp_path / OPENTOFU.name).exists():
+            write_program(tmp_path / OPENTOFU.name / "bin" / "tofu", "")
         return [tmp_path / package.name for package in wanted]
 
     monkeypatch.setenv("PATH", str(tmp_path))
@@ -55,6 +57,13 @@ def test_own_program_is_used_and_only_the_provider_is_downloaded(
     )
     assert requested == [AWS_PROVIDER]
     assert ensure_terraform(use_own=False).program == tmp_path / OPENTOFU.name / "bin/tofu"
+
+
+@pytest.mark.usefixtures("requested")
+def test_download_that_has_lost_its_program_is_reported(tmp_path: Path) -> None:
+    (tmp_path / OPENTOFU.name).mkdir()
+    with pytest.raises(RuntimeUnavailableError, match=r"tofu is missing .* Delete "):
+        ensure_terraform()
 
 
 @pytest.mark.parametrize("script", ["echo Terraform v0.12.31", "echo No version is set; exit 126"])
