@@ -24,6 +24,14 @@ with click.Context(main) as context:
     for name in main.list_commands(context):
         assert main.get_command(context, name)
 """
+IMPORT_LAB = """
+from aurora_lab import lab
+import boto3, socket
+login = {"MasterUsername": "teacher", "MasterUserPassword": "correct-horse-9"}
+cluster = boto3.client("rds").create_db_cluster(DBClusterIdentifier="shop", Engine="aurora-postgresql", **login)
+print(socket.getaddrinfo(cluster["DBCluster"]["Endpoint"], 5432)[0][4][0])
+lab.map()
+"""
 WORKER = """
 import json, os, time
 import boto3, psycopg
@@ -116,6 +124,17 @@ def test_all_listed_commands_import_and_doctor_passes(small_install: SmallInstal
     )
     result = small_install.run("aurora-lab", "doctor")
     assert result.returncode == 0, result.stdout
+
+
+def test_importing_lab_resolves_endpoints_and_its_helpers_name_the_course(
+    small_install: SmallInstall,
+) -> None:
+    try:
+        result = small_install.run("python", "-c", IMPORT_LAB)
+    finally:
+        small_install.run("aurora-lab", "stop")
+    assert result.stdout.startswith("127."), result.stderr
+    assert "`lab.map` needs the course" in result.stderr.splitlines()[-1]
 
 
 def test_failover_drill_passes_in_small_install(small_install: SmallInstall) -> None:
