@@ -18,10 +18,11 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from aurora_lab.emulator.runtime import installer, package_cache
+from aurora_lab.emulator.runtime import package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.downloads import DownloadInterruptedError
 from aurora_lab.emulator.runtime.extensions import patch_extensions, patch_fingerprint
+from aurora_lab.emulator.runtime.lazy_imports import installer
 
 BIN_VARIABLE = "AURORA_LAB_PG_BIN"
 MIN_MAJOR_VERSION = 15

@@ -29,7 +29,6 @@ from aurora_lab.emulator.runtime import (
     processes,
     resource_usage,
     sysv_ipc,
-    sysv_limits,
 )
 from aurora_lab.emulator.runtime.base import (
     BackgroundTool,
@@ -41,7 +40,7 @@ from aurora_lab.emulator.runtime.base import (
     ToolError,
 )
 from aurora_lab.emulator.runtime.binaries import Binaries, find_binaries
-from aurora_lab.emulator.runtime.nss_wrapper import user_name_environment
+from aurora_lab.emulator.runtime.lazy_imports import nss_wrapper, sysv_limits
 from aurora_lab.emulator.runtime.server_log import (
     HOST,
     ServerLog,
@@ -340,7 +339,7 @@ class EmbeddedRuntime(files.ServerFiles):
             "LC_ALL": "C",
             **self.binaries.environment,
             **postgis.server_environment(),
-            **user_name_environment(
+            **nss_wrapper.user_name_environment(
                 self.binaries.folder.with_name("lib"), package_cache.cache_folder(), self.user.uid
             ),
         }

@@ -1,4 +1,4 @@
-"""Libraries that are imported on first use, so that a region starts faster and uses less memory.
+"""Modules that are imported on first use, so that a region starts faster and uses less memory.
 
     from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
@@ -17,9 +17,12 @@ __all__ = [
     "botocore_model",
     "cbor2",
     "difflib",
+    "installer",
+    "nss_wrapper",
     "psycopg",
     "scramp",
     "sql",
+    "sysv_limits",
     "tarfile",
 ]
 
@@ -53,13 +56,18 @@ if TYPE_CHECKING:
     import psycopg
     import scramp  # type: ignore[import-untyped]
     from psycopg import sql
+
+    from aurora_lab.emulator.runtime import installer, nss_wrapper, sysv_limits
 else:
     botocore_exceptions = _LazyModule("botocore.exceptions")
     botocore_loaders = _LazyModule("botocore.loaders")
     botocore_model = _LazyModule("botocore.model")
     cbor2 = _LazyModule("cbor2")
     difflib = _LazyModule("difflib")
+    installer = _LazyModule("aurora_lab.emulator.runtime.installer")
+    nss_wrapper = _LazyModule("aurora_lab.emulator.runtime.nss_wrapper")
     psycopg = _LazyModule("psycopg")
     scramp = _LazyModule("scramp")
     sql = _LazyModule("psycopg.sql")
+    sysv_limits = _LazyModule("aurora_lab.emulator.runtime.sysv_limits")
     tarfile = _LazyModule("tarfile")

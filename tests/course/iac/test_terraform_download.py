@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.course.iac.terraform_download import Package, ensure_packages
-from aurora_lab.emulator.runtime import package_cache
+from aurora_lab.emulator.runtime import installer, package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 
 PROVIDER = Package(
@@ -35,12 +35,12 @@ def extract(archive, folder):
 
 @pytest.fixture(autouse=True)
 def store(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Path:
-    def download_package(_package: str, folder: Path, _downloads: Path) -> None:
+    def download_package(_package: str, folder: Path, _downloads: Path, _title: str) -> None:
         (folder / "rattler").mkdir(parents=True)
         (folder / "rattler/__init__.py").write_text(FAKE_RATTLER)
         (folder / "rattler/package_streaming.py").write_text(FAKE_STREAMING)
 
-    monkeypatch.setattr(package_cache, "download_package", download_package)
+    monkeypatch.setattr(installer, "download_package", download_package)
     monkeypatch.setattr(package_cache, "cache_folder", lambda: tmp_path / "cache")
     return tmp_path / "cache/packages"
 

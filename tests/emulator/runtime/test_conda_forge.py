@@ -31,9 +31,7 @@ def mirror(library: Path, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> It
         if name.lower().endswith("_proxy"):
             monkeypatch.delenv(name)
     monkeypatch.setenv("HOME", str(tmp_path))
-    monkeypatch.setattr(
-        package_cache, "download_package", lambda _name, folder, _: folder.symlink_to(library)
-    )
+    monkeypatch.setattr(installer, "download_package", lambda _name, folder, *_: folder.symlink_to(library))
     with serve_mirror() as server:
         server.add_conda_package("server")
         monkeypatch.setenv("CONDA_CHANNEL_ALIAS", server.url)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 import shutil
 import subprocess
-import sys
 import tempfile
 import zipfile
 from collections.abc import Callable, Sequence
@@ -314,7 +313,7 @@ def test_missing_installer_error_names_uv_and_pip_instead_of_network(
 ) -> None:
     monkeypatch.delenv("UV", raising=False)
     monkeypatch.setenv("PATH", "")
-    monkeypatch.setitem(sys.modules, "pip", None)
+    monkeypatch.setattr(installer, "PathFinder", SimpleNamespace(find_spec=lambda _name: None))
     with pytest.raises(RuntimeUnavailableError, match="uv or pip: install uv") as caught:
         fetch()
     assert "network" not in str(caught.value)

@@ -20,10 +20,11 @@ from pathlib import Path
 
 from filelock import FileLock
 
-from aurora_lab.emulator.runtime import installer, ownership, package_cache
+from aurora_lab.emulator.runtime import ownership, package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.binaries import Binaries
 from aurora_lab.emulator.runtime.downloads import NoBuildError
+from aurora_lab.emulator.runtime.lazy_imports import installer
 from aurora_lab.emulator.runtime.mysql.libraries import find_compiled_library
 from aurora_lab.emulator.runtime.mysql.versions import (
     DEFAULT_VERSION,
