@@ -1,6 +1,7 @@
 """Runs the lab's OpenTofu as `terraform` or `tofu` in a connected terminal, for a user who has neither program.
 
-Unlike in a lesson, the user's variables apply, prompts work, and other providers come from their registries.
+As in a lesson, the lab's CLI configuration replaces the user's. But their other variables apply, prompts work, and
+other providers come from their registries.
 `emulator/client/launchers.py` writes the scripts that run this module.
 """
 
@@ -35,7 +36,7 @@ def prepare(folder: Path, environ: Mapping[str, str]) -> tuple[Path, dict[str, s
     configuration = folder / "terminal.tfrc"
     text = format_cli_configuration(provider / "plugins" if provider else None, allow_other_providers=True)
     write_atomically(configuration, text)
-    return program, {"TF_CLI_CONFIG_FILE": str(configuration), **environ}
+    return program, {**environ, "TF_CLI_CONFIG_FILE": str(configuration)}
 
 
 def main(folder: str, *arguments: str) -> int:
