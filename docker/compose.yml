@@ -1,8 +1,9 @@
 # The lessons in a container, for one learner with Docker and nothing else. In the repository's folder:
 #
-#   docker compose up                # prints the address to open; Ctrl-C ends it
-#   docker compose up --build        # the same after an update of the repository
-#   docker compose down --volumes    # removes it, with notebooks and clusters
+#   docker compose up
+#
+# It prints the address to open, and Ctrl-C ends it. After an update of the repository, add `--build`.
+# `docker compose down --volumes` removes it, with notebooks and clusters.
 #
 # Notebooks and clusters lie in a volume and are there at the next `up`. Only this machine reaches the port. If it is
 # taken, choose another: AURORA_LAB_PORT=9999. (Compose finds this file by `.env` in the repository's folder.)

@@ -35,6 +35,9 @@ jobs:
           persist-credentials: false
           fetch-depth: 0  # which tests run depends on what has changed since the main branch
       - uses: astral-sh/setup-uv@v8.1.0
+      - name: Install zsh, into which a test pastes our commands
+        if: runner.os == 'Linux'
+        run: sudo apt-get update -q && sudo apt-get install -q -y zsh
       - name: What a learner types first
         run: uv run aurora-lab doctor
       - name: Solved lessons earn their points

@@ -1,9 +1,9 @@
 # A workshop on one machine with Docker: each learner in a container of their own, with limits. From the repository's folder:
 #
 #   docker compose -f docker/workshop/compose.yml up --build --detach
-#   docker compose -f docker/workshop/compose.yml logs hub      # the passwords, made at the first start
-#   docker compose -f docker/workshop/compose.yml down          # ends it all; what learners have made stays
+#   docker compose -f docker/workshop/compose.yml logs hub
 #
+# The log has the passwords, made at the first start. `down` ends it all, and keeps the learners' work.
 # Learners open http://THIS-MACHINE:8000. Limits and the sign-in are in the two configuration files beside this one.
 name: aurora-workshop
 

@@ -107,7 +107,7 @@ def test_commands_in_learner_pages_work_in_order() -> None:
         # The pages' own `start` finds the region running, so the runtime is the same with and without Docker.
         start = "aurora-lab start --runtime embedded\n"
         output = run(start + page_script("getting-started.md"))
-        assert output.count("The region us-west-2 is ready (embedded runtime)") == 2
+        assert "The region has stopped." in output
         assert client.find_running_region(home) is None
 
         output = run(start + page_script("terminal.md"))

@@ -67,6 +67,14 @@ def test_readme_lesson_table_matches_catalog() -> None:
     assert f"about {hours} hours" in read_page("README.md")
 
 
+def test_learners_get_one_command_before_the_lessons() -> None:
+    first_screen = read_page("README.md").partition("## Lessons")[0]
+    steps = read_page("docs/learners/getting-started.md").partition("## Choose a path")[0]
+    for text in (first_screen, steps):
+        assert re.findall(r"^ *(uv .*)", text, re.MULTILINE) == ["uv run aurora-lab"]
+    assert "half a day" in first_screen
+
+
 def test_documented_commands_match_actual_commands() -> None:
     text = "\n".join(map(read_page, PAGES))
     documented = set(re.findall(r"(?:^ *|`|uv run )aurora-lab ([a-z]+)\b", text, re.MULTILINE))

@@ -28,11 +28,12 @@ def solved(*lessons: str) -> dict[str, str]:
 def test_manual_lists_same_paths() -> None:
     page = (find_places().root / "docs/learners/getting-started.md").read_text(encoding="utf-8")
     section = page.partition("## Choose a path")[2].partition("\n## ")[0]
-    rows = dict(re.findall(r"^\| (.+?) \| (\d.+) \|$", section, re.MULTILINE))
-    assert list(rows) == [path.title for path in LEARNING_PATHS.values()]
-    for path in LEARNING_PATHS.values():
-        if not path.has_all_lessons:
-            assert re.findall(r"(?<!or )\d\d", rows[path.title]) == list(path.lessons)
+    rows = re.findall(r"^\| (?!Path).+? \| (.+?) \| (.+) \|$", section, re.MULTILINE)
+    assert [title for title, _ in rows] == [path.title for path in LEARNING_PATHS.values()]
+    listed: list[str] = []
+    for (_, lessons), path in zip(rows, LEARNING_PATHS.values(), strict=True):
+        listed += re.findall(r"(?<!or )\d\d", lessons)  # a path continues the one before it
+        assert path.has_all_lessons or listed == list(path.lessons)
 
 
 def test_last_known_choice_is_remembered_next_to_progress(tmp_path: Path) -> None:

@@ -1,8 +1,8 @@
 """Rebuilds the compiled libraries that are checked in, byte for byte, with `compiler.py` and pinned headers.
 
-    uv run python -m aurora_lab.emulator.runtime.rebuild            # after a change to their sources
-    uv run python -m aurora_lab.emulator.runtime.rebuild --check    # changes nothing; exits with 1 if a library differs
+    uv run python -m aurora_lab.emulator.runtime.rebuild
 
+Run it after a change to their sources. With `--check`, it changes nothing, and exits with 1 if a library differs.
 uv downloads the compiler and the headers from PyPI into a temporary folder.
 """
 

@@ -1,6 +1,6 @@
 """A test against Aurora in Python.
 
-pip install boto3 psycopg[binary] pytest testcontainers
+pip install boto3 "psycopg[binary]" pytest testcontainers
 """
 
 import time

@@ -1,0 +1,131 @@
+"""Tests that the commands that we show do the same at the prompts of zsh and bash as in a bash script.
+
+At zsh's prompt, `#` starts no comment, `[0]` is a pattern, and `$name` isn't split. At both, `!` recalls history.
+"""
+
+from __future__ import annotations
+
+import re
+import tomllib
+from collections.abc import Iterator
+from functools import cache
+
+import pytest
+from markdown_it import MarkdownIt
+
+from aurora_lab.console.code import render_code
+from aurora_lab.console.steps import Call, LoginSecret, Password, Poll
+from aurora_lab.course.places import find_places
+from support import ROOT
+from support.course.lesson_sources import load_source
+from support.shells import PROMPTS, SCRIPT, paste, write_stubs
+
+OUR_PROGRAMS = (
+    "aurora-lab",
+    "aws",
+    "docker",
+    "mysql",
+    "mysqldump",
+    "pip",
+    "psql",
+    "pytest",
+    "terraform",
+    "uv",
+)
+OTHER_PROGRAMS = (
+    """# .ci/run brew curl date git grep helm kubectl pipx python python3 sed seq sh sleep sudo tr wc"""
+)
+EXISTING_FILES = ("aurora-workshop/learners/a/aurora-lab/05_a.ipynb", "tests/releases/surfaces/a")
+"""What the commands' patterns and redirections assume."""
+PAGES = sorted(
+    str(page.relative_to(ROOT))
+    for pattern in (
+        "README.md",
+        ".github/*.md",
+        "docs/**/*.md",
+        "docker/**/*.md",
+        "lessons/*.md",
+        "solutions/**/*.md",
+    )
+    for page in ROOT.glob(pattern)
+)
+INLINE_COMMAND = re.compile(rf"`((?:{'|'.join(OUR_PROGRAMS)}) [^`\n]*)`")
+SHELL_SYNTAX = re.compile(r"[][*?!#=^]")
+
+
+@cache
+def read_markdown(source: str) -> str:
+    if source == "pyproject.toml":
+        return tomllib.loads((ROOT / source).read_text(encoding="utf-8"))["project"]["readme"]["text"]
+    if source.isdigit():
+        return "\n\n".join(cell.source for cell in load_source(source).cells if cell.kind == "markdown")
+    return (ROOT / source).read_text(encoding="utf-8")
+
+
+def shell_blocks(markdown: str) -> Iterator[str]:
+    for token in MarkdownIt().disable("inline").parse(markdown):
+        if token.type in ("fence", "code_block") and token.info in ("", "sh", "bash"):
+            # A loop that waits for a status ends after one round.
+            yield re.sub(r"\bsleep \d+", "break", token.content)
+
+
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("stubs")
+    write_stubs(folder, [*OUR_PROGRAMS, *OTHER_PROGRAMS.split()])
+    for name in EXISTING_FILES:
+        (folder / name).parent.mkdir(parents=True)
+        (folder / name).touch()
+    return folder
+
+
+def assert_pasteable(text, folder):
+    expected, errors = paste(text, SCRIPT, folder)
+    assert errors == "", "If a program is missing, add it to OTHER_PROGRAMS."
+    assert expected
+    for name, shell in PROMPTS.items():
+        assert paste(text, shell, folder)[0] == expected, f"{name} makes other calls"
+
+
+@pytest.mark.parametrize("source", [*find_places().lesson_numbers(), "pyproject.toml"])
+def test_blocks_of_lesson_or_package_page(source, folder):
+    assert_pasteable("".join(shell_blocks(read_markdown(source))), folder)
+
+
+def test_blocks_of_readme_and_manual(folder, subtests):
+    for page in PAGES:
+        if text := "".join(shell_blocks(read_markdown(page))):
+            with subtests.test(page):
+                assert_pasteable(text, folder)
+
+
+def test_commands_within_sentences_of_pages_hints_and_messages(folder):
+    files = [*ROOT.glob("aurora_lab/**/*.py"), *ROOT.glob("checks/**/*.py"), *ROOT.glob("solutions/*.py")]
+    texts = [*map(read_markdown, PAGES), *(file.read_text(encoding="utf-8") for file in files)]
+    commands = {
+        re.sub(r"\{[^{}]*\}", "FIELD", command).replace('\\"', '"')
+        for text in texts
+        for command in INLINE_COMMAND.findall(text)
+    }
+    assert_pasteable("\n".join(sorted(filter(SHELL_SYNTAX.search, commands))), folder)
+
+
+@pytest.mark.parametrize("text", ["=ls", "it's #1!", "a[0]*", "~ $HOME", "a\tb"])
+def test_code_that_the_console_shows(text, folder):
+    params = {
+        "Text": text,
+        "Tags": [{"Key": text}],
+        "Secret": LoginSecret(text, Password("secret", "PASSWORD")),
+    }
+    call = Call("us-west-2", "rds", "change", params, path=("DBClusters", 0, "Status"))
+    script = render_code([call, Poll(call, text)], "us-west-2").cli
+    assert_pasteable(script.replace("sleep 1", "break"), folder)
+
+
+@pytest.mark.parametrize(
+    "text",
+    ["uv run  # a comment", "aws --query A[0]", 'aws "a!b"', "names=$(aws); psql $names"],
+)
+def test_known_mistakes_are_detected(text, folder):
+    with pytest.raises(AssertionError, match="makes other calls"):
+        assert_pasteable(text, folder)
