@@ -24,7 +24,7 @@ pytestmark = marks.isolated_cli
 SEND_SIGNAL = "import os, signal\nos.kill(os.getpid(), signal.{0})\n"
 MOMENTS = {
     "while the command loads": ("click.py", SEND_SIGNAL),
-    "while its own module loads": ("psutil.py", SEND_SIGNAL),
+    "while its own module loads": ("filelock.py", SEND_SIGNAL),
     "at its end": (
         "sitecustomize.py",
         "import atexit, os, signal\natexit.register(os.kill, os.getpid(), signal.{0})\n",
@@ -88,7 +88,7 @@ def test_signal_ends_command_without_traceback(
 
 
 def test_signal_during_weakref_callback_still_ends_command(tmp_path: Path) -> None:
-    (tmp_path / "psutil.py").write_text(SIGNAL_IN_WEAKREF_CALLBACK)
+    (tmp_path / "filelock.py").write_text(SIGNAL_IN_WEAKREF_CALLBACK)
     result = run_status(tmp_path)
     assert (result.returncode, result.stderr.strip()) == (128 + signal.SIGTERM, "")
 
@@ -96,13 +96,13 @@ def test_signal_during_weakref_callback_still_ends_command(tmp_path: Path) -> No
 @pytest.mark.parametrize(("first", "code"), [("TERM", 143), ("HUP", 129), ("INT", 130)])
 def test_second_signal_does_not_interrupt_cleanup(tmp_path: Path, first: str, code: int) -> None:
     """`timeout` sends SIGTERM twice; a CI job that is cancelled gets SIGINT, then SIGTERM."""
-    (tmp_path / "psutil.py").write_text(SIGNAL_DURING_CLEANUP.format(first))
+    (tmp_path / "filelock.py").write_text(SIGNAL_DURING_CLEANUP.format(first))
     result = run_status(tmp_path)
     assert (result.returncode, result.stderr.strip()) == (code, "cleaned up")
 
 
 def test_sighup_is_ignored_under_nohup(tmp_path: Path) -> None:
-    (tmp_path / "psutil.py").write_text(f"{SEND_SIGNAL.format('SIGHUP')}raise ImportError('it went on')")
+    (tmp_path / "filelock.py").write_text(f"{SEND_SIGNAL.format('SIGHUP')}raise ImportError('it went on')")
     result = run_status(tmp_path, preexec_fn=partial(signal.signal, signal.SIGHUP, signal.SIG_IGN))
     assert result.returncode == 1
     assert "it went on" in result.stderr
@@ -111,7 +111,7 @@ def test_sighup_is_ignored_under_nohup(tmp_path: Path) -> None:
 def test_cleanup_finishes_after_terminal_is_closed(tmp_path: Path) -> None:
     """Writing to a closed terminal raises an error, which must not cut the cleanup short."""
     marker = tmp_path / "note"
-    (tmp_path / "psutil.py").write_text(
+    (tmp_path / "filelock.py").write_text(
         f"""
 import click, signal
 open({str(marker)!r}, "w").write("ready")

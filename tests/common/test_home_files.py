@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.common.home import Home, RegionInfo
+from aurora_lab.common.home import SHARED_MEMORY_DIR, Home, RegionInfo
 from support.live.region import make_short_temp_folder
 
 
@@ -26,6 +26,7 @@ def test_info_is_none_if_region_json_is_truncated_or_incomplete(tmp_path: Path) 
     assert home.info() is None
 
 
+@pytest.mark.skipif(not SHARED_MEMORY_DIR.is_dir(), reason="this system has no memory-backed disk")
 def test_misplaced_data_message_explains_memory_mode_and_closed_parent(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

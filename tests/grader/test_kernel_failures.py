@@ -30,7 +30,7 @@ def kernel() -> Iterator[GradingKernel]:
     with tempfile.TemporaryDirectory(prefix="al-kernel-") as name:
         folder = Path(name).resolve()
         connection = write_connection_file(folder)
-        environment = {"PATH": os.environ["PATH"], "LESSON": "05", "HOME": name, "IPYTHONDIR": name}
+        environment = {"PATH": os.environ["PATH"], "LESSON": "05", "HOME": str(folder), "IPYTHONDIR": name}
         job = SandboxJob(kernel_command(connection, folder / "aws"), environment, folder, (folder,), folder)
         process = ProcessSandbox(None, namespaces=False).start(job)
         kernel = GradingKernel(process, json.loads(connection.read_text()))

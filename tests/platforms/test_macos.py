@@ -56,9 +56,12 @@ def mac_environment(folder: Path) -> Iterator[dict[str, str]]:
     (site,) = venv.glob("lib/python*/site-packages")
     shutil.copy(FAKE_MACOS_SCRIPT, site)
     (site / "fake_macos.pth").write_text(f"import {FAKE_MACOS_SCRIPT.stem}\n")
-    # As on macOS, the path of the user's data folder contains a space, and the path of the temporary folder is long.
+    # As on macOS, the path of the user's data folder contains a space, and the path of the temporary folder is long,
+    # and has a link in it.
     data = folder / "Library" / "Application Support" / "aurora-lab"
-    temporary = folder / "folders" / "k5" / "bxy40w394cz_z73k7f69bc2h0000gn" / "T"
+    (folder / "private").mkdir()
+    (folder / "var").symlink_to("private")
+    temporary = folder / "var" / "k5" / "bxy40w394cz_z73k7f69bc2h0000gn" / "T"
     temporary.mkdir(parents=True)
     yield {
         "HOME": str(folder),

@@ -106,7 +106,7 @@ def test_kernel_environment_points_at_region_without_user_secrets(lab: JupyterLa
     assert not {"AWS_PROFILE", "PGSERVICE", "JUPYTER_TOKEN"} & set(environ)
     assert "a-real-secret" not in str(environ)
     assert kernel["python"] == sys.prefix
-    assert Path(kernel["cwd"]) == Path(environ["AURORA_LAB_WORKSPACE"])
+    assert Path(kernel["cwd"]) == Path(environ["AURORA_LAB_WORKSPACE"]).resolve()
     # If this machine has AWS CLI version 2, its launcher is in the home's programs folder.
     expected = (Path(kernel["aurora-lab"]).parent, Path(environ["AURORA_LAB_HOME"]) / "programs")
     assert Path(kernel["aws"]).parent in expected

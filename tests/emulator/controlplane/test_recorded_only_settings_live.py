@@ -20,6 +20,7 @@ START_TIME_SQL = "SELECT pg_postmaster_start_time()"
 
 
 @pytest.mark.slow
+@pytest.mark.skipif(not hasattr(psutil.Process, "cpu_affinity"), reason="this system has no CPU affinity")
 def test_instance_class_changes_neither_cpu_affinity_nor_priority(region: LocalRegion) -> None:
     name = region.create_cluster(
         instances=0, ServerlessV2ScalingConfiguration={"MinCapacity": 0.5, "MaxCapacity": 8}

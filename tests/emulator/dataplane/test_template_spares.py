@@ -10,6 +10,7 @@ import pytest
 from aurora_lab.emulator.dataplane import template_spares
 from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 from aurora_lab.emulator.dataplane.template_spares import TemplateSparePool
+from aurora_lab.emulator.runtime import processes
 from support.live.cluster import ClusterFactory, wait_until
 
 
@@ -66,6 +67,7 @@ def test_copy_falls_back_to_template_without_spares(
         assert (tmp_path / name / "PG_VERSION").exists()
 
 
+@pytest.mark.skipif(not processes.boot_id(), reason="this system has no id for a boot")
 def test_pool_removes_incomplete_foreign_and_unflushed_spares(
     template: PostgreSqlTemplate, spares: TemplateSparePool
 ) -> None:

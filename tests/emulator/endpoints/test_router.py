@@ -20,6 +20,7 @@ from aurora_lab.emulator.endpoints import addresses
 from aurora_lab.emulator.endpoints.addresses import create_listener as listen_anywhere
 from aurora_lab.emulator.endpoints.certificates import CertificateAuthority
 from aurora_lab.emulator.endpoints.dns import Target
+from support import marks
 from support.commands import run_command
 from support.live.router import (
     CUSTOM_HOST,
@@ -268,6 +269,7 @@ def test_pgbench_with_reconnecting_clients_completes_all_transactions(
     assert "transactions actually processed: 40/40" in result.stdout, result.stderr
 
 
+@marks.needs_loopback_range
 def test_client_without_sni_is_routed_by_destination_ip(endpoint_router: RouterHarness) -> None:
     """pgloader and libpq before 14 send no SNI."""
     ip_by_host = endpoint_router.router.ip_addresses()
@@ -312,6 +314,7 @@ def test_published_port_routes_non_aurora_host_names_to_its_endpoint(
             assert "no encryption" in harness.expect_connection_error("localhost", sslmode="disable")
 
 
+@marks.needs_loopback_range
 def test_endpoint_ip_is_stable_per_name_and_closed_when_record_is_removed(
     endpoint_router: RouterHarness, authority: CertificateAuthority
 ) -> None:

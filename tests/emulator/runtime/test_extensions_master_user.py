@@ -8,6 +8,7 @@ import psycopg
 import pytest
 
 from aurora_lab.emulator.runtime.extensions import TRUSTED_EXTENSIONS
+from support import marks
 from support.live.cluster import MASTER, DataPlaneCluster, shared_on_each_runtime
 
 ALWAYS_OFFERED = ("btree_gin", "citext", "cube", "fuzzystrmatch", "hstore", "intarray", "ltree", "pg_trgm")
@@ -166,6 +167,7 @@ def test_pg_available_extensions_matches_rds_extensions_setting(
 
 
 @pytest.mark.parametrize("name", ["pg_cron", "pgaudit", "pg_partman"])
+@marks.needs_rdsutils
 def test_aurora_extension_missing_in_lab_is_rejected_with_explanation(
     master: psycopg.Connection[tuple[object, ...]], name: str
 ) -> None:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import os
 import select
 import shutil
 import socket
 import socketserver
+import tempfile
 import threading
 import time
 from collections.abc import Iterator
@@ -64,11 +64,14 @@ class _ForwardingHandler(socketserver.BaseRequestHandler):
 
 
 @pytest.fixture
-def engine_proxy(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[EngineProxy]:
+def engine_proxy(monkeypatch: pytest.MonkeyPatch) -> Iterator[EngineProxy]:
     """Point DOCKER_HOST at a proxy that initially hangs."""
-    path = Path(os.path.relpath(tmp_path / "engine.sock"))
-    with EngineProxy(path, hangs=True) as server:
-        monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path / 'engine.sock'}")
+    # Not in $TMPDIR, which on macOS leaves too little of a socket's 103 bytes.
+    with (
+        tempfile.TemporaryDirectory(dir="/tmp") as folder,
+        EngineProxy(Path(folder, "engine.sock"), hangs=True) as server,
+    ):
+        monkeypatch.setenv("DOCKER_HOST", f"unix://{folder}/engine.sock")
         thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.02})
         thread.start()
         yield server

@@ -282,7 +282,7 @@ def delete_rds_instances(region: LocalRegion) -> None:
 def make_short_temp_folder() -> Path:
     """Create a folder with a short path that every user can access, in memory if possible."""
     base = "/dev/shm" if Path("/dev/shm").is_dir() else None
-    folder = Path(tempfile.mkdtemp(prefix="aurora-lab-test-", dir=base))
+    folder = Path(tempfile.mkdtemp(prefix="aurora-lab-test-", dir=base)).resolve()  # macOS: /var is a link
     folder.chmod(0o755)
     return folder
 

@@ -9,6 +9,7 @@ import argparse
 import json
 import os
 import re
+import sys
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 from functools import cache
@@ -26,6 +27,11 @@ DEFAULT_TIMEOUT_SECONDS = 300
 """The time limit of a test that has no `timeout` mark."""
 SEPARATE_UNIT_SECONDS = 30
 """A test that takes this long gains little from the servers that its file shares."""
+MAX_WORKERS_ON_MACOS = 3
+"""Each server takes one of macOS's 32 shared memory segments, and a worker runs about five at its peak.
+
+The rest is left for the user's own region.
+"""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -112,7 +118,10 @@ def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> WorkUnitSche
 def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
     """Use twice as many workers as CPUs, because most tests wait for servers. One file runs faster without any."""
     single = len(config.args) == 1 and ("::" in config.args[0] or config.args[0].endswith(".py"))
-    return 0 if single else 2 * (os.cpu_count() or 1)
+    if single:
+        return 0
+    workers = 2 * (os.cpu_count() or 1)
+    return min(workers, MAX_WORKERS_ON_MACOS) if sys.platform == "darwin" else workers
 
 
 class DurationRecorder:

@@ -16,8 +16,8 @@ import types
 
 LINUX_ONLY_NAMES = {
     os: """pidfd_open sched_getaffinity sched_setaffinity sched_setscheduler memfd_create eventfd splice pipe2
-        copy_file_range posix_fadvise posix_fallocate getxattr setxattr listxattr removexattr setresuid setresgid
-        getresuid getresgid unshare setns getrandom O_TMPFILE O_PATH""",
+        copy_file_range fdatasync posix_fadvise posix_fallocate getxattr setxattr listxattr removexattr setresuid
+        setresgid getresuid getresgid unshare setns getrandom O_TMPFILE O_PATH""",
     select: "epoll EPOLLIN EPOLLOUT EPOLLERR EPOLLHUP",
     signal: "SIGRTMIN SIGRTMAX SIGPWR SIGSTKFLT SIGPOLL sigtimedwait sigwaitinfo pidfd_send_signal",
     resource: "prlimit",
@@ -25,7 +25,7 @@ LINUX_ONLY_NAMES = {
 LINUX_ONLY_SOCKET_NAMES = (
     "SOCK_CLOEXEC SOCK_NONBLOCK SO_PEERCRED SO_PASSCRED AF_NETLINK AF_PACKET AF_VSOCK TCP_USER_TIMEOUT"
 )
-MISSING_PATHS = ("/proc", "/dev/shm", "/sys", "/usr/lib/postgresql")
+MISSING_PATHS = ("/proc", "/dev/shm", "/sys", "/usr/lib/postgresql", "/bin/true", "/bin/false")
 MISSING_PROGRAMS = {
     "setpriv",
     "unshare",
@@ -36,6 +36,9 @@ MISSING_PROGRAMS = {
     "xdg-open",
     "systemctl",
     "postgres",
+    "timeout",
+    "setsid",
+    "flock",
 }
 MISSING_SYMBOLS = {"prctl", "unshare", "setns", "pivot_root", "sendfile64", "splice", "mount"}
 MAX_SOCKET_PATH_BYTES = 103
@@ -125,6 +128,7 @@ importlib.import_module("send2trash")
 importlib.import_module("ctypes.util")
 importlib.import_module("sysconfig").get_config_vars()
 _delete_attributes(socket, LINUX_ONLY_SOCKET_NAMES)
+_delete_attributes(psutil.Process, "cpu_affinity cpu_num io_counters ionice memory_maps rlimit")
 
 _uname = os.uname_result(("Darwin", "learners-mac", "24.5.0", "Darwin Kernel Version 24.5.0", "arm64"))
 os.uname = lambda: _uname

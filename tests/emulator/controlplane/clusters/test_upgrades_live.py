@@ -9,6 +9,7 @@ import pytest
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.store import Store
 from aurora_lab.emulator.runtime.versions import OFFERED_VERSIONS
+from support import marks
 from support.live.region import (
     LocalRegion,
     delete_cluster,
@@ -27,6 +28,7 @@ KILLS = 4
 
 
 @on_each_runtime
+@marks.needs_rdsutils
 def test_major_upgrade_keeps_data_and_takes_restorable_snapshot(region: LocalRegion) -> None:
     old, new = (region.create_parameter_group(major, rds__logical_replication="1") for major in (17, 18))
     name = region.create_cluster(2, EngineVersion="17", DBClusterParameterGroupName=old)

@@ -11,6 +11,7 @@ from support.fakes.read_back import (
     ReadBackRegion,
     find_drift,
 )
+from support.live.ports import reserve_port
 from support.waiting import eventually
 
 FOLLOW_UP_PARAMS = {
@@ -65,7 +66,7 @@ def test_read_replica_has_no_drift_after_modify_and_replica_promotion(
         "EnableCloudwatchLogsExports": ["postgresql"],
         "EnablePerformanceInsights": True,
         "NetworkType": "IPV4",
-        "Port": 5432,
+        "Port": reserve_port(),
         "SourceDBInstanceIdentifier": "pg",
         "StorageType": "gp3",
         "VpcSecurityGroupIds": SECURITY_GROUPS,
@@ -104,7 +105,7 @@ def test_restored_rds_instance_has_no_drift_after_modify(read_back_region: ReadB
         "DBInstanceClass": "db.t4g.micro",
         "Engine": "postgres",
         "EngineLifecycleSupport": NO_EXTENDED_SUPPORT,
-        "Port": 5432,
+        "Port": reserve_port(),
     }
     rds("RestoreDBInstanceFromDBSnapshot", **restored, DBSnapshotIdentifier="last", **expected, Tags=TAGS)
     assert (

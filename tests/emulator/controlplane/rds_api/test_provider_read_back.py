@@ -26,6 +26,7 @@ from support.fakes.read_back import (
     find_drift,
     response_to_params,
 )
+from support.live.ports import reserve_port
 from support.waiting import eventually
 
 OTHER_GROUP = ["sg-0a0b0c0d0e0f0a0b0"]
@@ -136,7 +137,7 @@ RDS_INSTANCE = {
     "NetworkType": "IPV4",
     "OptionGroupName": "own",
     "PerformanceInsightsKMSKeyId": KEY,
-    "Port": 5432,
+    "Port": reserve_port(),
     "PreferredBackupWindow": "09:46-10:16",
     "PreferredMaintenanceWindow": "mon:00:00-mon:03:00",
     "PubliclyAccessible": False,
