@@ -1,7 +1,7 @@
-# The site: all of docs/, and a page for each notebook in lessons/.
+# The site: all of docs/, and a page for each notebook in lessons/. Build it into .site/build/, or preview it:
 #
-#   uv run --group docs mkdocs build -f .site/mkdocs.yml    # into .site/build/
-#   uv run --group docs mkdocs serve -f .site/mkdocs.yml    # a preview that follows your edits
+#   uv run --group docs mkdocs build -f .site/mkdocs.yml
+#   uv run --group docs mkdocs serve -f .site/mkdocs.yml
 #
 # There is no `nav`, because hooks.py derives it. Neither the build nor the pages may use the network, so there is no
 # `repo_url`, for which the theme would call GitHub's API.

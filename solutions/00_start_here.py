@@ -349,9 +349,10 @@ lab.progress()
 # The **AWS CLI** makes the same API calls from a terminal. Here is this lesson, with a final snapshot. On AWS, these
 # commands need a paid plan [8.46], and the account's default network (its default VPC) [8.47].
 #
+# This leaves out the network, deletion protection and alarms: see "Before production" in the manual.
+#
 # ```sh
 # export PGPASSWORD='choose-a-password'
-# # Leaves out the network, deletion protection and alarms: see "Before production" in the manual.
 # aws rds create-db-cluster --db-cluster-identifier first --engine aurora-postgresql \
 #   --master-username me --master-user-password "$PGPASSWORD"
 # aws rds create-db-instance --db-instance-identifier first-1 \

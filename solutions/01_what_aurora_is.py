@@ -562,13 +562,17 @@ lab.progress()
 # %% [markdown]
 # ## Commands to use at work
 #
+# This leaves out the network, deletion protection and alarms: see "Before production" in the manual.
+#
 # ```sh
 # export PGPASSWORD='choose-a-password'
-# # Leaves out the network, deletion protection and alarms: see "Before production" in the manual.
 # aws rds create-db-cluster --db-cluster-identifier bakery --engine aurora-postgresql \
 #   --database-name bakery --master-username baker --master-user-password "$PGPASSWORD"
+# ```
 #
-# # A writer, and a reader in another AZ. Use the AZs of your own Region.
+# A writer, and a reader in another AZ. Use the AZs of your own Region.
+#
+# ```sh
 # aws rds create-db-instance --db-instance-identifier bakery-1 \
 #   --db-cluster-identifier bakery --engine aurora-postgresql \
 #   --db-instance-class db.t4g.medium --availability-zone us-west-2a
@@ -577,8 +581,11 @@ lab.progress()
 #   --db-cluster-identifier bakery --engine aurora-postgresql \
 #   --db-instance-class db.t4g.medium --availability-zone us-west-2b
 # aws rds wait db-instance-available --db-instance-identifier bakery-2
+# ```
 #
-# # Each instance has its own maintenance window, too. Set those with modify-db-instance.
+# Each instance has its own maintenance window, too. Set those with `modify-db-instance`.
+#
+# ```sh
 # aws rds modify-db-cluster --db-cluster-identifier bakery --backup-retention-period 7 \
 #   --preferred-maintenance-window Mon:03:00-Mon:04:00 \
 #   --preferred-backup-window 02:00-02:30 --apply-immediately

@@ -599,26 +599,37 @@ lab.aws.remove_everything()
 # %% [markdown]
 # ## Commands to use at work
 #
+# RDS: a Multi-AZ instance, a failover test, a read replica, and its promotion. This leaves out the network, deletion
+# protection and alarms: see "Before production" in the manual. A full disk stops the database. To let it grow, add
+# `--max-allocated-storage`.
+#
 # ```sh
-# # RDS: a Multi-AZ instance, a failover test, a read replica, and its promotion.
 # export PGPASSWORD='choose-a-password'
-# # Leaves out the network, deletion protection and alarms: see "Before production" in the manual.
-# # A full disk stops the database. To let it grow, add --max-allocated-storage.
 # aws rds create-db-instance --db-instance-identifier rds-shop --engine postgres \
 #   --db-instance-class db.r6g.large --allocated-storage 20 --multi-az --db-name shop \
 #   --master-username baker --master-user-password "$PGPASSWORD"
 # aws rds wait db-instance-available --db-instance-identifier rds-shop
-# # This causes a minute or two of downtime. Stop your writes first: AWS warns of data loss.
+# ```
+#
+# The failover test causes a minute or two of downtime. Stop your writes first: AWS warns of data loss.
+#
+# ```sh
 # aws rds reboot-db-instance --db-instance-identifier rds-shop --force-failover
 # aws rds wait db-instance-available --db-instance-identifier rds-shop
 # aws rds create-db-instance-read-replica --db-instance-identifier rds-copy \
 #   --source-db-instance-identifier rds-shop
 # aws rds wait db-instance-available --db-instance-identifier rds-copy
-# # You can't undo a promotion. First stop your writes, and wait until ReplicaLag is 0.
-# aws rds promote-read-replica --db-instance-identifier rds-copy
+# ```
 #
-# # Aurora: a writer, a reader, and a failover test.
-# # Leaves out the network, deletion protection and alarms: see "Before production" in the manual.
+# You can't undo a promotion. First stop your writes, and wait until `ReplicaLag` is 0.
+#
+# ```sh
+# aws rds promote-read-replica --db-instance-identifier rds-copy
+# ```
+#
+# Aurora: a writer and a reader, which leave out the same things.
+#
+# ```sh
 # aws rds create-db-cluster --db-cluster-identifier aurora-shop --engine aurora-postgresql \
 #   --database-name shop --master-username baker --master-user-password "$PGPASSWORD"
 # for name in aurora-1 aurora-2; do
@@ -627,7 +638,11 @@ lab.aws.remove_everything()
 #     --db-instance-class db.r6g.large
 #   aws rds wait db-instance-available --db-instance-identifier "$name"
 # done
-# # This drops the writer's connections, and stops writes for a moment.
+# ```
+#
+# A failover drops the writer's connections, and stops writes for a moment.
+#
+# ```sh
 # aws rds failover-db-cluster --db-cluster-identifier aurora-shop
 # ```
 

@@ -610,8 +610,9 @@ lab.aws.remove_everything()
 # These commands assume a cluster `tickets` with the writer `tickets-1`, the readers `tickets-2` to `tickets-5`, and a
 # login in `PGUSER`, `PGPASSWORD` and `PGDATABASE`.
 #
+# List the endpoints, and add two custom ones.
+#
 # ```sh
-# # List the endpoints, and add two custom ones.
 # aws rds describe-db-cluster-endpoints --db-cluster-identifier tickets
 # aws rds create-db-cluster-endpoint --db-cluster-identifier tickets \
 #   --db-cluster-endpoint-identifier report --endpoint-type READER \
@@ -619,15 +620,20 @@ lab.aws.remove_everything()
 # aws rds create-db-cluster-endpoint --db-cluster-identifier tickets \
 #   --db-cluster-endpoint-identifier website --endpoint-type READER \
 #   --excluded-members tickets-2 tickets-3
+# ```
 #
-# # Open a read-only session, and see which instance it reaches.
+# Open a read-only session, and see which instance it reaches.
+#
+# ```sh
 # READER=$(aws rds describe-db-clusters --db-cluster-identifier tickets \
 #   --query 'DBClusters[0].ReaderEndpoint' --output text)
 # PGOPTIONS='-c default_transaction_read_only=on' \
 #   psql -h "$READER" -c 'select aurora_db_instance_identifier()'
+# ```
 #
-# # Fail over to a specific reader.
-# # This drops the writer's connections, and stops writes for a moment.
+# Fail over to a specific reader. This drops the writer's connections, and stops writes for a moment.
+#
+# ```sh
 # aws rds failover-db-cluster --db-cluster-identifier tickets \
 #   --target-db-instance-identifier tickets-2
 # ```

@@ -654,8 +654,11 @@ lab.progress()
 # ```sh
 # aws rds describe-db-clusters --db-cluster-identifier weather \
 #   --query "DBClusters[0].AvailabilityZones"
+# ```
 #
-# # The billed size in bytes, over the last day
+# The billed size in bytes, over the last day:
+#
+# ```sh
 # NOW=$(date +%s)
 # aws cloudwatch get-metric-statistics --namespace AWS/RDS --metric-name VolumeBytesUsed \
 #   --dimensions Name=DBClusterIdentifier,Value=weather --statistics Maximum --period 3600 \

@@ -508,7 +508,7 @@ lab.check("05.9")
 # ```sh
 # readers=$(aws rds describe-db-clusters --db-cluster-identifier library --output text \
 #   --query 'DBClusters[0].DBClusterMembers[?!IsClusterWriter].DBInstanceIdentifier')
-# for name in $readers ...; do
+# for name in $(echo "$readers") ...; do
 #   aws rds delete-db-instance --db-instance-identifier "$name" \
 #     --query DBInstance.DBInstanceStatus &&
 #   aws rds wait db-instance-deleted --db-instance-identifier "$name"
@@ -600,9 +600,10 @@ lab.aws.remove_everything()
 # Set `PGUSER` and `PGPASSWORD` first. On AWS, psql also needs network access to the cluster, and AWS's certificate file
 # in `PGSSLROOTCERT` [3.24].
 #
+# Create a cluster with a writer and a reader. This leaves out the network, deletion protection and alarms: see "Before
+# production" in the manual.
+#
 # ```sh
-# # Create a cluster with a writer and a reader
-# # Leaves out the network, deletion protection and alarms: see "Before production" in the manual.
 # aws rds create-db-cluster --db-cluster-identifier library --engine aurora-postgresql \
 #   --database-name library --master-username "$PGUSER" --master-user-password "$PGPASSWORD"
 # aws rds wait db-cluster-available --db-cluster-identifier library
@@ -611,18 +612,26 @@ lab.aws.remove_everything()
 #     --engine aurora-postgresql --db-instance-class db.r6g.large
 #   aws rds wait db-instance-available --db-instance-identifier "$name"
 # done
+# ```
 #
-# # Connect
+# Connect to the writer:
+#
+# ```sh
 # WRITER=$(aws rds describe-db-clusters --db-cluster-identifier library \
 #   --query "DBClusters[0].Endpoint" --output text)
 # psql "host=$WRITER dbname=library sslmode=verify-full" -c "select aurora_db_instance_identifier()"
+# ```
 #
-# # Fail over
-# # This drops the writer's connections, and stops writes for a moment.
+# Fail over. This drops the writer's connections, and stops writes for a moment.
+#
+# ```sh
 # aws rds failover-db-cluster --db-cluster-identifier library --target-db-instance-identifier library-2
 # aws rds wait db-cluster-available --db-cluster-identifier library
+# ```
 #
-# # Delete everything, but keep a final snapshot
+# Delete everything, but keep a final snapshot:
+#
+# ```sh
 # for name in library-1 library-2; do
 #   aws rds wait db-instance-available --db-instance-identifier "$name"
 #   aws rds delete-db-instance --db-instance-identifier "$name"

@@ -625,11 +625,11 @@ lab.progress()
 # With `--manage-master-user-password`, AWS keeps the password in Secrets Manager [7.45]. That needs permissions beyond
 # `AmazonRDSFullAccess` [8.48].
 #
+# Create a serverless writer, and a reader that scales on its own. In production, keep a reader in tier 0 or 1. In tier
+# 15, it can fall far behind a busy writer, and is small when it takes over. This leaves out the network, deletion
+# protection and alarms: see "Before production" in the manual.
+#
 # ```sh
-# # Create a serverless writer, and a reader that scales on its own.
-# # In production, keep a reader in tier 0 or 1. In tier 15, it can fall far behind a busy writer,
-# # and is small when it takes over.
-# # Leaves out the network, deletion protection and alarms: see "Before production" in the manual.
 # aws rds create-db-cluster --db-cluster-identifier ferry --engine aurora-postgresql \
 #   --master-username purser --manage-master-user-password \
 #   --serverless-v2-scaling-configuration MinCapacity=0.5,MaxCapacity=16
@@ -639,12 +639,18 @@ lab.progress()
 # aws rds create-db-instance --db-instance-identifier ferry-2 --db-cluster-identifier ferry \
 #   --engine aurora-postgresql --db-instance-class db.serverless --promotion-tier 15
 # aws rds wait db-instance-available --db-instance-identifier ferry-2
+# ```
 #
-# # Pause after 10 minutes without connections. The next client waits, and scheduled jobs are skipped.
+# Pause after 10 minutes without connections. The next client waits, and scheduled jobs are skipped.
+#
+# ```sh
 # aws rds modify-db-cluster --db-cluster-identifier ferry --apply-immediately \
 #   --serverless-v2-scaling-configuration MinCapacity=0,MaxCapacity=16,SecondsUntilAutoPause=600
+# ```
 #
-# # Show the last hour's capacity, and the pause and resume events.
+# Show the last hour's capacity, and the pause and resume events.
+#
+# ```sh
 # now=$(date +%s)
 # aws cloudwatch get-metric-statistics --namespace AWS/RDS \
 #   --metric-name ServerlessDatabaseCapacity --dimensions Name=DBInstanceIdentifier,Value=ferry-1 \

@@ -668,9 +668,10 @@ lab.progress()
 # With `--manage-master-user-password`, AWS keeps the password in Secrets Manager [7.45]. That needs permissions beyond
 # `AmazonRDSFullAccess` [8.48].
 #
+# Create a cluster with a writer and one reader. Skip this if you have one. This leaves out the network, deletion
+# protection and alarms: see "Before production" in the manual.
+#
 # ```sh
-# # Create a cluster with a writer and one reader. Skip this if you have one.
-# # Leaves out the network, deletion protection and alarms: see "Before production" in the manual.
 # aws rds create-db-cluster --db-cluster-identifier rail --engine aurora-postgresql \
 #   --master-username announcer --manage-master-user-password
 # for name in rail-1 rail-2; do
@@ -678,8 +679,11 @@ lab.progress()
 #     --db-cluster-identifier rail --engine aurora-postgresql --db-instance-class db.t4g.medium
 #   aws rds wait db-instance-available --db-instance-identifier "$name"
 # done
+# ```
 #
-# # Keep 2 to 6 readers at about 60% CPU. There is only one, so this adds a reader now.
+# Keep 2 to 6 readers at about 60% CPU. There is only one, so this adds a reader now.
+#
+# ```sh
 # aws application-autoscaling register-scalable-target --service-namespace rds \
 #   --resource-id cluster:rail --scalable-dimension rds:cluster:ReadReplicaCount \
 #   --min-capacity 2 --max-capacity 6
@@ -692,30 +696,43 @@ lab.progress()
 #     "ScaleOutCooldown": 300,
 #     "ScaleInCooldown": 300
 #   }'
+# ```
 #
-# # Wait until the writer and two readers exist, and then until they're available.
+# Wait until the writer and two readers exist, and then until they're available.
+#
+# ```sh
 # instances() {
 #   aws rds describe-db-instances --filters Name=db-cluster-id,Values=rail \
 #     --query 'DBInstances[].DBInstanceIdentifier' --output text
 # }
 # until [ "$(instances | wc -w)" -ge 3 ]; do sleep 10; done
 # aws rds wait db-instance-available --filters Name=db-cluster-id,Values=rail
+# ```
+
+# %% [markdown]
+# See what auto scaling is doing, and why.
 #
-# # See what auto scaling is doing, and why.
+# ```sh
 # aws cloudwatch describe-alarms --alarm-name-prefix TargetTracking-cluster:rail- \
 #   --query 'MetricAlarms[].[AlarmName,Threshold,StateValue]' --output table
 # aws application-autoscaling describe-scaling-activities --service-namespace rds \
 #   --resource-id cluster:rail --include-not-scaled-activities
 # aws rds describe-db-instances --filters Name=db-cluster-id,Values=rail \
 #   --query 'DBInstances[].[DBInstanceIdentifier,DBInstanceClass,PromotionTier]' --output table
+# ```
 #
-# # Turn auto scaling off. Afterward, check for readers that you no longer need.
+# Turn auto scaling off. Afterward, check for readers that you no longer need.
+#
+# ```sh
 # aws application-autoscaling delete-scaling-policy --service-namespace rds \
 #   --resource-id cluster:rail --scalable-dimension rds:cluster:ReadReplicaCount --policy-name cpu
 # aws application-autoscaling deregister-scalable-target --service-namespace rds \
 #   --resource-id cluster:rail --scalable-dimension rds:cluster:ReadReplicaCount
+# ```
 #
-# # Only for a test cluster: delete it with all its data. In production, take a final snapshot.
+# Only for a test cluster: delete it with all its data. In production, take a final snapshot.
+#
+# ```sh
 # for name in $(instances | tr '\t' '\n' | grep -vx rail-1) rail-1; do
 #   aws rds delete-db-instance --db-instance-identifier "$name"
 #   aws rds wait db-instance-deleted --db-instance-identifier "$name"

@@ -808,23 +808,32 @@ lab.aws.remove_everything()
 # %% [markdown]
 # ## Commands to use at work
 #
+# Show the writer and the promotion tiers:
+#
 # ```sh
-# # Show the writer and the promotion tiers
 # aws rds describe-db-clusters --db-cluster-identifier toll \
 #   --query "DBClusters[0].DBClusterMembers" --output table
+# ```
 #
-# # Give a small reader the lowest failover priority
-# # --apply-immediately also applies the instance's pending changes, which can restart it.
+# Give a small reader the lowest failover priority. `--apply-immediately` also applies the instance's pending changes,
+# which can restart it.
+#
+# ```sh
 # aws rds modify-db-instance --db-instance-identifier toll-3 \
 #   --promotion-tier 15 --apply-immediately
+# ```
 #
-# # Add a reader in another AZ
+# Add a reader in another AZ:
+#
+# ```sh
 # aws rds create-db-instance --db-instance-identifier toll-4 --db-cluster-identifier toll \
 #   --engine aurora-postgresql --db-instance-class db.r6g.large --availability-zone us-west-2c
 # aws rds wait db-instance-available --db-instance-identifier toll-4
+# ```
 #
-# # Test a failover, and read its events
-# # This drops the writer's connections, and stops writes for a moment.
+# Test a failover, and read its events. This drops the writer's connections, and stops writes for a moment.
+#
+# ```sh
 # aws rds failover-db-cluster --db-cluster-identifier toll
 # aws rds wait db-cluster-available --db-cluster-identifier toll
 # aws rds describe-events --source-type db-cluster --source-identifier toll \

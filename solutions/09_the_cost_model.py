@@ -667,8 +667,9 @@ lab.progress()
 #
 # Use the name of your own cluster instead of `parcels`.
 #
+# Billed I/Os and storage per day, for the past month:
+#
 # ```sh
-# # Billed I/Os and storage per day, for the past month
 # now=$(date +%s)
 # for metric in VolumeReadIOPs VolumeWriteIOPs; do
 #   aws cloudwatch get-metric-statistics --namespace AWS/RDS --metric-name "$metric" \
@@ -678,12 +679,18 @@ lab.progress()
 # aws cloudwatch get-metric-statistics --namespace AWS/RDS --metric-name VolumeBytesUsed \
 #   --dimensions Name=DBClusterIdentifier,Value=parcels --statistics Maximum \
 #   --start-time $((now - 30 * 86400)) --end-time "$now" --period 86400
+# ```
 #
-# # Manual snapshots, which are kept until you delete them
+# Manual snapshots, which are kept until you delete them:
+#
+# ```sh
 # aws rds describe-db-cluster-snapshots --db-cluster-identifier parcels --snapshot-type manual
+# ```
 #
-# # Switch to I/O-Optimized, if you are above the break-even point
-# # You can do this once in 30 days. Instances with local NVMe disks, such as db.r6gd, restart.
+# Switch to I/O-Optimized, if you are above the break-even point. You can do this once in 30 days. Instances with local
+# NVMe disks, such as `db.r6gd`, restart.
+#
+# ```sh
 # aws rds modify-db-cluster --db-cluster-identifier parcels \
 #   --storage-type aurora-iopt1 --apply-immediately
 # ```

@@ -624,16 +624,20 @@ lab.progress()
 # database needs memory-optimized instance classes [9.18], and doesn't support a master password that RDS manages
 # [7.45]. If the primary has a KMS key, give the secondary a key in its own Region, with `--kms-key-id` [9.18].
 #
+# This leaves out the network, deletion protection and alarms: see "Before production" in the manual.
+#
 # ```sh
-# # Leaves out the network, deletion protection and alarms: see "Before production" in the manual.
 # oregon=$(aws rds create-db-cluster --region us-west-2 --db-cluster-identifier oregon \
 #   --engine aurora-postgresql --master-username clerk --master-user-password "$PGPASSWORD" \
 #   --query DBCluster.DBClusterArn --output text)
 # aws rds create-db-instance --region us-west-2 --db-instance-identifier oregon-1 \
 #   --db-cluster-identifier oregon --engine aurora-postgresql --db-instance-class db.r6g.large
 # aws rds wait db-instance-available --region us-west-2 --db-instance-identifier oregon-1
+# ```
 #
-# # The secondary needs the primary's engine version
+# The secondary needs the primary's engine version:
+#
+# ```sh
 # version=$(aws rds create-global-cluster --region us-west-2 \
 #   --global-cluster-identifier tickets --source-db-cluster-identifier "$oregon" \
 #   --query GlobalCluster.EngineVersion --output text)
@@ -643,18 +647,21 @@ lab.progress()
 # aws rds create-db-instance --region eu-west-1 --db-instance-identifier ireland-1 \
 #   --db-cluster-identifier ireland --engine aurora-postgresql --db-instance-class db.r6g.large
 # aws rds wait db-instance-available --region eu-west-1 --db-instance-identifier ireland-1
+# ```
+
+# %% [markdown]
+# A planned switchover loses no data:
 #
-# # Planned: no data is lost
+# ```sh
 # aws rds switchover-global-cluster --region us-west-2 \
 #   --global-cluster-identifier tickets --target-db-cluster-identifier "$ireland"
 # aws rds describe-global-clusters --region eu-west-1 --global-cluster-identifier tickets \
 #   --query 'GlobalClusters[0].[Status,Endpoint]'
-#
-# # Only during an outage, instead of the switchover: this loses the latest commits.
-# # Take the applications offline first. Alarms and parameter groups don't move with the primary.
-# # aws rds failover-global-cluster --region eu-west-1 --allow-data-loss \
-# #   --global-cluster-identifier tickets --target-db-cluster-identifier "$ireland"
 # ```
+#
+# Only during an outage, run `aws rds failover-global-cluster --region eu-west-1 --allow-data-loss` instead of the
+# switchover, with the same two identifiers. This loses the latest commits. Take the applications offline first. Alarms
+# and parameter groups don't move with the primary.
 
 # %% [markdown]
 # ## Real versus simulated

@@ -715,8 +715,9 @@ lab.progress()
 # %% [markdown]
 # ## Commands to use at work
 #
+# This leaves out point-in-time recovery. For real data, add `--recovery-period-in-days 7`.
+#
 # ```sh
-# # Leaves out point-in-time recovery. For real data, add --recovery-period-in-days 7.
 # id=$(aws dsql create-cluster --region us-west-2 --tags Name=tickets \
 #   --deletion-protection-enabled --query identifier --output text)
 # aws dsql wait cluster-active --region us-west-2 --identifier "$id"

@@ -624,15 +624,17 @@ lab.progress()
 # `--db-subnet-group-name`, too.
 #
 # ```sh
-# # A restore gets the default network and parameter group, unless you pass the source's.
 # aws rds restore-db-cluster-to-point-in-time --db-cluster-identifier library-friday \
 #   --source-db-cluster-identifier library --restore-to-time "$MOMENT"
 # aws rds create-db-instance --db-instance-identifier library-friday-1 \
 #   --db-cluster-identifier library-friday --engine aurora-postgresql \
 #   --db-instance-class db.t4g.medium
 # aws rds wait db-instance-available --db-instance-identifier library-friday-1
+# ```
 #
-# # Copy back the rows of a table that was emptied
+# Copy back the rows of a table that was emptied:
+#
+# ```sh
 # restored=$(aws rds describe-db-clusters --db-cluster-identifier library-friday \
 #   --query 'DBClusters[0].Endpoint' --output text)
 # original=$(aws rds describe-db-clusters --db-cluster-identifier library \
@@ -643,14 +645,20 @@ lab.progress()
 # aws rds wait db-instance-deleted --db-instance-identifier library-friday-1
 # aws rds delete-db-cluster --db-cluster-identifier library-friday \
 #   --final-db-snapshot-identifier friday-evidence
+# ```
 #
-# # A clone. Like any restored cluster, it needs an instance.
+# A clone. Like any restored cluster, it needs an instance.
+#
+# ```sh
 # aws rds restore-db-cluster-to-point-in-time --db-cluster-identifier library-try \
 #   --source-db-cluster-identifier library --restore-type copy-on-write \
 #   --use-latest-restorable-time
+# ```
 #
-# # A copy under your own key. If it's going to replace the original, stop the writes first,
-# # and add --deletion-protection and the original's --engine-version.
+# A copy under your own key. If it's going to replace the original, stop the writes first, and add
+# `--deletion-protection` and the original's `--engine-version`.
+#
+# ```sh
 # key=$(aws kms create-key --description library --query KeyMetadata.Arn --output text)
 # aws rds create-db-cluster-snapshot --db-cluster-identifier library \
 #   --db-cluster-snapshot-identifier library-move

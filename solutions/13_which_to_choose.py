@@ -504,10 +504,10 @@ lab.progress()
 # %% [markdown]
 # ## Commands to use at work
 #
+# Build the design: a serverless writer and reader in two AZs, with 7 days of backups. Replace `us-west-2` with your
+# default Region. This leaves out the network and alarms: see "Before production" in the manual.
+#
 # ```sh
-# # Build the design: a serverless writer and reader in two AZs, with 7 days of backups.
-# # Replace us-west-2 with your default Region.
-# # Leaves out the network and alarms: see "Before production" in the manual.
 # aws rds create-db-cluster --db-cluster-identifier bikes --engine aurora-postgresql \
 #   --database-name bikes --master-username mechanic --manage-master-user-password \
 #   --backup-retention-period 7 --storage-encrypted --deletion-protection \
@@ -518,12 +518,18 @@ lab.progress()
 #     --db-instance-class db.serverless --availability-zone "us-west-2$zone"
 #   aws rds wait db-instance-available --db-instance-identifier "bikes-$zone"
 # done
+# ```
 #
-# # Check how far back you can restore.
+# Check how far back you can restore.
+#
+# ```sh
 # aws rds describe-db-clusters --db-cluster-identifier bikes \
 #   --query 'DBClusters[0].[EarliestRestorableTime,LatestRestorableTime]'
+# ```
 #
-# # Test a failover while your application is running. This causes a brief outage.
+# Test a failover while your application is running. This causes a brief outage.
+#
+# ```sh
 # aws rds failover-db-cluster --db-cluster-identifier bikes
 # aws rds describe-events --source-type db-cluster --source-identifier bikes
 # ```

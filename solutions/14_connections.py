@@ -743,25 +743,38 @@ lab.aws.remove_everything()
 #   aws rds describe-db-clusters --db-cluster-identifier "$cluster" --query "DBClusters[0].${1}" --output text
 # }
 # host=$(describe Endpoint)
+# ```
 #
-# # Let RDS manage the master password, and allow IAM tokens.
+# Let RDS manage the master password, and allow IAM tokens.
+#
+# ```sh
 # aws rds modify-db-cluster --db-cluster-identifier "$cluster" --apply-immediately \
 #   --manage-master-user-password --enable-iam-database-authentication
 # aws rds wait db-cluster-available --db-cluster-identifier "$cluster"
 # until [ "$(describe MasterUserSecret.SecretStatus)" = active ]; do sleep 5; done
 # secret=$(describe MasterUserSecret.SecretArn)
+# ```
 #
-# # Log in with the current password, and accept only the writer.
+# Log in with the current password, and accept only the writer.
+#
+# ```sh
 # export PGUSER="$(describe MasterUsername)" PGPORT="$(describe Port)" PGDATABASE=postgres
 # export PGPASSWORD="$(aws secretsmanager get-secret-value --secret-id "$secret" --query SecretString \
 #   --output text | python3 -c 'import json, sys; print(json.load(sys.stdin)["password"])')"
 # psql "host=$host target_session_attrs=read-write" -c "create user reporter; grant rds_iam to reporter"
+# ```
+
+# %% [markdown]
+# Log in with a token.
 #
-# # Log in with a token.
+# ```sh
 # PGPASSWORD=$(aws rds generate-db-auth-token --hostname "$host" --port "$PGPORT" --username reporter) \
 #   psql "host=$host user=reporter sslmode=require" -c "select session_user"
+# ```
 #
-# # Create a proxy with an initialization query.
+# Create a proxy with an initialization query.
+#
+# ```sh
 # subnets=$(aws rds describe-db-subnet-groups --db-subnet-group-name "$(describe DBSubnetGroup)" \
 #   --query 'DBSubnetGroups[0].Subnets[].SubnetIdentifier' --output json)
 # aws rds create-db-proxy --db-proxy-name "$cluster" --engine-family POSTGRESQL --role-arn "$role" \

@@ -601,21 +601,27 @@ lab.progress()
 # ## Commands to use at work
 #
 # A blue/green upgrade, from start to finish. Run one block at a time, in the same shell: nothing here stops after a
-# failure. Step 0 creates a cluster to practice on; skip it if you have one.
+# failure. Step 0 creates a cluster to practice on; skip it if you have one, and use its name and login here.
 #
 # ```sh
 # cluster=depot
-# export PGUSER=sorter PGPASSWORD=all-night-15 PGDATABASE=postgres   # your own login
+# export PGUSER=sorter PGPASSWORD=all-night-15 PGDATABASE=postgres
+# ```
 #
-# # 0. Create a cluster to practice on.
-# # Leaves out the network, deletion protection and alarms: see "Before production" in the manual.
+# **Step 0.** Create a cluster to practice on. This leaves out the network, deletion protection and alarms: see "Before
+# production" in the manual.
+#
+# ```sh
 # aws rds create-db-cluster --db-cluster-identifier "$cluster" --engine aurora-postgresql \
 #   --engine-version 17 --master-username "$PGUSER" --master-user-password "$PGPASSWORD"
 # aws rds create-db-instance --db-instance-identifier "$cluster-1" --engine aurora-postgresql \
 #   --db-cluster-identifier "$cluster" --db-instance-class db.t4g.medium
 # aws rds wait db-instance-available --db-instance-identifier "$cluster-1"
+# ```
 #
-# # 1. Choose a target in the next major version. If it prints None, do a minor upgrade first.
+# **Step 1.** Choose a target in the next major version. If it prints `None`, do a minor upgrade first.
+#
+# ```sh
 # describe() {
 #   aws rds describe-db-clusters --db-cluster-identifier "${1}" --query "DBClusters[0].${2}" --output text
 # }
@@ -626,11 +632,13 @@ lab.progress()
 #   --output text)
 # echo "From $old to $new"
 # ```
-#
+
+# %% [markdown]
 # The next step replaces the cluster's parameter group, so copy your own settings to both new groups.
 #
+# **Step 2.** Turn on logical replication. The reboot causes downtime.
+#
 # ```sh
-# # 2. Turn on logical replication. The reboot causes downtime.
 # for major in "${old%%.*}" "${new%%.*}"; do
 #   aws rds create-db-cluster-parameter-group --db-cluster-parameter-group-name "$cluster-logical-$major" \
 #     --db-parameter-group-family "aurora-postgresql$major" --description "Logical replication"
@@ -649,8 +657,9 @@ lab.progress()
 #
 # Go through part 3's checklist in every database, and freeze the schema.
 #
+# **Step 3.** Create the deployment.
+#
 # ```sh
-# # 3. Create the deployment.
 # id=$(aws rds create-blue-green-deployment --blue-green-deployment-name "$cluster-upgrade" \
 #   --source "$(describe "$cluster" DBClusterArn)" --target-engine-version "$new" \
 #   --target-db-cluster-parameter-group-name "$cluster-logical-${new%%.*}" \
@@ -665,8 +674,9 @@ lab.progress()
 #
 # Continue only if the status is `AVAILABLE`.
 #
+# **Step 4.** Rebuild the statistics in every database of the green cluster.
+#
 # ```sh
-# # 4. Rebuild the statistics in every database of the green cluster.
 # green=$(describe "$(deployment Target)" Endpoint)
 # databases="select datname from pg_database where not datistemplate and datname <> 'rdsadmin'"
 # for database in $(psql -h "$green" -Atc "$databases"); do
@@ -677,13 +687,18 @@ lab.progress()
 # %% [markdown]
 # Test your application on green first: you can't undo the next step.
 #
+# **Step 5.** Switch over.
+#
 # ```sh
-# # 5. Switch over.
 # aws rds switchover-blue-green-deployment --blue-green-deployment-identifier "$id" --switchover-timeout 300
 # while [ "$(deployment Status)" = SWITCHOVER_IN_PROGRESS ]; do sleep 10; done
 # deployment '[Status, StatusDetails]'
+# ```
 #
-# # 6. Verify that the cluster endpoint points to the new version and accepts writes (transaction_read_only is off).
+# **Step 6.** Verify that the cluster endpoint points to the new version and accepts writes (`transaction_read_only` is
+# off).
+#
+# ```sh
 # describe "$cluster" EngineVersion
 # psql -h "$(describe "$cluster" Endpoint)" -c "show server_version" -c "show transaction_read_only"
 # ```
@@ -691,9 +706,11 @@ lab.progress()
 # Continue only if the status is `SWITCHOVER_COMPLETED`, and you trust the new version. The old cluster has the only
 # automated backups from before step 3 [16.34], so keep it for one retention period.
 #
+# **Step 7.** Delete the deployment and the old cluster. Keep its parameter group for the final snapshot. Check its name
+# first: after an earlier upgrade, it can end in `-old2`.
+#
 # ```sh
-# # 7. Delete the deployment and the old cluster. Keep its parameter group for the final snapshot.
-# blue=$cluster-old1   # check the name: after an earlier upgrade, it can be -old2
+# blue=$cluster-old1
 # aws rds delete-blue-green-deployment --blue-green-deployment-identifier "$id"
 # while deployment Status 2> /dev/null; do sleep 10; done
 # for instance in $(describe "$blue" 'DBClusterMembers[].DBInstanceIdentifier'); do
@@ -704,8 +721,12 @@ lab.progress()
 # aws rds delete-db-cluster --db-cluster-identifier "$blue" \
 #   --final-db-snapshot-identifier "$cluster-before-upgrade"
 # aws rds wait db-cluster-deleted --db-cluster-identifier "$blue"
+# ```
+
+# %% [markdown]
+# **Step 8.** List the manual snapshots that are left.
 #
-# # 8. List the manual snapshots that are left.
+# ```sh
 # aws rds describe-db-cluster-snapshots --snapshot-type manual --output text \
 #   --query "DBClusterSnapshots[?contains(DBClusterIdentifier, '$cluster')].DBClusterSnapshotIdentifier"
 # ```

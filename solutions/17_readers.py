@@ -490,7 +490,7 @@ lab.progress()
 #
 # Reserve an existing reader for reports. Tier 15 gives it the lowest priority in a failover [4.9] [7.54].
 # Check that it's still a reader, and that `visitors` keeps two others. These commands replace its parameter group, apply
-# its pending changes [16.21], and reboot it.
+# its pending changes [16.21], and reboot it, which a new group needs.
 #
 # ```sh
 # cluster=hammer reader=hammer-3
@@ -507,7 +507,7 @@ lab.progress()
 # aws rds modify-db-instance --db-instance-identifier "$reader" --db-parameter-group-name reports \
 #   --promotion-tier 15 --apply-immediately
 # aws rds wait db-instance-available --db-instance-identifier "$reader"
-# aws rds reboot-db-instance --db-instance-identifier "$reader"   # a new group needs a reboot
+# aws rds reboot-db-instance --db-instance-identifier "$reader"
 # aws rds wait db-instance-available --db-instance-identifier "$reader"
 # ```
 #

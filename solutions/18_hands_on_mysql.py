@@ -531,8 +531,12 @@ lab.progress()
 # aws rds modify-db-cluster-parameter-group --db-cluster-parameter-group-name school-settings \
 #   --parameters ParameterName=sql_mode,ParameterValue=STRICT_TRANS_TABLES,ApplyMethod=immediate
 # version=$(aws rds describe-db-engine-versions --engine aurora-mysql --output text \
-#   --db-parameter-group-family aurora-mysql8.4 --query 'DBEngineVersions[-1].EngineVersion')
-# # Leaves out the network, deletion protection and alarms: see "Before production" in the manual.
+#   --engine-version 8.4 --default-only --query 'DBEngineVersions[0].EngineVersion')
+# ```
+#
+# This leaves out the network, deletion protection and alarms: see "Before production" in the manual.
+#
+# ```sh
 # host=$(aws rds create-db-cluster --db-cluster-identifier school --engine aurora-mysql \
 #   --engine-version "$version" \
 #   --database-name school --master-username teacher --master-user-password "$MYSQL_PWD" \
@@ -546,13 +550,12 @@ lab.progress()
 # done
 #
 # sed -E '/^INSERT /!s/DEFINER=`[^`]*`@`[^`]*`//' school.sql | mysql -h "$host" -u teacher school
-#
-# # Only after a mistake: this discards every change since that time
-# # aws rds backtrack-db-cluster --db-cluster-identifier school \
-# #   --backtrack-to 2026-12-18T17:54:59Z
 # ```
 #
 # `sed` removes only the definer. The `grep` of 18.2 drops its whole line, and so it would lose your triggers [12.34].
+#
+# Only after a mistake, discard every change since a given time:
+# `aws rds backtrack-db-cluster --db-cluster-identifier school --backtrack-to 2026-12-18T17:54:59Z`.
 
 # %% [markdown]
 # ## Real versus simulated

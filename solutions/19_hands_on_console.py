@@ -417,23 +417,29 @@ lab.check("19.7")
 # These build a cluster named `orders`, and cost money on AWS. They use the default network, and let AWS Secrets
 # Manager keep the password.
 #
+# First, **Create database**. This leaves out the network and alarms: see "Before production" in the manual.
+#
 # ```bash
-# # Create database
-# # Leaves out the network and alarms: see "Before production" in the manual.
 # aws rds create-db-cluster --db-cluster-identifier orders \
 #   --engine aurora-postgresql --master-username postgres \
 #   --manage-master-user-password \
 #   --backup-retention-period 7 --deletion-protection
+# ```
 #
-# # Create the writer, then a reader (Add reader)
+# Create the writer, then a reader (**Add reader**):
+#
+# ```bash
 # for name in orders-1 orders-2; do
 #   aws rds create-db-instance --db-instance-identifier "$name" \
 #     --db-cluster-identifier orders --db-instance-class db.t4g.large \
 #     --engine aurora-postgresql
 #   aws rds wait db-instance-available --db-instance-identifier "$name"
 # done
+# ```
 #
-# # Connectivity & security
+# Show the endpoints, as **Connectivity & security** does:
+#
+# ```bash
 # aws rds describe-db-clusters --db-cluster-identifier orders \
 #   --query "DBClusters[0].[Endpoint, ReaderEndpoint]"
 # ```
@@ -441,18 +447,23 @@ lab.check("19.7")
 # %% [markdown]
 # Run these one at a time, and wait until the status is `available` again.
 #
+# Next, **Modify**. A new class restarts the instance at once. In production, change a reader, and then fail over.
+#
 # ```bash
-# # Modify
-# # A new class restarts the instance at once. In production, change a reader, and then fail over.
 # aws rds modify-db-instance --db-instance-identifier orders-2 \
 #   --db-instance-class db.r6g.large --apply-immediately
+# ```
 #
-# # Failover
-# # This drops the writer's connections, and stops writes for a moment.
+# Then **Failover**. This drops the writer's connections, and stops writes for a moment.
+#
+# ```bash
 # aws rds failover-db-cluster --db-cluster-identifier orders \
 #   --target-db-instance-identifier orders-2
+# ```
 #
-# # Delete
+# Last, **Delete**:
+#
+# ```bash
 # aws rds modify-db-cluster --db-cluster-identifier orders \
 #   --no-deletion-protection
 # aws rds delete-db-instance --db-instance-identifier orders-1

@@ -489,8 +489,9 @@ shop.delete_everything()
 # %% [markdown]
 # ## Commands to use at work
 #
+# Set `OLD` (the RDS instance), `SUBNET_GROUP`, `VPC` and `APP_GROUP` (your application's security group) first.
+#
 # ```sh
-# # Set OLD (the RDS instance), SUBNET_GROUP, VPC and APP_GROUP (your application's security group) first.
 # GROUP=$(aws ec2 create-security-group --group-name shop-aurora --description Aurora \
 #   --vpc-id "$VPC" --query GroupId --output text)
 # aws ec2 authorize-security-group-ingress --group-id "$GROUP" \
@@ -499,11 +500,18 @@ shop.delete_everything()
 #   --query "DBInstances[0].DBInstanceArn" --output text)
 # VERSION=$(aws rds describe-db-instances --db-instance-identifier "$OLD" \
 #   --query "DBInstances[0].EngineVersion" --output text)
+# ```
 #
-# # Preflight: this method needs no replica in another Region, and no managed password.
+# Preflight: this method needs no replica in another Region, and no managed password.
+#
+# ```sh
 # aws rds describe-db-instances --db-instance-identifier "$OLD" \
 #   --query "DBInstances[0].[ReadReplicaDBInstanceIdentifiers, MasterUserSecret]"
-# # The new cluster doesn't inherit the source's parameters. Set those that you changed in this group.
+# ```
+#
+# The new cluster doesn't inherit the source's parameters. Set those that you changed in this group.
+#
+# ```sh
 # aws rds create-db-cluster-parameter-group --db-cluster-parameter-group-name shop-new \
 #   --db-parameter-group-family "aurora-postgresql${VERSION%%.*}" --description Shop
 # ```
@@ -520,22 +528,35 @@ shop.delete_everything()
 #   --engine-version "$VERSION" --replication-source-identifier "$SOURCE" \
 #   --db-subnet-group-name "$SUBNET_GROUP" --vpc-security-group-ids "$GROUP" \
 #   --db-cluster-parameter-group-name shop-new --backup-retention-period 14 --deletion-protection
-# # A writer, and a reader to fail over to. Choose a class that is at least as large as the source's.
+# ```
+#
+# A writer, and a reader to fail over to. Choose a class that is at least as large as the source's. This can take hours
+# [19.1], so watch the source's `FreeStorageSpace`. After 30 minutes, repeat the waiter.
+#
+# ```sh
 # for name in shop-new-1 shop-new-2; do
 #   aws rds create-db-instance --db-instance-identifier "$name" --engine aurora-postgresql \
 #     --db-cluster-identifier shop-new --db-instance-class db.r6g.large
-#   # This can take hours [19.1], so watch the source's FreeStorageSpace. After 30 minutes, repeat the waiter.
 #   aws rds wait db-instance-available --db-instance-identifier "$name"
 # done
+# ```
+
+# %% [markdown]
+# Stop all writes, and compare the LSNs. Then promote the replica.
 #
-# # Stop all writes, and compare the LSNs. Then:
+# ```sh
 # aws rds promote-read-replica-db-cluster --db-cluster-identifier shop-new
 # aws rds wait db-cluster-available --db-cluster-identifier shop-new
-# # Continue once this shows "Promoted Read Replica cluster" [19.3].
-# aws rds describe-events --source-type db-cluster --source-identifier shop-new
-# # Run ANALYZE in each database, and test. To roll back, let the clients write to $OLD again.
-# # Then switch the clients. From their first write on, a rollback loses data.
 # ```
+#
+# Continue once this shows "Promoted Read Replica cluster" [19.3].
+#
+# ```sh
+# aws rds describe-events --source-type db-cluster --source-identifier shop-new
+# ```
+#
+# Run `ANALYZE` in each database, and test. To roll back, let the clients write to `$OLD` again. Then switch the
+# clients. From their first write on, a rollback loses data.
 
 # %% [markdown]
 # ## Real versus simulated

@@ -684,24 +684,37 @@ catalog.delete()
 # ```sh
 # terraform init
 # terraform plan -out=tfplan
-#
-# # What would be destroyed, and why? No output means nothing would be destroyed.
-# terraform show -no-color tfplan | grep -E "destroyed|replaced|forces replacement"
 # ```
 #
+# What would be destroyed, and why? No output means nothing would be destroyed.
+#
+# ```sh
+# terraform show -no-color tfplan | grep -E "destroyed|replaced|forces replacement"
+# ```
+
+# %% [markdown]
 # Read the plan before you go on. With a saved plan, `apply` doesn't ask for confirmation.
 #
 # ```sh
 # terraform apply tfplan
+# ```
 #
-# # Is a change waiting for the maintenance window?
+# Is a change waiting for the maintenance window?
+#
+# ```sh
 # aws rds describe-db-instances --filters Name=db-cluster-id,Values=toyshop \
 #   --query "DBInstances[].[DBInstanceIdentifier, PendingModifiedValues]"
+# ```
 #
-# # Before a destroy, list auto scaling's targets. Remove the cluster's with deregister-scalable-target.
+# Before a destroy, list auto scaling's targets. Remove the cluster's with `deregister-scalable-target`.
+#
+# ```sh
 # aws application-autoscaling describe-scalable-targets --service-namespace rds
+# ```
 #
-# # Was anything changed outside Terraform? Are there instances that it doesn't manage?
+# Was anything changed outside Terraform? Are there instances that it doesn't manage?
+#
+# ```sh
 # terraform plan -refresh-only
 # terraform state list
 # aws rds describe-db-clusters --db-cluster-identifier toyshop \

@@ -72,7 +72,11 @@ HOME: Layout = {
     r"aws-config|update\.lock": None,
     "data": DATA,
     "regions": {REGION_NAME: _REGION},
-    "programs": {r"aws|mysql|mysqldump": LAUNCHER, r"versions\.json": rb'\{"/'},
+    "programs": {
+        r"aws|mysql|mysqldump|tofu|terraform": LAUNCHER,
+        r"terminal\.tfrc": None,
+        r"versions\.json": rb'\{"/',
+    },
     "terraform": {r"tofu|terraform": LAUNCHER, r"lab\.tfrc": None},
     "course": {
         r"(lesson|runs)-\d\d(\.[\d-]+)?\.(json|lock)|(graded|night)\.json|checker\.log": None,

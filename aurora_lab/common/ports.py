@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import random
 import socket
+import sys
 from collections.abc import Collection
 
 SERVER_PORTS = range(20000, 32000)
@@ -21,6 +22,11 @@ def is_port_free(host: str, port: int) -> bool:
     """Whether a listener could be opened on `host`:`port` now."""
     with socket.socket() as probe, contextlib.suppress(OSError):
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        if sys.platform == "darwin":
+            # There, binding would succeed although a program listens on all addresses, and take its local clients.
+            with socket.socket() as wildcard:
+                wildcard.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                wildcard.bind(("", port))
         probe.bind((host, port))
         probe.listen(1)
         return True

@@ -94,11 +94,12 @@ def _shell_option(name: str, value: Any) -> str:
 
 def _shell_scalar(value: Any) -> str:
     if isinstance(value, LoginSecret):
-        arguments = f"{shlex.quote(value.username)} {_shell_scalar(value.password)}"
+        arguments = f"{_shell_scalar(value.username)} {_shell_scalar(value.password)}"
         return f'"$(python3 -c {shlex.quote(LOGIN_SECRET_PROGRAM)} {arguments})"'
     if isinstance(value, Variable):
         return f'"${value.name.upper()}"'
-    return shlex.quote(value.isoformat() if isinstance(value, datetime) else str(value))
+    word = shlex.quote(value.isoformat() if isinstance(value, datetime) else str(value))
+    return f"'{word}'" if word.startswith("=") else word  # zsh would replace `=name` with a program's path
 
 
 def _shorthand(value: Any) -> str:

@@ -24,10 +24,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from aurora_lab.common.environment import is_aws_redirect
+from aurora_lab.common.home_layout import is_launcher
 from aurora_lab.course.iac import terraform_download
 from aurora_lab.course.iac.terraform_download import AWS_PROVIDER, OPENTOFU
 from aurora_lab.emulator.client.environment import is_connected_to_region
-from aurora_lab.emulator.client.launchers import LAUNCHER_MARK, TERRAFORM_PROGRAMS, is_launcher
+from aurora_lab.emulator.client.launchers import LAUNCHER_MARK, TERRAFORM_PROGRAMS
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.downloads import NoBuildError
 

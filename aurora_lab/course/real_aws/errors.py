@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import shutil
 import sys
 from collections.abc import Iterator
@@ -119,9 +120,9 @@ def _sign_in_advice(command: str) -> str:
 def _install_advice(package: str) -> str:
     """Return instructions for installing a package into the lab's environment."""
     pip = (
-        f"uv pip install --python {sys.executable}"
+        f"uv pip install --python {shlex.quote(sys.executable)}"
         if shutil.which("uv")
-        else f"{sys.executable} -m pip install"
+        else f"{shlex.quote(sys.executable)} -m pip install"
     )
     return f"install it with `{pip} '{package}'`"
 

@@ -113,16 +113,10 @@ def update_terraform_launchers(folder: Path, environ: Mapping[str, str]) -> None
     has_own = any(program and not is_launcher(Path(program)) for program in programs)
     command = shlex.join([*PYTHON_COMMAND, "-m", TERRAFORM_MODULE, str(folder)])
     for name in TERRAFORM_PROGRAMS:
-        if has_own:
-            (folder / name).unlink(missing_ok=True)
-        else:
+        if not has_own:
             _write_script(folder / name, f'exec {command} "$@"\n')
-
-
-def is_launcher(program: Path) -> bool:
-    with suppress(OSError), program.open("rb") as file:
-        return LAUNCHER_MARK.encode() in file.read(100)
-    return False
+        elif is_launcher(folder / name):
+            (folder / name).unlink(missing_ok=True)
 
 
 def lab_bin_folders() -> list[str]:

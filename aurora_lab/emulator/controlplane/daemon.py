@@ -28,6 +28,7 @@ import psutil
 from aurora_lab.common.disk import is_disk_full_error
 from aurora_lab.common.home import Home, RegionInfo, derive_fault_key
 from aurora_lab.common.ports import NoFreePortError
+from aurora_lab.common.private_umask import set_private_umask
 from aurora_lab.emulator.controlplane.home_lock import HomeLock, HomeLockedError
 from aurora_lab.emulator.controlplane.region import Region
 from aurora_lab.emulator.controlplane.release import record_release, release_version
@@ -80,7 +81,7 @@ def main(arguments: list[str] | None = None) -> int:
     published = PublishedPorts(options.publish_api, dict(options.publish)) if options.publish_api else None
     home = Home(options.home.absolute())
     is_owner_alive = _build_liveness_check(options.owner) if options.owner else lambda: True
-    os.umask(0o077)  # Most of the region's files contain passwords and keys.
+    set_private_umask()  # Most of the region's files contain passwords and keys.
     try:
         home.ensure_private()
         _configure_logging(home)
@@ -174,7 +175,7 @@ def run_region(
         ):
             raise StateFileError(problem)
         stack.callback(region.regions.close)
-        report_to_parent(step=f"starting the region ({reason})")
+        report_to_parent(step="preparing the database servers")
         if template_from is not None:
             region.engines.default.template.import_from(template_from)
         region.open()

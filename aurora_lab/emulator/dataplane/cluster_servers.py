@@ -16,6 +16,7 @@ from aurora_lab.emulator.dataplane.connections import Address, SessionCache
 from aurora_lab.emulator.dataplane.layout import ClusterLayout, InstanceRecord
 from aurora_lab.emulator.dataplane.types import InstanceSpec, NotReachableError
 from aurora_lab.emulator.runtime.base import Runtime, Server, ServerStartError
+from aurora_lab.emulator.runtime.errors import IpcLimitError
 
 EventMessages = tuple[str, ...]
 """Messages for the event log, for example that a parameter was not applied. Empty if all went well."""
@@ -107,7 +108,7 @@ class ClusterServers(ABC):
             try:
                 limits = start_server(parameters)
             except ServerStartError as error:
-                if UNAVAILABLE_RESOURCE.search(str(error)):
+                if isinstance(error, IpcLimitError) or UNAVAILABLE_RESOURCE.search(str(error)):
                     raise
                 failure = failure or error
                 if monotonic() - started_at > MAX_PARAMETER_FAILURE_SECONDS:

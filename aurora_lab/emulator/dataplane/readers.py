@@ -26,6 +26,7 @@ from aurora_lab.emulator.dataplane.types import (
 )
 from aurora_lab.emulator.dataplane.wal_files import copy_wal_for_lagging_nodes
 from aurora_lab.emulator.runtime.base import ServerStartError, ToolError
+from aurora_lab.emulator.runtime.errors import IpcLimitError
 
 log = logging.getLogger(__name__)
 
@@ -96,7 +97,7 @@ def start_reader(servers: PostgreSqlServers, spec: InstanceSpec, writer: str) ->
             log.warning("%s Recreating the reader from the writer.", error)
             servers.kill(name)
         except ServerStartError as error:
-            if not is_port_free("127.0.0.1", spec.port):
+            if isinstance(error, IpcLimitError) or not is_port_free("127.0.0.1", spec.port):
                 raise
             log.warning("%s Recreating the reader from the writer.", error)
     _copy_writer(servers, name, writer)

@@ -29,7 +29,7 @@ from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.quorum_commit import NoReadQuorumError
 from aurora_lab.emulator.dataplane.types import VersionMismatchError
 from aurora_lab.emulator.runtime.base import ServerStartError
-from aurora_lab.emulator.runtime.errors import PermanentStartError
+from aurora_lab.emulator.runtime.errors import IpcLimitError, PermanentStartError
 
 REPORT_AFTER_SECONDS = 2.0
 """Real seconds after which a step that still fails is reported."""
@@ -110,9 +110,9 @@ class FailureTracker:
     def is_unrecoverable(self, error: Exception, retry_limit_seconds: float, server: str = "") -> bool:
         """Return whether the error is permanent, or the step has reached the retry limit.
 
-        A step that only waits for disk space or storage nodes is never unrecoverable.
+        A step that only waits for disk space, System V objects or storage nodes is never unrecoverable.
         """
-        is_waiting = isinstance(error, NoReadQuorumError) or is_disk_full_error(error)
+        is_waiting = isinstance(error, NoReadQuorumError | IpcLimitError) or is_disk_full_error(error)
         if isinstance(error, ServerStartError) and _is_rejected_by_server(error):
             retry_limit_seconds = min(retry_limit_seconds, REJECTED_START_RETRY_SECONDS)
         return not is_waiting and (
