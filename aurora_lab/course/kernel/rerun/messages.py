@@ -21,18 +21,18 @@ _UNDOING = {
     Verb.CREATED: ("remove", "removed", "{it}"),
     Verb.DELETED: ("bring back", "brought back", "{it}"),
     Verb.RENAMED: ("rename", "renamed", "`{other_name}` back to `{name}`"),
-    Verb.WRITTEN: ("restore", "restored", "the data of {it}"),
-    Verb.CHANGED: ("restore", "restored", "the earlier state of {it}"),
-    Verb.STORAGE_FAULT: ("restore", "restored", "the storage nodes of {it}"),
-    Verb.SETTING: ("restore", "restored", "{setting}"),
+    Verb.WRITTEN: ("roll back", "rolled back", "{it}"),
+    Verb.CHANGED: ("roll back", "rolled back", "{it}"),
+    Verb.STORAGE_FAULT: ("roll back", "rolled back", "the storage nodes of {it}"),
+    Verb.SETTING: ("roll back", "rolled back", "{setting}"),
 }
 _SETTINGS = {
     "clock": "the speed of the lab clock",
     "replica-lag": "the replica lag",
     "global-lag": "the lag between Regions",
-    "az": "the earlier state of the Availability Zone {name}",
-    "region": "the earlier state of the Region {name}",
-    "network": "the earlier state of the network of {name}",
+    "az": "the Availability Zone {name}",
+    "region": "the Region {name}",
+    "network": "the network of {name}",
 }
 _LOSSES = {
     Verb.CREATED: "{it}",

@@ -85,17 +85,19 @@ class LessonSavepoints:
         """Make a savepoint, and delete all others but `keep`. Return its id, and why it has no copy, if so."""
         stored = self._storage.open(self._lesson)
         resources = self._select()
-        savepoint = Savepoint(iso_timestamp(), self._summarize(resources), self._mark(resources))
-        savepoint.statistics = dict(self._export_statistics(resources))
+        summary = self._summarize(resources)
+        start = self._mark(resources)
         identifier = str(time.time_ns())
         latest = max(stored.list_ids(), default="")
         previous = stored.read(latest)
-        is_unchanged = previous and not any(list_changes(previous.summary, savepoint.summary))
+        is_unchanged = previous and not any(list_changes(previous.summary, summary))
         if is_unchanged and stored.has_copy(latest):
             stored.share_copy(latest, identifier)
         stored.keep_only([*keep, identifier])
         problem = "" if stored.has_copy(identifier) else self._copy(identifier, resources)
-        stored.write(identifier, savepoint)
+        # A failover may have finished during the copy. Its events and its new writer then belong to the savepoint.
+        statistics = dict(self._export_statistics(self._select()))
+        stored.write(identifier, Savepoint(iso_timestamp(), summary, start, statistics=statistics))
         return identifier, problem
 
     def finish(self, identifier: str) -> list[Change]:
@@ -229,6 +231,10 @@ class LessonSavepoints:
 
     def _export_statistics(self, resources: Sequence[Resource]) -> Iterator[tuple[str, str]]:
         for item in find_writable(resources):
+            if item.document["_lab"].get(
+                "failover"
+            ):  # The old writer's files must look crashed, to be rewound.
+                continue
             with suppress(ClusterError, psycopg.Error, OSError):
                 plane = find_plane(self._first, item)
                 for directory, content in (plane.export_statistics() if plane else {}).items():

@@ -145,7 +145,7 @@ def test_only_the_cells_own_settings_and_events_are_undone(lab, shop):
     shop.run("3", post("global-lag", milliseconds=700) + "; lab.create_snapshot('shop', 'undone')")
     assert shop.error is None
     client.call_lab_api(lab.home, "scale", {"scale": 200})
-    assert "restored the lag between Regions" in shop.run("3", "lab.rows('shop')")
+    assert "rolled back the lag between Regions" in shop.run("3", "lab.rows('shop')")
     assert "global-lag" not in lab.names("Region")
     assert lab.region.clock.scale == 200
     assert not [event for event in lab.region.store.events() if event["SourceIdentifier"] == "undone"]
