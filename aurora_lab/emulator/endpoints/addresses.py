@@ -16,8 +16,10 @@ import sys
 from collections.abc import Callable, Mapping, Set
 from contextlib import suppress
 from dataclasses import dataclass, field
+from enum import Enum, auto
 
 from aurora_lab.common.ports import find_free_port, is_port_free
+from aurora_lab.emulator.endpoints.packet_loss import drop_incoming_packets
 
 MAX_HASH_ATTEMPTS = 8
 """The number of IP addresses that are tried for a name. Two names collide with a chance of one in sixteen million."""
@@ -33,6 +35,15 @@ LOOPBACK = "127.0.0.1"
 ALL_INTERFACES = "0.0.0.0"
 
 
+class ListenerState(Enum):
+    """How an address treats a new connection."""
+
+    ACCEPTING = auto()
+    REFUSING = auto()
+    DROPPING = auto()
+    """Like ACCEPTING on a system that can't drop packets."""
+
+
 @dataclass(slots=True)
 class DedicatedAddress:
     """An endpoint's address and listeners. If `address` is empty, it has only a port on the router's address."""
@@ -40,7 +51,9 @@ class DedicatedAddress:
     address: str = ""
     port: int = 0
     listeners: dict[int, socket.socket] = field(default_factory=dict)
-    """The listening sockets, by port."""
+    """The sockets, by port."""
+    states: dict[int, ListenerState] = field(default_factory=dict)
+    """The state of each socket, by port."""
 
 
 def hash_to_loopback_address(name: str, attempt: int = 0) -> str:
@@ -64,13 +77,28 @@ def create_listener(host: str, port: int) -> socket.socket:
     return listener
 
 
+def _reserve_port(host: str, port: int) -> socket.socket:
+    """Return a socket that keeps other users from listening on an address while connections to it are refused.
+
+    Only on Linux is it bound: macOS would drop the connections to a bound socket that doesn't listen.
+    """
+    placeholder = socket.socket()
+    if sys.platform == "linux":
+        with suppress(OSError):
+            # The option is needed to bind next to open connections, but would let others bind, too.
+            placeholder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            placeholder.bind((host, port))
+            placeholder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 0)
+    return placeholder
+
+
 class EndpointListeners:
     """The listeners on the endpoints' dedicated addresses. Not thread-safe."""
 
     def __init__(
         self, on_open: Callable[[socket.socket, str], None], on_close: Callable[[socket.socket], None]
     ) -> None:
-        """`on_open(listener, name)` is called for each new listener, and `on_close(listener)` before one is closed."""
+        """`on_open(listener, name)` is called for each new listener, and `on_close(socket)` before any is closed."""
         self._on_open, self._on_close = on_open, on_close
         self._dedicated: dict[str, DedicatedAddress] = {}
 
@@ -90,6 +118,20 @@ class EndpointListeners:
             for port in ports - dedicated.listeners.keys() if dedicated.address else ():
                 with suppress(OSError):  # the port is taken, but the router's port reaches the endpoint, too
                     self._open_listener(name, dedicated, (dedicated.address, port))
+
+    def set_state(self, name: str, state: ListenerState, router: SocketAddress) -> bool:
+        """Replace an endpoint's sockets that are in another state. Return whether all of them now accept."""
+        dedicated = self._dedicated.get(name, DedicatedAddress())
+        host = dedicated.address or router[0]
+        for port in [port for port in dedicated.listeners if dedicated.states[port] is not state]:
+            self._close_listeners({port: dedicated.listeners[port]})
+            if state is not ListenerState.REFUSING:
+                with suppress(OSError):  # the port is taken for now, so the next call tries again
+                    self._open_listener(name, dedicated, (host, port), state)
+                    continue
+            dedicated.listeners[port] = _reserve_port(host, port)
+            dedicated.states[port] = ListenerState.REFUSING
+        return all(dedicated.states[port] is ListenerState.ACCEPTING for port in dedicated.listeners)
 
     def socket_address(self, name: str, router: SocketAddress) -> SocketAddress:
         """Return the address that reaches an endpoint without a server name, or `router` if it has none."""
@@ -112,10 +154,19 @@ class EndpointListeners:
             dedicated.port = self._open_listener(name, dedicated, (router[0], 0))
         return dedicated
 
-    def _open_listener(self, name: str, dedicated: DedicatedAddress, address: SocketAddress) -> int:
+    def _open_listener(
+        self,
+        name: str,
+        dedicated: DedicatedAddress,
+        address: SocketAddress,
+        state: ListenerState = ListenerState.ACCEPTING,
+    ) -> int:
         listener = create_listener(*address)
+        if state is ListenerState.DROPPING:
+            drop_incoming_packets(listener)
         port: int = listener.getsockname()[1]
         dedicated.listeners[port] = listener
+        dedicated.states[port] = state
         self._on_open(listener, name)
         return port
 

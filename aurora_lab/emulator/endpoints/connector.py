@@ -50,6 +50,7 @@ from aurora_lab.emulator.endpoints.names import (
     is_aws_database_host,
     parse_host_name,
 )
+from aurora_lab.emulator.endpoints.outages import Outages
 from aurora_lab.emulator.endpoints.refusal import Refusal, RefusalReason, TlsRefusalSession
 
 RECV_BYTES = 16 * 1024
@@ -86,6 +87,10 @@ class _ClientDisconnectedError(Exception):
     """The client has closed the connection."""
 
 
+class _BlackholedError(Exception):
+    """The client's instance has vanished, and `Outages` has taken over its connection."""
+
+
 @dataclass(frozen=True, slots=True)
 class Connector:
     """Handles the handshake of accepted clients and connects them to their backends.
@@ -99,6 +104,7 @@ class Connector:
     """
 
     resolver: Resolver
+    outages: Outages
     backends: Callable[[], Iterable[tuple[str, int]]]
     tls_context: Callable[[str | None], ssl.SSLContext]
     forward: Callable[[socket.socket, socket.socket, str], None]
@@ -145,6 +151,8 @@ class Connector:
             self.on_refusal(error.refused)
             with contextlib.suppress(OSError):  # includes TimeoutError
                 await self._send_refusal(client, hello, error)
+        except _BlackholedError:
+            return True
         except (_ClientDisconnectedError, OSError):
             pass
         return False
@@ -166,6 +174,8 @@ class Connector:
                 await self._send_refusal(
                     client, None, _RefusedError(error.refused, mysql_error_packet(error.refused))
                 )
+        except _BlackholedError:
+            return True
         except (_ClientDisconnectedError, OSError):
             pass
         return False
@@ -201,8 +211,8 @@ class Connector:
     ) -> tuple[socket.socket, str]:
         """Connect to the instance that `name` resolves to, and replay the client's handshake there.
 
-        Return the socket and the instance's name. Raise _RefusedError. The task is canceled if the client
-        disconnects.
+        Return the socket and the instance's name. Raise _RefusedError or _BlackholedError. The task is canceled if
+        the client disconnects.
         """
         port, requested_port = self.resolver.endpoint_port(name), client.getsockname()[1]
         # Refuse a client that uses the wrong port, but only if both ports are the router's. If the endpoint's port
@@ -224,12 +234,14 @@ class Connector:
         if self.resolver.drops_packets(name, target):
             with _cancel_on_disconnect(client):
                 await asyncio.sleep(SYN_TIMEOUT_SECONDS)
-            raise _ClientDisconnectedError
+            raise _RefusedError(refusal.connection_timeout_error(name))
         try:
             server = create_tcp_socket(target.host)
         except OSError:
             raise _RefusedError(refusal.too_many_connections_error()) from None
         try:
+            if self.outages.is_held(name, target):
+                raise ConnectionRefusedError(errno.ECONNREFUSED, os.strerror(errno.ECONNREFUSED))
             with _cancel_on_disconnect(client):
                 while not self.is_ready(target.instance):
                     await asyncio.sleep(READY_POLL_SECONDS)
@@ -238,6 +250,8 @@ class Connector:
         except BaseException as error:
             server.close()
             if isinstance(error, OSError):  # includes TimeoutError
+                if self.outages.blackhole_if_vanished(client, name, target):
+                    raise _BlackholedError from None
                 cause = os.strerror(error.errno).lower() if error.errno else "no answer"
                 raise _RefusedError(refusal.backend_unavailable_error(name, target, cause)) from None
             raise

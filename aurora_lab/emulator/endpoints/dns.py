@@ -26,6 +26,8 @@ class Target:
     port: int
     drops_packets: bool = False
     """Whether packets to it are lost, so that clients get no response."""
+    probe_port: int | None = None
+    """Set while the instance isn't serving: its server's port on this machine, which shows whether it is down."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,11 +135,9 @@ class Resolver:
         """
         name = normalize_host(name)
         with self._lock:
+            if cached := self._cached_target(name):
+                return cached
             now, ttl = self._now(), self._ttl()
-            if cached := self._cache.get(name):
-                cached_at, target = cached
-                if now - cached_at < ttl or name in self._pinned:
-                    return self._refresh_target(name, target)
             record = self.zone.find_record(name)
             if record is not None and record.targets:
                 target = self._rng.choice(record.targets)
@@ -153,6 +153,22 @@ class Resolver:
             raise NoTargetError(name, record.no_target_reason)
         similar = difflib.get_close_matches(name, self.zone.names(), n=MAX_SUGGESTIONS, cutoff=0.0)
         raise UnknownNameError(name, tuple(similar))
+
+    def possible_targets(self, name: str) -> tuple[Target, ...]:
+        """Return the targets that `resolve` could return now, without caching an answer."""
+        name = normalize_host(name)
+        with self._lock:
+            if target := self._cached_target(name):
+                return (target,)
+        record = self.zone.find_record(name)
+        return record.targets if record else ()
+
+    def _cached_target(self, name: str) -> Target | None:
+        if cached := self._cache.get(name):
+            cached_at, target = cached
+            if self._now() - cached_at < self._ttl() or name in self._pinned:
+                return self._refresh_target(name, target)
+        return None
 
     def endpoint_port(self, name: str) -> int | None:
         """Return the endpoint's current port, or None if it has none. It isn't cached, because DNS has no ports."""

@@ -30,13 +30,13 @@ import contextlib
 import logging
 import queue
 import socket
-import struct
 import threading
 from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from aurora_lab.emulator.endpoints.packet_loss import drop_incoming_packets, reset_connection
 from aurora_lab.emulator.endpoints.poller import READ, WRITE, EpollPoller, Poller, create_poller
 
 if TYPE_CHECKING:
@@ -50,9 +50,6 @@ BUFFER_BYTES = 64 * 1024
 """The size of one read, and so the most that a flow buffers."""
 MAX_DRAIN_READS = 64
 """The maximum number of buffers read from a broken socket."""
-
-LINGER_RESET = struct.pack("ii", 1, 0)
-"""The SO_LINGER value that makes `close` reset the connection."""
 
 
 class Flow:
@@ -132,9 +129,15 @@ class Forwarder:
         """Return whether it holds no sockets."""
         return not self._flows and not self._blackholed
 
+    def drop_requests(self, label: str) -> None:
+        """Drop the packets that the label's clients send from now on. Responses still reach them."""
+        for server in self._server_flows(label):
+            drop_incoming_packets(server.back.source)
+
     def blackhole(self, label: str) -> None:
         """Close the label's backend connections, but keep their clients connected without any response or EOF."""
-        for server in [flow for flow in self._flows.values() if flow.is_counted and flow.label == label]:
+        self.drop_requests(label)
+        for server in self._server_flows(label):
             # The duplicate keeps the connection open when its first descriptor is closed.
             self._blackholed.setdefault(label, []).append(server.back.source.dup())
             self._close(server)
@@ -142,8 +145,10 @@ class Forwarder:
     def end_blackhole(self, label: str) -> None:
         """Reset the client connections that `blackhole` left hanging."""
         for client in self._blackholed.pop(label, []):
-            client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, LINGER_RESET)
-            client.close()
+            reset_connection(client)
+
+    def _server_flows(self, label: str) -> list[Flow]:
+        return [flow for flow in self._flows.values() if flow.is_counted and flow.label == label]
 
     def run(self, control: socket.socket, handle_control: Callable[[], bool]) -> None:
         """Forward bytes, and call `handle_control` whenever `control` is readable.
@@ -314,6 +319,9 @@ class ForwarderThread:
                 return Counter()
             self._submit(lambda: results.put(self._forwarder.count_connections()))
             return results.get()
+
+    def drop_requests(self, label: str) -> None:
+        self._submit(lambda: self._forwarder.drop_requests(label))
 
     def blackhole(self, label: str) -> None:
         self._submit(lambda: self._forwarder.blackhole(label))

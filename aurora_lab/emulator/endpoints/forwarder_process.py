@@ -5,6 +5,7 @@ sends both sockets of each connection to this process over a control socket:
 
     region → forwarder    a label, with two sockets    take over this connection
     region → forwarder    ?                            how many connections are open under each label?
+    region → forwarder    # and a label                drop the packets from that label's clients
     region → forwarder    ! or ~ and a label           start or end a blackhole for that label
     region → forwarder    .                            are all sockets closed?
     forwarder → region    JSON                         the response
@@ -36,6 +37,7 @@ EXIT_TIMEOUT_SECONDS = 5.0
 IDLE_SECONDS = 10.0
 _COUNT_CONNECTIONS, _IS_IDLE = b"?", b"."
 _BLACKHOLE, _END_BLACKHOLE = b"!", b"~"
+_DROP_REQUESTS = b"#"
 
 
 class ForwarderProcess:
@@ -70,6 +72,9 @@ class ForwarderProcess:
     def count_connections(self) -> Counter[str]:
         with self._lock:
             return Counter(self._query(_COUNT_CONNECTIONS) or {})
+
+    def drop_requests(self, label: str) -> None:
+        self._send_command(_DROP_REQUESTS, label)
 
     def blackhole(self, label: str) -> None:
         self._send_command(_BLACKHOLE, label)
@@ -151,6 +156,8 @@ def run_forwarder(control: socket.socket) -> None:
             control.send(json.dumps(forwarder.count_connections()).encode())
         elif message == _IS_IDLE:
             control.send(json.dumps(forwarder.is_idle()).encode())
+        elif message[:1] == _DROP_REQUESTS:
+            forwarder.drop_requests(message[1:].decode())
         elif message[:1] == _BLACKHOLE:
             forwarder.blackhole(message[1:].decode())
         elif message[:1] == _END_BLACKHOLE:

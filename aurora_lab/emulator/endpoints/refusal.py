@@ -38,6 +38,7 @@ class RefusalReason(StrEnum):
     NO_TARGET = "nothing behind the name"
     WRONG_PORT = "endpoint on another port"
     NOT_ACCEPTING = "instance not accepting connections"
+    BLOCKED = "blocked by a security group"
     BACKEND_WITHOUT_TLS = "instance without TLS"
     PROTOCOL_VIOLATION = "protocol violation"
     HANDSHAKE_TIMEOUT = "opening too slow"
@@ -130,6 +131,16 @@ def backend_unavailable_error(name: str, target: Target, cause: str) -> Refusal:
             "until the name's TTL expires, so try again. If the error persists, run `aurora-lab status` to find "
             "out why."
         ),
+    )
+
+
+def connection_timeout_error(name: str) -> Refusal:
+    """End the wait of a client whose packets are dropped. On AWS, the client's operating system would report this."""
+    return Refusal(
+        RefusalReason.BLOCKED,
+        "08001",
+        f"connection timed out: no inbound rule of a security group allows this connection to {name}",
+        "The live map and the console show the command that adds the missing rule.",
     )
 
 

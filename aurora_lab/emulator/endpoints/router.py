@@ -20,6 +20,7 @@ import socket
 import ssl
 import sys
 import threading
+import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
@@ -39,7 +40,8 @@ from aurora_lab.emulator.endpoints.connector import Connector
 from aurora_lab.emulator.endpoints.dns import Resolver
 from aurora_lab.emulator.endpoints.forwarder import ForwarderThread
 from aurora_lab.emulator.endpoints.forwarder_process import ForwarderProcess, create_forwarder
-from aurora_lab.emulator.endpoints.refusal import Refusal, create_refusal_context
+from aurora_lab.emulator.endpoints.outages import Outages
+from aurora_lab.emulator.endpoints.refusal import Refusal, RefusalReason, create_refusal_context
 
 HANDSHAKE_TIMEOUT_SECONDS = 15.0
 BACKEND_TIMEOUT_SECONDS = 60.0
@@ -50,6 +52,13 @@ LOOP_CALL_TIMEOUT_SECONDS = 10.0
 """How long other threads wait for the event loop, which usually takes milliseconds. Scaled by the load factor."""
 ACCEPT_RETRY_SECONDS = 0.1
 """How long to wait if the process has no file descriptor left to accept a connection."""
+OUTAGE_POLL_SECONDS = 0.02
+"""How often to check whether an endpoint that doesn't accept connections should do so again."""
+RECENT_CHANGE_SECONDS = 10.0
+"""After this time without a change, which is longer than a DNS TTL, that check runs less often."""
+QUIET_OUTAGE_POLL_SECONDS = 0.5
+IN_FLIGHT_SECONDS = 0.2
+"""How long a vanishing instance can still respond to the requests that it has received. Scaled by the load factor."""
 OPEN_FILES_LIMIT = 65536
 """The RLIMIT_NOFILE that the process requests. Each open connection takes at least two descriptors."""
 MACOS_MAX_OPEN_FILES = 10240
@@ -125,6 +134,9 @@ class Router:
         self._endpoint_listeners = EndpointListeners(self._register_listener, self._unregister_listener)
         self._endpoint_by_listener: dict[socket.socket, str] = {}
         """The listeners that are dedicated to one endpoint, each with that endpoint's name."""
+        self._outages = Outages(resolver)
+        self._outage_poll: asyncio.TimerHandle | None = None
+        self._changed_at = 0.0
         self._loop: asyncio.AbstractEventLoop | None = None
         self._thread: threading.Thread | None = None
         self._forwarder: ForwarderThread | ForwarderProcess | None = None
@@ -144,6 +156,7 @@ class Router:
         self._forwarder = create_forwarder()
         self._connector = Connector(
             resolver=self._resolver,
+            outages=self._outages,
             backends=self._backends,
             tls_context=self._tls_context or (lambda _name: default_context),
             forward=self._forwarder.add_connection,
@@ -151,7 +164,7 @@ class Router:
             ports=self.ports,
             endpoints_by_port=self._endpoints_by_port,
             on_connect=self._on_connect,
-            on_refusal=self._count_refusal,
+            on_refusal=self._on_refusal,
             handshake_timeout=self._handshake_timeout,
             backend_timeout=self._backend_timeout,
         )
@@ -231,15 +244,31 @@ class Router:
         )
 
     def blackhole(self, instance: str) -> None:
-        """Simulate a vanished instance: its clients stay connected but get no response, until `end_blackhole`."""
+        """Simulate a vanished instance: its clients stay connected but get no response, until `end_blackhole`.
+
+        Requests are dropped a moment before responses. So a busy client always ends up with unacknowledged data, which
+        keepalives don't detect, unless its statement was blocked.
+        """
+        self._outages.begin_vanish(instance)
         if self._forwarder is not None:
+            self._forwarder.drop_requests(instance)
+            time.sleep(IN_FLIGHT_SECONDS * load_factor())
             self._forwarder.blackhole(instance)
             self._forwarder.count_connections()  # wait for a round trip, which ensures that the blackhole is in effect
 
     def end_blackhole(self, instance: str) -> None:
         """Reset the client connections that `blackhole` left hanging."""
+        self._outages.end_vanish(instance)
         if self._forwarder is not None:
             self._forwarder.end_blackhole(instance)
+
+    def hold_outage(self, writer_endpoint: str, seconds: float) -> None:
+        """Keep a cluster's writer unreachable for `seconds` from when it next goes down. With 0, stop doing so."""
+        self._outages.hold(writer_endpoint, seconds)
+
+    def refresh_listeners(self) -> None:
+        """Wait until the endpoints' dedicated addresses reflect a fault that was just injected or undone."""
+        self.socket_addresses()
 
     @property
     def forwarder_pid(self) -> int | None:
@@ -255,6 +284,7 @@ class Router:
         loop.call_soon_threadsafe(loop.stop)
         self._thread.join()
         loop.close()
+        self._outages.end_vanish()
         self._forwarder.close()
 
     async def _shutdown(self) -> None:
@@ -278,6 +308,7 @@ class Router:
         return [*self._listeners, *self._endpoint_by_listener]
 
     def _on_zone_change(self) -> None:
+        self._outages.begin_holds()
         if (loop := self._loop) is not None:
             with contextlib.suppress(RuntimeError):  # the loop has been closed meanwhile
                 loop.call_soon_threadsafe(self._sync_listeners)
@@ -291,6 +322,26 @@ class Router:
             name: {port for port in ports if port == record.port} for name, record in records.items()
         }
         self._endpoint_listeners.sync(ports_by_name, self._main_address())
+        self._changed_at = time.monotonic()
+        self._outages.probe_all()
+        self._update_listener_states()
+
+    def _update_listener_states(self) -> None:
+        """Refuse, drop or accept on each dedicated address, and check again later unless all accept."""
+        if self._outage_poll is not None:
+            self._outage_poll.cancel()
+        if self._loop is None:
+            return
+        self._outages.probe_down()
+        is_accepting = [
+            self._endpoint_listeners.set_state(name, self._outages.listener_state(name), self._main_address())
+            for name in self._resolver.zone.records()
+        ]
+        if not all(is_accepting):
+            is_recent = time.monotonic() < self._changed_at + RECENT_CHANGE_SECONDS
+            self._outage_poll = asyncio.get_running_loop().call_later(
+                OUTAGE_POLL_SECONDS if is_recent else QUIET_OUTAGE_POLL_SECONDS, self._update_listener_states
+            )
 
     def _main_address(self) -> SocketAddress:
         return LOOPBACK if self._host == ALL_INTERFACES else self._host, self.ports()[0]
@@ -301,8 +352,8 @@ class Router:
             asyncio.get_running_loop().add_reader(listener, self._accept, listener)
 
     def _unregister_listener(self, listener: socket.socket) -> None:
-        del self._endpoint_by_listener[listener]
-        asyncio.get_running_loop().remove_reader(listener)
+        if self._endpoint_by_listener.pop(listener, None) is not None:
+            asyncio.get_running_loop().remove_reader(listener)
 
     def _resume_accepting(self) -> None:
         self._paused = False
@@ -350,9 +401,13 @@ class Router:
         if self._paused and self._loop is not None:
             self._resume_accepting()
 
-    def _count_refusal(self, refusal: Refusal) -> None:
+    def _on_refusal(self, refusal: Refusal) -> None:
         with self._lock:
             self._refused[refusal.reason] += 1
+        # A server may have stopped since the zone last changed.
+        is_due = time.monotonic() > self._changed_at + OUTAGE_POLL_SECONDS
+        if refusal.reason is RefusalReason.NOT_ACCEPTING and is_due:
+            self._sync_listeners()
 
 
 def _listen(host: str, port: int) -> socket.socket:

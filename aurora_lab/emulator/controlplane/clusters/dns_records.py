@@ -11,6 +11,7 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     INSTANCE,
     Cluster,
     Instance,
+    active_server_id,
     cluster_members,
     find_custom_endpoints,
     is_rds_instance,
@@ -45,12 +46,12 @@ def build_dns_records(store: Store, identity: Identity, is_serving: IsServing) -
             )
     for instance in store.view(INSTANCE).values():
         if is_rds_instance(instance):
-            record = _rds_instance_record(instance, identity)
+            record = _rds_instance_record(instance, identity, is_serving)
             records[record.name] = record
     return records
 
 
-def _rds_instance_record(instance: Instance, identity: Identity) -> Record:
+def _rds_instance_record(instance: Instance, identity: Identity, is_serving: IsServing) -> Record:
     """Return an RDS instance's only record.
 
     The standby has no record of its own, and takes this one over in a failover (FACTS 4.2).
@@ -60,7 +61,7 @@ def _rds_instance_record(instance: Instance, identity: Identity) -> Record:
     is_down = status in KEY_INACCESSIBLE_STATUSES | {"creating", "stopping", "stopped", "starting"}
     if is_down or instance["_lab"].get("is_closed"):
         return Record(name, (), f"DB instance {instance['DBInstanceIdentifier']} is {status}", port)
-    return Record(name, (_dns_target(instance),), port=port)
+    return Record(name, (_dns_target(instance, is_serving),), port=port)
 
 
 def _cluster_records(
@@ -72,16 +73,16 @@ def _cluster_records(
 ) -> Iterable[Record]:
     identifier = cluster["DBClusterIdentifier"]
     writer_id = cluster["_lab"]["writer"]
-    writer_targets = [_dns_target(item) for item in instances if item["DBInstanceIdentifier"] == writer_id]
+    writer_targets = [
+        _dns_target(item, is_serving) for item in instances if item["DBInstanceIdentifier"] == writer_id
+    ]
     if writer_id is None and is_replica_cluster(cluster):
         # The instance that a promotion makes the writer already serves reads at the cluster endpoint.
-        writer_targets = [_dns_target(item) for item in instances[:1]]
+        writer_targets = [_dns_target(item, is_serving) for item in instances[:1]]
     readers = [
         item
         for item in instances
-        if item["DBInstanceIdentifier"] != writer_id
-        # A paused instance resumes when a client connects (FACTS 5.17).
-        and (is_serving(item["DbiResourceId"]) or pause_state(item) is not None)
+        if item["DBInstanceIdentifier"] != writer_id and _takes_clients(item, is_serving)
     ]
     reader_ids = {item["DBInstanceIdentifier"] for item in readers}
     empty_reason = _explain_empty_endpoint(cluster, instances)
@@ -90,13 +91,15 @@ def _cluster_records(
     # Without readers, the reader endpoint resolves to the writer, and writes succeed through it (FACTS 3.11). A
     # secondary cluster has no writer, so it falls back to all instances.
     reader_targets = (
-        [_dns_target(item) for item in readers] or writer_targets or [_dns_target(item) for item in instances]
+        [_dns_target(item, is_serving) for item in readers]
+        or writer_targets
+        or [_dns_target(item, is_serving) for item in instances]
     )
     yield Record(names.reader_endpoint(identifier, *dns_suffix), tuple(reader_targets), empty_reason, port)
     for item in instances:
         yield Record(
             names.instance_endpoint(item["DBInstanceIdentifier"], *dns_suffix),
-            (_dns_target(item),),
+            (_dns_target(item, is_serving),),
             port=port,
         )
     for endpoint in custom_endpoints:
@@ -111,7 +114,9 @@ def _cluster_records(
             f"no instance of cluster {identifier} is a member of custom endpoint "
             f"{endpoint['DBClusterEndpointIdentifier']} (type {endpoint['CustomEndpointType']}) now"
         )
-        yield Record(name, tuple(_dns_target(item) for item in endpoint_members), custom_empty_reason, port)
+        yield Record(
+            name, tuple(_dns_target(item, is_serving) for item in endpoint_members), custom_empty_reason, port
+        )
 
 
 def is_custom_endpoint_member(endpoint: DBClusterEndpoint, instance_name: str) -> bool:
@@ -131,8 +136,15 @@ def _matches_endpoint_type(
     )
 
 
-def _dns_target(instance: Instance) -> Target:
-    return Target(instance["DBInstanceIdentifier"], "127.0.0.1", instance["_lab"]["port"])
+def _takes_clients(instance: Instance, is_serving: IsServing) -> bool:
+    # A paused instance resumes when a client connects (FACTS 5.17).
+    return is_serving(active_server_id(instance)) or pause_state(instance) is not None
+
+
+def _dns_target(instance: Instance, is_serving: IsServing) -> Target:
+    port = instance["_lab"]["port"]
+    probe_port = None if _takes_clients(instance, is_serving) else port
+    return Target(instance["DBInstanceIdentifier"], "127.0.0.1", port, probe_port=probe_port)
 
 
 def _explain_empty_endpoint(cluster: Cluster, instances: list[Instance]) -> str:

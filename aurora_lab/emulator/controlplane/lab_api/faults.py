@@ -9,6 +9,7 @@
     network         "cut" of a storage node, AZ or instance, or of all traffic between a Region and the others
     region          takes down its AZs, API and DSQL endpoints. Data in transit to other Regions is lost
     dns             "keep": a cluster's endpoints keep their current targets, as for a client that ignores the TTL
+    downtime        "hold": the next outage of a cluster's writer lasts at least "seconds", or until "undo"
 
 From outside, a hung machine looks like an unreachable one: no data passes, and connections stay open. So "cut"
 suspends the processes, as "pause" does.
@@ -47,12 +48,14 @@ from aurora_lab.emulator.controlplane.state.outages import (
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.quorum_commit import FAULT_STATES, NODE_NAMES
 from aurora_lab.emulator.endpoints.names import cluster_endpoint, reader_endpoint
+from aurora_lab.emulator.endpoints.outages import MAX_HOLD_SECONDS
 
 if TYPE_CHECKING:
     from aurora_lab.emulator.controlplane.clusters.controller import ClusterController
 
-FAULT_KINDS = ("storage-node", "az", "instance", "network", "region", "dns")
+FAULT_KINDS = ("storage-node", "az", "instance", "network", "region", "dns", "downtime")
 UNDO, KEEP, VANISH = "undo", "keep", "vanish"
+HOLD = "hold"
 
 
 class FaultError(Exception):
@@ -64,6 +67,12 @@ def apply_fault(region: RegionState, params: dict[str, Any]) -> dict[str, Any]:
 
     `params` has "kind", "name", "action" (kill, pause, cut, destroy or undo), and optionally "cluster".
     """
+    result = _dispatch_fault(region, params)
+    region.router.refresh_listeners()
+    return result
+
+
+def _dispatch_fault(region: RegionState, params: dict[str, Any]) -> dict[str, Any]:
     kind, name = str(params.get("kind", "")), str(params.get("name", "")).lower()
     action = str(params.get("action", ""))
     if kind not in FAULT_KINDS:
@@ -73,6 +82,9 @@ def apply_fault(region: RegionState, params: dict[str, Any]) -> dict[str, Any]:
         return {"kind": kind, "name": name, "action": action}
     if kind == "dns":
         _apply_dns_fault(region, _require_cluster(region, name), action)
+        return {"kind": kind, "name": name, "action": action}
+    if kind == "downtime":
+        _hold_outage(region, _require_cluster(region, name), action, params.get("seconds"))
         return {"kind": kind, "name": name, "action": action}
     if kind == "network":
         kind = _network_target_kind(region, name)
@@ -134,6 +146,17 @@ def _apply_dns_fault(region: RegionState, cluster: Cluster, action: str) -> None
         region.frontend.resolver.pin_answers(hosts)
     else:
         region.frontend.resolver.unpin_answers(hosts)
+
+
+def _hold_outage(region: RegionState, cluster: Cluster, action: str, seconds: object) -> None:
+    if action not in (HOLD, UNDO):
+        raise FaultError(f"The action of a downtime must be {HOLD} or {UNDO}.")
+    seconds = seconds if action == HOLD else 0
+    if not isinstance(seconds, int | float) or not 0 <= seconds <= MAX_HOLD_SECONDS:
+        raise FaultError(f"The downtime must be from 0 to {MAX_HOLD_SECONDS} seconds, not {seconds!r}.")
+    region.router.hold_outage(
+        cluster_endpoint(cluster["DBClusterIdentifier"], region.dns_id, region.name), seconds
+    )
 
 
 def _apply_storage_node_fault(region: RegionState, cluster: Cluster, node: str, action: str) -> None:
