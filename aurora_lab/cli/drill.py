@@ -12,6 +12,8 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext, supp
 from pathlib import Path
 
 import click
+from click.core import ParameterSource
+from rich.status import Status
 
 from aurora_lab.cli import context
 from aurora_lab.cli.encoding import json_needs_ascii
@@ -19,6 +21,7 @@ from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.options import home_option
 from aurora_lab.common.environment import isolated_environment
 from aurora_lab.emulator.client import client
+from aurora_lab.emulator.endpoints.outages import MAX_HOLD_SECONDS
 from aurora_lab.testing.cluster import (
     CLUSTER_CLASSES,
     MYSQL,
@@ -37,6 +40,7 @@ from aurora_lab.testing.drill.run import Drill, DrillError
 from aurora_lab.testing.name_resolution import resolvable_endpoints
 
 INCIDENT_NAMES = tuple(incident.name for incident in INCIDENTS)
+HELD_INCIDENTS = tuple(incident.name for incident in INCIDENTS if incident.default_downtime is not None)
 READER_COUNT, DATABASE = 2, "app"
 DEFAULT_REPEATS = 5
 NOT_REACHED_REASON = "the drill ended before this incident"
@@ -66,7 +70,10 @@ lost rows:
 \b
 confirmed orders 4711
 
-If a check isn't possible, for example because a table has no key, the report says "not checked".
+It also looks for transactions that a retry has stored twice, in whole or in part. If a check isn't possible, for
+example because a table has no key, the report says "not checked".
+
+An outage lasts only as long as this machine takes to recover, often a second. To try AWS's, add --downtime 30.
 
 The exit code is 0 if all went well, and 1 if an incident exposes a problem or couldn't be completed. For CI, see
 --gap, --lost, --json and --junit.
@@ -110,7 +117,14 @@ The exit code is 0 if all went well, and 1 if an incident exposes a problem or c
     type=click.FloatRange(0),
     default=Limits.gap,
     show_default=True,
-    help="Seconds that the program may take to write again after the database recovers, beyond its usual pauses.",
+    help="Seconds that the program may take to write again after the database recovers, beyond its usual pauses. "
+    "Unless you set this, it grows to the length of a longer outage, to allow for exponential backoff.",
+)
+@click.option(
+    "--downtime",
+    type=click.FloatRange(0, MAX_HOLD_SECONDS, min_open=True),
+    metavar="SECONDS",
+    help=f"Keep the writer unreachable for this long in each of these incidents: {', '.join(HELD_INCIDENTS)}.",
 )
 @click.option(
     "--strikes",
@@ -149,6 +163,7 @@ def drill_command(
     cluster: str | None,
     sign_in: str,
     gap: float,
+    downtime: float | None,
     strikes: int,
     lost: int,
     twice: int,
@@ -173,12 +188,18 @@ def drill_command(
         raise click.UsageError(
             "The lab's Aurora MySQL doesn't accept auth tokens. Use --sign-in password or secret."
         )
+    if downtime is not None and not downtime > 0:  # click's range lets NaN through
+        raise click.UsageError("--downtime must be a number of seconds.")
+    if downtime and only and set(only).isdisjoint(HELD_INCIDENTS):
+        raise click.UsageError(f"--downtime only applies to these incidents: {', '.join(HELD_INCIDENTS)}.")
     if shutil.which(command[0]) is None:
         raise CommandError(f"The program {command[0]!r} was not found.")
     seed = random.SystemRandom().randrange(1 << 16) if seed is None else seed
-    limits = Limits(gap, lost, twice)
+    has_default_gap = click.get_current_context().get_parameter_source("gap") is ParameterSource.DEFAULT
+    limits = Limits(gap, lost, twice, allows_backoff=has_default_gap)
     incidents = [incident for incident in INCIDENTS if not only or incident.name in only]
     finished: list[Outcome] = []
+    status = context.make_console(stderr=True).status("starting a region")
 
     def all_outcomes() -> list[Outcome]:
         finished_names = {outcome.incident for outcome in finished}
@@ -191,14 +212,18 @@ def drill_command(
             ),
         ]
 
+    def show_step(step: str) -> None:
+        _show_progress(status, f"{len(finished) + 1} of {len(incidents)}: {step}")
+
     def record_outcome(outcome: Outcome) -> None:
         finished.append(outcome)
         if junit:
-            junit.write_bytes(report.build_junit_report(all_outcomes(), seed))
+            junit.write_bytes(report.build_junit_report(all_outcomes(), seed, downtime))
+        _print_outcome(status, outcome, f"{len(finished)} of {len(incidents)}", stderr=as_json)
 
     user_environ = dict(os.environ)
     try:
-        with isolated_environment(), context.make_console(stderr=True).status("starting a region") as status:
+        with isolated_environment(), status:
             cluster_context = (
                 _existing_cluster(cluster, user_environ)
                 if cluster
@@ -209,35 +234,51 @@ def drill_command(
                 log.open("w", encoding="utf-8") if log else nullcontext() as log_file,
             ):
                 variables = build_program_environment(target, user_environ)
-                with resolvable_endpoints(target.endpoint_addresses(), variables) as resolver:
+                with resolvable_endpoints(
+                    target.endpoint_addresses(), variables, target.router_address
+                ) as resolver:
                     Drill(
                         target,
                         ProgramUnderTest(command, variables, resolver, log_file),
                         limits,
                         seed,
-                        status.update,
+                        show_step,
                         skip_reasons=_incidents_to_skip(target, only) if cluster else {},
                         restart_on_exit=restart,
                         repeats=strikes,
                         check_reads=True,
+                        downtime=downtime,
+                        refuses_connections=target.has_dedicated_address,
                     ).run(incidents, on_outcome=record_outcome)
     except DrillError as error:
         raise CommandError(str(error)) from error
     finally:
         if finished:
             with suppress(OSError):  # the terminal may be closed
-                _print_report(all_outcomes(), seed, as_json=as_json)
+                _print_report(all_outcomes(), seed, downtime, as_json=as_json)
     sys.exit(0 if all(outcome.passed for outcome in finished) else 1)
 
 
-def _print_report(outcomes: Sequence[Outcome], seed: int, *, as_json: bool) -> None:
+def _show_progress(status: Status, step: str) -> None:
+    status.update(step)
+    if not status.console.is_terminal:  # the spinner is invisible
+        status.console.print(step, markup=False)
+
+
+def _print_outcome(status: Status, outcome: Outcome, position: str, *, stderr: bool) -> None:
+    status.stop()  # while the spinner runs, it redirects standard output to its own stream
+    report.print_summary(outcome, context.make_console(stderr=stderr), position)
+    status.start()
+
+
+def _print_report(outcomes: Sequence[Outcome], seed: int, downtime: float | None, *, as_json: bool) -> None:
     if as_json:
-        click.echo(
-            json.dumps(report.build_json_report(outcomes, seed), indent=1, ensure_ascii=json_needs_ascii())
-        )
+        document = report.build_json_report(outcomes, seed, downtime)
+        click.echo(json.dumps(document, indent=1, ensure_ascii=json_needs_ascii()))
     else:
-        report.print_report(outcomes, context.make_console())
-        click.echo(f"\nTo repeat this drill: --seed {seed}")
+        report.print_table(outcomes, context.make_console())
+        conditions = report.describe_conditions(outcomes, downtime)
+        click.echo("\n".join(["", *conditions, f"To repeat this drill: --seed {seed}"]))
 
 
 def _temporary_cluster(

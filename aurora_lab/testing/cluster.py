@@ -97,6 +97,16 @@ class ProgramCluster:
         return require_region_info(self.home).port
 
     @property
+    def router_address(self) -> str:
+        """The IP address that serves all endpoints, for clients that name theirs in the TLS handshake."""
+        return require_region_info(self.home).address
+
+    @property
+    def has_dedicated_address(self) -> bool:
+        """Whether the writer endpoint's host name and `port` reach a listener that serves no other endpoint."""
+        return self.endpoint_addresses().get(self.endpoint) != self.router_address
+
+    @property
     def accepts_passwords(self) -> bool:
         """False behind the internet access gateway of express configuration, which accepts only auth tokens."""
         return not self._description.get("InternetAccessGatewayEnabled")
@@ -236,6 +246,16 @@ class ProgramCluster:
             self.home, "fault", {**body, "cluster": self.name} if kind == "storage-node" else body
         )
 
+    @contextmanager
+    def hold_outage(self, seconds: float) -> Iterator[None]:
+        """If the writer goes down in this block, keep the cluster without a reachable one for at least `seconds`."""
+        body = {"kind": "downtime", "name": self.name, "action": "hold", "seconds": seconds}
+        client.call_lab_api(self.home, "fault", body)
+        try:
+            yield
+        finally:
+            self.inject_fault("downtime", self.name, "undo")
+
 
 class MySqlCluster(ProgramCluster):
     """A `ProgramCluster` for Aurora MySQL."""
@@ -245,6 +265,10 @@ class MySqlCluster(ProgramCluster):
     @property
     def port(self) -> int:
         return endpoint_socket_addresses(self.home)[self.endpoint][1]
+
+    @property
+    def has_dedicated_address(self) -> bool:
+        return True  # without an IP address of its own, it has a port
 
     def connect(self, host: str = "", **options: Any) -> Any:
         """Connect with PyMySQL to the endpoint's address, verifying TLS. May raise pymysql.Error or OSError."""

@@ -16,7 +16,7 @@ import socket
 import threading
 import time
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 
@@ -76,8 +76,6 @@ class CutRelay:
         self._open_sockets: set[socket.socket] = set()
         self.handshake_round_trips = 0
         """The number of round trips that signing in takes. They don't count as statements."""
-        self.on_response_lost: Callable[[], object] = lambda: None
-        """Called after the database has executed a statement whose response will be dropped."""
         self.events: list[str] = []
         """One message for each statement and each refused connection since `schedule_cuts`."""
         self._listener = socket.create_server((RELAY_HOST, 0))
@@ -171,7 +169,6 @@ class CutRelay:
                 if awaiting_response:
                     awaiting_response = False
                     if cut:
-                        self.on_response_lost()
                         self._record_cut(cut, RESPONSE_LOST)
                         return
                     if round_trips > self.handshake_round_trips:

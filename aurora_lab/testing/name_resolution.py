@@ -40,9 +40,13 @@ class ResolutionStrategy:
 
 @contextmanager
 def resolvable_endpoints(
-    addresses: Mapping[str, str], environment: Mapping[str, str]
+    addresses: Mapping[str, str], environment: Mapping[str, str], router_address: str = ""
 ) -> Iterator[ResolutionStrategy]:
-    """Yield the first strategy that works on this machine for a program with this `environment`."""
+    """Yield the first strategy that works on this machine for a program with this `environment`.
+
+    If libpq can be given only one address, it gets `router_address`. An endpoint's own address refuses connections
+    while that endpoint is down.
+    """
     lines = hosts_file.format_entries(addresses)
     with tempfile.TemporaryDirectory(prefix=ownership.temp_prefix("hosts")) as folder:
         file = Path(folder) / HOSTS_FILE_NAME
@@ -61,7 +65,7 @@ def resolvable_endpoints(
             with _patch_system_hosts(lines, file.with_name(HOSTS_BACKUP_NAME)):
                 yield ResolutionStrategy("shared file")
             return
-        yield per_driver_strategy(file, addresses[name], environment)
+        yield per_driver_strategy(file, router_address or addresses[name], environment)
 
 
 def _read_system_hosts() -> str:

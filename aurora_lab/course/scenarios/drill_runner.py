@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from contextlib import ExitStack
 from io import StringIO
 from pathlib import Path
+from textwrap import indent
 from typing import Any
 
 from rich.console import Console
@@ -102,7 +103,9 @@ def run_cell_drill(
         relay = stack.enter_context(open_relay(cluster)) if seeds else None
         program_view = RelayedCluster(cluster, relay) if relay else cluster
         variables = build_program_environment(program_view, os.environ)
-        resolver = stack.enter_context(resolvable_endpoints(program_view.endpoint_addresses(), variables))
+        resolver = stack.enter_context(
+            resolvable_endpoints(program_view.endpoint_addresses(), variables, program_view.router_address)
+        )
         file = Path(
             stack.enter_context(tempfile.TemporaryDirectory(prefix=ownership.temp_prefix("drill"))),
             "program.py",
@@ -129,10 +132,10 @@ def run_cell_drill(
             print_line(str(error))
             return None
     text = StringIO()
-    report.print_report(
-        outcomes,
-        Console(file=text, width=REPORT_WIDTH, soft_wrap=True, highlight=False, force_jupyter=False),
-        examples=False,  # writing the fix is the learner's exercise
+    report.print_table(
+        outcomes, Console(file=text, width=REPORT_WIDTH, soft_wrap=True, highlight=False, force_jupyter=False)
     )
+    for outcome in outcomes:  # without example code, because writing the fix is the learner's exercise
+        text.write(f"\nWhen {outcome.what}:\n{indent(outcome.findings, '  ')}\n")
     print_line("\n" + CLI_ONLY_ADVICE.sub("", text.getvalue().rstrip()))
     return cuts if cuts and cuts.passed_by_seed else None

@@ -9,8 +9,7 @@ from contextlib import closing, contextmanager
 from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.course.display.output import overwrite_line, print_line
 from aurora_lab.testing.cluster import ProgramCluster
-from aurora_lab.testing.cut_relay import ANSWERED, RELAY_HOST, RESPONSE_LOST, CutRelay, plan_cuts
-from aurora_lab.testing.drill import duplicates as duplicates_module
+from aurora_lab.testing.cut_relay import ANSWERED, RELAY_HOST, CutRelay, plan_cuts
 from aurora_lab.testing.drill import triggers
 from aurora_lab.testing.drill.incidents import Incident, IncidentContext
 from aurora_lab.testing.drill.program import ProgramUnderTest
@@ -23,7 +22,6 @@ RECOVERED_STATEMENTS = 2
 MAX_CUTS_SECONDS = 15.0
 """No cut starts after this many seconds, which matters for programs with long backoffs."""
 POLL_SECONDS = 0.005
-LATEST_TRANSACTION_SQL = "SELECT transaction::text FROM aurora_lab_drill.notes ORDER BY at DESC LIMIT 1"
 LATEST_WRITE_TIME_SQL = "SELECT coalesce(max(at), now())::text FROM aurora_lab_drill.notes"
 MISSING_ROW_SQL = """SELECT place, stored + 1 FROM (
     SELECT place, stored, lead(stored) OVER (PARTITION BY place ORDER BY stored) AS following FROM (
@@ -31,6 +29,11 @@ MISSING_ROW_SQL = """SELECT place, stored + 1 FROM (
         WHERE at >= %s::timestamptz AND after ->> 'number' ~ '^[0-9]{1,18}$') AS numbers) AS pairs
 WHERE following > stored + 1 ORDER BY 2 LIMIT 1"""
 """Finds the first gap in the `number` column of a table."""
+REPEATED_NUMBERS_SQL = """SELECT count(*) FROM (
+    SELECT FROM aurora_lab_drill.writes WHERE coalesce(after, before) ->> 'number' IS NOT NULL
+    GROUP BY place, coalesce(after, before) ->> 'number'
+    HAVING count(*) FILTER (WHERE operation = 'INSERT') - count(*) FILTER (WHERE operation = 'DELETE') > 1
+) AS repeated"""
 REORDER_GRACE_SECONDS = 0.5
 """How long to wait for a missing number, because a concurrent program may store numbers out of order."""
 
@@ -45,6 +48,10 @@ class RelayedCluster(ProgramCluster):
     @property
     def port(self) -> int:
         return self._relay.port
+
+    @property
+    def router_address(self) -> str:
+        return RELAY_HOST
 
     def endpoint_addresses(self) -> dict[str, str]:
         """Map every endpoint to the relay's address. The region also recognizes an endpoint by its host name."""
@@ -86,21 +93,18 @@ class RandomCuts:
 
     def _inject_cuts(self, scene: IncidentContext) -> Iterator[None]:
         cluster, writer = scene.cluster, scene.cluster.writer_and_readers()[0]
-        # This query runs while the program waits for the response that the relay is about to drop.
-        self._relay.on_response_lost = lambda: scene.unacknowledged.update(
-            str(row[0]) for row in triggers.query_recorder(cluster, writer, LATEST_TRANSACTION_SQL)
-        )
+        # If numbers repeat without any cut, they don't identify the program's rows.
+        has_unique_numbers = triggers.query_recorder(cluster, writer, REPEATED_NUMBERS_SQL) == [[0]]
         ((since,),) = triggers.query_recorder(cluster, writer, LATEST_WRITE_TIME_SQL)
         timeout = StallTimeout(MAX_CUTS_SECONDS)
         for seed in self._seeds:
             self._relay.schedule_cuts(plan_cuts(seed, CUT_WINDOW_STATEMENTS))
             recovered = self._wait_for_recovery()
             self.steps = tuple(self._relay.events)
-            duplicates = RESPONSE_LOST in self.steps and duplicates_module.count_duplicate_transactions(
-                scene.recorder, scene.unacknowledged, scene.started_at - 1
-            )
+            if has_unique_numbers:
+                ((scene.duplicates,),) = triggers.query_recorder(cluster, writer, REPEATED_NUMBERS_SQL)
             self.passed_by_seed[seed] = (
-                recovered and not duplicates and not self._record_missing_row(scene, writer, since)
+                recovered and not scene.duplicates and not self._record_missing_row(scene, writer, since)
             )
             passed = sum(self.passed_by_seed.values())
             overwrite_line(f"       {passed} of {len(self.passed_by_seed)} trials passed.")

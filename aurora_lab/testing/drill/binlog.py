@@ -6,13 +6,14 @@ enabled.
 
 from __future__ import annotations
 
+import math
 import re
 import secrets
 import subprocess
 import time
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
@@ -169,8 +170,9 @@ class BinlogRecorder(Recorder):
     def start(self) -> None:
         self.stop()  # clean up after a drill that was killed
         self._query_writer(f"CREATE USER {RECORDER_USER} IDENTIFIED BY %s", self._password)
-        self._query_writer(f"GRANT RELOAD, PROCESS, CONNECTION_ADMIN ON *.* TO {RECORDER_USER}")
-        self._query_writer(f"GRANT SELECT ON performance_schema.* TO {RECORDER_USER}")
+        self._query_writer(
+            f"GRANT RELOAD, PROCESS, CONNECTION_ADMIN, SELECT, LOCK TABLES ON *.* TO {RECORDER_USER}"
+        )
         # The binlog is in the volume, so its path survives a failover.
         ((basename,),) = self._query_writer("SELECT @@log_bin_basename")
         name, self._position, *_ = self._query_writer("SHOW BINARY LOGS")[-1]
@@ -262,7 +264,7 @@ class BinlogRecorder(Recorder):
         }
         return list(Counter(session_by_transaction.values()).values())
 
-    def row_changes(self, timestamp: float, *, earlier: bool = False) -> Sequence[RowChange]:
+    def row_changes(self, begin: float, end: float = math.inf, *, last: bool = False) -> Sequence[RowChange]:
         columns = self._fetch_columns()
 
         def to_row_change(event: RowEvent) -> RowChange:
@@ -274,19 +276,26 @@ class BinlogRecorder(Recorder):
                 }
                 for values in (event.before, event.after)
             )
-            return RowChange(event.transaction, event.table, event.operation, before, after)
+            return RowChange(
+                event.transaction,
+                event.session,
+                event.committed_at,
+                event.table,
+                event.operation,
+                before,
+                after,
+            )
 
         # After DDL, the values of earlier events can't be matched to columns.
         events = [
             event
             for event in self._read_events()
-            if (event.committed_at <= timestamp) == earlier
-            and event.committed_at > self._last_ddl_time
-            and len(event.after) == len(columns.get((event.schema, event.table), ())) > 0
+            if max(begin, self._last_ddl_time) < event.committed_at <= end
+            and len(event.after or event.before) == len(columns.get((event.schema, event.table), ())) > 0
         ]
         return [
             to_row_change(event)
-            for event in (events[-MAX_COMPARED_ROWS:] if earlier else events[:MAX_COMPARED_ROWS])
+            for event in (events[-MAX_COMPARED_ROWS:] if last else events[:MAX_COMPARED_ROWS])
         ]
 
     def volatile_columns(self, tables: list[str]) -> set[tuple[str, str]]:
@@ -369,22 +378,43 @@ class BinlogRecorder(Recorder):
         return self._cluster.execute_as_admin(instance, STATEMENT_COUNTS_SQL, self._cluster.login.database)
 
     @contextmanager
-    def withhold_commit_acks(self, unacknowledged: set[str]) -> Iterator[None]:
+    def withhold_commit_acks(
+        self, unacknowledged: set[str], seconds: float, table: str = ""
+    ) -> Iterator[None]:
         """Delay the binlog's group commit by a second.
 
         A waiting commit is already in the binlog, so a new writer completes it.
         """
         cluster, writer, started_at = self._cluster, self._cluster.writer_and_readers()[0], time.time()
-        cluster.execute_as_admin(writer, SET_SYNC_DELAY_SQL, MAX_SYNC_DELAY_MICROSECONDS)
-        try:
+        waiting: set[int] = set()
+
+        def find_waiting_sessions() -> set[int]:
             query = (SESSIONS_SQL, cluster.login.user, "waiting for handler commit")
-            wait_until(lambda: cluster.execute_as_admin(writer, *query), TRANSACTION_WAIT_SECONDS)
+            waiting.update(session for (session,) in cluster.execute_as_admin(writer, *query))
+            return waiting
+
+        try:
+            with self._stop_before_write(table, seconds) if table else nullcontext():
+                cluster.execute_as_admin(writer, SET_SYNC_DELAY_SQL, MAX_SYNC_DELAY_MICROSECONDS)
+            wait_until(find_waiting_sessions, seconds)
             yield
         finally:
             with suppress(RegionError):  # the setting was lost with the server
                 cluster.execute_as_admin(writer, SET_SYNC_DELAY_SQL, 0)
         last_by_session = {event.session: event.transaction for event in self._events_between(started_at)}
-        unacknowledged.update(last_by_session.values())
+        unacknowledged.update(last_by_session[session] for session in waiting & last_by_session.keys())
+
+    @contextmanager
+    def _stop_before_write(self, table: str, seconds: float) -> Iterator[None]:
+        """Lock a table, and wait until the program wants to write to it."""
+        schema = next((event.schema for event in reversed(self._events) if event.table == table), "")
+        with closing(self._connect()) as connection, connection.cursor() as cursor:
+            with suppress(pymysql.OperationalError, pymysql.ProgrammingError):  # it is in use, or was dropped
+                cursor.execute("SET lock_wait_timeout = 1")
+                cursor.execute(f"LOCK TABLES {_quote_identifier(schema)}.{_quote_identifier(table)} READ", ())
+                login = self._cluster.login
+                wait_until(lambda: cursor.execute(SESSIONS_SQL, (login.user, "Waiting for % lock")), seconds)
+            yield
 
     def interrupt_transaction(self) -> bool:
         with closing(self._connect()) as connection, connection.cursor() as cursor:

@@ -2,21 +2,27 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 
 from aurora_lab.testing.cluster import MYSQL, POSTGRESQL
 
-DRIVER_PATH_MARKERS = {
+DRIVER_MARKERS = {
     POSTGRESQL: {
-        "asyncpg": "/asyncpg/",
-        "psycopg": "/psycopg",
-        "JDBC": "/libjvm.",
-        "node-postgres": "/bin/node",
-        "libpq": "/libpq",
+        "asyncpg": re.compile(r"/asyncpg/"),
+        "psycopg": re.compile(r"/psycopg(_binary|_c)?/(pq|_psycopg|connection)\b"),
+        "JDBC": re.compile(r"/postgresql(-jdbc\d*)?(-[\d.]+)?\.jar$|\borg\.postgresql\."),
+        "node-postgres": re.compile(r"/node_modules/pg(-pool|-protocol)?/"),
+        "libpq": re.compile(r"/libpq[-.]"),
     },
-    MYSQL: {"JDBC": "/libjvm.", "Ruby's mysql2": "/mysql2/mysql2.", "Python": "/bin/python"},
+    MYSQL: {
+        "JDBC": re.compile(r"/mysql-connector-j[^/]*\.jar$|\bcom\.mysql\.cj\."),
+        "Ruby's mysql2": re.compile(r"/mysql2/mysql2\.(so|bundle)$"),
+        "mysqlclient": re.compile(r"/MySQLdb/"),
+        "PyMySQL": re.compile(r"/pymysql/|\bpymysql\.err\."),
+    },
 }
-"""Part of the path of a file that each driver loads. Drivers don't identify themselves when they connect."""
+"""Matches a file of each driver, or its name in a stack trace. A runtime proves nothing: each has several drivers."""
 NO_TIMEOUT, KEEPS_BAD_CONNECTION, NO_ERROR_LISTENER = (
     "waits without a limit",
     "keeps a bad connection",
@@ -79,8 +85,11 @@ POSTGRESQL_EXAMPLES: dict[str, dict[str, tuple[str, ...]]] = {
     STORES_TWICE: {
         ANY_DRIVER: (
             "-- $1 is generated once, before the first attempt",
-            "INSERT INTO orders (id, item) VALUES ($1, $2)",
-            "ON CONFLICT (id) DO NOTHING;",
+            "BEGIN;",
+            "INSERT INTO payments (id, cents) VALUES ($1, $2) ON CONFLICT (id) DO NOTHING RETURNING id;",
+            "-- only if that returned a row:",
+            "UPDATE wallets SET balance = balance + $2 WHERE id = $3;",
+            "COMMIT;",
         )
     },
 }
@@ -99,9 +108,9 @@ MYSQL_EXAMPLES: dict[str, dict[str, tuple[str, ...]]] = {
         "Ruby's mysql2": (
             "Mysql2::Client.new(host: host, connect_timeout: 3, read_timeout: 2, write_timeout: 2)",
         ),
-        "Python": (
-            "# PyMySQL and mysqlclient",
-            "connect(host=host, connect_timeout=3, read_timeout=2, write_timeout=2)",
+        **dict.fromkeys(
+            ("PyMySQL", "mysqlclient"),
+            ("connect(host=host, connect_timeout=3, read_timeout=2, write_timeout=2)",),
         ),
     },
     KEEPS_BAD_CONNECTION: {"JDBC": POSTGRESQL_EXAMPLES[KEEPS_BAD_CONNECTION]["JDBC"]},
@@ -110,8 +119,11 @@ MYSQL_EXAMPLES: dict[str, dict[str, tuple[str, ...]]] = {
     STORES_TWICE: {
         ANY_DRIVER: (
             "-- the id is generated once, before the first attempt",
-            "INSERT INTO orders (id, item) VALUES (?, ?)",
-            "ON DUPLICATE KEY UPDATE id = id;",
+            "BEGIN;",
+            "INSERT INTO payments (id, cents) VALUES (?, ?);",
+            "-- on error 1062, an earlier attempt has succeeded: ROLLBACK, and stop here",
+            "UPDATE wallets SET balance = balance + ? WHERE id = ?;",
+            "COMMIT;",
         )
     },
 }
@@ -131,13 +143,9 @@ def example_fix_lines(mistake: str, driver: str, engine: str = POSTGRESQL) -> li
     return [f"With {name}:", *(f"    {line}" for line in by_driver[name])] if name in by_driver else []
 
 
-def detect_driver(loaded_files: Sequence[str], engine: str) -> str:
-    """Guess a program's driver from the files that it has loaded. Return an empty string if none matches."""
-    return next(
-        (
-            name
-            for name, marker in DRIVER_PATH_MARKERS[engine].items()
-            if any(marker in path for path in loaded_files)
-        ),
-        "",
-    )
+def detect_driver(evidence: Sequence[str], engine: str) -> str:
+    """Return the one driver that a program's files and output show, or an empty string if there is none, or several."""
+    names = {name for name, marker in DRIVER_MARKERS[engine].items() if any(map(marker.search, evidence))}
+    if "psycopg" in names:
+        names.discard("libpq")  # psycopg is built on it
+    return names.pop() if len(names) == 1 else ""

@@ -20,6 +20,10 @@ MAX_QUOTED_CHARACTERS, MAX_QUOTED_LINES = 240, 10
 NODE_UNHANDLED_ERROR = "'error' event"
 CRASH_SIGNALS = (signal.SIGSEGV, signal.SIGILL, signal.SIGFPE)
 NOTICEABLE_SECONDS = 0.5
+OUTAGE_SLACK_SECONDS = 3.0
+"""How much longer than requested a held outage may be before the report says so. DNS and detection add to it."""
+LOST_ROWS = "lost rows"
+DUPLICATES = "duplicates"
 FINAL_BUCKETS = 6
 """The number of buckets at the end of `Outcome.transactions` that cover about a second."""
 
@@ -29,17 +33,19 @@ class EngineAdvice:
     """The parts of the advice that depend on the engine."""
 
     detect_reader: str
-    upsert_clause: str
+    stored_key: str
+    """How a program can tell that a key is already stored."""
 
 
 ENGINE_ADVICE = {
     POSTGRESQL: EngineAdvice(
         "Close a connection after SQLSTATE 25006, or have the pool check that pg_is_in_recovery() is false.",
-        "ON CONFLICT DO NOTHING",
+        "ON CONFLICT DO NOTHING inserts no row",
     ),
     MYSQL: EngineAdvice(
         "Close a connection after error 1290 or 1836, or have the pool check that @@innodb_read_only is 0.",
-        "ON DUPLICATE KEY UPDATE",
+        # ON DUPLICATE KEY UPDATE won't do: many drivers count one affected row even if nothing changed.
+        "the INSERT fails with error 1062",
     ),
 }
 
@@ -52,6 +58,11 @@ class Limits:
     """The seconds without a write that are allowed on top of the database's downtime."""
     lost: int = 0
     twice: int = 0
+    allows_backoff: bool = False
+    """Whether `gap` grows to the length of a longer outage, as the pause of an exponential backoff does."""
+
+    def allowed_delay(self, downtime: float) -> float:
+        return max(self.gap, downtime) if self.allows_backoff else self.gap
 
 
 @dataclass
@@ -93,7 +104,7 @@ class Outcome:
     unread: list[str] = field(default_factory=list)
     """Tables that the program read steadily before the incident and no longer reads, though it writes."""
     driver: str = ""
-    """The driver that the program seems to use."""
+    """The program's driver, or an empty string if it isn't known."""
     engine: str = POSTGRESQL
     strikes: int = 1
     """The number of times that the incident was injected. The measurements are from the worst injection."""
@@ -106,7 +117,7 @@ class Outcome:
     confirmed: int = 0
     """The number of rows that the program confirmed. Only those can be `lost`."""
     unanswered: int = 0
-    """The number of commits that were stored but not acknowledged. Only those are checked for duplicates."""
+    """The number of commits that were stored but not acknowledged."""
     sessions_before: int = 0
     """The number of sessions that wrote steadily before the incident."""
     sessions_after: int = 0
@@ -115,13 +126,31 @@ class Outcome:
     work_left: float = 1.0
     """The share of its throughput that the program has left, if some of its workers have stopped."""
     has_indistinct_transactions: bool = False
-    """Whether the program's transactions are too similar to detect duplicates."""
+    """Whether a transaction may have been a retry, or new work."""
     waiting: int = 0
     """The number of connections that kept waiting for a vanished server while the program wrote on others."""
     reported_closed_connections: bool = False
     """Whether the program printed an error when the drill closed its connections to a vanished server."""
     refusals_go_on: bool = False
     """Whether a reader still refused writes a while after the rest of the program had recovered."""
+    held_downtime: float = 0.0
+    """The seconds for which the outage was held, or 0 if it lasted only as long as the recovery took."""
+    is_retry_untested: bool = False
+    """Whether the incident can leave a commit unacknowledged, but never did."""
+    partial: list[str] = field(default_factory=list)
+    """The tables that a transaction left out, although the program otherwise always writes them in it."""
+    out_of_step: list[str] = field(default_factory=list)
+    """Tables that separate transactions wrote equally often before the incident, but not across it."""
+    refuses_connections: bool = True
+    """Whether a connection to an instance that is down ends with a socket error, and not with SQLSTATE 57P03."""
+    drops_packets: bool = True
+    """Whether a vanished host drops packets, so that TCP timeouts and keepalives can detect it."""
+
+    @property
+    def not_checked(self) -> dict[str, str]:
+        """The reason for each column of the report that the drill couldn't check."""
+        reasons = {LOST_ROWS: _explain_unchecked_rows(self), DUPLICATES: _explain_unchecked_duplicates(self)}
+        return {} if self.skipped else {subject: reason for subject, reason in reasons.items() if reason}
 
     @property
     def is_stuck_on_reader(self) -> bool:
@@ -153,11 +182,23 @@ class Outcome:
         return max(0.0, self.gap - self.downtime)
 
     @property
-    def summary(self) -> str:
+    def findings(self) -> str:
         if self.skipped:
             return f"Skipped: {self.skipped}."
-        if self.mistakes:
-            return " ".join(MISTAKES[name].describe(self) for name in self.mistakes)
+        return " ".join(MISTAKES[name].describe(self) for name in self.mistakes) or self._describe_recovery()
+
+    @property
+    def summary(self) -> str:
+        """The findings, and their limits."""
+        lines = [self.findings]
+        lines += [f"Not checked: {subject}. {reason}" for subject, reason in self.not_checked.items()]
+        if self.held_downtime and self.downtime > self.held_downtime + OUTAGE_SLACK_SECONDS:
+            lines.append(
+                f"This machine was slow, so the outage lasted {self.downtime:.0f} s, not {self.held_downtime:g} s."
+            )
+        return "\n".join(lines)
+
+    def _describe_recovery(self) -> str:
         text = "It kept writing as if nothing had happened."
         if self.gap >= NOTICEABLE_SECONDS + self.pace:
             when = (
@@ -170,12 +211,7 @@ class Outcome:
             text = "It kept writing without a pause."
         if self.confirmed and not (self.unchecked or self.lost):
             text += " Nothing that it confirmed is missing."
-        if self.has_indistinct_transactions:
-            text += (
-                " Not checked: whether it stored a transaction twice. Apart from keys and times, its transactions "
-                "are too similar to recognize a retry."
-            )
-        elif self.unanswered and not self.twice:
+        if not self.twice and DUPLICATES not in self.not_checked:
             text += " There's no sign that it stored a transaction twice."
         if self.has_fewer_sessions:
             advice = _advice_for_workers(self, "Did a worker exit, or did the pool just shrink?")
@@ -194,11 +230,6 @@ class Outcome:
             text += (
                 " But it printed its first error only when the drill closed the unresponsive connections. Was a "
                 "request waiting on one of them all that time? If so, set a timeout."
-            )
-        if self.unchecked:
-            text += (
-                f" Not checked: whether the rows that it confirmed in {', '.join(self.unchecked)} were stored. No "
-                "column with a unique index contains the keys that the program printed."
             )
         return f"{text} {self.note}".rstrip()
 
@@ -253,6 +284,34 @@ def _pluralize(count: int, noun: str) -> str:
     return f"{count} {noun}{'' if count == 1 else 's'}"
 
 
+def _explain_unchecked_rows(outcome: Outcome) -> str:
+    if outcome.lost:
+        return ""
+    if outcome.unchecked:
+        return (
+            f"No column of {', '.join(outcome.unchecked)} with a unique index contains the keys that the program "
+            "printed."
+        )
+    return "" if outcome.confirmed else "The program printed no line `confirmed TABLE KEY`."
+
+
+def _explain_unchecked_duplicates(outcome: Outcome) -> str:
+    if outcome.twice:
+        return ""
+    if outcome.out_of_step:
+        return (
+            f"Its writes to {' and '.join(outcome.out_of_step)} are separate transactions, and no longer match in "
+            "number. Did a retry skip or repeat one? Writes that belong together need one transaction."
+        )
+    if outcome.has_indistinct_transactions:
+        return (
+            "Apart from keys and times, the drill can't tell whether a transaction was a retry or new work."
+        )
+    return (
+        "No commit was left unacknowledged, so there was none to retry." if outcome.is_retry_untested else ""
+    )
+
+
 def _quote_last_line(outcome: Outcome) -> str:
     last = outcome.last_line
     truncated = f"{last[:MAX_QUOTED_CHARACTERS]}…" if len(last) > MAX_QUOTED_CHARACTERS else last
@@ -261,8 +320,8 @@ def _quote_last_line(outcome: Outcome) -> str:
 
 def _describe_program_exit(outcome: Outcome) -> str:
     advice = (
-        "Catch the error, open a new connection, and retry the whole transaction. If something starts it again "
-        "in production, run the drill with --restart."
+        "Catch the error, open a new connection, and retry the whole transaction, for a minute or more. If "
+        "something starts it again in production, run the drill with --restart."
     )
     if NODE_UNHANDLED_ERROR in outcome.last_line:
         advice = (
@@ -326,7 +385,9 @@ def _likely_hang_causes(outcome: Outcome) -> list[str]:
     # A timeout helps only if the server is unresponsive. One worker may wait for it while another prints errors.
     timeout_causes = [examples.NO_TIMEOUT] if outcome.hangs_connections else []
     if outcome.errors_go_on:
-        return [*timeout_causes, examples.KEEPS_BAD_CONNECTION]
+        # A driver that waits before it reconnects may fail each request meanwhile, just like a dead connection.
+        causes = [examples.KEEPS_BAD_CONNECTION, examples.LONG_BACKOFF]
+        return [*timeout_causes, *(reversed(causes) if outcome.wrote_again else causes)]
     return (
         timeout_causes
         if timeout_causes and not outcome.last_line
@@ -348,8 +409,8 @@ def _describe_hang(outcome: Outcome) -> str:
         f"{conclusion}{_quote_last_line(outcome)}"
     )
     backoff_advice = (
-        "Does it pause before retrying? Many programs wait ten seconds or more, and have a setting for that "
-        "delay."
+        "Does it pause before retrying, or does its driver or pool? Many wait ten seconds or more, and have a "
+        "setting for that backoff."
     )
     if not outcome.wrote_again:
         backoff_advice += (
@@ -359,23 +420,27 @@ def _describe_hang(outcome: Outcome) -> str:
         if outcome.unanswered:
             backoff_advice = (
                 "A commit was stored but not acknowledged. Does the program keep retrying it, and fail on a duplicate "
-                f"key? Then add {ENGINE_ADVICE[outcome.engine].upsert_clause}. {backoff_advice}"
+                f"key? That error means that the whole transaction has succeeded. {backoff_advice}"
             )
-    uses_libpq = outcome.driver in ("psycopg", "libpq")
-    keepalives = "in libpq: keepalives_idle=1, keepalives_interval=1" if uses_libpq else "with TCP keepalives"
     advice = {
         examples.KEEPS_BAD_CONNECTION: (
-            "It kept printing errors after the database accepted writes again. Close its connections after an "
-            "error, so that the next attempt opens a new one. Many libraries keep using a dead connection, and a "
-            "pool may hold several."
+            "It kept printing errors after the database accepted writes again. Does it reuse dead connections? "
+            "Close its connections after an error, so that the next attempt opens a new one."
         ),
-        examples.NO_TIMEOUT: (
-            f"Detect dead connections ({keepalives}), or set a timeout for each request. Then reconnect, and "
-            "release any work that the program had locked."
-        ),
+        examples.NO_TIMEOUT: f"{_timeout_advice(outcome)} Then reconnect, and release any work that it had locked.",
         examples.LONG_BACKOFF: backoff_advice,
     }
     return f"{observation}\n{' '.join(advice[reason] for reason in _likely_hang_causes(outcome))}"
+
+
+def _timeout_advice(outcome: Outcome) -> str:
+    advice = "To detect a silent server, set a timeout for connecting and one for each request."
+    if outcome.drops_packets:
+        return (
+            f"{advice} TCP keepalives can replace the second only together with tcp_user_timeout, because they "
+            "don't run while a request is unacknowledged."
+        )
+    return f"{advice} Not checked: keepalives and tcp_user_timeout, because this machine can't drop packets."
 
 
 def _describe_hung_requests(outcome: Outcome) -> str:
@@ -385,8 +450,7 @@ def _describe_hung_requests(outcome: Outcome) -> str:
 def _describe_partial_hang(outcome: Outcome) -> str:
     return (
         f"It kept writing on new connections, but {_describe_hung_requests(outcome)} When the drill ended that "
-        "wait, the program printed an error.\nSet a timeout for each request, or use TCP keepalives to detect "
-        "dead connections."
+        f"wait, the program printed an error.\n{_timeout_advice(outcome)}"
     )
 
 
@@ -436,16 +500,23 @@ def _describe_lost_writes(outcome: Outcome) -> str:
 
 def _describe_duplicates(outcome: Outcome) -> str:
     return (
-        f"It stored {_pluralize(outcome.twice, 'transaction')} twice: the first commit wasn't acknowledged, so "
-        "the program "
-        "retried.\n"
-        "Give each transaction a key before the first attempt, and reuse that key in every retry, with "
-        f"{ENGINE_ADVICE[outcome.engine].upsert_clause}."
+        f"It stored {_pluralize(outcome.twice, 'transaction')} twice, in whole or in part: it retried work that "
+        "was already committed.\n"
+        "Give each transaction a key before the first attempt, and reuse it in every retry. Insert the key first. If "
+        f"{ENGINE_ADVICE[outcome.engine].stored_key}, skip the rest of the transaction."
+    )
+
+
+def _describe_partial_transaction(outcome: Outcome) -> str:
+    return (
+        f"It stored a transaction without its usual write to {', '.join(outcome.partial)}.\n"
+        "A broken connection rolls back the whole transaction. Retry it from its first statement."
     )
 
 
 def _has_recovered_in_time(outcome: Outcome, limits: Limits) -> bool:
-    return outcome.wrote_again and outcome.recovery_delay <= limits.gap + outcome.pace
+    allowed_delay = limits.allowed_delay(outcome.downtime) + outcome.pace
+    return outcome.wrote_again and outcome.recovery_delay <= allowed_delay
 
 
 def _keeps_writing_to_reader(outcome: Outcome) -> bool:
@@ -504,6 +575,7 @@ MISTAKES = {
         lambda outcome, limits: len(outcome.lost) > limits.lost, _describe_lost_writes
     ),
     "stores twice": MistakeRule(lambda outcome, limits: outcome.twice > limits.twice, _describe_duplicates),
+    "stores a part": MistakeRule(lambda outcome, _: bool(outcome.partial), _describe_partial_transaction),
 }
 """The mistakes that a drill can detect, by their names in the report."""
 

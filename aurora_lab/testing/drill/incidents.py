@@ -3,20 +3,24 @@
 from __future__ import annotations
 
 import random
-import threading
+import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field
 
 from aurora_lab.emulator.client import client
 from aurora_lab.testing.cluster import MYSQL, ProgramCluster
-from aurora_lab.testing.drill.recorder import Recorder
-from aurora_lab.testing.drill.sockets import seconds_until_keepalives
+from aurora_lab.testing.drill.recorder import TRANSACTION_WAIT_SECONDS, Recorder
 
 FAULT_HOLD_SECONDS = 3.0
-KEEPALIVE_SECONDS = 3.0
-"""A connection that sends keepalives more often than this would detect a vanished server."""
+CRASH_DOWNTIME_SECONDS = 2.0
+"""Long enough for a program's first retry to be refused, however fast the machine recovers."""
+VANISH_DOWNTIME_SECONDS = 6.0
+"""Long enough for a program with short timeouts to reconnect while the writer endpoint is still silent."""
+EVERY_INJECTION = range(sys.maxsize)
+EVEN_INJECTIONS = EVERY_INJECTION[0::2]
+ODD_INJECTIONS = EVERY_INJECTION[1::2]
 UPGRADE_TIMEOUT_SECONDS = 180.0
 REPLICA_LAG_MS = 5000
 UNSUPPORTED_INCIDENTS = {
@@ -41,10 +45,18 @@ class IncidentContext:
     cluster: ProgramCluster
     recorder: Recorder
     rng: random.Random
+    loses_acks: bool = False
+    """Whether the fault should strike while a commit is stored, but not yet acknowledged."""
+    table: str = ""
+    """The table that this commit should have written, if it matters."""
+    write_interval: float = 0.0
+    """The longest time between two of the program's writes, in seconds."""
     unacknowledged: set[str] = field(default_factory=set)
     """Transactions that were stored but not acknowledged to the program."""
     lost_rows: list[str] = field(default_factory=list)
     """Rows that the program wrongly believed to be stored, in the form `orders 4711`."""
+    duplicates: int = 0
+    """The number of rows that the incident itself has found twice."""
     note: str = ""
     """A remark for the report, shown if the program made no mistake."""
     started_at: float = field(default_factory=time.time)
@@ -52,6 +64,13 @@ class IncidentContext:
     def mark_start(self) -> None:
         """Record that the incident begins now, after its preparation."""
         self.started_at = time.time()
+
+    def during_commit(self) -> AbstractContextManager[None]:
+        """Return the context in which to inject the fault. It has no effect without `loses_acks`."""
+        if not self.loses_acks:
+            return nullcontext()
+        seconds = TRANSACTION_WAIT_SECONDS + self.write_interval
+        return self.recorder.withhold_commit_acks(self.unacknowledged, seconds, self.table)
 
     def has_reader_session(self) -> bool:
         """Return whether the program has a session on a reader."""
@@ -85,6 +104,10 @@ class Incident:
     """Whether the incident affects every cluster in the region."""
     hangs_connections: bool = False
     """Whether connections stay open but unresponsive. Other incidents close them."""
+    lost_ack_injections: range = range(0)
+    """The injections, counted from 0, that strike during a commit. The others strike at any moment."""
+    default_downtime: float | None = None
+    """How long the outage is held without `--downtime`, or None if that option doesn't apply to this incident."""
 
     @contextmanager
     def inject(self, context: IncidentContext) -> Iterator[None]:
@@ -92,9 +115,14 @@ class Incident:
 
 
 def _request_failover(context: IncidentContext) -> None:
-    context.cluster.rds.failover_db_cluster(
-        DBClusterIdentifier=context.cluster.name, TargetDBInstanceIdentifier=context.random_reader()
-    )
+    cluster = context.cluster
+    target = context.random_reader()
+    with context.during_commit():
+        cluster.rds.failover_db_cluster(DBClusterIdentifier=cluster.name, TargetDBInstanceIdentifier=target)
+        if context.loses_acks:
+            # The call is asynchronous, so the commits might be acknowledged before the writer shuts down.
+            with suppress(client.RegionError):  # it has shut down already
+                context.recorder.terminate_sessions()
 
 
 def _fail_over_writer(context: IncidentContext) -> Iterator[None]:
@@ -107,13 +135,15 @@ def _fail_over_writer(context: IncidentContext) -> Iterator[None]:
 
 def _crash_writer(context: IncidentContext) -> Iterator[None]:
     writer = context.cluster.writer_and_readers()[0]
-    with context.recorder.withhold_commit_acks(context.unacknowledged):
+    with context.during_commit():
         context.cluster.inject_fault("instance", writer, "kill")
     yield
 
 
 def _cut_connection(context: IncidentContext) -> Iterator[None]:
-    if not context.recorder.interrupt_transaction():
+    if context.loses_acks:
+        _force_reconnect(context)
+    elif not context.recorder.interrupt_transaction():
         raise UnsupportedIncidentError(
             "the program writes so rarely that the drill couldn't interrupt any of its writes"
         )
@@ -135,24 +165,12 @@ def _fail_over_with_stale_dns(context: IncidentContext) -> Iterator[None]:
 def _blackhole_writer(context: IncidentContext) -> Iterator[None]:
     """Simulate the loss of the writer's machine: connections stay open, but get no response."""
     cluster, writer = context.cluster, context.cluster.writer_and_readers()[0]
-    cluster.inject_fault("instance", writer, "vanish")
-    keepalive_thread = threading.Thread(
-        target=_simulate_keepalive_timeout, args=(cluster, writer), daemon=True
-    )
-    keepalive_thread.start()
     try:
+        with context.during_commit():
+            cluster.inject_fault("instance", writer, "vanish")
         yield
     finally:
-        keepalive_thread.join()
         cluster.inject_fault("instance", writer, "undo")
-
-
-def _simulate_keepalive_timeout(cluster: ProgramCluster, instance: str) -> None:
-    """Close the connections to a vanished instance if their TCP keepalives would have detected it by now."""
-    time.sleep(KEEPALIVE_SECONDS)
-    address = cluster.endpoint_addresses()[cluster.endpoint]
-    if any(seconds <= KEEPALIVE_SECONDS for seconds in seconds_until_keepalives(address, cluster.port)):
-        cluster.inject_fault("instance", instance, "undo")
 
 
 def _kill_writer_az(context: IncidentContext) -> Iterator[None]:
@@ -160,7 +178,8 @@ def _kill_writer_az(context: IncidentContext) -> Iterator[None]:
     writer = cluster.writer_and_readers()[0]
     zone = next(instance["az"] for instance in cluster.status()["instances"] if instance["id"] == writer)
     try:
-        cluster.inject_fault("az", zone, "kill")
+        with context.during_commit():
+            cluster.inject_fault("az", zone, "kill")
         yield
     finally:
         cluster.inject_fault("az", zone, "undo")
@@ -277,21 +296,53 @@ def _expire_tokens(context: IncidentContext) -> Iterator[None]:
 def _force_reconnect(context: IncidentContext) -> None:
     """Terminate the program's sessions, so that each has to sign in again."""
     context.mark_start()
-    context.recorder.terminate_sessions()
+    with context.during_commit():
+        context.recorder.terminate_sessions()
 
 
 INCIDENTS = (
-    Incident("failover", "the writer failed over", _fail_over_writer),
-    Incident("crash", "the writer crashed while commits were in flight", _crash_writer),
-    Incident("cut", "a connection broke in the middle of a transaction", _cut_connection),
-    Incident("old-names", "DNS still pointed to the old writer after a failover", _fail_over_with_stale_dns),
+    Incident(
+        "failover",
+        "the writer failed over",
+        _fail_over_writer,
+        lost_ack_injections=EVEN_INJECTIONS,
+        default_downtime=0.0,
+    ),
+    Incident(
+        "crash",
+        "the writer crashed while commits were in flight",
+        _crash_writer,
+        lost_ack_injections=EVERY_INJECTION,
+        default_downtime=CRASH_DOWNTIME_SECONDS,
+    ),
+    Incident(
+        "cut",
+        "a connection broke in the middle of a transaction",
+        _cut_connection,
+        lost_ack_injections=ODD_INJECTIONS,
+    ),
+    Incident(
+        "old-names",
+        "DNS still pointed to the old writer after a failover",
+        _fail_over_with_stale_dns,
+        lost_ack_injections=ODD_INJECTIONS,
+    ),
     Incident(
         "vanish",
         "the writer stopped responding, but its connections stayed open",
         _blackhole_writer,
         hangs_connections=True,
+        lost_ack_injections=ODD_INJECTIONS,
+        default_downtime=VANISH_DOWNTIME_SECONDS,
     ),
-    Incident("az", "the writer's AZ went down", _kill_writer_az, is_region_wide=True),
+    Incident(
+        "az",
+        "the writer's AZ went down",
+        _kill_writer_az,
+        is_region_wide=True,
+        lost_ack_injections=EVEN_INJECTIONS,
+        default_downtime=0.0,
+    ),
     Incident("reader", "the readers crashed", _kill_readers),
     Incident("lag", "readers fell five seconds behind", _delay_readers),
     Incident(
@@ -299,6 +350,7 @@ INCIDENTS = (
         "the cluster was upgraded to a new minor version",
         _upgrade_minor_version,
         is_permanent=True,
+        default_downtime=0.0,
     ),
     Incident(
         "switchover", "a blue/green deployment switched over", _switch_over_blue_green, is_permanent=True
@@ -308,6 +360,12 @@ INCIDENTS = (
         "its password was changed, and its connections were closed",
         _rotate_password,
         is_permanent=True,
+        lost_ack_injections=EVERY_INJECTION,
     ),
-    Incident("token", "its token had expired, and its connections were closed", _expire_tokens),
+    Incident(
+        "token",
+        "its token had expired, and its connections were closed",
+        _expire_tokens,
+        lost_ack_injections=EVEN_INJECTIONS,
+    ),
 )

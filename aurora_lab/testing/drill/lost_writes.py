@@ -12,7 +12,7 @@ import psycopg
 
 from aurora_lab.emulator.client import client
 from aurora_lab.testing.drill.program import ConfirmedWrite
-from aurora_lab.testing.drill.recorder import Recorder
+from aurora_lab.testing.drill.recorder import Recorder, RowChange
 
 KEY_SAMPLE_SIZE = 20
 """The number of confirmed keys that are used to find the key column.
@@ -90,6 +90,14 @@ class LostWriteDetector:
             keys_by_spelling[value]
             for value in self._recorder.find_stored_keys(table, column, list(keys_by_spelling))
         }
+
+
+def is_unconfirmed(rows: Sequence[RowChange], confirmed_writes: Sequence[ConfirmedWrite]) -> bool:
+    """Return whether a transaction inserted rows of a kind that the program confirms, and it confirmed none of them."""
+    tables = {write.table.lower() for write in confirmed_writes}
+    inserts = [row for row in rows if row.operation == "INSERT" and row.table.lower() in tables]
+    values = {str(value) for row in inserts for value in row.after.values()}
+    return bool(inserts) and all(values.isdisjoint(_key_spellings(write.key)) for write in confirmed_writes)
 
 
 def _key_spellings(key: str) -> list[str]:

@@ -53,6 +53,7 @@ class ProgramUnderTest:
         self._log = log
         self._lines: deque[tuple[float, str]] = deque(maxlen=MAX_OUTPUT_LINES)
         self._reader: threading.Thread | None = None
+        self.start_count = 0
         self.confirmed_writes: list[ConfirmedWrite] = []
         self._process_group_file: Path | None = None
         self._process: subprocess.Popen[str] | None = None
@@ -60,6 +61,7 @@ class ProgramUnderTest:
     def start(self) -> None:
         """Start the program. Raise OSError if it can't be executed."""
         self._lines.clear()
+        self.start_count += 1
         self._process = ownership.popen_owned(
             self._command,
             env={**self._environment, **ownership.owner_environment()},
@@ -82,11 +84,13 @@ class ProgramUnderTest:
 
     @property
     def loaded_files(self) -> list[str]:
-        """The files that the program's running processes have mapped into memory."""
+        """The files that the program's running processes have mapped into memory or opened."""
         paths: list[str] = []
         for process in self._processes():
             with contextlib.suppress(psutil.Error, AttributeError):  # not available on macOS
                 paths += [mapping.path for mapping in process.memory_maps()]
+            with contextlib.suppress(psutil.Error):
+                paths += [file.path for file in process.open_files()]
         return paths
 
     def client_addresses(self, port: int) -> set[tuple[str, int]]:

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import math
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
@@ -19,19 +20,21 @@ TRANSACTION_WAIT_SECONDS = 2.0
 MAX_RECORDS = 200_000
 """Above this number, the records are deleted after an incident."""
 MAX_COMPARED_ROWS = 20_000
-"""The number of rows after an incident that are searched for duplicates."""
+"""The number of rows before an incident, and after it, that are searched for duplicates."""
 
 RefusalCounter = Callable[[], tuple[int, int]]
 """Returns the number of the program's writes that a reader refused, and the number of its refused logins."""
 
 
 class RowChange(NamedTuple):
-    """A row that the program has inserted or updated."""
+    """A row that the program has written. `before` is empty for an insert, and `after` for a delete."""
 
     transaction: str
+    session: int
+    at: float
     table: str
     operation: str
-    before: dict[str, Any] | None
+    before: dict[str, Any]
     after: dict[str, Any]
 
 
@@ -85,11 +88,8 @@ class Recorder(ABC):
     # Contents of writes
 
     @abstractmethod
-    def row_changes(self, timestamp: float, *, earlier: bool = False) -> Sequence[RowChange]:
-        """Return the first `MAX_COMPARED_ROWS` inserts and updates after `timestamp`.
-
-        With `earlier`, return the last ones before it instead.
-        """
+    def row_changes(self, begin: float, end: float = math.inf, *, last: bool = False) -> Sequence[RowChange]:
+        """Return the first or `last` `MAX_COMPARED_ROWS` changes after `begin` and until `end`, oldest first."""
 
     @abstractmethod
     def volatile_columns(self, tables: list[str]) -> set[tuple[str, str]]:
@@ -124,10 +124,13 @@ class Recorder(ABC):
     # Fault injection
 
     @abstractmethod
-    def withhold_commit_acks(self, unacknowledged: set[str]) -> AbstractContextManager[None]:
+    def withhold_commit_acks(
+        self, unacknowledged: set[str], seconds: float, table: str = ""
+    ) -> AbstractContextManager[None]:
         """Return a context in which commits are stored but not acknowledged.
 
-        When it exits, `unacknowledged` contains those transactions.
+        It begins once a commit is waiting, or after `seconds`. With `table`, it aims at a transaction that writes to
+        that table. When it exits, `unacknowledged` contains the waiting transactions.
         """
 
     @abstractmethod

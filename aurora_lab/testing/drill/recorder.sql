@@ -136,6 +136,17 @@ BEGIN
     RETURN false;
 END $$;
 
+-- Makes the program wait before its next write to a table, until the caller's transaction ends.
+CREATE FUNCTION {schema}.lab_drill_lock(place text) RETURNS void LANGUAGE plpgsql SECURITY DEFINER
+SET search_path = pg_catalog SET lock_timeout = '1s' AS $$
+DECLARE watched regclass;
+BEGIN
+    IF session_user <> 'aurora_lab_drill' THEN RETURN; END IF;  -- a REVOKE would show in pg_dump
+    FOR watched IN SELECT DISTINCT oid FROM {schema}.lab_drill_names JOIN pg_class ON oid = relation WHERE name = place LOOP
+        EXECUTE format('LOCK TABLE %s IN SHARE MODE', watched);
+    END LOOP;
+END $$;
+
 CREATE ROLE aurora_lab_drill LOGIN PASSWORD '{password}';
 ALTER ROLE aurora_lab_drill SET search_path = {schema};
 GRANT USAGE ON SCHEMA {schema} TO PUBLIC;

@@ -10,13 +10,15 @@ from xml.etree import ElementTree
 from rich.console import Console
 from rich.table import Table
 
-from aurora_lab.testing.drill.findings import Outcome
+from aurora_lab.testing.drill.findings import DUPLICATES, LOST_ROWS, Outcome
 from aurora_lab.testing.drill.run import BUCKET_SECONDS
 
 SPARKLINE_LEVELS = " ▁▂▃▄▅▆▇█"
 EMPTY_BUCKET = "·"
 MAX_BUCKETS = 60
-NOT_APPLICABLE = "-"
+NOT_CHECKED = "not checked"
+LIBPQ_DRIVERS = ("psycopg", "libpq")
+"""These report a refused connection and SQLSTATE 57P03 with the same kind of error."""
 JSON_NAMES = {
     "downtime": "away",
     "hangs_connections": "mute",
@@ -35,23 +37,41 @@ def format_sparkline(transactions: Sequence[int]) -> str:
     )
 
 
-def _format_lost_count(outcome: Outcome) -> str:
-    if outcome.lost or (outcome.confirmed and not outcome.unchecked):
-        return str(len(outcome.lost))
-    return "not checked" if outcome.unchecked else NOT_APPLICABLE
+def describe_conditions(outcomes: Sequence[Outcome], downtime: float | None) -> list[str]:
+    """Return sentences that say which outage the drill has tried, and how it differed from one on AWS."""
+    tried = [outcome for outcome in outcomes if not outcome.skipped]
+    if not tried:
+        return []
+    if held := [outcome.incident for outcome in tried if downtime and outcome.held_downtime]:
+        sentences = [f"The outage was held for {downtime:g} s in: {', '.join(held)}."]
+    else:
+        sentences = [
+            f"Not checked: an outage of more than {max(outcome.downtime for outcome in tried):.1f} s. On AWS, a "
+            "failover can take 30 s or more. To try that, add --downtime 30."
+        ]
+    if any(not outcome.refuses_connections and outcome.driver not in LIBPQ_DRIVERS for outcome in tried):
+        sentences.append(
+            "Not checked: refused connections. On this machine, an instance that is down answers with SQLSTATE "
+            "57P03. On AWS, the program gets a socket error first."
+        )
+    return sentences
 
 
-def _format_duplicate_count(outcome: Outcome) -> str:
-    if outcome.has_indistinct_transactions and not outcome.twice:
-        return "not checked"
-    return str(outcome.twice) if outcome.twice or outcome.unanswered else NOT_APPLICABLE
+def print_summary(outcome: Outcome, console: Console, position: str) -> None:
+    """Print the verdict on one incident, with code that fixes the mistakes."""
+    heading = f"{_format_mark(outcome)} {outcome.incident} ({position}). When {outcome.what}:"
+    console.print(heading, style="bold", markup=False)
+    lines = [*outcome.summary.splitlines(), *outcome.examples]
+    console.print(*(f"  {line}" for line in lines), "", sep="\n", markup=False)
 
 
-def print_report(outcomes: Sequence[Outcome], console: Console, *, examples: bool = True) -> None:
-    """Print a table with one row per incident, then each incident's summary.
+def _format_mark(outcome: Outcome) -> str:
+    if outcome.skipped:
+        return "-"
+    return "✗" if outcome.mistakes else "✓"
 
-    With `examples`, add code that fixes the mistakes.
-    """
+
+def print_table(outcomes: Sequence[Outcome], console: Console) -> None:
     has_repeats = any(outcome.strikes > 1 for outcome in outcomes)
     table = Table(box=None, pad_edge=False, header_style="bold", padding=(0, 2, 0, 0))
     table.add_column("incident")
@@ -66,53 +86,69 @@ def print_report(outcomes: Sequence[Outcome], console: Console, *, examples: boo
             continue
         recovery_time = f"{outcome.gap:.1f} s" if outcome.wrote_again else "ongoing"
         table.add_row(
-            f"[{'red' if outcome.mistakes else 'green'}]{'✗' if outcome.mistakes else '✓'}[/] {outcome.incident}",
+            f"[{'red' if outcome.mistakes else 'green'}]{_format_mark(outcome)}[/] {outcome.incident}",
             *([f"{outcome.injections_survived} of {outcome.strikes}"] if has_repeats else []),
             f"{outcome.downtime:.1f} s",
             recovery_time,
-            _format_lost_count(outcome),
-            _format_duplicate_count(outcome),
+            NOT_CHECKED if LOST_ROWS in outcome.not_checked else str(len(outcome.lost)),
+            NOT_CHECKED if DUPLICATES in outcome.not_checked else str(outcome.twice),
             format_sparkline(outcome.transactions),
         )
     console.print(table)
-    for outcome in outcomes:
-        console.print()
-        console.print(f"When {outcome.what}:", style="bold", markup=False)
-        lines = [*outcome.summary.splitlines(), *(outcome.examples if examples else ())]
-        console.print(*(f"  {line}" for line in lines), sep="\n", markup=False)
 
 
-def build_json_report(outcomes: Sequence[Outcome], seed: int) -> dict[str, Any]:
+def build_json_report(
+    outcomes: Sequence[Outcome], seed: int, downtime: float | None = None
+) -> dict[str, Any]:
     incidents = [
         {
             **{JSON_NAMES.get(name, name): value for name, value in asdict(outcome).items()},
             "delay": outcome.recovery_delay,
             "held": outcome.injections_survived,
             "passed": outcome.passed,
+            "not_checked": outcome.not_checked,
             "examples": outcome.examples,
             "sentence": outcome.summary,
         }
         for outcome in outcomes
     ]
-    return {"seed": seed, "passed": all(outcome.passed for outcome in outcomes), "incidents": incidents}
+    return {
+        "seed": seed,
+        "passed": all(outcome.passed for outcome in outcomes),
+        "downtime": downtime,
+        "conditions": describe_conditions(outcomes, downtime),
+        "incidents": incidents,
+    }
 
 
-def build_junit_report(outcomes: Sequence[Outcome], seed: int) -> bytes:
-    """Return JUnit XML with one test case per incident."""
-    failed = sum(bool(outcome.mistakes) for outcome in outcomes)
-    suite = ElementTree.Element(
-        "testsuite", name=f"aurora-lab drill, seed {seed}", tests=str(len(outcomes)), failures=str(failed)
-    )
-    suite.set("errors", str(sum(outcome.went_wrong for outcome in outcomes)))
-    for outcome in outcomes:
+def build_junit_report(outcomes: Sequence[Outcome], seed: int, downtime: float | None = None) -> bytes:
+    """Return JUnit XML with one test case per incident, and a skipped one for whatever a pass leaves unchecked."""
+    suite = ElementTree.Element("testsuite", name=f"aurora-lab drill, seed {seed}")
+
+    def add_case(name: str, seconds: float, result: str = "", message: str = "") -> None:
         case = ElementTree.SubElement(
-            suite, "testcase", classname="aurora-lab.drill", name=outcome.incident, time=f"{outcome.gap:.3f}"
+            suite, "testcase", classname="aurora-lab.drill", name=name, time=f"{seconds:.3f}"
         )
+        if result:
+            ElementTree.SubElement(case, result, message=_strip_unprintable(message))
+
+    for outcome in outcomes:
         if outcome.skipped:
-            kind = "error" if outcome.went_wrong else "skipped"
-            ElementTree.SubElement(case, kind, message=_strip_unprintable(outcome.skipped))
-        if outcome.mistakes:
-            ElementTree.SubElement(case, "failure", message=_strip_unprintable(outcome.summary))
+            add_case(outcome.incident, 0, "error" if outcome.went_wrong else "skipped", outcome.skipped)
+        elif outcome.mistakes:
+            add_case(outcome.incident, outcome.gap, "failure", outcome.summary)
+        else:
+            add_case(outcome.incident, outcome.gap)
+            for subject, reason in outcome.not_checked.items():
+                add_case(f"{outcome.incident}: {subject}", 0, "skipped", f"Not checked: {subject}. {reason}")
+    for attribute, path in {
+        "tests": "*",
+        "failures": "*/failure",
+        "errors": "*/error",
+        "skipped": "*/skipped",
+    }.items():
+        suite.set(attribute, str(len(suite.findall(path))))
+    ElementTree.SubElement(suite, "system-out").text = "\n".join(describe_conditions(outcomes, downtime))
     return bytes(ElementTree.tostring(suite, encoding="utf-8", xml_declaration=True))
 
 

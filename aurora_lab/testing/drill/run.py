@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 import time
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import ExitStack, closing, suppress
+from contextlib import ExitStack, closing, nullcontext, suppress
 
 import psycopg
 import pymysql
@@ -13,6 +13,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 
 from aurora_lab.common.timeouts import StallTimeout, wait_until
 from aurora_lab.emulator.client.client import RegionError
+from aurora_lab.emulator.endpoints.packet_loss import can_drop_packets
 from aurora_lab.testing.cluster import READY_TIMEOUT_SECONDS, ProgramCluster
 from aurora_lab.testing.drill import duplicates, lost_writes, sockets
 from aurora_lab.testing.drill.examples import detect_driver
@@ -32,7 +33,7 @@ from aurora_lab.testing.drill.incidents import (
     UnsupportedIncidentError,
 )
 from aurora_lab.testing.drill.output import find_exit_message, lines_before_exit
-from aurora_lab.testing.drill.program import ProgramUnderTest
+from aurora_lab.testing.drill.program import ConfirmedWrite, ProgramUnderTest
 from aurora_lab.testing.drill.reads import ReadMonitor
 from aurora_lab.testing.drill.recorder_factory import create_recorder
 from aurora_lab.testing.write_probe import DrillProbe
@@ -92,7 +93,13 @@ def _merge_outcomes(outcomes: Sequence[Outcome]) -> Outcome:
     # but workers that have exited stay missing.
     worst.sessions_before, worst.sessions_after = outcomes[0].sessions_before, outcomes[-1].sessions_after
     worst.has_indistinct_transactions = any(outcome.has_indistinct_transactions for outcome in outcomes)
+    worst.is_retry_untested = all(outcome.is_retry_untested for outcome in outcomes)
     worst.unchecked = sorted({table for outcome in outcomes for table in outcome.unchecked})
+    worst.out_of_step = sorted({table for outcome in outcomes for table in outcome.out_of_step})
+    worst.confirmed = max(outcome.confirmed for outcome in outcomes)
+    # The limits may have tolerated these in another injection.
+    worst.twice = max(outcome.twice for outcome in outcomes)
+    worst.lost = max((outcome.lost for outcome in outcomes), key=len)
     return worst
 
 
@@ -113,6 +120,8 @@ class Drill:
         history_table: str = "",
         repeats: int = 1,
         check_reads: bool = False,
+        downtime: float | None = None,
+        refuses_connections: bool = True,
     ) -> None:
         """Start recording the program's writes.
 
@@ -123,6 +132,8 @@ class Drill:
         - `repeats` is the number of injections of each repeatable incident, because a single one hits a random point
           in the program. See `needs_another_injection`.
         - `check_reads` requires the program to keep reading, too.
+        - `downtime` is the number of seconds for which each outage of the writer is held.
+        - `refuses_connections` says whether the program connects to addresses that can give it a socket error.
         """
         self._cluster = cluster
         self._program = program
@@ -137,9 +148,15 @@ class Drill:
         self._is_program_healthy = False
         """Whether the program is running and has recovered from the last incident."""
         self._started_at = 0.0
-        self._contexts: list[IncidentContext] = []
-        """One context for each injection of the current incident."""
+        self._downtime = downtime
+        self._refuses_connections = refuses_connections
+        self._lost_ack_count = 0
+        """The number of injections during a commit. Each aims at another table than the one before."""
+        self._suspected_duplicates = 0
+        """The total of the current incident."""
+        self._examined_start_count = 0
         self._recorder = create_recorder(cluster)
+        self._duplicate_detector = duplicates.DuplicateDetector(self._recorder)
         self._lost_write_detector, self._checked_write_count = (
             lost_writes.LostWriteDetector(self._recorder),
             0,
@@ -205,11 +222,11 @@ class Drill:
         if reason := self._skip_reasons.get(incident.name):
             return Outcome(incident.name, incident.description, skipped=reason)
         outcomes: list[Outcome] = []
-        self._contexts.clear()
+        self._suspected_duplicates = 0
         try:
             try:
                 while needs_another_injection(outcomes, 1 if incident.is_permanent else self._repeats):
-                    outcomes.append(self._inject_and_measure(incident, probe))
+                    outcomes.append(self._inject_and_measure(incident, len(outcomes), probe))
             except UnsupportedIncidentError as error:
                 if not outcomes:
                     return Outcome(incident.name, incident.description, skipped=str(error))
@@ -228,45 +245,43 @@ class Drill:
             return Outcome(incident.name, incident.description, skipped=failure, went_wrong=True)
         return worst
 
-    def _inject_and_measure(self, incident: Incident, probe: DrillProbe) -> Outcome:
+    def _inject_and_measure(self, incident: Incident, number: int, probe: DrillProbe) -> Outcome:
         """Inject an incident once. May raise `UnsupportedIncidentError` or one of `INFRASTRUCTURE_ERRORS`."""
         cluster, program, recorder = self._cluster, self._program, self._recorder
         baseline_start, write_interval = self._ensure_steady_writes(probe)
         recorder.prepare_for_fault()
         read_tables = self._read_monitor.find_steadily_read_tables() if self._read_monitor else set()
-        driver = detect_driver(program.loaded_files, cluster.engine)
-        outcome = Outcome(
-            incident.name,
-            incident.description,
-            pace=write_interval,
-            driver=driver,
-            engine=cluster.engine,
-            hangs_connections=incident.hangs_connections,
-        )
+        loaded_files = program.loaded_files
+        outcome = self._create_outcome(incident, write_interval)
         count_refusals, baseline_output = (
             recorder.start_refusal_counter(),
             program.recent_output(baseline_start),
         )
-        context = IncidentContext(cluster, recorder, self._rng)
-        self._contexts.append(context)
+        context = self._create_context(number in incident.lost_ack_injections, baseline_start, write_interval)
         self._progress(incident.description)
-        with incident.inject(context):
+        with (
+            cluster.hold_outage(outcome.held_downtime) if outcome.held_downtime else nullcontext(),
+            incident.inject(context),
+        ):
             # A server that has vanished can't be queried, so in that case reuse the counter from before the fault.
             count_later_refusals = (
                 count_refusals if incident.hangs_connections else recorder.start_refusal_counter()
             )
-            recovered_at = self._wait_for_program_recovery(probe, write_interval)
+            recovered_at = self._wait_for_program_recovery(probe, context, outcome.held_downtime)
             begin, end = context.started_at, time.time()
+            allowed_delay = self._limits.allowed_delay(probe.longest_downtime(begin, end))
             if recovered_at is not None:
                 # A worker that exited at its first refusal is gone by now, so later refusals come from a live worker.
                 count_latest_refusals = (
                     None if incident.hangs_connections else recorder.start_refusal_counter()
                 )
-                outcome.silent = self._find_unwritten_tables(baseline_start, begin, recovered_at)
+                outcome.silent = self._find_unwritten_tables(
+                    baseline_start, begin, recovered_at, allowed_delay
+                )
                 outcome.refusals_go_on = count_latest_refusals is not None and count_latest_refusals()[0] > 0
                 if read_tables and self._read_monitor and not outcome.silent:
                     outcome.unread = self._read_monitor.find_unread_tables(
-                        read_tables, self._limits.gap + write_interval
+                        read_tables, allowed_delay + write_interval
                     )
                 if incident.hangs_connections:
                     outcome.waiting = self._count_hung_connections()
@@ -280,9 +295,13 @@ class Drill:
             outcome.errors_go_on = has_recurring_errors(
                 program.timestamped_output(max(begin, probe.up_since)), baseline_output, time.time()
             )
+            if outcome.exit_code is not None:  # it may have exited long before the database recovers
+                wait_until(lambda: probe.last_success > end, READY_TIMEOUT_SECONDS + outcome.held_downtime)
+                end = next((at for at in probe.success_times if at > end), end)
             undone_at = time.time()
         self._is_program_healthy = outcome.wrote_again and not outcome.silent and not outcome.unread
         outcome.note = context.note
+        outcome.driver = detect_driver([*loaded_files, *output], cluster.engine)
         if outcome.exit_code is None:
             outcome.last_line = last_new_error(output, baseline_output)
         else:
@@ -295,9 +314,6 @@ class Drill:
                 lambda: last_new_error(program.recent_output(undone_at), baseline_output),
                 STEADY_SECONDS if outcome.waiting else 0,
             )
-        if outcome.exit_code is not None:  # it may have exited long before the database recovered
-            wait_until(lambda: probe.last_success > end, READY_TIMEOUT_SECONDS)
-            end = next((at for at in probe.success_times if at > end), end)
         outcome.downtime = probe.longest_downtime(begin, end)
         self._analyze_writes(outcome, context, baseline_start, recovered_at, end)
         if outcome.unread:
@@ -308,6 +324,33 @@ class Drill:
             )
         record_mistakes(outcome, self._limits)
         return outcome
+
+    def _create_outcome(self, incident: Incident, write_interval: float) -> Outcome:
+        downtime = incident.default_downtime
+        if downtime is not None and self._downtime is not None:
+            downtime = self._downtime
+        return Outcome(
+            incident.name,
+            incident.description,
+            pace=write_interval,
+            engine=self._cluster.engine,
+            hangs_connections=incident.hangs_connections,
+            held_downtime=downtime or 0.0,
+            is_retry_untested=bool(incident.lost_ack_injections),
+            refuses_connections=self._refuses_connections,
+            drops_packets=can_drop_packets(),
+        )
+
+    def _create_context(
+        self, loses_acks: bool, baseline_start: float, write_interval: float
+    ) -> IncidentContext:
+        table = ""
+        if loses_acks:
+            # A program spends most of its time between two jobs, so the next commit is nearly always a job's first.
+            tables = sorted(self._recorder.steadily_written_tables(baseline_start, time.time()))
+            table = tables[self._lost_ack_count % len(tables)] if len(tables) > 1 else ""
+            self._lost_ack_count += 1
+        return IncidentContext(self._cluster, self._recorder, self._rng, loses_acks, table, write_interval)
 
     def _analyze_writes(
         self,
@@ -337,20 +380,33 @@ class Drill:
         outcome.confirmed, outcome.unanswered = len(confirmed_writes), len(context.unacknowledged)
         outcome.lost, outcome.unchecked = self._lost_write_detector.find_lost_rows(confirmed_writes)
         outcome.lost += context.lost_rows
-        # A job queue may retry a transaction seconds later, so also look for duplicates of the previous injection's
-        # unacknowledged commits.
-        duplicate_counts = [
-            duplicates.count_duplicate_transactions(
-                recorder, item.unacknowledged, item.started_at - STEADY_SECONDS
-            )
-            for item in self._contexts[-2:]
-        ]
-        outcome.twice, outcome.has_indistinct_transactions = (
-            max(item or 0 for item in duplicate_counts),
-            None in duplicate_counts,
-        )
+        self._find_repeated_work(outcome, context, baseline_start, confirmed_writes)
         if not self._history_table:
             self._lost_write_detector.records_pruned = recorder.prune_records()
+
+    def _find_repeated_work(
+        self,
+        outcome: Outcome,
+        context: IncidentContext,
+        baseline_start: float,
+        confirmed_writes: Sequence[ConfirmedWrite],
+    ) -> None:
+        if self._examined_start_count != self._program.start_count:
+            self._examined_start_count = self._program.start_count
+            self._duplicate_detector.forget_values()
+        work = self._duplicate_detector.examine(baseline_start, context.started_at, context.unacknowledged)
+        self._suspected_duplicates += work.suspected
+        is_proven = self._suspected_duplicates >= duplicates.SUSPICIONS_FOR_PROOF
+        outcome.twice = max(context.duplicates, work.duplicates + (work.suspected if is_proven else 0))
+        outcome.partial = work.partial
+        outcome.out_of_step = work.out_of_step
+        outcome.is_retry_untested &= not context.unacknowledged
+        # A program that never learned of a stored row may have stored it again, with values that all differ.
+        outcome.has_indistinct_transactions = (
+            work.is_undecided
+            or work.suspected > 0
+            or any(lost_writes.is_unconfirmed(item.rows, confirmed_writes) for item in work.unacknowledged)
+        )
 
     def _ensure_steady_writes(self, probe: DrillProbe) -> tuple[float, float]:
         """Wait until the program writes steadily, restarting it if needed. May raise DrillError.
@@ -406,20 +462,29 @@ class Drill:
             return True
         return self._program.exit_code is None
 
-    def _wait_for_program_recovery(self, probe: DrillProbe, write_interval: float) -> float | None:
+    def _wait_for_program_recovery(
+        self, probe: DrillProbe, context: IncidentContext, held_downtime: float
+    ) -> float | None:
         """Wait until the program writes steadily again. Return the time at which that began, or None on timeout."""
-        allowed_seconds, max_pause = (
-            self._limits.gap + STEADY_SECONDS + write_interval,
-            max(TOLERATED_PAUSE_SECONDS, 2 * write_interval),
-        )
+        max_pause = max(TOLERATED_PAUSE_SECONDS, 2 * context.write_interval)
         steady_since = time.time()
-        database_timeout, program_timeout = StallTimeout(READY_TIMEOUT_SECONDS), StallTimeout(allowed_seconds)
+
+        def start_program_timeout() -> StallTimeout:
+            downtime = probe.longest_downtime(context.started_at, time.time())
+            return StallTimeout(
+                self._limits.allowed_delay(downtime) + STEADY_SECONDS + context.write_interval
+            )
+
+        database_seconds = READY_TIMEOUT_SECONDS + held_downtime
+        database_timeout = StallTimeout(database_seconds)
+        program_timeout = start_program_timeout()
         while not (database_timeout.expired() or program_timeout.expired()):
             now = time.time()
             if probe.is_up:
-                database_timeout = StallTimeout(READY_TIMEOUT_SECONDS)
+                database_timeout = StallTimeout(database_seconds)
             else:
-                steady_since, program_timeout = now, StallTimeout(allowed_seconds)
+                steady_since = now
+                program_timeout = start_program_timeout()
             if now - probe.last_program_write > max_pause:
                 steady_since = now
             if now - steady_since > STEADY_SECONDS and probe.last_program_write > steady_since:
@@ -429,15 +494,17 @@ class Drill:
             time.sleep(POLL_SECONDS)
         return None
 
-    def _find_unwritten_tables(self, baseline_start: float, begin: float, recovered_at: float) -> list[str]:
-        """Return the tables that were written steadily before `begin`, but not since the recovery."""
+    def _find_unwritten_tables(
+        self, baseline_start: float, begin: float, recovered_at: float, seconds: float
+    ) -> list[str]:
+        """Return the tables that were written steadily before `begin`, but not within `seconds` of the recovery."""
         unwritten = self._recorder.steadily_written_tables(baseline_start, begin)
 
         def all_written() -> bool:
             unwritten.difference_update(self._recorder.active_tables(recovered_at, baseline_start))
             return not unwritten or self._program.exit_code is not None
 
-        wait_until(all_written, self._limits.gap, TOLERATED_PAUSE_SECONDS)
+        wait_until(all_written, seconds, TOLERATED_PAUSE_SECONDS)
         return sorted(unwritten) if self._program.exit_code is None else []
 
     def _count_hung_connections(self) -> int:
@@ -445,7 +512,7 @@ class Drill:
         waiting = self._program.client_addresses(self._cluster.port)
 
         def all_closed() -> bool:
-            waiting.intersection_update(sockets.clients_with_unread_requests(waiting))
+            waiting.intersection_update(sockets.clients_with_pending_requests(waiting))
             return not waiting
 
         wait_until(all_closed, self._limits.gap, POLL_SECONDS)
@@ -473,7 +540,7 @@ class Drill:
         brings back both the connections and the throughput.
         """
         self._progress("checking whether all of the program's workers recover")
-        timeout = StallTimeout(self._limits.gap)
+        timeout = StallTimeout(self._limits.allowed_delay(outcome.downtime))
         count_refusals = self._recorder.start_refusal_counter()
         while True:
             outcome.sessions_after, rate = self._measure_throughput()

@@ -9,19 +9,22 @@ Logical decoding has two problems:
 
 from __future__ import annotations
 
+import math
 import re
 import secrets
+import time
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext, suppress
 from functools import cached_property, partial
 from importlib.resources import files
 from pathlib import Path
 from typing import Any, Protocol
 
+import psycopg
 from psycopg.conninfo import make_conninfo
-from psycopg.errors import InsufficientPrivilege
+from psycopg.errors import InsufficientPrivilege, LockNotAvailable
 
-from aurora_lab.common.timeouts import StallTimeout, wait_or_raise, wait_until
+from aurora_lab.common.timeouts import wait_or_raise, wait_until
 from aurora_lab.emulator.client import client
 from aurora_lab.testing.cluster import Login, ProgramCluster
 from aurora_lab.testing.drill.recorder import (
@@ -67,6 +70,8 @@ DROP SCHEMA IF EXISTS {RECORDER_USER} CASCADE;
 DROP ROLE IF EXISTS {RECORDER_USER}"""
 NODES_TO_PAUSE = ("a1", "b1", "c1")
 """One storage node in each AZ. Without these three, no commit reaches its quorum."""
+OTHER_COMMITS_SECONDS = 0.2
+"""Once a commit is waiting for its quorum, how long the program's other workers have to reach theirs."""
 SESSION_SEARCH_SECONDS = 0.5
 """How long the database looks for a session to terminate before it lets the other sessions continue."""
 ADMIN_DATABASE = "rdsadmin"
@@ -100,12 +105,10 @@ WHERE at BETWEEN to_timestamp(%s) AND to_timestamp(%s) GROUP BY 1"""
 SESSION_COUNTS_SQL = """
 SELECT count(DISTINCT transaction) FROM aurora_lab_drill.writes
 WHERE at BETWEEN to_timestamp(%s) AND to_timestamp(%s) GROUP BY session"""
-ROWS_AFTER_SQL = f"""
-SELECT transaction::text, place, operation, before, after FROM aurora_lab_drill.writes
-WHERE at > to_timestamp(%s) AND operation <> 'DELETE' ORDER BY at LIMIT {MAX_COMPARED_ROWS}"""
-ROWS_BEFORE_SQL = f"""
-SELECT transaction::text, place, operation, before, after FROM aurora_lab_drill.writes
-WHERE at <= to_timestamp(%s) AND operation <> 'DELETE' ORDER BY at DESC LIMIT {MAX_COMPARED_ROWS}"""
+ROWS_SQL = f"""
+SELECT transaction::text, session, extract(epoch FROM at)::float, place, operation, before, after
+FROM aurora_lab_drill.writes WHERE at > to_timestamp(%s) AND at <= to_timestamp(%s::float)
+ORDER BY at {{order}} LIMIT {MAX_COMPARED_ROWS}"""
 PRUNE_SQL = f"""
 WITH forgotten AS (
     DELETE FROM aurora_lab_drill.notes WHERE (SELECT count(*) FROM aurora_lab_drill.notes) > {MAX_RECORDS} RETURNING 1
@@ -114,6 +117,7 @@ SELECT FROM forgotten LIMIT 1"""
 UNACKNOWLEDGED_COMMITS_SQL = """
 SELECT backend_xid::text FROM pg_stat_activity
 WHERE wait_event = 'SyncRep' AND usename <> 'aurora_lab_drill' AND backend_xid IS NOT NULL"""
+LOCK_WAITERS_SQL = "SELECT FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY (pg_blocking_pids(pid))"
 VOLATILE_COLUMNS_SQL = """
 SELECT relname::text, attname::text FROM pg_attribute JOIN pg_class ON pg_class.oid = attrelid
 WHERE relkind IN ('r', 'p') AND attnum > 0 AND NOT attisdropped AND relname = ANY(%s) AND (
@@ -311,10 +315,12 @@ class TriggerRecorder(Recorder):
     def transactions_per_session(self, begin: float, end: float) -> list[int]:
         return [int(count) for (count,) in self._query_writer(SESSION_COUNTS_SQL, begin, end)]
 
-    def row_changes(self, timestamp: float, *, earlier: bool = False) -> Sequence[RowChange]:
+    def row_changes(self, begin: float, end: float = math.inf, *, last: bool = False) -> Sequence[RowChange]:
+        # JSON has no infinity, so the end is sent as text.
+        rows = self._query_writer(ROWS_SQL.format(order="DESC" if last else "ASC"), begin, str(end))
         return [
-            RowChange(*row)
-            for row in self._query_writer(ROWS_BEFORE_SQL if earlier else ROWS_AFTER_SQL, timestamp)
+            RowChange(transaction, session, at, table, operation, before or {}, after or {})
+            for transaction, session, at, table, operation, before, after in (rows[::-1] if last else rows)
         ]
 
     def volatile_columns(self, tables: list[str]) -> set[tuple[str, str]]:
@@ -358,21 +364,36 @@ class TriggerRecorder(Recorder):
         return self._query_admin_database(instance, STATEMENT_COUNTS_SQL, self._cluster.login.user)
 
     @contextmanager
-    def withhold_commit_acks(self, unacknowledged: set[str]) -> Iterator[None]:
+    def withhold_commit_acks(
+        self, unacknowledged: set[str], seconds: float, table: str = ""
+    ) -> Iterator[None]:
         """Pause three storage nodes. Commits then reach only the other three, one short of the write quorum."""
         cluster, writer = self._local_cluster, self._cluster.writer_and_readers()[0]
+
+        def find_waiting_commits() -> list[str]:
+            return [str(row[0]) for row in cluster.execute_as_admin(writer, UNACKNOWLEDGED_COMMITS_SQL)]
+
         try:
-            for node in NODES_TO_PAUSE:
-                cluster.inject_fault("storage-node", node, "pause")
-            timeout = StallTimeout(TRANSACTION_WAIT_SECONDS)
-            while not unacknowledged and not timeout.expired():
-                unacknowledged.update(
-                    str(row[0]) for row in cluster.execute_as_admin(writer, UNACKNOWLEDGED_COMMITS_SQL)
-                )
+            with self._stop_before_write(table, seconds) if table else nullcontext():
+                for node in NODES_TO_PAUSE:
+                    cluster.inject_fault("storage-node", node, "pause")
+            if wait_until(find_waiting_commits, seconds):
+                time.sleep(OTHER_COMMITS_SECONDS)
+                unacknowledged.update(find_waiting_commits())
             yield
         finally:
             for node in NODES_TO_PAUSE:
-                cluster.inject_fault("storage-node", node, "undo")
+                with suppress(client.RegionError):  # a node in an AZ that is down returns with its AZ
+                    cluster.inject_fault("storage-node", node, "undo")
+
+    @contextmanager
+    def _stop_before_write(self, table: str, seconds: float) -> Iterator[None]:
+        """Lock a table, and wait until the program wants to write to it."""
+        with psycopg.connect(self._current_conninfo()) as connection:
+            with suppress(LockNotAvailable):
+                connection.execute("SELECT lab_drill_lock(%s)", [table])
+                wait_until(lambda: connection.execute(LOCK_WAITERS_SQL).rowcount, seconds)
+            yield
 
     def interrupt_transaction(self) -> bool:
         def terminate_with(function: str) -> bool:

@@ -91,7 +91,8 @@ class AwsLease(Lease):
     def token_user(self) -> str:
         _raise_unsupported("a user that signs in with tokens needs a policy in the AWS account")
 
-    def fail_over(self) -> None:
+    def fail_over(self, downtime: float = 0) -> None:
+        _refuse_downtime(downtime)
         old_writer, _ = self.writer_and_readers()
         try:
             self._rds.failover_db_cluster(DBClusterIdentifier=self._host.name)
@@ -105,7 +106,8 @@ class AwsLease(Lease):
         )
         self._wait_for(self._accepts_writes, "the new writer accepts writes")
 
-    def crash(self) -> None:
+    def crash(self, downtime: float = 0) -> None:
+        _refuse_downtime(downtime)
         with psycopg.connect(self.url, autocommit=True) as idle_connection:
             with suppress(psycopg.OperationalError):  # the crash drops the response
                 self.execute_as_admin("", "SELECT aurora_inject_crash('instance')")
@@ -175,6 +177,11 @@ def _is_alive(connection: psycopg.Connection[Any]) -> bool:
     except psycopg.OperationalError:
         return False
     return True
+
+
+def _refuse_downtime(downtime: float) -> None:
+    if downtime:
+        _raise_unsupported("the length of an outage can't be set")
 
 
 def _raise_unsupported(reason: str) -> NoReturn:

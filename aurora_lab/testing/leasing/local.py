@@ -64,12 +64,7 @@ class LocalLease(Lease):
         self.endpoint, self.reader_endpoint = cluster.endpoint, cluster.reader_endpoint
 
     def reader_url(self) -> str:
-        def can_connect() -> bool:
-            with suppress(*CONNECTION_ERRORS), closing(self._cluster.connect(self.reader_endpoint)):
-                return True
-            return False
-
-        wait_or_raise(can_connect, "the reader has the test's database")
+        wait_or_raise(lambda: self._can_connect(self.reader_endpoint), "the reader has the test's database")
         return build_database_url(
             self._cluster.login, self._addresses[self.reader_endpoint], self._cluster.engine
         )
@@ -86,7 +81,7 @@ class LocalLease(Lease):
 
     def with_names(self, environ: Mapping[str, str]) -> list[str]:
         strategy = self.cleanup.enter_context(
-            resolvable_endpoints(self._cluster.endpoint_addresses(), environ)
+            resolvable_endpoints(self._cluster.endpoint_addresses(), environ, self._cluster.router_address)
         )
         assignments = [f"{name}={value}" for name, value in strategy.variables.items()]
         return [*(["env", *assignments] if assignments else []), *strategy.command_prefix]
@@ -108,15 +103,13 @@ class LocalLease(Lease):
         )
         return TOKEN_USER
 
-    def fail_over(self) -> None:
-        self.may_be_broken = True
-        self._cluster.rds.failover_db_cluster(DBClusterIdentifier=self._cluster.name)
-        self._wait_for_recovery()
+    def fail_over(self, downtime: float = 0) -> None:
+        with self._outage(downtime):
+            self._cluster.rds.failover_db_cluster(DBClusterIdentifier=self._cluster.name)
 
-    def crash(self) -> None:
-        self.may_be_broken = True
-        self._cluster.inject_fault("instance", self._cluster.writer_and_readers()[0], "kill")
-        self._wait_for_recovery()
+    def crash(self, downtime: float = 0) -> None:
+        with self._outage(downtime):
+            self._cluster.inject_fault("instance", self._cluster.writer_and_readers()[0], "kill")
 
     @contextmanager
     def lag(self, milliseconds: int) -> Iterator[None]:
@@ -146,11 +139,24 @@ class LocalLease(Lease):
         if reason := UNSUPPORTED_INCIDENTS.get(self._cluster.engine, {}).get(incident):
             raise UnsupportedIncidentError(f"Not supported: {reason}")
 
-    def _wait_for_recovery(self) -> None:
-        """Wait until the cluster is healthy, then update DNS unless it is frozen."""
-        self._cluster.wait_until_healthy()
+    @contextmanager
+    def _outage(self, downtime: float) -> Iterator[None]:
+        """Hold the outage that the block causes, and wait until it is over. Then update DNS unless it is frozen."""
+        self.may_be_broken = True
+        with self._cluster.hold_outage(downtime):
+            yield
+            self._cluster.wait_until_healthy()
+            if downtime:
+                self._cluster.wait_for(
+                    self._can_connect, "the outage is over", downtime + RECOVERY_TIMEOUT_SECONDS
+                )
         if not self._is_dns_frozen:
             self._cluster.inject_fault("dns", self._cluster.name, "undo")
+
+    def _can_connect(self, host: str = "") -> bool:
+        with suppress(*CONNECTION_ERRORS), closing(self._cluster.connect(host)):
+            return True
+        return False
 
     def require_healthy(self) -> None:
         """Wait until the cluster is ready for the next test. Raise an exception if it doesn't recover."""

@@ -30,6 +30,7 @@ def evaluated_outcome(**observations: object) -> Outcome:
         ({"reported_closed_connections": True}, []),
         ({"waiting": 1, "reported_closed_connections": True}, ["waits in part"]),
         ({"lost": ["orders 7"]}, ["confirms too early"]),
+        ({"partial": ["orders"]}, ["stores a part"]),
         ({"twice": 1, "lost": ["orders 7"]}, ["confirms too early", "stores twice"]),
     ],
 )
@@ -46,6 +47,18 @@ def test_observations_are_classified_as_expected_mistakes(
 )
 def test_last_new_error_prefers_line_with_connection_error_code(line: str) -> None:
     assert last_new_error([line, "error: no such user"], []) == line
+
+
+@pytest.mark.parametrize(
+    ("downtime", "delay", "allows_backoff", "mistakes"),
+    [(30, 25, True, []), (30, 25, False, ["hangs"]), (30, 31, True, ["hangs"]), (2, 6, True, ["hangs"])],
+)
+def test_default_gap_allows_a_backoff_as_long_as_the_outage(
+    downtime: float, delay: float, allows_backoff: bool, mistakes: list[str]
+) -> None:
+    outcome = Outcome("failover", "…", downtime=downtime, gap=downtime + delay)
+    record_mistakes(outcome, Limits(allows_backoff=allows_backoff))
+    assert outcome.mistakes == mistakes
 
 
 def test_every_mistake_has_description_and_advice() -> None:

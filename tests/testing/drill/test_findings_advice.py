@@ -66,19 +66,22 @@ def test_advice_for_exit_depends_on_exit_message(lines: list[str], advice: str) 
 def test_advice_for_hang_mentions_duplicate_key_only_after_unacknowledged_commit(unanswered: int) -> None:
     text = report_text(wrote_again=False, gap=25.0, unanswered=unanswered)
     assert PAUSE_ADVICE in text
-    assert ("duplicate key? Then add ON CONFLICT DO NOTHING" in text) == bool(unanswered)
+    assert ("duplicate key?" in text) == bool(unanswered)
 
 
 @pytest.mark.parametrize(
     ("lines", "mute", "advice"),
     [
         pytest.param(
-            [(1, CONNECTION_CLOSED), (4, CONNECTION_CLOSED)], False, [CLOSE_ADVICE], id="recurring error"
+            [(1, CONNECTION_CLOSED), (4, CONNECTION_CLOSED)],
+            False,
+            [CLOSE_ADVICE, PAUSE_ADVICE],
+            id="recurring error",
         ),
         pytest.param(
             [(7.9, CONNECTION_CLOSED), (8, CONNECTION_CLOSED)],
             False,
-            [CLOSE_ADVICE],
+            [CLOSE_ADVICE, PAUSE_ADVICE],
             id="burst of recent errors",
         ),
         pytest.param([(1, CONNECTION_CLOSED)], False, [PAUSE_ADVICE], id="single error"),
@@ -98,7 +101,7 @@ def test_advice_for_hang_mentions_duplicate_key_only_after_unacknowledged_commit
         pytest.param(
             [(1, CONNECTION_CLOSED), (4, CONNECTION_CLOSED)],
             True,
-            [TIMEOUT_ADVICE, CLOSE_ADVICE],
+            [TIMEOUT_ADVICE, CLOSE_ADVICE, PAUSE_ADVICE],
             id="recurring error, unresponsive connections",
         ),
         pytest.param([(1, "sold 5 cups")], True, [TIMEOUT_ADVICE], id="no error, unresponsive connections"),
@@ -183,10 +186,9 @@ def test_refused_writes_get_reader_advice_if_ongoing_else_pause_advice() -> None
 @pytest.mark.parametrize(
     ("observations", "mentions_lost", "mentions_duplicates"),
     [
-        ({}, False, False),
-        ({"confirmed": 5}, True, False),
-        ({"confirmed": 5, "unchecked": ["orders"]}, False, False),
-        ({"unanswered": 1}, False, True),
+        ({"is_retry_untested": True}, False, False),
+        ({"confirmed": 5, "has_indistinct_transactions": True}, True, False),
+        ({"confirmed": 5, "unchecked": ["orders"]}, False, True),
     ],
 )
 def test_summary_rules_out_lost_and_duplicate_rows_only_if_checked(
@@ -217,17 +219,46 @@ def test_excerpt_quotes_error_line_and_skips_hints_and_long_stack() -> None:
 
 
 @pytest.mark.parametrize(
-    ("loaded", "engine", "option"),
+    ("evidence", "engine", "driver"),
     [
-        ("/usr/bin/python3.11", MYSQL, "PyMySQL"),
-        ("/gems/mysql2/mysql2.so", MYSQL, "Mysql2::Client"),
-        ("/usr/bin/node", MYSQL, ""),
-        ("/usr/bin/node", POSTGRESQL, "query_timeout"),
+        (["/usr/bin/python3.11"], MYSQL, ""),
+        (["pymysql.err.OperationalError: (2013, 'Lost connection')"], MYSQL, "PyMySQL"),
+        (["/gems/mysql2/mysql2.so"], MYSQL, "Ruby's mysql2"),
+        (["/usr/bin/node"], POSTGRESQL, ""),
+        (["/usr/bin/node", "    at end (/app/node_modules/postgres/src/pool.js:4:9)"], POSTGRESQL, ""),
+        (["/usr/bin/node", "    at /app/node_modules/pg-pool/index.js:45:11"], POSTGRESQL, "node-postgres"),
+        (["/jdk/lib/server/libjvm.so"], POSTGRESQL, ""),
+        (["/jdk/lib/server/libjvm.so", "/app/postgresql-42.7.3.jar"], POSTGRESQL, "JDBC"),
+        (["/app/r2dbc-postgresql-1.0.7.jar"], POSTGRESQL, ""),
+        (["/venv/psycopg_binary/pq.cpython-311.so", "/venv/libs/libpq-0a.so.5"], POSTGRESQL, "psycopg"),
+        (["/venv/psycopg2/_psycopg.cpython-311.so", "/usr/lib/libpq.so.5"], POSTGRESQL, "libpq"),
+        (["/venv/psycopg_binary/pq.cpython-311.so", "/venv/asyncpg/protocol/protocol.so"], POSTGRESQL, ""),
     ],
 )
-def test_code_example_matches_detected_driver_or_is_omitted(loaded: str, engine: str, option: str) -> None:
-    code = "\n".join(example_fix_lines(NO_TIMEOUT, detect_driver([loaded], engine), engine))
-    assert option in code if option else not code
+def test_driver_is_named_only_if_files_or_output_show_exactly_one(
+    evidence: list[str], engine: str, driver: str
+) -> None:
+    assert detect_driver(evidence, engine) == driver
+    assert bool(example_fix_lines(NO_TIMEOUT, driver, engine)) == bool(driver)
+
+
+def test_errors_that_end_by_themselves_point_to_backoff_first() -> None:
+    text = report_text(gap=10.0, errors_go_on=True, last_line=CONNECTION_CLOSED)
+    assert text.index("its driver or pool") < text.index(CLOSE_ADVICE)
+    assert "With psycopg" not in text
+
+
+@pytest.mark.parametrize("engine", [POSTGRESQL, MYSQL])
+def test_advice_against_duplicates_covers_the_whole_transaction(engine: str) -> None:
+    text = report_text(twice=1, engine=engine)
+    assert "skip the rest of the transaction" in text
+    assert "UPDATE wallets" in text
+
+
+@pytest.mark.parametrize("drops_packets", [True, False])
+def test_advice_for_hang_says_if_tcp_timeouts_could_not_work(drops_packets: bool) -> None:
+    text = report_text(wrote_again=False, hangs_connections=True, drops_packets=drops_packets)
+    assert ("Not checked: keepalives and tcp_user_timeout" in text) != drops_packets
 
 
 def test_summary_omits_database_recovery_if_there_was_no_downtime() -> None:

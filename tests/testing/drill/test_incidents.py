@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import random
-from unittest.mock import Mock, call
+from unittest.mock import MagicMock, Mock, call
 
 import pytest
 
@@ -25,12 +25,9 @@ def lab_api(monkeypatch: pytest.MonkeyPatch) -> Mock:
 @pytest.fixture
 def cluster(lab_api: Mock, monkeypatch: pytest.MonkeyPatch) -> Mock:
     monkeypatch.setattr(incidents, "FAULT_HOLD_SECONDS", 0)
-    monkeypatch.setattr(incidents, "KEEPALIVE_SECONDS", 0)
-    monkeypatch.setattr(incidents, "seconds_until_keepalives", lambda *_: [60])
     cluster = Mock(endpoint="host", lab_api=lab_api)
     cluster.name = "shop"
     cluster.writer_and_readers.return_value = ("shop-2", ["shop-1", "shop-3"])
-    cluster.endpoint_addresses.return_value = {"host": "127.0.0.1"}
     cluster.status.return_value = {"instances": [{"id": "shop-1", "az": "a"}, {"id": "shop-2", "az": "b"}]}
     return cluster
 
@@ -102,6 +99,18 @@ def test_lag_is_restored_and_noted_only_if_program_uses_a_reader(cluster: Mock, 
     assert cluster.lab_api.mock_calls == [
         call(cluster.home, "replica-lag", {"milliseconds": lag}) for lag in (5000, 20)
     ]
+
+
+@pytest.mark.parametrize("name", [name for name, each in INCIDENTS.items() if each.lost_ack_injections])
+def test_incident_can_strike_while_commits_are_withheld(cluster: Mock, name: str) -> None:
+    cluster.login = TOKEN if name == "token" else SECRET
+    recorder = MagicMock()
+    cluster.attach_mock(recorder.withhold_commit_acks.return_value.__enter__, "withhold")
+    cluster.attach_mock(recorder.withhold_commit_acks.return_value.__exit__, "release")
+    cluster.attach_mock(recorder.terminate_sessions, "terminate")
+    with INCIDENTS[name].inject(IncidentContext(cluster, recorder, random.Random(0), loses_acks=True)):
+        steps = [each[0] for each in cluster.mock_calls]
+    assert {"terminate", "inject_fault"} & set(steps[steps.index("withhold") : steps.index("release")])
 
 
 def test_cut_is_skipped_if_no_write_was_interrupted(cluster: Mock) -> None:

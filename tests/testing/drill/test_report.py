@@ -13,7 +13,7 @@ from aurora_lab.testing.drill import report
 from aurora_lab.testing.drill.findings import Limits, Outcome, record_mistakes
 
 OUTCOMES = [
-    Outcome("cut", "…", downtime=1.0, gap=1.25, strikes=3),
+    Outcome("cut", "…", downtime=1.0, gap=1.25, strikes=3, confirmed=1),
     Outcome("crash", "…", lost=["orders 7"], twice=1, strikes=2),
     Outcome("lag", "…", skipped="no reader"),
     Outcome("az", "…", skipped="interrupted", went_wrong=True),
@@ -43,8 +43,12 @@ def test_sparkline_shows_every_commit_and_is_limited_in_length() -> None:
 def test_junit_report_counts_incidents_and_not_mistakes() -> None:
     assert len(OUTCOMES[1].mistakes) == 2
     suite = ElementTree.fromstring(report.build_junit_report(OUTCOMES, 7))
-    assert suite.attrib == {"name": "aurora-lab drill, seed 7", "tests": "4", "failures": "1", "errors": "1"}
-    assert [(case.get("name"), case.get("time"), *(child.tag for child in case)) for case in suite] == [
+    counts = {"tests": "4", "failures": "1", "errors": "1", "skipped": "1"}
+    assert suite.attrib == {"name": "aurora-lab drill, seed 7", **counts}
+    assert [
+        (case.get("name"), case.get("time"), *(child.tag for child in case))
+        for case in suite.iter("testcase")
+    ] == [
         ("cut", "1.250"),
         ("crash", "0.000", "failure"),
         ("lag", "0.000", "skipped"),
@@ -67,7 +71,7 @@ def test_json_report_passes_only_if_every_incident_does() -> None:
 @pytest.mark.parametrize(
     ("fields", "row"),
     [
-        ({"downtime": 1.0, "gap": 2.0, "transactions": [1, 0]}, "✓ cut 1.0 s 2.0 s - - █·"),
+        ({"downtime": 1.0, "gap": 2.0, "transactions": [1, 0]}, "✓ cut 1.0 s 2.0 s not checked 0 █·"),
         ({"confirmed": 5, "unanswered": 1, "strikes": 2}, "✓ cut 2 of 2 0.0 s 0.0 s 0 0"),
         (
             {"confirmed": 5, "unchecked": ["orders"], "has_indistinct_transactions": True},
@@ -77,12 +81,55 @@ def test_json_report_passes_only_if_every_incident_does() -> None:
             {"lost": ["jobs 1"], "unchecked": ["orders"], "twice": 2, "has_indistinct_transactions": True},
             "✗ cut 0.0 s 0.0 s 1 2",
         ),
-        ({"wrote_again": False}, "✗ cut 0.0 s ongoing - -"),
+        ({"wrote_again": False}, "✗ cut 0.0 s ongoing not checked 0"),
+        ({"confirmed": 5, "is_retry_untested": True}, "✓ cut 0.0 s 0.0 s 0 not checked"),
+        ({"confirmed": 5, "out_of_step": ["a", "b"]}, "✓ cut 0.0 s 0.0 s 0 not checked"),
         ({"skipped": "no reader"}, "- cut"),
     ],
 )
-def test_table_tells_zero_from_unchecked_and_not_applicable(fields: dict[str, Any], row: str) -> None:
+def test_table_tells_zero_from_not_checked(fields: dict[str, Any], row: str) -> None:
     outcome, output = Outcome("cut", "…", **fields), io.StringIO()
     record_mistakes(outcome, Limits())
-    report.print_report([outcome], Console(file=output, width=200, color_system=None))
+    report.print_table([outcome], Console(file=output, width=200, color_system=None))
     assert " ".join(output.getvalue().splitlines()[2].split()) == row
+
+
+def test_summary_json_and_junit_say_what_a_pass_leaves_unchecked() -> None:
+    outcome = Outcome("cut", "…", has_indistinct_transactions=True)
+    assert "Not checked: duplicates." in outcome.summary
+    assert "no sign" not in outcome.summary
+    assert list(report.build_json_report([outcome], 1)["incidents"][0]["not_checked"]) == [
+        "lost rows",
+        "duplicates",
+    ]
+    cases = ElementTree.fromstring(report.build_junit_report([outcome], 1)).findall("testcase[skipped]")
+    assert [case.get("name") for case in cases] == ["cut: lost rows", "cut: duplicates"]
+
+
+@pytest.mark.parametrize(
+    ("fields", "downtime", "sentences"),
+    [
+        ({"held_downtime": 2}, None, ["Not checked: an outage of more than 2.5 s."]),
+        ({"held_downtime": 2}, 2, ["The outage was held for 2 s in: crash."]),
+        (
+            {"refuses_connections": False},
+            None,
+            ["Not checked: an outage", "Not checked: refused connections."],
+        ),
+        ({"refuses_connections": False, "driver": "psycopg"}, None, ["Not checked: an outage"]),
+        ({"skipped": "no reader"}, 2, []),
+    ],
+)
+def test_reports_say_which_outage_was_tried(
+    fields: dict[str, Any], downtime: float | None, sentences: list[str]
+) -> None:
+    outcomes = [Outcome("crash", "…", downtime=2.5, **fields)]
+    conditions = report.build_json_report(outcomes, 1, downtime)["conditions"]
+    assert all(text.startswith(start) for text, start in zip(conditions, sentences, strict=True))
+    suite = ElementTree.fromstring(report.build_junit_report(outcomes, 1, downtime))
+    assert suite.findtext("system-out") == "\n".join(conditions)
+
+
+def test_summary_says_if_outage_lasted_much_longer_than_it_was_held() -> None:
+    assert "lasted 20 s, not 5 s" in Outcome("crash", "…", downtime=20, held_downtime=5).summary
+    assert "lasted" not in Outcome("crash", "…", downtime=6, held_downtime=5).summary

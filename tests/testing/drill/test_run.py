@@ -326,7 +326,10 @@ def test_failed_or_interrupted_injection_keeps_results_of_other_incidents(
         ("lag", False),
     ]
     assert "not your program (no progress)" in json_report["incidents"][0]["sentence"]
-    assert [len(case) for case in ElementTree.parse(junit).getroot()] == [1, 0, 1]
+    assert [case.get("name") for case in ElementTree.parse(junit).findall("testcase[error]")] == [
+        "upgrade",
+        "lag",
+    ]
 
 
 @pytest.mark.slow
@@ -385,6 +388,28 @@ def test_incident_that_needs_reader_is_skipped_without_one(name: str) -> None:
     ):
         pass
     cluster.rds.failover_db_cluster.assert_not_called()
+
+
+@pytest.mark.slow
+def test_each_result_reaches_a_pipe_before_the_next_incident_ends() -> None:
+    arguments = [*DRILL, "--only=cut", "--only=reader", "--strikes=1", "--", sys.executable, "-c", RECONNECTS]
+    with subprocess.Popen(arguments, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
+        lines = [line for line in process.stdout if " of 2" in line and "first write" not in line]
+    assert [line[0] for line in lines] == ["1", "✓", "2", "✓"]
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        (["--downtime=30", "--only=cut"], "only applies to these incidents: failover, crash"),
+        (["--downtime=0"], "not in the range"),
+        (["--downtime=601"], "not in the range"),
+        (["--downtime=nan"], "must be a number"),
+    ],
+)
+def test_downtime_that_would_have_no_effect_is_refused(options: list[str], message: str) -> None:
+    result = CliRunner().invoke(command.drill_command, [*options, "--", "true"])
+    assert (result.exit_code, message in result.output) == (2, True)
 
 
 def test_list_option_prints_all_incident_names() -> None:

@@ -405,13 +405,23 @@ def test_recurring_identical_insert_is_not_counted_as_duplicate(
 
 
 def duplicates_after_retry(statement: str, cluster: ProgramCluster, program: Session) -> int:
-    """Run a statement twice, as if its first acknowledgement was lost, and count the duplicates."""
-    writer, began = cluster.writer_and_readers()[0], time.time()
+    """Run a statement twice, as if its first acknowledgement was lost, and count the duplicates.
+
+    Before that, run it with other numbers, as the program's usual work.
+    """
+    writer, since = cluster.writer_and_readers()[0], time.time()
+    for number in range(20, 40):
+        program.execute(statement.replace("250", str(number**2)).replace("7", str(number)).encode())
+    began = time.time()
     program.execute(statement.encode())
     newest = "SELECT transaction::text FROM aurora_lab_drill.notes ORDER BY at DESC LIMIT 1"
     ((unacknowledged,),) = triggers.query_recorder(cluster, writer, newest)
     program.execute(statement.encode())
-    return duplicates.count_duplicate_transactions(TriggerRecorder(cluster), {unacknowledged}, began)
+    return (
+        duplicates.DuplicateDetector(TriggerRecorder(cluster))
+        .examine(since, began, {unacknowledged})
+        .duplicates
+    )
 
 
 @pytest.mark.slow(ci=True)

@@ -21,6 +21,7 @@ settings.configure(
             "CONN_HEALTH_CHECKS": True,
             "OPTIONS": {
                 "connect_timeout": 3,
+                "tcp_user_timeout": 3000,
                 "keepalives_idle": 1,
                 "keepalives_interval": 1,
                 "keepalives_count": 3,

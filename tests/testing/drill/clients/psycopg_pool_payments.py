@@ -11,7 +11,13 @@ pool = ConnectionPool(
     os.environ["DATABASE_URL"],
     open=True,
     timeout=3,
-    kwargs={"connect_timeout": 3, "keepalives_idle": 1, "keepalives_interval": 1, "keepalives_count": 3},
+    kwargs={
+        "connect_timeout": 3,
+        "tcp_user_timeout": 3000,
+        "keepalives_idle": 1,
+        "keepalives_interval": 1,
+        "keepalives_count": 3,
+    },
 )
 
 

@@ -13,6 +13,7 @@ engine = create_engine(
     pool_pre_ping=True,
     connect_args={
         "connect_timeout": 3,
+        "tcp_user_timeout": 3000,
         "keepalives_idle": 1,
         "keepalives_interval": 1,
         "keepalives_count": 3,

@@ -1,0 +1,156 @@
+"""Drills programs that have one bug in their retries or reconnects, and their repairs.
+
+No buggy program may get a clean ✓, which is a pass with nothing "not checked". No repair may get a ✗.
+
+To add a bug, add a folder to `retry_bugs/`:
+
+    bug.py       the program. A line `# drill: --only crash --downtime 10` gives the options for both programs
+    repair.py    the same program without the bug
+    audit.py     optional: runs after the drill, and fails unless the database matches the program's ledger
+
+All three get an empty database in `$DATABASE_URL`, and the path of a file for the ledger in `$LEDGER`. To run one
+folder: `uv run pytest tests/testing/drill/test_retry_bugs.py -k credits_twice`.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import sys
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from aurora_lab.cli.drill import DATABASE, READER_COUNT
+from aurora_lab.testing.cluster import ProgramCluster, temporary_cluster
+from aurora_lab.testing.connection_env import build_program_environment
+from aurora_lab.testing.name_resolution import resolvable_endpoints
+from support.commands import run_command
+
+CASES = sorted(path.parent for path in Path(__file__).with_name("retry_bugs").glob("*/bug.py"))
+OPTIONS_LINE = re.compile(r"^# drill: (.*)$", re.MULTILINE)
+WALLET = Path(__file__).with_name("clients") / "wallet_variants.py"
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
+
+
+@dataclass
+class Result:
+    incidents: list[dict[str, Any]]
+    audit_error: str
+
+    @property
+    def mistakes(self) -> set[str]:
+        return {name for incident in self.incidents for name in incident["mistakes"]}
+
+    @property
+    def not_checked(self) -> set[str]:
+        return {subject for incident in self.incidents for subject in incident["not_checked"]}
+
+    def __repr__(self) -> str:
+        return "\n".join(
+            [*(f"{each['incident']}: {each['sentence']}" for each in self.incidents), self.audit_error]
+        )
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[ProgramCluster]:
+    with temporary_cluster("drill", READER_COUNT, database=DATABASE) as cluster:
+        yield cluster
+
+
+def drill(cluster: ProgramCluster, folder: Path, options: str, program: Path, *arguments: str) -> Result:
+    """Drill a program on an empty database, and then run the `audit.py` beside it, if there is one."""
+    cluster.wait_until_healthy()
+    reset = f"DROP SCHEMA public CASCADE; CREATE SCHEMA public AUTHORIZATION {cluster.login.user}"
+    cluster.execute_as_admin(cluster.writer_and_readers()[0], reset)
+    environment = build_program_environment(cluster, os.environ) | {
+        "AURORA_LAB_HOME": str(cluster.home.folder),
+        "LEDGER": str(folder / "ledger"),
+    }
+    command = [sys.executable, "-m", "aurora_lab.cli", "drill", "--json", "--cluster", cluster.name]
+    result = run_command(
+        [*command, *options.split(), "--", sys.executable, program, *arguments], env=environment, timeout=1700
+    )
+    assert result.stdout, result.stderr
+    incidents = json.loads(result.stdout)["incidents"]
+    assert not any(incident["went_wrong"] for incident in incidents), result.stderr
+    if not (audit := program.with_name("audit.py")).exists():
+        return Result(incidents, "")
+    with resolvable_endpoints(cluster.endpoint_addresses(), environment, cluster.router_address) as names:
+        result = run_command(
+            [*names.command_prefix, sys.executable, audit], env=environment | dict(names.variables)
+        )
+    return Result(incidents, f"The audit failed. {result.stderr}" if result.returncode else "")
+
+
+def case_options(case: Path) -> str:
+    return " ".join(OPTIONS_LINE.findall((case / "bug.py").read_text(encoding="utf-8")))
+
+
+@pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)
+def test_buggy_program_gets_no_clean_pass(cluster: ProgramCluster, tmp_path: Path, case: Path) -> None:
+    result = drill(cluster, tmp_path, case_options(case), case / "bug.py")
+    assert result.mistakes or result.not_checked, result
+
+
+@pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)
+def test_repaired_program_passes_drill_and_audit(cluster: ProgramCluster, tmp_path: Path, case: Path) -> None:
+    result = drill(cluster, tmp_path, case_options(case), case / "repair.py")
+    assert not (result.mistakes or result.audit_error), result
+
+
+@pytest.mark.parametrize(
+    ("variant", "options", "mistake"),
+    [
+        ("always-credits", "--only crash", "stores twice"),
+        ("always-credits equal-amounts", "--only failover", "stores twice"),
+        ("always-credits", "--only az", "stores twice"),
+        ("always-credits", "--only cut", "stores twice"),
+        ("always-credits", "--only vanish", "stores twice"),
+        ("always-credits", "--only old-names", "stores twice"),
+        ("always-credits autocommit", "--only crash", "stores twice"),
+        ("always-credits threads", "--only crash", "stores twice"),
+        ("new-key", "--only failover", "stores twice"),
+        ("resumes", "--only cut", "stores a part"),
+        ("swallows", "--only cut", "confirms too early"),
+        ("keeps-connection", "--only failover", "hangs"),
+        ("no-refused", "--only crash", "ended"),
+        ("no-user-timeout", "--only vanish --strikes 1", "hangs"),
+        ("no-user-timeout no-pause", "--only vanish --strikes 1", "hangs"),
+        ("no-keepalives", "--only vanish", "hangs"),
+        ("budget=10", "--only failover --downtime 30 --strikes 1", "ended"),
+    ],
+)
+def test_wallet_bug_is_named(
+    cluster: ProgramCluster, tmp_path: Path, variant: str, options: str, mistake: str
+) -> None:
+    result = drill(cluster, tmp_path, options, WALLET, *variant.split())
+    assert result.mistakes == {mistake}, result
+
+
+@pytest.mark.parametrize("variant", ["autocommit", "new-key equal-amounts"])
+def test_wallet_bug_that_looks_like_other_work_is_not_checked(
+    cluster: ProgramCluster, tmp_path: Path, variant: str
+) -> None:
+    result = drill(cluster, tmp_path, "--only crash --strikes 2", WALLET, *variant.split())
+    assert (result.mistakes, result.not_checked) == (set(), {"duplicates"}), result
+
+
+@pytest.mark.parametrize(
+    ("variant", "options"),
+    [
+        ("", "--only failover --only cut --only vanish --only az --only reader --strikes 2"),
+        ("threads", "--only crash --only cut --strikes 2"),
+        ("budget=60 backoff", "--only failover --downtime 30 --strikes 1"),
+    ],
+)
+def test_correct_wallet_gets_clean_pass(
+    cluster: ProgramCluster, tmp_path: Path, variant: str, options: str
+) -> None:
+    result = drill(cluster, tmp_path, options, WALLET, *variant.split())
+    assert not (result.mistakes or result.not_checked), result
