@@ -155,7 +155,7 @@ def _fail_over_with_stale_dns(context: IncidentContext) -> Iterator[None]:
     cluster.inject_fault("dns", cluster.name, "keep")
     try:
         _request_failover(context)
-        cluster.wait_for(lambda: cluster.status()["status"] == "available", "the failover is over")
+        cluster.wait_for(cluster.is_healthy, "the old writer is back as a reader")
         time.sleep(FAULT_HOLD_SECONDS)
     finally:
         cluster.inject_fault("dns", cluster.name, "undo")

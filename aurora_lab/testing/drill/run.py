@@ -295,17 +295,17 @@ class Drill:
             outcome.errors_go_on = has_recurring_errors(
                 program.timestamped_output(max(begin, probe.up_since)), baseline_output, time.time()
             )
-            if outcome.exit_code is not None:  # it may have exited long before the database recovers
-                wait_until(lambda: probe.last_success > end, READY_TIMEOUT_SECONDS + outcome.held_downtime)
-                end = next((at for at in probe.success_times if at > end), end)
+            if outcome.exit_code is not None:  # let the outage run its time, so that the report shows its length
+                wait_until(lambda: probe.is_up, outcome.held_downtime)
             undone_at = time.time()
         self._is_program_healthy = outcome.wrote_again and not outcome.silent and not outcome.unread
         outcome.note = context.note
         outcome.driver = detect_driver([*loaded_files, *output], cluster.engine)
-        if outcome.exit_code is None:
-            outcome.last_line = last_new_error(output, baseline_output)
-        else:
-            outcome.last_line = find_exit_message(lines_before_exit(program.timestamped_output(begin)))
+        outcome.last_line = (
+            last_new_error(output, baseline_output)
+            if outcome.exit_code is None
+            else find_exit_message(lines_before_exit(program.timestamped_output(begin)))
+        )
         outcome.refused_writes, outcome.refused_logins = count_refusals()
         outcome.still_refused = outcome.refused_writes > 0 and count_later_refusals()[0] > 0
         cluster.wait_until_healthy()
@@ -314,6 +314,9 @@ class Drill:
                 lambda: last_new_error(program.recent_output(undone_at), baseline_output),
                 STEADY_SECONDS if outcome.waiting else 0,
             )
+        if outcome.exit_code is not None:  # it may have exited long before the database recovered
+            wait_until(lambda: probe.last_success > end, READY_TIMEOUT_SECONDS)
+            end = next((at for at in probe.success_times if at > end), end)
         outcome.downtime = probe.longest_downtime(begin, end)
         self._analyze_writes(outcome, context, baseline_start, recovered_at, end)
         if outcome.unread:

@@ -113,6 +113,11 @@ def test_incident_can_strike_while_commits_are_withheld(cluster: Mock, name: str
     assert {"terminate", "inject_fault"} & set(steps[steps.index("withhold") : steps.index("release")])
 
 
+def test_dns_stays_stale_until_old_writer_is_back_as_a_reader(cluster: Mock) -> None:
+    inject("old-names", cluster)
+    assert cluster.wait_for.call_args.args[0] is cluster.is_healthy
+
+
 def test_cut_is_skipped_if_no_write_was_interrupted(cluster: Mock) -> None:
     with pytest.raises(UnsupportedIncidentError, match="writes so rarely"):
         inject("cut", cluster, Mock(interrupt_transaction=lambda: False))
