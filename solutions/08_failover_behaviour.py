@@ -33,7 +33,7 @@
 # %% [markdown] tags=["instructor"]
 # | exercise | 08.1 | 08.2 | 08.3 | 08.4 | 08.5 | 08.6 | 08.7 | 08.8 | 08.9 |
 # |---|---|---|---|---|---|---|---|---|---|
-# | minutes | 10 | 8 | 6 | 9 | 9 | 9 | 10 | 9 | 12 |
+# | minutes | 10 | 8 | 6 | 12 | 9 | 9 | 10 | 9 | 12 |
 
 # %%
 import os
@@ -265,11 +265,26 @@ with bridge.measure("before", settings):
 lab.reveal("08.4")
 
 # %% [markdown]
+# A machine can also **vanish** without closing its connections, for example when it loses power. The client gets no
+# error, and just waits. AWS recommends **keepalives** for this: they test a connection every second, and give up after
+# five tries [7.10].
+#
+# The next client has them, and inserts a payment every 20 milliseconds. Guess before you run the cell: will it notice
+# within 10 seconds?
+
+# %%
+keepalives = {"keepalives_idle": 1, "keepalives_interval": 1, "keepalives_count": 5}
+with bridge.measure("keepalives", keepalives):
+    bridge.vanish_writer()
+
+# %% [markdown]
 # ### 08.4 Fix the client's settings
 #
-# Change the dictionary `settings` in the answer cell so that it has these four entries. The first one exists only in
-# the lab. The others are standard PostgreSQL connection parameters. `WRITER` and `READER` are variables, so don't put
-# them in quotes.
+# Keepalives test only an **idle** connection. This client had sent an insert that never arrived, and Linux would keep
+# resending it for about 15 minutes [7.58].
+#
+# In the answer cell, give `settings` these five entries, and keep the keepalives. The first entry exists only in the
+# lab. `WRITER` and `READER` are variables, so don't put them in quotes.
 #
 # | key | value | why |
 # |---|---|---|
@@ -277,11 +292,15 @@ lab.reveal("08.4")
 # | `"host"` | `WRITER + "," + READER` | try both endpoints: the reader endpoint may reach the new writer first [3.12] |
 # | `"target_session_attrs"` | `"read-write"` | skip a host that's read-only |
 # | `"connect_timeout"` | `2` | skip a host that doesn't respond in 2 seconds |
+# | `"tcp_user_timeout"` | `5000` | stop resending after 5,000 milliseconds |
 
 # %% exercise="08.4"
 settings = {
     "dns_cache_seconds": 8,
     "host": WRITER,
+    "keepalives_idle": 1,
+    "keepalives_interval": 1,
+    "keepalives_count": 5,
 }
 ### BEGIN SOLUTION
 settings = {
@@ -289,11 +308,17 @@ settings = {
     "host": WRITER + "," + READER,
     "target_session_attrs": "read-write",
     "connect_timeout": 2,
+    "tcp_user_timeout": 5000,
+    "keepalives_idle": 1,
+    "keepalives_interval": 1,
+    "keepalives_count": 5,
 }
 ### END SOLUTION
 with bridge.measure("after", settings):
     toll.kill_writer()
-bridge.plot("before", "after")
+with bridge.measure("vanished", settings):
+    bridge.vanish_writer()
+bridge.plot("before", "after", "keepalives", "vanished")
 
 # %% check="08.4"
 lab.check("08.4")
@@ -302,9 +327,8 @@ lab.check("08.4")
 # Never cache an Aurora address for more than 5 seconds [3.16] [3.17]. AWS recommends similar settings for Java, with a
 # DNS cache of 1 second [7.11].
 #
-# A machine can also fail without closing its connections, and then the client just waits. To detect that, add
-# `keepalives_idle=1`, `keepalives_interval=1` and `keepalives_count=5`. These **keepalives** test the connection every
-# second, and give up after about 5 seconds [7.10].
+# You need both ways to detect a vanished writer. `tcp_user_timeout` covers a request that never arrives, and keepalives
+# cover a reply that never comes. If your driver lacks these settings, give each request a timeout instead.
 
 # %% [markdown]
 # ## If you have time: the AWS driver
@@ -633,8 +657,8 @@ lab.predict("08.9", choice)
 # %% [markdown]
 # ### 08.9 Make a program survive a failover
 #
-# Run the cell after each step, and read the drill's report. A run takes about half a minute. In the report, `-` means
-# that there was nothing to count.
+# Run the cell after each step, and read the drill's report. A run takes about half a minute. Where it says "not
+# checked", the drill couldn't tell. The check below the cell looks at every payment.
 #
 # 1. Make the program retry. Replace the line `insert(number)` in `pay` with:
 #
@@ -652,18 +676,17 @@ lab.predict("08.9", choice)
 
 # %% exercise="08.9"
 # %%drill toll cut crash
-import os
 import time
 import psycopg
 
-
-def insert(number):
-    with psycopg.connect(os.environ["DATABASE_URL"], autocommit=True) as session:
-        session.execute(INSERT, [number, f"car-{number}"])
-
-
+TIMEOUTS = "connect_timeout=2 tcp_user_timeout=5000 keepalives_idle=1 keepalives_interval=1"
 TABLE = "create table if not exists payment (number int, car text)"
 INSERT = "insert into payment values (%s, %s)"
+
+
+def insert(number):
+    with psycopg.connect(TIMEOUTS, autocommit=True) as session:  # the drill sets PGHOST
+        session.execute(INSERT, [number, f"car-{number}"])
 
 
 def pay(number):
@@ -685,7 +708,7 @@ def pay(number):
 
 
 ### END SOLUTION
-with psycopg.connect(os.environ["DATABASE_URL"], autocommit=True) as session:
+with psycopg.connect(TIMEOUTS, autocommit=True) as session:
     session.execute(TABLE)
 for number in range(1, 1_000_000):
     pay(number)
@@ -698,10 +721,22 @@ lab.check("08.9")
 # The payment's number is an **idempotency key**: the client picks it before the first attempt, and reuses it in each
 # retry. That makes it safe to retry when the outcome is unknown.
 #
+# But `on conflict do nothing` skips only the insert. If a payment also updates a balance, a retry would update it
+# again. So do both in one transaction, and update only if the insert added a row:
+#
+# ```python
+# with session.transaction():
+#     if session.execute(INSERT, [number, car]).rowcount == 1:
+#         session.execute("update account set balance = balance - 250 where car = %s", [car])
+# ```
+
+# %% [markdown]
 # You can test **your own program** too, in any language. Make it connect to `DATABASE_URL`, and run this in a terminal,
 # with your own command after the `--`:
 #
-#     aurora-lab drill -- node worker.js
+#     aurora-lab drill --downtime 30 -- node worker.js
+#
+# `--downtime 30` makes the outages last 30 seconds, as they can on AWS [4.8].
 
 # %% [markdown] tags=["instructor"]
 # **08.9.** With only the retry, the program survives the dropped connection, but the crash duplicates a payment.
@@ -801,8 +836,9 @@ lab.aws.remove_everything()
 #
 # - Aurora promotes the reader with the lowest tier number, and then the largest one.
 # - Every failover breaks the connections to the writer. Clients must reconnect, and must not cache its address for
-#   long.
-# - After a connection error, a commit may or may not have succeeded. Retry it with an idempotency key.
+#   long. They need timeouts, too, because a writer can vanish without closing anything.
+# - After a connection error, a commit may or may not have succeeded. Retry it with an idempotency key, and skip the
+#   whole transaction if that key is already stored.
 # - Keep a reader in another AZ. Without one, an AZ outage lasts until you act.
 
 # %% [markdown]
@@ -847,8 +883,10 @@ lab.aws.remove_everything()
 # |---|---|---|
 # | which reader is promoted | machines and AZs: servers are killed or stopped | usually under 60 s [4.8] |
 # <!-- held by test_replica_promotion_prefers_lowest_tier_then_largest_class, test_promotion_order_is_lowest_tier_then_largest_memory | test_aurora_and_multi_az_write_during_az_outage_but_single_az_does_not, test_hung_writer_is_fenced_and_replica_is_promoted -->
-# | connections that break, and their errors | the downtime: a second or two | a machine that silently disappears [7.10] |
+# | broken connections | the downtime: a second or two | refused TCP connections [7.59] |
 # <!-- held by test_failover_closes_writer_connections_and_keeps_promoted_readers_open | test_reconnecting_client_loses_no_acknowledged_write_when_writer_is_killed -->
+# | TCP timeouts, on Linux | a vanished machine | |
+# <!-- held by test_only_matching_tcp_setting_detects_dropped_packets | test_vanish_writer_closes_connection_at_user_timeout_or_reports_hang -->
 # | the AWS driver, and its exceptions | DNS: the lab resolves the names | seconds, says AWS [7.13] |
 # <!-- held by test_failover_plugin_reconnects_to_new_writer | test_answer_is_cached_until_ttl_expires, test_only_stale_dns_plugin_reaches_new_writer_during_dns_ttl -->
 # | a commit that succeeds but is never acknowledged | three paused storage nodes | nodes that you can't pause |

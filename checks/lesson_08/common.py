@@ -118,6 +118,13 @@ def fetch_gate_payments(region: RegionView, name: str) -> GatePayments:
     return GatePayments(name, tuple(times), tuple(str(taken_by) for _, taken_by in rows))
 
 
+def fetch_story(region: RegionView, name: str) -> str:
+    """Return a measurement's faults and errors, or "" if none were recorded."""
+    if query_writer(region, "select to_regclass('measurement')::text") == [(None,)]:
+        return ""
+    return str(query_writer(region, "select story from measurement where gate = %s", name))
+
+
 def require_failover(gate: GatePayments) -> GatePayments:
     """Return `gate` unchanged. Raise Mistake if a single instance took all its payments."""
     if len(gate.instances) < 2:

@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .common import fetch_gate_payments, query_writer, require_failover
+from .common import fetch_gate_payments, fetch_story, require_failover
 
 KILLED_MARKERS, PLANNED_MARKERS = ("fault: instance",), ("administrator command", "is shutting down")
 """Phrases that a measurement records only if the writer was killed, or only if it was shut down."""
@@ -62,7 +62,7 @@ def check_downtime(region: RegionView, _evidence: Evidence) -> Passed:
         ("planned", KILLED_MARKERS, "killed"),
         ("killed", PLANNED_MARKERS, "shut down cleanly"),
     ):
-        story = _fetch_story(region, name)
+        story = fetch_story(region, name)
         if any(marker in story for marker in markers):
             raise Mistake(
                 "same-incident",
@@ -75,10 +75,3 @@ def check_downtime(region: RegionView, _evidence: Evidence) -> Passed:
             for name, gate in gates.items()
         )
     )
-
-
-def _fetch_story(region: RegionView, name: str) -> str:
-    """Return a measurement's faults and errors, or "" if none were recorded."""
-    if query_writer(region, "select to_regclass('measurement')::text") == [(None,)]:
-        return ""
-    return str(query_writer(region, "select story from measurement where gate = %s", name))

@@ -4,16 +4,29 @@ from typing import Any
 
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
+from aurora_lab.course.scenarios.attempts import FAULT_PREFIX, HUNG_LINE
 
 from ..common import read_dict, require_cluster
-from .common import CLUSTER, completed_failovers, fetch_gate_payments, require_failover
+from .common import (
+    CLUSTER,
+    completed_failovers,
+    fetch_gate_payments,
+    fetch_story,
+    query_writer,
+    require_failover,
+)
 
 SLACK_SECONDS = 4.0
 """How much longer than Aurora's failover a client's downtime may be, even on a busy machine."""
 OTHER_SESSION_TYPES = ("any", "read-only", "standby", "prefer-standby")
 """The valid values of `target_session_attrs` that accept a reader."""
+MIN_USER_TIMEOUT_MS = 1000
+MAX_USER_TIMEOUT_MS = 10_000
+MAX_KEEPALIVE_SECONDS = 10
 
-_DELETE_PAYMENTS = "toll.wait_until_available()\ntoll.query(\"delete from payment where gate = 'after'\")\n"
+_DELETE_PAYMENTS = (
+    "toll.wait_until_available()\ntoll.query(\"delete from payment where gate in ('after', 'vanished')\")\n"
+)
 
 
 _RIGHT_SETTINGS = {
@@ -21,6 +34,10 @@ _RIGHT_SETTINGS = {
     "host": 'WRITER + "," + READER',
     "target_session_attrs": '"read-write"',
     "connect_timeout": "2",
+    "tcp_user_timeout": "5000",
+    "keepalives_idle": "1",
+    "keepalives_interval": "1",
+    "keepalives_count": "5",
 }
 
 
@@ -30,8 +47,8 @@ def _settings_code(**changes: str) -> str:
     return f"settings = {{{entries}}}\n"
 
 
-def _measure_code(**changes: str) -> str:
-    return f'{_settings_code(**changes)}with bridge.measure("after", settings):\n    toll.kill_writer()\n'
+def _measure_code(name: str = "after", incident: str = "toll.kill_writer()") -> str:
+    return f'with bridge.measure("{name}", settings):\n    {incident}\n'
 
 
 @exercise(
@@ -39,32 +56,34 @@ def _measure_code(**changes: str) -> str:
     "Fix the client's settings",
     leaves="",
     hints=[
-        "Two of the four entries are already there, but need new values. The other two are missing.",
+        "Two of the five entries are already there, but need new values. The other three are missing. Leave the "
+        "keepalives as they are.",
         'Each entry is a line like `"connect_timeout": 2,` with a colon in the middle and a comma at the end.',
         "Fill in the rest:\n"
         'settings = {"dns_cache_seconds": 0, "host": WRITER + "," + READER,\n'
-        '            "target_session_attrs": ..., "connect_timeout": ...}',
+        '            "target_session_attrs": ..., "connect_timeout": ..., "tcp_user_timeout": ...,\n'
+        '            "keepalives_idle": 1, "keepalives_interval": 1, "keepalives_count": 5}',
     ],
     wrong={
         "still-remembers": Wrong(
-            _measure_code(dns_cache_seconds="3"),
+            _settings_code(dns_cache_seconds="3") + _measure_code(),
             "With a cached address, the client keeps going back to the old writer. Turn the cache off: set it to 0.",
             _DELETE_PAYMENTS,
         ),
         "any-session": Wrong(
-            _measure_code(target_session_attrs=""),
+            _settings_code(target_session_attrs="") + _measure_code(),
             "The first host that responds may be a reader, which rejects the insert. Set `target_session_attrs` to "
             '`"read-write"`.',
             _DELETE_PAYMENTS,
         ),
         "no-time-limit": Wrong(
-            _measure_code(connect_timeout=""),
-            "In the lab, every host responds at once. A machine that has failed may not, and the client would wait "
-            "a long time before it tries the next host. Set `connect_timeout` to 2.",
+            _settings_code(connect_timeout="") + _measure_code(),
+            "A machine that has vanished doesn't respond to a new connection, and the client would wait two minutes "
+            "before it tries the next host. Set `connect_timeout` to 2.",
             _DELETE_PAYMENTS,
         ),
         "one-name": Wrong(
-            _measure_code(host="WRITER"),
+            _settings_code(host="WRITER") + _measure_code(),
             "For a few seconds after a failover, the cluster endpoint can still point to the old writer. The reader "
             "endpoint may already point to the new one [3.12], so list both.",
             _DELETE_PAYMENTS,
@@ -77,9 +96,30 @@ def _measure_code(**changes: str) -> str:
             _settings_code(target_session_attrs='"read_write"'),
             'Check the spelling of this value. It has to be exactly `"read-write"`, with a hyphen.',
         ),
+        "no-user-timeout": Wrong(
+            _settings_code(tcp_user_timeout=""),
+            "Keepalives don't run while the client waits for its insert to be acknowledged. Set `tcp_user_timeout` to "
+            "5000, which limits that wait to 5 seconds.",
+        ),
+        "not-milliseconds": Wrong(
+            _settings_code(tcp_user_timeout="5"),
+            "Unlike the other timeouts, this one is in milliseconds. With so little, one lost packet would close a "
+            "healthy connection. For 5 seconds, write 5000.",
+        ),
+        "no-keepalives": Wrong(
+            _settings_code(keepalives_idle="", keepalives_interval="", keepalives_count=""),
+            "If the writer vanishes after it has acknowledged a request, only keepalives notice. Keep "
+            "`keepalives_idle` and `keepalives_interval`, both at 1.",
+        ),
+        "not-vanished": Wrong(
+            _settings_code() + _measure_code() + _measure_code("vanished"),
+            "A crash closes the client's connection, so it doesn't test the timeouts. In the second `with` block, "
+            "call `bridge.vanish_writer()`.",
+            _DELETE_PAYMENTS,
+        ),
         "no-payments": Wrong(
             _settings_code(),
-            "The settings haven't been tested yet. Keep the `with` block below them, run the whole cell, and read "
+            "The settings haven't been tested yet. Keep both `with` blocks below them, run the whole cell, and read "
             "what it prints.",
         ),
     },
@@ -95,9 +135,16 @@ def _measure_code(**changes: str) -> str:
     ),
 )
 def check_client_settings(region: RegionView, evidence: Evidence) -> Passed:
-    """Check that the client's downtime wasn't much longer than the failover, and that `settings` is right."""
+    """Check that `settings` is right, and that the client recovered soon from a crash and from a vanished writer."""
     # The settings come first, because an invalid one keeps the measurement from starting.
-    _verify_settings(require_cluster(region, CLUSTER), read_dict(evidence, "settings"))
+    settings = read_dict(evidence, "settings")
+    _verify_settings(require_cluster(region, CLUSTER), settings)
+    # In the notebooks of earlier editions, the writer never vanishes.
+    has_vanishing_writer = query_writer(
+        region, "select 1 from payment where gate in ('keepalives', 'vanished') limit 1"
+    )
+    if has_vanishing_writer:
+        _verify_tcp_timeouts(settings)
     gate = require_failover(fetch_gate_payments(region, "after"))
     failovers = [
         failover for failover in completed_failovers(region) if gate.was_open_at(failover.started_at)
@@ -119,7 +166,55 @@ def check_client_settings(region: RegionView, evidence: Evidence) -> Passed:
         )
     # Report no durations. The cell has already printed the downtime that the client saw, and the table only records
     # when the rows were written.
-    return Passed(f"{gate.instances[-1]} took over, and the client found it without waiting for a DNS cache.")
+    seen = f"{gate.instances[-1]} took over, and the client found it without waiting for a DNS cache."
+    if has_vanishing_writer:
+        _verify_vanished_writer(region)
+        seen += " When the writer vanished, the client noticed, and reconnected."
+    return Passed(seen)
+
+
+def _verify_tcp_timeouts(settings: Mapping[str, Any]) -> None:
+    """Raise Mistake unless the client notices a vanished writer, whether or not its request was acknowledged."""
+    user_timeout = _float_or_zero(settings.get("tcp_user_timeout"))
+    if not MIN_USER_TIMEOUT_MS <= user_timeout <= MAX_USER_TIMEOUT_MS:
+        raise Mistake(
+            "not-milliseconds" if 0 < user_timeout < MIN_USER_TIMEOUT_MS else "no-user-timeout",
+            f"`tcp_user_timeout` is {settings.get('tcp_user_timeout', 'not set')}.",
+            f"A timeout of {MIN_USER_TIMEOUT_MS} to {MAX_USER_TIMEOUT_MS} milliseconds.",
+        )
+    if not _float_or_zero(settings.get("keepalives", 1)):
+        raise Mistake(
+            "keepalives-off",
+            f"`keepalives` is {settings['keepalives']}.",
+            "Keepalives that are turned on.",
+            "Remove this entry. It turns off both the keepalives and `tcp_user_timeout`.",
+        )
+    for name in ("keepalives_idle", "keepalives_interval"):
+        if not 0 < _float_or_zero(settings.get(name)) <= MAX_KEEPALIVE_SECONDS:
+            raise Mistake(
+                "no-keepalives",
+                f"`{name}` is {settings.get(name, 'not set')}.",
+                "A keepalive every few seconds.",
+            )
+
+
+def _verify_vanished_writer(region: RegionView) -> None:
+    """Raise Mistake unless the client of the measurement `vanished` got to the new writer by itself."""
+    gate = fetch_gate_payments(region, "vanished")
+    story = fetch_story(region, gate.name)
+    if f"{FAULT_PREFIX}vanish" not in story:
+        raise Mistake(
+            "not-vanished",
+            "The writer didn't vanish during the measurement `vanished`.",
+            "A writer that vanishes.",
+        )
+    if HUNG_LINE in story:
+        raise Mistake(
+            "hung",
+            "In the measurement `vanished`, the client waited until the lab closed its connection.",
+            "A client that notices by itself.",
+            "Your settings are right. Pass them to both measurements, and run the whole answer cell again.",
+        )
 
 
 def _verify_settings(cluster: Mapping[str, Any], settings: Mapping[str, Any]) -> None:

@@ -13,6 +13,7 @@ RECOVERED_ATTEMPTS = 40
 """The client counts as recovered, and stops, after this many consecutive successful attempts."""
 ATTEMPT_PAUSE_SECONDS = 0.02
 FAULT_PREFIX = "fault: "
+HUNG_LINE = "hung until the lab closed its connection"
 
 
 class Attempts(list[tuple[float, str]]):
@@ -20,11 +21,14 @@ class Attempts(list[tuple[float, str]]):
 
     faults: tuple[str, ...] = ()
     """The faults that were injected during the attempts."""
+    has_hung = False
+    """Whether the client didn't notice that its server had vanished."""
 
     @property
     def story(self) -> str:
         """The faults and the errors as text, for a check to read."""
-        return "\n".join([*(f"{FAULT_PREFIX}{fault}" for fault in self.faults), str(self)])
+        faults = [f"{FAULT_PREFIX}{fault}" for fault in self.faults]
+        return "\n".join([*faults, *([HUNG_LINE] if self.has_hung else []), str(self)])
 
     @property
     def downtime(self) -> float:

@@ -80,6 +80,8 @@ def describe_downtime(attempts: Attempts) -> str:
     """Return a row's label, such as "downtime: 2.1 s, 43 failed attempts"."""
     if not attempts:
         return "not measured"
+    if attempts.has_hung:
+        return f"still waiting after {attempts.downtime:.0f} s, when the lab stepped in"
     failed = sum(bool(error) for _, error in attempts)
     if not failed:
         return f"no errors, longest wait: {attempts.downtime:.1f} s"

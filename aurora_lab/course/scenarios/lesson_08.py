@@ -10,8 +10,10 @@ from contextlib import contextmanager
 from threading import Event, Thread, Timer
 from typing import Any
 
+from aurora_lab.common.home import Home, default_home
 from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.course.display.output import print_line
+from aurora_lab.course.places import CourseError
 from aurora_lab.course.scenarios import attempts_plot
 from aurora_lab.course.scenarios.attempts import (
     ATTEMPT_PAUSE_SECONDS,
@@ -32,6 +34,7 @@ from aurora_lab.course.scenarios.waiting import (
     is_permanent_error,
     poll_while_pending,
 )
+from aurora_lab.emulator.client.client import call_lab_api
 
 NO_ERROR_SECONDS, OUTAGE_STALL_SECONDS = 5.0, 20.0
 """How long a client runs if no attempt fails, and its stall timeout while attempts are failing."""
@@ -45,6 +48,10 @@ COMMIT_STORED_SQL = """select
   (select count(*) > 2 from aurora_lab_storage_nodes() where scl >= pg_current_wal_lsn())"""
 FIRST_PAYMENT_SECONDS = 5.0
 """Stall timeout for a client's first payment, which comes before the incident."""
+MAX_SILENCE_SECONDS = 10.0
+"""How long a client has to notice that the writer has vanished."""
+USER_TIMEOUT_SLACK_SECONDS = 1.0
+"""Linux counts `tcp_user_timeout` from the first retransmission, so it expires a little late."""
 MEASUREMENT_TABLES_SQL = """create table if not exists payment (
   gate text, at timestamptz default clock_timestamp(), taken_by text default aurora_db_instance_identifier());
 create table if not exists measurement (gate text, story text)"""
@@ -59,6 +66,8 @@ class FailoverScenario(Scenario):
     def __init__(self, cluster: LabCluster) -> None:
         super().__init__(cluster)
         self._measurements: dict[str, Attempts] = {}
+        self._running: tuple[Attempts, Mapping[str, Any]] | None = None
+        """The attempts and the settings of the measurement that is in progress."""
 
     @contextmanager
     def measure(self, name: str, settings: Mapping[str, Any] | None = None) -> Iterator[Attempts]:
@@ -82,10 +91,12 @@ class FailoverScenario(Scenario):
         recording = pool.submit(self._record, client, attempts, lambda: not has_ended.is_set(), is_cancelled)
         try:
             time.sleep(INCIDENT_DELAY_SECONDS)
+            self._running = (attempts, settings or {})
             yield attempts
             has_ended.set()
             recording.result()
         finally:
+            self._running = None
             is_cancelled.set()
             pool.shutdown(wait=False)
         attempts.faults = tuple(injected_faults[earlier_fault_count:])
@@ -95,7 +106,45 @@ class FailoverScenario(Scenario):
             return
         self.cluster.query("insert into measurement values (%s, %s)", name, attempts.story)
         self.cluster.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.cluster.name)
-        print_line(f"{name}: {attempts.downtime:.1f} s without a payment.\n{attempts}")
+        if attempts.has_hung:
+            print_line(
+                f"{name}: after {MAX_SILENCE_SECONDS:g} s, the client was still waiting, without any error. The lab "
+                "closed its connection."
+            )
+        else:
+            print_line(f"{name}: {attempts.downtime:.1f} s without a payment.\n{attempts}")
+
+    def vanish_writer(self) -> None:
+        """Make the writer's machine disappear without closing its connections. Call this inside `measure`.
+
+        Return once the client has noticed. If it hasn't after 10 seconds, the lab closes its connection.
+        """
+        if self._running is None:
+            raise CourseError("Call vanish_writer() inside a `with bridge.measure(...)` block, indented.")
+        attempts, settings = self._running
+        user_timeout = float(settings.get("tcp_user_timeout") or 0) / 1000
+        has_timeout = 0 < user_timeout <= MAX_SILENCE_SECONDS
+        home = Home(default_home())
+        home.region = self.cluster.region or ""
+        fault = {"kind": "instance", "name": self.cluster.writer()}
+        earlier_count = len(attempts)
+
+        def has_noticed() -> bool:
+            return any(error for _, error in attempts[earlier_count:])
+
+        injected_faults.append(f"vanish {fault['name']}")
+        call_lab_api(home, "fault", {**fault, "action": "vanish"})
+        # On macOS, and behind the grader's relay, packets aren't lost. There, undoing the fault at this deadline
+        # stands in for the client's TCP timeout.
+        deadline = time.monotonic() + (
+            user_timeout + USER_TIMEOUT_SLACK_SECONDS if has_timeout else MAX_SILENCE_SECONDS
+        )
+        try:
+            while not has_noticed() and time.monotonic() < deadline:
+                time.sleep(ATTEMPT_PAUSE_SECONDS)
+            attempts.has_hung = not (has_timeout or has_noticed())
+        finally:
+            call_lab_api(home, "fault", {**fault, "action": "undo"})
 
     def plot(self, *names: str) -> None:
         """Plot the latest `measure` with each of these names."""
@@ -176,7 +225,7 @@ class FailoverScenario(Scenario):
         timeout = StallTimeout(INCIDENT_DELAY_SECONDS + OUTAGE_STALL_SECONDS)
         progress = cluster_progress_probe(self.cluster.rds, self.cluster.name)
         timeout.expired(progress())
-        succeeded_at, reported = time.monotonic(), set[str]()
+        quiet_since, reported = time.monotonic(), set[str]()
         while successes < RECOVERED_ATTEMPTS and not is_cancelled.is_set():
             if attempts and not has_failed and (now := time.monotonic()) >= no_error_deadline:
                 if not is_incident_running() and self.cluster.describe()["Status"] == "available":
@@ -185,9 +234,9 @@ class FailoverScenario(Scenario):
             error = client.attempt_query()
             if not attempts and client.last_error and is_permanent_error(client.last_error):
                 raise client.last_error
-            if not error:
-                succeeded_at = time.monotonic()
-            elif error not in reported and time.monotonic() > succeeded_at + REPORT_AFTER_SECONDS:
+            if not (error and has_failed):  # a hang before the first error isn't a series of failures
+                quiet_since = time.monotonic()
+            elif error not in reported and time.monotonic() > quiet_since + REPORT_AFTER_SECONDS:
                 reported.add(error)
                 print_line(f"Waiting: the client's attempts are failing ({error}).")
             has_failed = has_failed or bool(error)

@@ -7,7 +7,9 @@ from unittest.mock import MagicMock
 import psycopg
 import pytest
 
+from aurora_lab.course.places import CourseError
 from aurora_lab.course.scenarios import lesson_08
+from aurora_lab.course.scenarios.attempts import HUNG_LINE, Attempts
 from aurora_lab.course.scenarios.lesson_08 import FailoverScenario
 
 
@@ -48,3 +50,23 @@ def test_lose_commit_ack_stops_waiting_if_call_commits_nothing(capsys: pytest.Ca
     assert "no reply to lose" in output
     assert "Run this cell again" not in output
     assert cluster.inject_fault.call_args.args[2] == "undo"
+
+
+@pytest.mark.parametrize(("user_timeout", "has_hung"), [(0, True), (5, False), (60_000, True)])
+def test_vanish_writer_closes_connection_at_user_timeout_or_reports_hang(
+    user_timeout: int, has_hung: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(lesson_08, "call_lab_api", api := MagicMock())
+    monkeypatch.setattr(lesson_08, "injected_faults", [])
+    monkeypatch.setattr(lesson_08, "MAX_SILENCE_SECONDS", 0.01)
+    monkeypatch.setattr(lesson_08, "USER_TIMEOUT_SLACK_SECONDS", 0)
+    bridge = FailoverScenario(MagicMock())
+    bridge._running = (attempts := Attempts(), {"tcp_user_timeout": user_timeout})
+    bridge.vanish_writer()
+    assert [each.args[2]["action"] for each in api.call_args_list] == ["vanish", "undo"]
+    assert (HUNG_LINE in attempts.story) == has_hung
+
+
+def test_vanish_writer_outside_a_measurement_says_where_it_belongs() -> None:
+    with pytest.raises(CourseError, match="inside a `with bridge"):
+        FailoverScenario(MagicMock()).vanish_writer()
