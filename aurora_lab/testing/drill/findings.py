@@ -137,6 +137,8 @@ class Outcome:
     """The seconds for which the outage was held, or 0 if it lasted only as long as the recovery took."""
     is_retry_untested: bool = False
     """Whether the incident can leave a commit unacknowledged, but never did."""
+    unconfirmed: int = 0
+    """The number of unacknowledged commits that the program never confirmed, although it confirms others."""
     partial: list[str] = field(default_factory=list)
     """The tables that a transaction left out, although the program otherwise always writes them in it."""
     out_of_step: list[str] = field(default_factory=list)
@@ -302,6 +304,11 @@ def _explain_unchecked_duplicates(outcome: Outcome) -> str:
         return (
             f"Its writes to {' and '.join(outcome.out_of_step)} are separate transactions, and no longer match in "
             "number. Did a retry skip or repeat one? Writes that belong together need one transaction."
+        )
+    if outcome.unconfirmed:
+        return (
+            "It never confirmed a commit that was stored but not acknowledged. Did it give up on that work, or store "
+            "it again under another key?"
         )
     if outcome.has_indistinct_transactions:
         return (

@@ -96,6 +96,7 @@ def _merge_outcomes(outcomes: Sequence[Outcome]) -> Outcome:
     worst.is_retry_untested = all(outcome.is_retry_untested for outcome in outcomes)
     worst.unchecked = sorted({table for outcome in outcomes for table in outcome.unchecked})
     worst.out_of_step = sorted({table for outcome in outcomes for table in outcome.out_of_step})
+    worst.unconfirmed = sum(outcome.unconfirmed for outcome in outcomes)
     worst.confirmed = max(outcome.confirmed for outcome in outcomes)
     # The limits may have tolerated these in another injection.
     worst.twice = max(outcome.twice for outcome in outcomes)
@@ -295,7 +296,7 @@ class Drill:
             outcome.errors_go_on = has_recurring_errors(
                 program.timestamped_output(max(begin, probe.up_since)), baseline_output, time.time()
             )
-            if outcome.exit_code is not None:  # let the outage run its time, so that the report shows its length
+            if outcome.exit_code is not None:  # the report should show the whole outage
                 wait_until(lambda: probe.is_up, outcome.held_downtime)
             undone_at = time.time()
         self._is_program_healthy = outcome.wrote_again and not outcome.silent and not outcome.unread
@@ -404,11 +405,9 @@ class Drill:
         outcome.partial = work.partial
         outcome.out_of_step = work.out_of_step
         outcome.is_retry_untested &= not context.unacknowledged
-        # A program that never learned of a stored row may have stored it again, with values that all differ.
-        outcome.has_indistinct_transactions = (
-            work.is_undecided
-            or work.suspected > 0
-            or any(lost_writes.is_unconfirmed(item.rows, confirmed_writes) for item in work.unacknowledged)
+        outcome.has_indistinct_transactions = work.is_undecided or work.suspected > 0
+        outcome.unconfirmed = sum(
+            lost_writes.is_unconfirmed(item.rows, confirmed_writes) for item in work.unacknowledged
         )
 
     def _ensure_steady_writes(self, probe: DrillProbe) -> tuple[float, float]:

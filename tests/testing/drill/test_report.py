@@ -83,6 +83,7 @@ def test_json_report_passes_only_if_every_incident_does() -> None:
         ),
         ({"wrote_again": False}, "✗ cut 0.0 s ongoing not checked 0"),
         ({"confirmed": 5, "is_retry_untested": True}, "✓ cut 0.0 s 0.0 s 0 not checked"),
+        ({"confirmed": 5, "unconfirmed": 1}, "✓ cut 0.0 s 0.0 s 0 not checked"),
         ({"confirmed": 5, "out_of_step": ["a", "b"]}, "✓ cut 0.0 s 0.0 s 0 not checked"),
         ({"skipped": "no reader"}, "- cut"),
     ],
