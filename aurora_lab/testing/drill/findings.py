@@ -196,7 +196,7 @@ class Outcome:
         lines += [f"Not checked: {subject}. {reason}" for subject, reason in self.not_checked.items()]
         if self.held_downtime and self.downtime > self.held_downtime + OUTAGE_SLACK_SECONDS:
             lines.append(
-                f"This machine was slow, so the outage lasted {self.downtime:.0f} s, not {self.held_downtime:g} s."
+                f"The outage was held for {self.held_downtime:g} s, but this machine took {self.downtime:.0f} s."
             )
         return "\n".join(lines)
 

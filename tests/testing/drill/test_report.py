@@ -132,5 +132,8 @@ def test_reports_say_which_outage_was_tried(
 
 
 def test_summary_says_if_outage_lasted_much_longer_than_it_was_held() -> None:
-    assert "lasted 20 s, not 5 s" in Outcome("crash", "…", downtime=20, held_downtime=5).summary
-    assert "lasted" not in Outcome("crash", "…", downtime=6, held_downtime=5).summary
+    assert (
+        "held for 5 s, but this machine took 20 s"
+        in Outcome("crash", "…", downtime=20, held_downtime=5).summary
+    )
+    assert "held" not in Outcome("crash", "…", downtime=6, held_downtime=5).summary
