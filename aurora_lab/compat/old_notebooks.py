@@ -8,6 +8,7 @@ Some checks need no row, because they skip a step whose variable or table is mis
     01.1               orders 1 to 20 were taken before the exercise
     04.4, 04.5, 04.6   no random cases
     08.2               no table `measurement`
+    08.4               no measurement `keepalives` or `vanished`
     08.7, 11.3, 13.5   no trials
     09.5               no table `manifest`
     10.3               no table `shifts`

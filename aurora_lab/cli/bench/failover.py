@@ -181,7 +181,7 @@ def measure_drill_accuracy(bench: BenchRegion) -> list[ResultRow]:
     cluster, output = create_cluster(bench.home, "drill", 2, database="app"), io.StringIO()
     variables = build_program_environment(cluster, os.environ)
     incident = next(item for item in INCIDENTS if item.name == "failover")
-    with resolvable_endpoints(cluster.endpoint_addresses(), variables) as resolver:
+    with resolvable_endpoints(cluster.endpoint_addresses(), variables, cluster.router_address) as resolver:
         program = ProgramUnderTest((sys.executable, "-c", DRILL_CLIENT_SCRIPT), variables, resolver, output)
         (outcome,) = Drill(cluster, program, Limits(), 1).run([incident])
     measured = max(
