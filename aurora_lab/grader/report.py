@@ -17,6 +17,7 @@ from aurora_lab.grader.counting import format_breakdown, is_counted
 from aurora_lab.grader.grade import Result
 from aurora_lab.grader.lesson_info import describe_name_mismatch, extra_exercise_ids
 
+JUNIT_SUITES_NAME = "aurora-lab grade"
 OPTIONAL_FIELDS = (
     "content",
     "late",
@@ -304,7 +305,7 @@ def format_junit(submissions: Sequence[Submission]) -> str:
 
     An unsolved exercise that doesn't count is skipped.
     """
-    root = ElementTree.Element("testsuites", name="aurora-lab grade")
+    root = ElementTree.Element("testsuites", name=JUNIT_SUITES_NAME)
     for submission in submissions:
         failed = sum(not result.passed for result in submission.only_counted.results)
         suite = ElementTree.SubElement(

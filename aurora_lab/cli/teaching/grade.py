@@ -49,6 +49,7 @@ from aurora_lab.grader.submissions.learners import LearnerIndex
 from aurora_lab.grader.submissions.matching import describe_matches
 from aurora_lab.grader.submissions.mismatches import merged_attempt_warnings, wrong_lesson_warnings
 from aurora_lab.grader.submissions.proposal import choose_lessons
+from aurora_lab.grader.submissions.report_folder import validate_report_folder
 from aurora_lab.grader.submissions.results import write_class_results
 from aurora_lab.grader.submissions.roster import Roster, RosterError, read_roster
 from aurora_lab.grader.submissions.run import (
@@ -244,6 +245,8 @@ def grade_command(
     )
     with _explain_errors(report):
         class_roster = read_roster(roster) if roster else None
+        if report is not None:
+            validate_report_folder(report, roster, (adjustments, teams_file))
         grades = GradeStore(report, regrade=again)
         assignments = Assignments(report, grades.inherited_lessons)
         teams = Teams(report, class_roster)

@@ -30,6 +30,7 @@ from zipfile import BadZipFile, ZipFile, ZipInfo
 
 from aurora_lab.course.formats.notebooks import MAX_NOTEBOOK_BYTES
 from aurora_lab.grader.submissions.gradescope import METADATA_FILE, GradescopeSubmission, read_metadata
+from aurora_lab.grader.submissions.report_folder import FEEDBACK_FOLDER, FEEDBACK_ZIPS
 
 MAX_FILES = 20_000
 """The limit per run, including the files in zips."""
@@ -89,7 +90,7 @@ class TooManyFilesError(Exception):
 def collect_submissions(paths: Iterable[Path], scratch: Path, reports: Path | None = None) -> CollectedFiles:
     """Find the submissions in the given files and folders. Raise TooManyFilesError.
 
-    Zips are unpacked to `scratch`. The folder `reports` is ignored.
+    Zips are unpacked to `scratch`. The folder `reports` is ignored, or its feedback if it is one of `paths`.
     """
     return _Collector(scratch, reports).collect(paths)
 
@@ -97,7 +98,9 @@ def collect_submissions(paths: Iterable[Path], scratch: Path, reports: Path | No
 class _Collector:
     def __init__(self, scratch: Path, reports: Path | None) -> None:
         self._scratch = scratch
-        self._reports = reports.absolute() if reports else None
+        self._ignored = (
+            {reports.resolve() / name for name in ("", FEEDBACK_FOLDER, *FEEDBACK_ZIPS)} if reports else set()
+        )
         self._collected = CollectedFiles()
         self._file_count = self._unzipped_bytes = 0
         self._root = Path()
@@ -152,12 +155,12 @@ class _Collector:
             if WORKSPACE_FOLDER in subfolders and REGION_FOLDER in subfolders:
                 # In a workshop home, only the workspace is the learner's work.
                 subfolders[:] = [WORKSPACE_FOLDER]
-            subfolders[:] = sorted(
-                name
-                for name in subfolders
-                if not _is_junk(name) and (current / name).absolute() != self._reports
-            )
-            yield from (current / name for name in sorted(names) if not _is_junk(name))
+            subfolders[:] = self._without_ignored(current, subfolders)
+            yield from (current / name for name in self._without_ignored(current, names))
+
+    def _without_ignored(self, folder: Path, names: Iterable[str]) -> list[str]:
+        folder = folder.resolve()
+        return sorted(name for name in names if not _is_junk(name) and folder / name not in self._ignored)
 
     def _count_file(self) -> None:
         self._file_count += 1

@@ -65,7 +65,12 @@ def write_feedback_pages(
         grades_by_learner[entry.learner_key].append(entry)
         names[entry.learner_key] = entry.student
     folder.mkdir(parents=True, exist_ok=True)
-    used_names: set[str] = set()
+    heads = {
+        path: path.read_text(encoding="utf-8", errors="replace")[:1000] for path in folder.glob("*.html")
+    }
+    # The pages of e6aeac2 begin like today's, but lack the tag.
+    page_start = PAGE_TEMPLATE.partition("{mark}")[0]
+    used_names = {path.stem.casefold() for path, head in heads.items() if not head.startswith(page_start)}
     for key, student in names.items():
         name = re.sub(r"[^\w.-]+", "_", student).strip("._")[:100] or "learner"
         while name.casefold() in used_names:
@@ -77,12 +82,9 @@ def write_feedback_pages(
             ),
             encoding="utf-8",
         )
-    for path in folder.glob("*.html"):
+    for path, head in heads.items():
         # Remove outdated pages that an earlier run wrote under a different name for the learner.
-        if (
-            path.stem.casefold() not in used_names
-            and GENERATOR_TAG in path.read_text(encoding="utf-8", errors="replace")[:1000]
-        ):
+        if path.stem.casefold() not in used_names and GENERATOR_TAG in head:
             path.unlink()
     for platform, by_zip_path in by_platform.items():
         with ZipFile(folder.parent / f"feedback-{platform}.zip", "w") as archive:

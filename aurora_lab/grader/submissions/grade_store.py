@@ -22,7 +22,7 @@ GRADES_FILE = "grades.json"
 
 
 class GradeStoreError(Exception):
-    """The stored grades can't be read. The message says what to do."""
+    """The report folder can't be used. The message says what to do."""
 
 
 def grading_digest(content: bytes, lesson: str) -> str:

@@ -21,6 +21,7 @@ from aurora_lab.grader.submissions.feedback import write_feedback_pages
 from aurora_lab.grader.submissions.gradebook import write_gradebook, write_grades_csv
 from aurora_lab.grader.submissions.learners import LearnerIndex, with_lasting_ids
 from aurora_lab.grader.submissions.matching import describe_unmatched_learners
+from aurora_lab.grader.submissions.report_folder import FEEDBACK_FOLDER, GRADEBOOK_FILE
 from aurora_lab.grader.submissions.roster import Roster
 from aurora_lab.grader.submissions.scoring import FinalGrade, compute_final_grades
 from aurora_lab.grader.submissions.teams import Teams
@@ -66,13 +67,13 @@ def write_class_results(
     gradebook_notes = []
     if roster is not None:
         gradebook_notes += write_gradebook(
-            folder / "gradebook.csv", roster, grades, assignments, lessons, overwrite=overwrite
+            folder / GRADEBOOK_FILE, roster, grades, assignments, lessons, overwrite=overwrite
         )
         assignments.save()
         current = [item for item in learners.submissions if item.expected_lesson in (*lessons, "")]
         gradebook_notes += describe_unmatched_learners(LearnerIndex(current, roster), roster)
     write_grades_csv(folder / "grades.csv", grades)
-    write_feedback_pages(folder / "feedback", learners, grades, assignments, lessons)
+    write_feedback_pages(folder / FEEDBACK_FOLDER, learners, grades, assignments, lessons)
     changes = [
         (item.student, change.target, f"{round(change.points, 2):+g}", change.reason)
         for item in grades
