@@ -59,7 +59,7 @@ ANONYMOUS = "canvas-anonymous"
 ILIAS_PATTERN = re.compile(r"(?P<last>.+)_(?P<first>[A-Z][^_]*)_(?P<id>[^_]+|[a-z].*)_(?P<number>\d+)")
 BLACKBOARD_PATTERN = re.compile(r"(?P<id>.+?_.+)_attempt_(?P<time>\d{4}(?:-\d\d){5})(?:_.*|\..*)?")
 BRIGHTSPACE_PATTERN = re.compile(
-    r"(?P<folder>(?P<id>\d+)-\d+ - (?P<name>.+?) - (?P<time>.+?))(?P<file> - .+)?"
+    r"(?P<folder>(?P<id>\d+)-(?P<assignment>\d+) - (?P<name>.+?) - (?P<time>.+?))(?P<file> - .+)?"
 )
 SAKAI_PATTERN = re.compile(r"(?P<name>[^,()]+, [^()]+?) ?\((?P<id>[^()\s]{3,})\)")
 INDEX_FILE_PATTERN = re.compile(r"index\.html?|.+\.xlsx?", re.IGNORECASE)
@@ -223,6 +223,16 @@ def find_submission_time(file: SubmittedFile) -> datetime | None:
         if match := BLACKBOARD_PATTERN.fullmatch(part) or BRIGHTSPACE_PATTERN.fullmatch(part):
             return parse_timestamp(match["time"])
     return None
+
+
+def find_platform_assignment(file_name: str, user: str) -> str:
+    """Return Blackboard's name or Brightspace's id of the assignment that a user's file was uploaded to, or ""."""
+    for part in Path(file_name).parts:
+        if match := BLACKBOARD_PATTERN.fullmatch(part):
+            return match["id"].removesuffix(f"_{user}")
+        if match := BRIGHTSPACE_PATTERN.fullmatch(part):
+            return match["assignment"]
+    return ""
 
 
 def _find_canvas_name(file: SubmittedFile) -> re.Match[str] | None:

@@ -7,10 +7,12 @@ from collections.abc import Hashable, Sequence, Set
 from dataclasses import dataclass
 
 from aurora_lab.grader.report import Submission
+from aurora_lab.grader.submissions.adjustments import ADJUSTMENTS_FILE
 from aurora_lab.grader.submissions.assignments import AssignmentError, AssignmentOptions, Assignments
-from aurora_lab.grader.submissions.attribution import identity
+from aurora_lab.grader.submissions.attribution import find_platform_assignment, identity
 from aurora_lab.grader.submissions.grade_store import GradeStore
-from aurora_lab.grader.submissions.roster import MOODLE, Roster, Submitter
+from aurora_lab.grader.submissions.learners import submitter_of
+from aurora_lab.grader.submissions.roster import GITHUB, MOODLE, Roster
 from aurora_lab.grader.submissions.run import PreparedRun
 
 
@@ -35,6 +37,36 @@ def choose_lessons(
 
     Without a roster, no mark is entered anywhere, so every notebook may be graded as its own lesson.
     """
+    files = _list_notebooks(run, store, assignments, roster)
+    if roster is None:
+        return set(options.lessons) or {file.lesson for file in files}
+    stored = [item for item in store.all_submissions() if item.lesson in assignments]
+    graded = {item.lesson for item in stored}
+    graded_here, graded_elsewhere = _compare_platform_assignments(stored, run, roster)
+    lessons = set(options.lessons)
+    if files and lessons:
+        _validate_lessons(lessons, run, files, assignments, graded)
+    elif files:
+        learners = {(item.lesson, item.student or item.name, item.student_id) for item in stored}
+        lessons = _propose_lessons(
+            files,
+            named=options.named_lessons,
+            assigned=graded - graded_elsewhere,
+            class_size=max(Counter(lesson for lesson, *_ in learners).values(), default=0),
+        )
+    if (misplaced := lessons & graded_elsewhere) and (owners := graded_here - lessons):
+        source = "worksheet" if roster.is_moodle_worksheet else "download"
+        raise AssignmentError(
+            f"This {source} is from the assignment for lesson {min(owners)}, not lesson {min(misplaced)}. To give "
+            f"a mark for a notebook that went to the wrong assignment, add a row to {ADJUSTMENTS_FILE}. Nothing "
+            "was graded."
+        )
+    return lessons
+
+
+def _list_notebooks(
+    run: PreparedRun, store: GradeStore, assignments: Assignments, roster: Roster | None
+) -> list[_Notebook]:
     files = []
     for item in run.files:
         if lesson := item.submission.assignment:
@@ -44,32 +76,48 @@ def choose_lessons(
             is_known = earlier_lesson in assignments
             learner = identity(item.submitter, roster) if item.submitter.name else item.file.name
             files.append(_Notebook(learner, earlier_lesson if is_known else lesson, is_known))
-    if options.lessons:
-        expected = {item.submission.assignment for item in run.files}
-        if len({file.learner for file in files}) == 1:  # one learner may hand in the wrong file, but not all
-            expected |= {assignment.lesson for assignment in assignments}
-        if roster is not None and files and (absent := options.lessons - expected):
-            raise AssignmentError(
-                f"No notebook is of lesson {min(absent)}. {_describe_lessons(files)} Check --lesson and the download."
-            )
-        return set(options.lessons)
-    if roster is None or not files:
-        return {file.lesson for file in files}
-    stored = [item for item in store.all_submissions() if item.lesson in assignments]
-    learners = {(item.lesson, item.student or item.name, item.student_id) for item in stored}
-    return _propose_lessons(
-        files,
-        named=options.named_lessons,
-        assigned={item.lesson for item in stored if _fits_roster(item, roster)},
-        class_size=max(Counter(lesson for lesson, *_ in learners).values(), default=0),
-    )
+    return files
 
 
-def _fits_roster(submission: Submission, roster: Roster) -> bool:
-    """Return whether the roster can take this submission's mark. Moodle's worksheet is for one assignment."""
-    if submission.platform != MOODLE or not roster.has_ids_of(MOODLE):
-        return True
-    return bool(roster.matching_rows(Submitter(submission.student, submission.student_id, platform=MOODLE)))
+def _compare_platform_assignments(
+    stored: Sequence[Submission], run: PreparedRun, roster: Roster
+) -> tuple[set[str], set[str]]:
+    """Return the lessons with grades from the same assignment on the platform as this run, and those from others.
+
+    Blackboard and Brightspace name the assignment in each path, and Moodle's ids hold for only one. Where the
+    platform doesn't tell, a lesson is in neither set.
+    """
+    current = {find_platform_assignment(item.file.name, item.submitter.id) for item in run.files} - {""}
+    same: set[str] = set()
+    other: set[str] = set()
+    for item in stored:
+        if item.platform == MOODLE and roster.has_ids_of(MOODLE):
+            (same if roster.matching_rows(submitter_of(item)) else other).add(item.lesson)
+        elif current and (name := find_platform_assignment(item.name, item.student_id)):
+            (same if name in current else other).add(item.lesson)
+    return same, other - same
+
+
+def _validate_lessons(
+    lessons: Set[str],
+    run: PreparedRun,
+    files: Sequence[_Notebook],
+    assignments: Assignments,
+    graded: Set[str],
+) -> None:
+    """Raise AssignmentError if `--lesson` doesn't fit the download, as when it is left over from last week."""
+    advice = f"{_describe_lessons(files)} Check --lesson and the download."
+    expected = {item.submission.assignment for item in run.files}
+    if len({file.learner for file in files}) == 1:  # one learner may hand in the wrong file, but not all
+        expected |= {assignment.lesson for assignment in assignments}
+    if absent := lessons - expected:
+        raise AssignmentError(f"No notebook is of lesson {min(absent)}. {advice}")
+    with_lesson = {file.learner for file in files if file.lesson in lessons}
+    without = {file.learner for file in files if not file.is_known} - with_lesson
+    # A folder or a repository may hold the whole term.
+    is_download = any(item.submitter.platform not in ("", GITHUB) for item in run.files)
+    if is_download and lessons <= graded and len(without) > max(len(with_lesson), 1):
+        raise AssignmentError(f"Most learners handed in another lesson than {min(lessons)}. {advice}")
 
 
 def _propose_lessons(
@@ -79,8 +127,8 @@ def _propose_lessons(
 
     A folder that grows over a term also yields the earlier assignments whose files are still in it.
 
-    `named` are the lessons that options such as `--column` mention, and `assigned` those with grades that fit
-    the roster. Only most of `class_size` can start another one, since a lone file may be the wrong one.
+    `named` are the lessons that options such as `--column` mention, and `assigned` those that the files may
+    be further attempts at. Only most of `class_size` can start another one, since a lone file may be the wrong one.
     """
     counts = _count_learners(files)
     learner_count = len({file.learner for file in files})

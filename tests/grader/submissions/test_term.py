@@ -16,7 +16,19 @@ from zipfile import ZipFile
 import pytest
 
 from support.grader.graded_class import GradedClass, scored_notebook, stub_grading
-from support.grader.platforms import ANN, BO, CY, DI, NAMES, PLATFORMS, Platform
+from support.grader.platforms import (
+    ANN,
+    BO,
+    CY,
+    DI,
+    NAMES,
+    PLATFORMS,
+    Blackboard,
+    Brightspace,
+    Canvas,
+    Moodle,
+    Platform,
+)
 
 
 @dataclass
@@ -53,6 +65,15 @@ class Term:
 
         self.platform.marks |= {(week, person): f"{float(mark):.2f}" for person, mark in marks.items()}
         return result.output
+
+    def assert_refused(self, week: int, message: str, *options: str) -> None:
+        roster = StringIO()
+        csv.writer(roster).writerows(self.platform.export(week))
+        before = self.read_folder()
+        result = self.graded.grade_download(self.platform.download(week), roster.getvalue(), *options)
+        assert result.exit_code == 1
+        assert message in result.output
+        assert self.read_folder() == before
 
     def read_folder(self) -> dict[Path, bytes]:
         return {path: path.read_bytes() for path in (self.graded.folder / "grades").rglob("*.*")}
@@ -119,3 +140,27 @@ def test_every_cell_is_right_after_each_run_of_a_term(
         with ZipFile(tmp_path / "grades" / platform.feedback_zip) as archive:
             pages = b"".join(map(archive.read, archive.namelist())).decode()
         assert set(re.findall(r"<h2>Lesson (\d\d)", pages)) == {"05"}
+
+
+@pytest.mark.parametrize("platform_type", [Canvas, Moodle, Blackboard, Brightspace])
+def test_last_weeks_notebook_in_this_weeks_download_changes_no_mark(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, platform_type: type[Platform]
+) -> None:
+    stub_grading(monkeypatch)
+    term = Term(platform_type(), GradedClass(tmp_path))
+    names_assignment = platform_type is not Canvas
+    term.submit(0, ANN, {"00": 6})
+    term.submit(0, BO, {"00": 3})
+    term.grade(0, {ANN: "20", BO: "10"}, *term.platform.options(0))
+
+    term.submit(1, BO, {"00": 6})
+    if names_assignment:
+        term.assert_refused(1, "Which lesson is the assignment?")
+
+    term.submit(1, ANN, {"01": 5})
+    term.submit(1, CY, {"01": 5})
+    term.assert_refused(1, "Most learners handed in another lesson than 00.", "--lesson", "00")
+
+    term.grade(1, {ANN: "20", CY: "20"}, *term.platform.options(1), exit_code=1)
+    if names_assignment:
+        term.assert_refused(1, "is from the assignment for lesson 01, not lesson 00.", "--lesson", "00")
