@@ -31,6 +31,7 @@ OPTIONAL_FIELDS = (
     "platform",
     "submitted",
     "sequence",
+    "upload",
     "roster_id",
 )
 """Fields of a submission that are missing in reports of earlier releases."""
@@ -58,6 +59,7 @@ class Attempt:
     """When it was graded, in ISO 8601."""
     submitted: str = ""
     sequence: int = 0
+    upload: str = ""
 
     @property
     def points(self) -> int:
@@ -111,6 +113,8 @@ class Submission:
     """When the platform received it, in ISO 8601."""
     sequence: int = 0
     """A number from the file's name that grows with each submission, or 0."""
+    upload: str = ""
+    """Equal for the files that a learner submitted together, or "" if that is unknown."""
     roster_id: str | None = None
     """The learner's id in the roster that it was graded with. "" if they weren't in it, and None without a roster."""
     counted: Sequence[str] = ()
@@ -202,6 +206,7 @@ class Submission:
             graded=self.graded,
             submitted=self.submitted,
             sequence=self.sequence,
+            upload=self.upload,
         )
 
     def as_dict(self) -> dict[str, Any]:

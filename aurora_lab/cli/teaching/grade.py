@@ -221,7 +221,7 @@ def grade_command(
     _validate_notebooks(
         notebooks,
         has_assignment=bool(report and report.is_dir() and lessons),
-        needs_notebooks=bool(platform or need.value or again or due),
+        needs_notebooks=bool(platform or need.value or again),
     )
     _validate_option_dependencies(
         bool(report or dry_run),
@@ -363,13 +363,13 @@ def _set_up_assignments(
         notes.append(
             "Each notebook is graded as its own lesson. If only one was assigned, name it with --lesson."
         )
-    without_due = apply_assignments(run, grades, assignments, roster)
-    if wanted.due and len(without_due) == sum(not item.submission.trouble for item in run.files):
+    uses_due = apply_assignments(run, grades, assignments, roster)
+    if wanted.due and not any(uses_due.values()):
         raise AssignmentError(
             "--due applies to none of these files. It needs a download that has times and doesn't mark late work "
             "itself: Blackboard's, Brightspace's, Gradescope's, or GitHub Classroom's with its grades as the roster."
         )
-    if wanted.due and without_due:
+    if wanted.due and (without_due := [name for name, is_used in uses_due.items() if not is_used]):
         notes.append(f"--due doesn't apply to: {', '.join(without_due)}.")
     return notes
 
@@ -434,7 +434,7 @@ def _validate_notebooks(notebooks: Sequence[Path], *, has_assignment: bool, need
             "Name the NOTEBOOKS, or else an assignment's --lesson and its --report folder."
         )
     if not notebooks and needs_notebooks:
-        raise click.UsageError("--results-for, --need, --again and --due need the NOTEBOOKS, too.")
+        raise click.UsageError("--results-for, --need and --again need the NOTEBOOKS, too.")
     if missing := [path for path in notebooks if not path.exists()]:
         raise CommandError(f"There is no notebook {missing[0]}.")
 

@@ -14,9 +14,11 @@ A file's modification time says nothing, because downloading and cloning change 
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections import defaultdict
+from collections.abc import Hashable, Sequence
 from dataclasses import replace
 from datetime import datetime
+from pathlib import Path
 
 from aurora_lab.grader.report import Attempt, Submission
 from aurora_lab.grader.submissions.attribution import (
@@ -27,8 +29,12 @@ from aurora_lab.grader.submissions.attribution import (
 )
 from aurora_lab.grader.submissions.column_roles import is_keyword
 from aurora_lab.grader.submissions.discovery import SubmittedFile
-from aurora_lab.grader.submissions.roster import BLACKBOARD, BRIGHTSPACE, CANVAS, Roster
+from aurora_lab.grader.submissions.grade_store import content_hash
+from aurora_lab.grader.submissions.roster import BRIGHTSPACE, CANVAS, Roster
 from aurora_lab.grader.submissions.timestamps import parse_timestamp
+
+RosterCell = tuple[Roster, int, int]
+"""A roster, with the row and the column of a mark."""
 
 
 def _read_roster_verdict(roster: Roster, row: int, column: int) -> bool | None:
@@ -45,45 +51,80 @@ def _read_roster_verdict(roster: Roster, row: int, column: int) -> bool | None:
     return None
 
 
+def _read_roster_time(roster: Roster, row: int, column: int) -> datetime | None:
+    """Return the time of a learner's latest attempt, which is the only one that a roster describes."""
+    return parse_timestamp(roster.cell(row, roster.find_companion_column(column, "time")))
+
+
 def set_time_and_lateness(
     submission: Submission,
     file: SubmittedFile,
-    cell: tuple[Roster, int, int] | None,
+    cell: RosterCell | None,
     due: str,
     stored_attempts: Sequence[Attempt],
-) -> tuple[Submission, bool]:
-    """Return the submission with what the platform says about it, and whether `due` decided if it is late.
+) -> Submission:
+    """Return a file's submission with what the platform says about it.
 
-    `cell` is the roster with the row and column of its mark. Where nothing is known, an unchanged file stays as an
-    earlier run marked it.
+    Where nothing is known, an unchanged file stays as an earlier run marked it.
     """
     if submission.platform in (CANVAS, ANONYMOUS):
-        return replace(submission, late=is_marked_late(file), sequence=find_canvas_file_id(file)), False
+        return replace(submission, late=is_marked_late(file), sequence=find_canvas_file_id(file))
     if time := find_submission_time(file):
         submission = replace(submission, submitted=time.isoformat(), sequence=int(time.timestamp()))
     if cell is not None:
-        roster, row, column = cell
-        latest = parse_timestamp(roster.cell(row, roster.find_companion_column(column, "time")))
+        latest = _read_roster_time(*cell)
         if superseded := _find_superseded_attempt(submission, latest, stored_attempts):
-            # The roster describes only a learner's latest attempt.
-            return replace(submission, submitted=superseded.submitted, late=superseded.late), bool(due)
+            submission = replace(submission, submitted=superseded.submitted, late=superseded.late)
+            return update_lateness(submission, cell, due)
         if latest and not time:
-            time = latest
             submission = replace(submission, submitted=latest.isoformat())
-        if (verdict := _read_roster_verdict(roster, row, column)) is not None:
-            return replace(submission, late=verdict), False
-    if time and due:
-        return replace(submission, late=time > datetime.fromisoformat(due)), True
-    return submission, False
+        if (verdict := _read_roster_verdict(*cell)) is not None:
+            return replace(submission, late=verdict)
+    return update_lateness(submission, cell, due)
 
 
-def apply_deadline(submission: Submission, due: str) -> Submission:
-    """Decide again whether a stored submission is late, if only the deadline can tell. It may have been moved."""
-    if not (due and submission.submitted and submission.platform in (BLACKBOARD, BRIGHTSPACE)):
-        return submission
-    return replace(
-        submission, late=datetime.fromisoformat(submission.submitted) > datetime.fromisoformat(due)
-    )
+def update_lateness(submission: Submission, cell: RosterCell | None, due: str) -> Submission:
+    """Decide again which attempts are late, since the deadline may have moved, or been extended on the platform."""
+    verdict = _read_roster_verdict(*cell) if cell else None
+    latest = _read_roster_time(*cell) if cell else None
+
+    def is_late(attempt: Attempt | Submission) -> bool:
+        if not attempt.submitted:
+            return attempt.late
+        time = datetime.fromisoformat(attempt.submitted)
+        if verdict is None:
+            return time > datetime.fromisoformat(due) if due else attempt.late
+        if latest is None or time.replace(microsecond=0) > latest:  # the roster is older than the attempt
+            return attempt.late
+        return verdict and (attempt.late or time >= latest)
+
+    earlier = [replace(attempt, late=is_late(attempt)) for attempt in submission.earlier]
+    return replace(submission, late=is_late(submission), earlier=earlier)
+
+
+def depends_on_deadline(submission: Submission, cell: RosterCell | None) -> bool:
+    return bool(submission.submitted) and (cell is None or _read_roster_verdict(*cell) is None)
+
+
+def group_uploads(submissions: Sequence[Submission]) -> list[Submission]:
+    """Mark the files that a learner submitted together, such as a notebook and its backup.
+
+    Where the names have no time, a download has only each learner's latest attempt.
+    """
+
+    def find_key(item: Submission) -> Hashable:
+        download, is_zip, _ = item.name.partition(".zip/")
+        if not is_zip or item.platform == BRIGHTSPACE:  # its folder has the time, even if that is unreadable
+            download = str(Path(item.name).parent)
+        # Several of Canvas's downloads may have been unpacked into one folder.
+        sequence = 0 if is_zip and item.platform in (CANVAS, ANONYMOUS) else item.sequence
+        return item.student, item.student_id, item.assignment, sequence or download
+
+    files: defaultdict[Hashable, list[str]] = defaultdict(list)
+    for item in submissions:
+        files[find_key(item)].append(f"{item.sequence} {item.content}")
+    uploads = {key: content_hash(" ".join(sorted(group)).encode()) for key, group in files.items()}
+    return [replace(item, upload=uploads[find_key(item)] if item.platform else "") for item in submissions]
 
 
 def _find_superseded_attempt(

@@ -30,7 +30,14 @@ from aurora_lab.grader.submissions.discovery import SubmittedFile, collect_submi
 from aurora_lab.grader.submissions.folder_layout import CATEGORY_FOLDER_PATTERN
 from aurora_lab.grader.submissions.grade_store import GradeStore, content_hash, grading_digest
 from aurora_lab.grader.submissions.gradebook_columns import find_column
-from aurora_lab.grader.submissions.lateness import apply_deadline, set_time_and_lateness
+from aurora_lab.grader.submissions.lateness import (
+    RosterCell,
+    depends_on_deadline,
+    group_uploads,
+    set_time_and_lateness,
+    update_lateness,
+)
+from aurora_lab.grader.submissions.learners import submitter_of
 from aurora_lab.grader.submissions.roster import Roster, Submitter
 from aurora_lab.grader.submissions.similarity import extract_fingerprints
 from aurora_lab.grader.submissions.variants import ClassVariants
@@ -174,36 +181,45 @@ def assign_files(
 
 def apply_assignments(
     run: PreparedRun, store: GradeStore, assignments: Assignments, roster: Roster | None
-) -> list[str]:
+) -> dict[str, bool]:
     """Set what counts in each submission, its time, and whether it is late.
 
-    Return the files for which the deadline decides nothing.
+    Return whether the deadline decides that, for each of the run's notebooks, or else for the stored ones.
     """
     lessons = {item.expected_lesson for item in store.all_submissions()}
     lessons |= {item.submission.assignment for item in run.files}
     by_lesson = {lesson: assignments.get(lesson) for lesson in lessons}
     columns = {lesson: find_column(roster, by_lesson[lesson].column) for lesson in lessons} if roster else {}
 
+    def find_cell(submission: Submission) -> RosterCell | None:
+        row = roster.find_row(submitter_of(submission)) if roster else None
+        column = columns.get(submission.expected_lesson)
+        return None if roster is None or row is None or column is None else (roster, row, column)
+
     def update(submission: Submission) -> Submission:
         assignment = by_lesson[submission.expected_lesson]
-        return apply_deadline(replace(submission, counted=assignment.counted), assignment.due)
+        if assignment.lesson in run.lessons:  # the roster may be an export of this assignment alone
+            submission = update_lateness(submission, find_cell(submission), assignment.due)
+        return replace(submission, counted=assignment.counted)
 
     store.update_all(update)
-    unaffected = []
     for item in run.files:
-        submission = update(item.submission)
-        cell = None
+        assignment = by_lesson[item.submission.assignment]
+        submission = replace(item.submission, counted=assignment.counted)
         if roster is not None:
             row = roster.find_row(item.submitter)
-            column = columns[submission.assignment]
             submission = replace(submission, roster_id="" if row is None else roster.lasting_id(row))
-            cell = None if row is None or column is None else (roster, row, column)
-        item.submission, used_due = set_time_and_lateness(
-            submission, item.file, cell, by_lesson[submission.assignment].due, store.find_attempts(submission)
+        item.submission = set_time_and_lateness(
+            submission, item.file, find_cell(submission), assignment.due, store.find_attempts(submission)
         )
-        if not used_due and not submission.trouble:
-            unaffected.append(item.file.name)
-    return unaffected
+    current = group_uploads([item.submission for item in run.files])
+    for item, submission in zip(run.files, current, strict=True):
+        item.submission = submission
+    return {
+        item.name: depends_on_deadline(item, find_cell(item))
+        for item in current or store.all_submissions()
+        if item.expected_lesson in run.lessons and not item.trouble
+    }
 
 
 def grade_submissions(

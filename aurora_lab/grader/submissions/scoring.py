@@ -115,7 +115,7 @@ def _select_grade(
     if assignment.attempt == LAST_ATTEMPT:
         # One submission may hold several files, such as a backup. Of those, the best counts.
         last = attempts[-1]
-        attempts = [item for item in attempts if item is last or 0 < item.sequence == last.sequence]
+        attempts = [item for item in attempts if item is last or (last.upload and item.upload == last.upload)]
     grades = [
         FinalGrade(
             learner.name,

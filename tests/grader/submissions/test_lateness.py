@@ -117,3 +117,53 @@ def test_moodles_worksheet_describes_only_the_latest_attempt(graded: GradedClass
     assert grade(6, late, 3) == ["4"]
     assert grade(4, late, 3) == ["4"]  # the first download again, with the new worksheet
     assert grade(4, late, 3, "--attempt", "last") == ["3"]
+
+
+@pytest.mark.parametrize(
+    "path",
+    [
+        "Ann Smith_7_assignsubmission_file/{name}",
+        "smithann_11_90{number}_{name}",
+        "HW/Abgaben/Smith_Ann_asmith_60/{name}",
+        "HW/Smith, Ann(asmith)/Submission attachment(s)/{name}",
+    ],
+)
+def test_untouched_copy_in_the_last_submission_does_not_replace_the_work(
+    graded: GradedClass, path: str
+) -> None:
+    graded.grade_download({path.format(number=0, name="first.ipynb"): scored_notebook(6)}, ROSTER)
+    download = {
+        path.format(number=1, name="work.ipynb"): scored_notebook(4),
+        path.format(number=2, name="work.new.ipynb"): scored_notebook(0),
+    }
+    graded.grade_download(download, ROSTER, "--attempt", "last")
+    assert graded.read_marks("Lesson 00") == ["4"]
+    graded.grade_download({}, ROSTER, "--lesson", "00")
+    assert graded.read_marks("Lesson 00") == ["4"]
+
+
+def test_deadline_can_be_set_without_the_download(graded: GradedClass) -> None:
+    graded.grade_download({BLACKBOARD.format("02"): scored_notebook(6)}, ROSTER)
+    for due, mark in (("2026-12-01T18:00", "3"), ("2026-12-03T18:00", "6")):
+        graded.grade_download({}, ROSTER, "--lesson", "00", "--due", due)
+        assert graded.read_marks("Lesson 00") == [mark]
+
+
+def test_extension_on_moodle_applies_without_the_download(graded: GradedClass) -> None:
+    def grade(solved: int, status: str, day: int) -> list[str]:
+        header = "Identifier,Full name,Status,Grade,Last modified (submission)"
+        worksheet = f'{header}\nParticipant 7,Ann,{status},,"{day} December 2026, 9:00 AM"\n'
+        files = {"Ann_7_assignsubmission_file/a.ipynb": scored_notebook(solved)} if solved else {}
+        graded.grade_download(files, worksheet, "--lesson", "00")
+        return graded.read_marks("Grade")
+
+    grade(6, "Submitted - 1 day late", 3)
+    assert grade(4, "Submitted - 2 days late", 4) == ["3"]
+    assert grade(0, "Submitted", 1) == ["3"]  # a worksheet from before both attempts
+    assert grade(0, "Submitted", 4) == ["6"]
+    assert (
+        "--due applies to none"
+        in graded.grade(
+            "--roster", "roster.csv", "--lesson", "00", "--due", "2026-12-01T18:00", paths=[]
+        ).output
+    )
