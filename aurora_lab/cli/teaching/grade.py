@@ -300,20 +300,20 @@ def grade_command(
                 f"{error} The grades are saved. Run the same command again to resume."
             ) from error
         notes = [note for note in result.notes if note not in announced]
+        if result.is_adjusted and (platform or need.value):
+            notes.append("--need and --results-for use the points before adjustments.")
         _print_notes(*notes, *result.errors, f"The grades are in {report}.")
         is_complete &= not result.errors
     if platform:
         _write_platform_results(platform, graded)
-        is_complete = (
-            True  # the results file lists what is missing, and the platform reads it only after exit code 0
-        )
     shortfalls = [
         (item, message)
         for item in graded.submissions
         if (message := need.format_shortfall(item, assignments.get(item.expected_lesson)))
     ]
     _print_notes(*(message for item, message in shortfalls if item.results))
-    if shortfalls or not is_complete:
+    # A platform's results file lists what is missing, and is read only after exit code 0.
+    if shortfalls or not (is_complete or platform):
         sys.exit(1)
 
 

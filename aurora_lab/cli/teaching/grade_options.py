@@ -34,8 +34,11 @@ class PassMark:
         needed = self.value * counted.max_points / 100 if self.is_percentage else self.value
         if counted.points >= needed:
             return ""
+        unit = (
+            "points with the extras" if counted.max_points > submission.only_counted.max_points else "points"
+        )
         return (
-            f"Below the pass mark: {submission.name} has {counted.points} of {counted.max_points} points, and needs "
+            f"Below the pass mark: {submission.name} has {counted.points} of {counted.max_points} {unit}, and needs "
             f"{self.value:g}{'%' if self.is_percentage else ''}."
         )
 

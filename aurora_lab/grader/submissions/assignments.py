@@ -33,6 +33,8 @@ class Mark:
     value: str
     is_kept: bool = False
     """Whether somebody else entered it."""
+    learner_id: str = ""
+    """Finds the mark again if the learner's name changes."""
 
 
 @dataclass(slots=True)

@@ -50,8 +50,8 @@ def write_feedback_pages(
     grades: Sequence[FinalGrade],
     assignments: Assignments,
     lessons: Collection[str],
-) -> int:
-    """Write each learner's page, and each platform's zip for `lessons`. Return the number of pages. Raise OSError."""
+) -> None:
+    """Write each learner's page, and each platform's zip for `lessons`. Raise OSError."""
     submissions_by_learner: defaultdict[tuple[str, ...], list[Submission]] = defaultdict(list)
     by_platform: defaultdict[str, defaultdict[str, list[Submission]]] = defaultdict(lambda: defaultdict(list))
     for submission in learners.submissions:
@@ -98,7 +98,6 @@ def write_feedback_pages(
                 archive.writestr(
                     ZipInfo(zip_path), page, ZIP_DEFLATED
                 )  # without a time, so reruns give equal files
-    return len(names)
 
 
 def _deduplicate_files(submissions: Sequence[Submission]) -> list[Submission]:

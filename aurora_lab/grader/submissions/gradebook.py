@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import json
 import re
+from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from itertools import compress
 from pathlib import Path
@@ -32,6 +33,9 @@ ENTERED_POINTS_FILE = "entered.json"
 
 In the platform's next export, this distinguishes the grader's own marks from those that someone else entered.
 """
+CHANGED_NOTE = "These marks change"
+KEPT_NOTE = "These existing grades were kept (add --overwrite to replace them)"
+LOCKED_NOTE = "Moodle won't import these marks, because they are locked or overridden there"
 EnteredMarks = dict[str, dict[str, list[str]]]
 
 
@@ -112,31 +116,38 @@ class _Gradebook:
         # e6aeac2 didn't record its marks, so any that an attempt has earned may be its own.
         is_unrecorded = assignment.count == INHERITED and assignment.lesson not in self.entered
         assignment.marks = {}
-        conflicts = []
+        notes: defaultdict[str, list[str]] = defaultdict(list)
         for grade in grades:
             assert grade.row is not None
             earned = assignment.scale(grade.points, grade.attempt.of)
             text = format_points(earned)
+            if (
+                self._is_locked(grade.row, column)
+                and parse_points(self._roster.cell(grade.row, column)) != earned
+            ):
+                notes[LOCKED_NOTE].append(f"{grade.student} earned {text}")
+                continue
             history = self._history(assignment, grade.row, column)
             own_values = set(map(float, history))
             if is_unrecorded:
                 own_values = {assignment.scale(points, grade.attempt.of) for points in grade.attempt_points}
-            kept = []
+            mark = Mark(text, learner_id=self._roster.lasting_id(grade.row))
             for row in self._roster.rows_of_same_person(grade.row):
                 cell = self._roster.cell(row, column)
                 value = parse_points(cell)
-                if overwrite or self._is_ungraded(row, column) or value in own_values:
+                is_ungraded = self._is_ungraded(row, column)
+                is_ours = overwrite or is_ungraded or value in own_values
+                if is_ours:
                     history[:] = [*(old for old in history if old != text), text]
-                    if value != earned:
-                        self._set_cell(row, target, earned)
+                if is_ours and value != earned:
+                    self._set_cell(row, target, earned)
+                    if not is_ungraded:
+                        notes[CHANGED_NOTE].append(f"{grade.student} from {cell} to {text}")
                 elif value != earned:
-                    kept.append(cell)
-            assignment.marks[grade.student] = _kept_mark(kept[0]) if kept else Mark(text)
-            if kept:
-                cells = " and ".join(dict.fromkeys(kept))
-                conflicts.append(f"{grade.student} has {cells} in the gradebook but earned {text}")
-        if conflicts:
-            yield f"These existing grades were kept (add --overwrite to replace them): {'; '.join(conflicts)}."
+                    mark = _kept_mark(cell, mark.learner_id)
+                    notes[KEPT_NOTE].append(f"{grade.student} has {cell} in the gradebook but earned {text}")
+            assignment.marks[grade.student] = mark
+        yield from (f"{note}: {'; '.join(dict.fromkeys(items))}." for note, items in notes.items())
         if unfounded := self._find_marks_without_grades(assignment, grades, column):
             yield (
                 f"These learners have a mark from an earlier run, but nothing that counts for lesson "
@@ -148,16 +159,21 @@ class _Gradebook:
     ) -> Iterator[str]:
         """Learn the marks of another assignment from the roster, and yield a note if some are out of date."""
         outdated = []
+        names = {grade.student for grade in grades}
+        old_names = {mark.learner_id: name for name, mark in assignment.marks.items() if name not in names}
         for grade in grades:
             assert grade.row is not None
             earned = assignment.scale(grade.points, grade.attempt.of)
+            learner_id = self._roster.lasting_id(grade.row)
+            if learner_id in old_names and grade.student not in assignment.marks:
+                assignment.marks[grade.student] = assignment.marks.pop(old_names.pop(learner_id))
             mark = assignment.marks.get(grade.student, Mark(""))
             if column is not None:
                 cell = self._roster.cell(grade.row, column)
                 own_values = {earned, *map(float, self._history(assignment, grade.row, column))}
                 mark = Mark(cell)
                 if not self._is_ungraded(grade.row, column) and parse_points(cell) not in own_values:
-                    mark = assignment.marks[grade.student] = _kept_mark(cell)
+                    mark = assignment.marks[grade.student] = _kept_mark(cell, learner_id)
             if not mark.is_kept and parse_points(mark.value) != earned:
                 outdated.append(grade.student)
         if outdated:
@@ -204,6 +220,10 @@ class _Gradebook:
         self.rows[row] += [""] * (column + 1 - len(self.rows[row]))
         self.rows[row][column] = format_points(value).replace(".", self._decimal_mark)
 
+    def _is_locked(self, row: int, column: int | None) -> bool:
+        editable = None if column is None else self._roster.find_companion_column(column, "editable")
+        return is_keyword(self._roster.cell(row, editable), "no")
+
     def _is_ungraded(self, row: int, column: int | None) -> bool:
         cell = self._roster.cell(row, column)
         if column is None or cell in EMPTY_CELL_VALUES or is_keyword(cell, "ungraded"):
@@ -217,9 +237,9 @@ class _Gradebook:
         )
 
 
-def _kept_mark(cell: str) -> Mark:
+def _kept_mark(cell: str, learner_id: str) -> Mark:
     value = parse_points(cell)
-    return Mark(cell if value is None else format_points(value), is_kept=True)
+    return Mark(cell if value is None else format_points(value), is_kept=True, learner_id=learner_id)
 
 
 def _detect_decimal_mark(roster: Roster) -> str:

@@ -32,6 +32,8 @@ class TeacherMessages:
     notes: list[str] = field(default_factory=list)
     errors: list[str] = field(default_factory=list)
     """Problems that someone has to correct."""
+    is_adjusted: bool = False
+    """Whether an adjustment has changed somebody's points in this run's lessons."""
 
 
 def write_class_results(
@@ -72,6 +74,10 @@ def write_class_results(
         assignments.save()
         current = [item for item in learners.submissions if item.expected_lesson in (*lessons, "")]
         gradebook_notes += describe_unmatched_learners(LearnerIndex(current, roster), roster)
+    elif any(assignments.get(lesson).column for lesson in lessons):
+        gradebook_notes.append(
+            f"Without --roster, {GRADEBOOK_FILE} is still that of an earlier run, and the feedback shows no marks."
+        )
     write_grades_csv(folder / "grades.csv", grades)
     write_feedback_pages(folder / FEEDBACK_FOLDER, learners, grades, assignments, lessons)
     changes = [
@@ -97,6 +103,7 @@ def write_class_results(
     messages.notes += format_most_missed(find_missed_exercises(learners, grades))
     messages.notes += _describe_adjustments(grades, adjustments, assignments)
     messages.notes += gradebook_notes
+    messages.is_adjusted = any(change.points for grade in grades for change in grade.changes)
     return messages
 
 

@@ -161,3 +161,45 @@ def test_unreadable_assignments_stop_the_run(graded: GradedClass, content: str, 
     assert result.exit_code == 1
     assert message in result.output
     assert graded.read_report("assignments.json") == content
+
+
+def worksheet(name: str = "ann", mark: str = "", editable: str = "Yes", number: int = 7) -> str:
+    header = "Identifier,Full name,Email address,Grade,Maximum grade,Grade can be changed"
+    return f"{header}\nParticipant {number},{name},a@example.org,{mark},6.00,{editable}\n"
+
+
+def moodle_download(solved: int, lesson: str = "00", number: int = 7) -> dict[str, str]:
+    return {f"ann_{number}_assignsubmission_file/a.ipynb": scored_notebook(solved, lesson)}
+
+
+def test_mark_that_replaces_another_is_listed(graded: GradedClass) -> None:
+    assert "These marks change" not in graded.grade_download(moodle_download(2), worksheet()).output
+    output = graded.grade_download(moodle_download(5), worksheet(mark="2.00")).output
+    assert "These marks change: ann from 2.00 to 5." in output
+
+
+def test_mark_that_moodle_would_not_import_is_neither_written_nor_shown(graded: GradedClass) -> None:
+    graded.grade_download(moodle_download(2), worksheet())
+    output = graded.grade_download(moodle_download(5), worksheet(mark="2.00", editable="No")).output
+    assert "locked or overridden there: ann earned 5." in output
+    assert graded.read_marks("Grade") == ["2.00"]
+    assert "Your mark" not in graded.read_report("feedback/ann.html")
+
+
+def test_learner_with_a_new_name_keeps_earlier_marks(graded: GradedClass) -> None:
+    graded.grade_download(moodle_download(2), worksheet())
+    output = graded.grade_download(moodle_download(1, "01", 8), worksheet("anna", number=8)).output
+    assert "out of date" not in output
+    assert "| anna | 00 | 2 of 6 | 2 of 6 |" in graded.read_report("grades.md")
+
+
+def test_run_without_the_roster_says_that_the_gradebook_is_old(graded: GradedClass) -> None:
+    graded.grade_download(DOWNLOAD, ROSTER)
+    assert "gradebook.csv is still that of an earlier run" in graded.grade(paths=["download.zip"]).output
+
+
+def test_other_number_than_the_marks_is_explained(graded: GradedClass) -> None:
+    (graded.folder / "mine.csv").write_text("learner,exercise,points\nann,01.5,1\n")
+    output = graded.grade_download(DOWNLOAD, ROSTER, "--adjustments", "mine.csv", "--need", "5").output
+    assert "has 4 of 9 points with the extras, and needs 5." in output
+    assert "use the points before adjustments" in output

@@ -150,13 +150,8 @@ def test_hostile_learner_name_is_escaped_in_feedback_page_and_csv(tmp_path: Path
     hostile = '=HYPERLINK("x")<script>'
     submission = make_submission("05.ipynb", hostile, 1)
     learners = LearnerIndex([submission, make_submission("b", "Ann", 2)])
-    assert (
-        write_feedback_pages(
-            tmp_path, learners, compute_final_grades(learners, Assignments()), Assignments(), ()
-        )
-        == 2
-    )
-    page = next(path for path in tmp_path.glob("*.html") if path.stem != "Ann").read_text(encoding="utf-8")
+    write_feedback_pages(tmp_path, learners, compute_final_grades(learners, Assignments()), Assignments(), ())
+    (page,) = (path.read_text(encoding="utf-8") for path in tmp_path.glob("*.html") if path.stem != "Ann")
     assert "<script" not in page
     assert "1 of 3 points" in page
     write_grades_csv(tmp_path / "grades.csv", compute_final_grades(LearnerIndex([submission]), Assignments()))
