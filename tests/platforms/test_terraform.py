@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import json
+import re
+import shlex
 import shutil
 from pathlib import Path
 
@@ -16,6 +19,8 @@ from support.waiting import eventually
 
 CONFIGURATION = Path(__file__).with_name("terraform_shop.tf")
 PRODUCTION_CONFIGURATION = Path(__file__).parents[2] / "docs" / "learners" / "production" / "main.tf"
+PRODUCTION_PAGE = PRODUCTION_CONFIGURATION.parents[1] / "before-production.md"
+PRODUCTION_LOGIN = {"user": "postgres", "dbname": "app"}
 CLUSTER = "shop"
 PINNED_VERSION, NEW_VERSION = "17.5", "17.11"
 """The first is an older minor version, as real configurations have. The second needs other binaries."""
@@ -35,8 +40,9 @@ class Workspace:
         # The API's port can change when the region restarts.
         environment = self.terraform.environment(self.folder / "settings", self.region.environment())
         environment |= {"TF_VAR_engine_version": self.engine_version, "TF_VAR_password": PASSWORD}
-        command = ["tofu", *arguments, "-no-color", "-input=false"]
-        result = run_command(command, timeout=None, cwd=self.folder, env=environment)
+        environment |= {"TF_INPUT": "0", "TF_CLI_ARGS": "-no-color"}
+        environment |= dict.fromkeys(("TF_CLI_ARGS_apply", "TF_CLI_ARGS_destroy"), "-auto-approve")
+        result = run_command(["tofu", *arguments], timeout=None, cwd=self.folder, env=environment)
         assert result.returncode == 0, result.stdout + result.stderr
 
     def assert_empty_plan(self) -> None:
@@ -59,7 +65,7 @@ def test_cluster_survives_failover_restart_and_upgrade_under_terraform(
     with start_local_region() as region:
         workspace = Workspace(terraform, region, tmp_path)
         workspace.run("init")
-        workspace.run("apply", "-auto-approve")
+        workspace.run("apply")
         workspace.assert_empty_plan()
         created = region.describe_cluster(CLUSTER)
         endpoint = created["Endpoint"]
@@ -79,25 +85,37 @@ def test_cluster_survives_failover_restart_and_upgrade_under_terraform(
         workspace.assert_empty_plan()
 
         workspace.engine_version = NEW_VERSION
-        workspace.run("apply", "-auto-approve")
+        workspace.run("apply")
         workspace.assert_empty_plan()
         assert region.describe_cluster(CLUSTER)["DbClusterResourceId"] == created["DbClusterResourceId"]
         query = "SELECT count(*), split_part(current_setting('server_version'), ' ', 1) FROM orders"
         assert region.query_with_retry(endpoint, query) == [(100, NEW_VERSION)]
 
-        workspace.run("destroy", "-auto-approve")
+        workspace.run("destroy")
         assert region.rds.describe_db_clusters()["DBClusters"] == []
         assert region.boto_client("dsql").list_clusters()["clusters"] == []
         assert all(vpc["IsDefault"] for vpc in region.boto_client("ec2").describe_vpcs()["Vpcs"])
 
 
-@pytest.mark.slow(ci=True)
+def edit_configuration(folder, old, new):
+    file = folder / PRODUCTION_CONFIGURATION.name
+    text = file.read_text(encoding="utf-8")
+    assert old in text
+    file.write_text(text.replace(old, new), encoding="utf-8")
+
+
+def alarms_in_state(region, state):
+    alarms = region.boto_client("cloudwatch").describe_alarms(StateValue=state)["MetricAlarms"]
+    return {alarm["AlarmName"] for alarm in alarms}
+
+
+@pytest.mark.slow(ci=True, covers="docs/learners/production/")
 @pytest.mark.timeout(1500)
-def test_production_configuration_applies_reports_a_failover_and_is_destroyed(terraform, tmp_path):
+def test_production_configuration_reports_failures_and_leaves_a_snapshot_that_restores(terraform, tmp_path):
     with start_local_region() as region:
         workspace = Workspace(terraform, region, tmp_path, PRODUCTION_CONFIGURATION)
         workspace.run("init")
-        workspace.run("apply", "-auto-approve")
+        workspace.run("apply")
         region.rds.failover_db_cluster(DBClusterIdentifier=CLUSTER)
         sqs = region.boto_client("sqs")
         queue = sqs.get_queue_url(QueueName="shop-on-call")["QueueUrl"]
@@ -105,20 +123,71 @@ def test_production_configuration_applies_reports_a_failover_and_is_destroyed(te
             lambda: "Completed failover" in str(sqs.receive_message(QueueUrl=queue, WaitTimeSeconds=1)),
             "the failover's event is in the queue",
         )
-        cloudwatch = region.boto_client("cloudwatch")
-        eventually(
-            lambda: {alarm["StateValue"] for alarm in cloudwatch.describe_alarms()["MetricAlarms"]} == {"OK"},
-            "every alarm has data",
-        )
         region.wait_available(CLUSTER)
+        eventually(lambda: len(alarms_in_state(region, "OK")) == 8, "every alarm has data")
+        workspace.assert_empty_plan()
+        assert region.describe_cluster(CLUSTER)["PreferredMaintenanceWindow"] == "sun:09:00-sun:09:30"
+
+        (reader,) = region.describe_instances(CLUSTER).keys() - {region.writer_id(CLUSTER)}
+        zone = {"kind": "az", "name": region.describe_instances(CLUSTER)[reader]["AvailabilityZone"]}
+        client.call_lab_api(region.home, "fault", {**zone, "action": "kill"})
+        eventually(lambda: alarms_in_state(region, "ALARM") == {"shop-reader-down"}, "the reader is missed")
+        client.call_lab_api(region.home, "fault", {**zone, "action": "undo"})
+        region.wait_available(CLUSTER)
+
+        cluster = region.describe_cluster(CLUSTER)
+        group = cluster["VpcSecurityGroups"][0]["VpcSecurityGroupId"]
+        region.boto_client("ec2").authorize_security_group_ingress(
+            GroupId=group, IpProtocol="-1", CidrIp="10.40.0.0/16"
+        )
+        secret = region.boto_client("secretsmanager").get_secret_value(
+            SecretId=cluster["MasterUserSecret"]["SecretArn"]
+        )
+        password = json.loads(secret["SecretString"])["password"]
+        orders = "CREATE TABLE orders AS SELECT generate_series(1, 100) AS id"
+        region.query(cluster["Endpoint"], orders, password=password, **PRODUCTION_LOGIN)
+
+        edit_configuration(tmp_path, "prevent_destroy = true\n    ignore_changes ", "ignore_changes")
+        with pytest.raises(AssertionError, match=r"aws_kms_key\.main has\s+(lifecycle\.)?prevent_destroy"):
+            workspace.run("plan", "-destroy")
+        instructions = PRODUCTION_PAGE.read_text(encoding="utf-8").partition("### Destroy it")[2]
+        for command in re.findall(r"^terraform (.*)", instructions, re.MULTILINE):
+            workspace.run(*shlex.split(command))
+        assert region.rds.describe_db_clusters()["DBClusters"] == []
+
+        region.rds.restore_db_cluster_from_snapshot(
+            DBClusterIdentifier="restored", SnapshotIdentifier="shop-final", Engine="aurora-postgresql"
+        )
+        region.finish_restore("restored")
+        region.rds.modify_db_cluster(
+            DBClusterIdentifier="restored", MasterUserPassword=PASSWORD, ApplyImmediately=True
+        )
+        region.wait_available("restored")
+        endpoint = region.describe_cluster("restored")["Endpoint"]
+        assert region.query(endpoint, "SELECT count(*) FROM orders", **PRODUCTION_LOGIN) == [(100,)]
+
+
+@pytest.mark.slow(covers="docs/learners/production/")
+@pytest.mark.timeout(1500)
+def test_production_configuration_keeps_its_zones_and_can_become_global(terraform, tmp_path):
+    with start_local_region() as region:
+        workspace = Workspace(terraform, region, tmp_path, PRODUCTION_CONFIGURATION)
+        workspace.run("init")
+        workspace.run("apply")
+        zones = "data.aws_availability_zones.all.names"
+        edit_configuration(tmp_path, zones, f'concat(["us-west-2-lax-1a"], {zones})')
         workspace.assert_empty_plan()
 
-        file = tmp_path / PRODUCTION_CONFIGURATION.name
-        file.write_text(
-            file.read_text(encoding="utf-8").replace("prevent_destroy = true", ""), encoding="utf-8"
+        created = region.describe_cluster(CLUSTER)
+        edit_configuration(
+            tmp_path, "manage_master_user_password     = true", f'master_password = "{PASSWORD}"'
         )
-        for command in ("apply", "destroy"):
-            workspace.run(command, "-auto-approve", "-var", "allow_deletion=true")
-        assert region.rds.describe_db_clusters()["DBClusters"] == []
-        (snapshot,) = region.rds.describe_db_cluster_snapshots(SnapshotType="manual")["DBClusterSnapshots"]
-        assert snapshot["DBClusterSnapshotIdentifier"] == "shop-final"
+        workspace.run("apply")
+        cluster = region.describe_cluster(CLUSTER)
+        assert cluster["DbClusterResourceId"] == created["DbClusterResourceId"]
+        assert "MasterUserSecret" not in cluster
+        response = region.rds.create_global_cluster(
+            GlobalClusterIdentifier="world", SourceDBClusterIdentifier=cluster["DBClusterArn"]
+        )
+        (member,) = response["GlobalCluster"]["GlobalClusterMembers"]
+        assert member["DBClusterArn"] == cluster["DBClusterArn"]

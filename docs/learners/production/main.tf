@@ -17,8 +17,12 @@ variable "allow_deletion" {
 
 data "aws_caller_identity" "current" {}
 
+# Without the filter, this also lists the Local Zones that the account has opted in to.
 data "aws_availability_zones" "all" {
-  state = "available"
+  filter {
+    name   = "zone-type"
+    values = ["availability-zone"]
+  }
 }
 
 # The network: private subnets in three zones. Give your application the security group `app`.
@@ -32,6 +36,11 @@ resource "aws_subnet" "database" {
   vpc_id            = aws_vpc.main.id
   availability_zone = data.aws_availability_zones.all.names[count.index]
   cidr_block        = cidrsubnet(aws_vpc.main.cidr_block, 8, count.index)
+
+  lifecycle {
+    # Otherwise, a change in the list of zones would replace the subnets and both instances.
+    ignore_changes = [availability_zone]
+  }
 }
 
 resource "aws_db_subnet_group" "main" {
@@ -69,6 +78,11 @@ resource "aws_vpc_security_group_egress_rule" "app_to_database" {
 resource "aws_kms_key" "main" {
   description         = "Encrypts the cluster ${var.name} and its snapshots"
   enable_key_rotation = true
+
+  lifecycle {
+    # Never remove this. No snapshot can be restored without the key, and that includes the final one.
+    prevent_destroy = true
+  }
 }
 
 resource "aws_rds_cluster_parameter_group" "main" {
@@ -96,14 +110,16 @@ resource "aws_rds_cluster" "main" {
   engine                          = "aurora-postgresql"
   engine_version                  = "17.10"
   database_name                   = "app"
-  master_username                 = "owner"
-  manage_master_user_password     = true
+  master_username                 = "postgres"
+  manage_master_user_password     = true # rules out a global database and blue/green deployments
   db_subnet_group_name            = aws_db_subnet_group.main.name
   vpc_security_group_ids          = [aws_security_group.database.id]
   db_cluster_parameter_group_name = aws_rds_cluster_parameter_group.main.name
   storage_encrypted               = true
   kms_key_id                      = aws_kms_key.main.arn
   backup_retention_period         = 14
+  preferred_backup_window         = "08:00-08:30" # all windows are in UTC: choose your quiet hours
+  preferred_maintenance_window    = "sun:09:00-sun:09:30"
   copy_tags_to_snapshot           = true
   deletion_protection             = !var.allow_deletion
   final_snapshot_identifier       = "${var.name}-final"
@@ -127,6 +143,9 @@ resource "aws_rds_cluster_instance" "main" {
   availability_zone            = aws_subnet.database[count.index].availability_zone
   publicly_accessible          = false
   performance_insights_enabled = true
+
+  # Each instance has its own window, too. With different ones, they aren't patched at the same time.
+  preferred_maintenance_window = ["sun:10:00-sun:10:30", "sun:11:00-sun:11:30"][count.index]
 }
 
 # Alarms and events. Connect your paging service to the topic; the queue keeps a copy of each message.
@@ -206,6 +225,24 @@ resource "aws_cloudwatch_metric_alarm" "writer" {
   comparison_operator = each.value.above ? "GreaterThanThreshold" : "LessThanThreshold"
   threshold           = each.value.threshold
   alarm_actions       = [aws_sns_topic.on_call.arn]
+}
+
+# A dead instance reports nothing, so here, missing data is an alarm.
+resource "aws_cloudwatch_metric_alarm" "down" {
+  for_each            = toset(["WRITER", "READER"])
+  alarm_name          = "${var.name}-${lower(each.key)}-down"
+  namespace           = "AWS/RDS"
+  metric_name         = "EngineUptime"
+  dimensions          = { DBClusterIdentifier = aws_rds_cluster.main.id, Role = each.key }
+  statistic           = "Maximum"
+  period              = 60
+  evaluation_periods  = 3
+  comparison_operator = "LessThanOrEqualToThreshold"
+  threshold           = 0
+  treat_missing_data  = "breaching"
+  alarm_actions       = [aws_sns_topic.on_call.arn]
+
+  depends_on = [aws_rds_cluster_instance.main]
 }
 
 output "endpoint" {
