@@ -18,6 +18,7 @@ from aurora_lab.course.display.rows import Rows
 from aurora_lab.course.scenarios.global_database import Document, leave_global_database, wait_for_global_sync
 from aurora_lab.course.scenarios.helpers import CREATE_SECONDS, wait_until_available
 from aurora_lab.course.scenarios.shown_calls import create_client
+from aurora_lab.course.scenarios.unreachable_hosts import STOPPED_STATUSES
 from aurora_lab.course.scenarios.waiting import (
     cluster_progress_probe,
     poll_while_pending,
@@ -37,8 +38,6 @@ TRANSIENT_ERRORS = (
     "closed",
 )
 """Substrings of the errors from an endpoint that resolves to a dead instance or a former writer."""
-STOPPED_STATUSES = ("stopped", "inaccessible-encryption-credentials-recoverable")
-"""Statuses that a cluster keeps until it is started."""
 STOPPED_GRACE_SECONDS = 5.0
 """How long to wait in a stopped status, in case a change has just been requested."""
 STATUS_SECONDS = 60.0
@@ -223,7 +222,7 @@ class LabCluster:
                 f"{self.name} is {current}, and will stay that way until you start it: rds.start_db_cluster(...)"
             )
         else:
-            print_line(f"{self.name} is still {current}. To wait longer, run this again.")
+            print_line(f"{self.name} is still {current}. To wait longer, repeat this call in a new cell.")
         return str(current)
 
     def wait_for_metric(self, name: str, since: datetime | None = None) -> list[float]:
@@ -231,6 +230,7 @@ class LabCluster:
 
         Raise StillWaitingError on a timeout.
         """
+        self.describe()  # A deleted cluster has no metrics to wait for.
         cloudwatch = self.client("cloudwatch")
         since = since or datetime.now(UTC)
         initial_count: int | None = None
@@ -321,9 +321,8 @@ class LabCluster:
         """
         cluster = self.describe()
         writer = {"host": cluster["Endpoint"], "target_session_attrs": "primary"}
-        # Retrying is pointless without an instance, or on MySQL, which doesn't speak PostgreSQL's protocol.
-        can_connect = cluster["DBClusterMembers"] and cluster["Engine"] != MYSQL_ENGINE
-        seconds = QUERY_RETRY_SECONDS if can_connect else 0.0
+        # Retrying is pointless on MySQL, which doesn't speak PostgreSQL's protocol.
+        seconds = 0.0 if cluster["Engine"] == MYSQL_ENGINE else QUERY_RETRY_SECONDS
         progress = cluster_progress_probe(self.rds, self.name)
         login_params = self._token_params if self._master_uses_iam(cluster) else self.managed_password_params
         rows = query_with_retry(

@@ -15,16 +15,15 @@ from typing import TYPE_CHECKING, Any
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.course.display.cards import Card, DisplayedCard, Status
+from aurora_lab.course.display.outage_advice import outage_rows
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.display.rows import Rows
 from aurora_lab.course.scenarios.lesson_11 import Sale, Sell, run_conflict_trials
 from aurora_lab.course.scenarios.load_plot import show_database_load
 from aurora_lab.course.scenarios.replays import replay_trial
 from aurora_lab.course.scenarios.shown_calls import create_client
+from aurora_lab.course.scenarios.unreachable_hosts import failed_zones, find_lasting_cause
 from aurora_lab.course.scenarios.waiting import is_permanent_error, query_with_retry, wait_while
-from aurora_lab.emulator.client import client
-from aurora_lab.emulator.client.client import RegionError
-from aurora_lab.emulator.endpoints.names import EndpointKind, parse_host_name
 
 if TYPE_CHECKING:
     from psycopg import Connection
@@ -103,12 +102,10 @@ class LabHelpers:
     def query(self, host: str, query: str, *values: Any, retry: bool = True) -> Rows:
         """Connect to a host as `$PGUSER`, run SQL, and return the rows of its last statement as a list of tuples.
 
-        Retry for 30 seconds while the host is unreachable or read-only, unless `retry` is false.
+        Retry for 30 seconds while the host is unreachable or read-only, unless `retry` is false or waiting can't help.
         """
         seconds = QUERY_RETRY_SECONDS if retry else 0.0
-        return query_with_retry(
-            lambda: {"host": host}, query, values, seconds, find_lasting_cause=lambda: _explain_outage(host)
-        )
+        return query_with_retry(lambda: {"host": host}, query, values, seconds)
 
     def replay(self, seed: int) -> None:
         """Repeat the trial with this seed, and print what happened to its connections, step by step."""
@@ -179,9 +176,15 @@ class LabHelpers:
                         break
                     except psycopg.Error as error:
                         session = None
+                        # During its own incident, the wait is the experiment.
+                        if not incident_thread and (cause := find_lasting_cause(host)):
+                            _print_with_outages(f"Order {number} wasn't confirmed. {cause}")
+                            return None
                         if is_permanent_error(error) or timeout.expired(str(error)):
                             waited = time.monotonic() - waiting_since
-                            print_line(f"Order {number} still wasn't confirmed after {waited:.1f} s. {error}")
+                            _print_with_outages(
+                                f"Order {number} still wasn't confirmed after {waited:.1f} s. {error}"
+                            )
                             return None
                         time.sleep(0.1)
                 longest, waiting_since = max(longest, time.monotonic() - waiting_since), time.monotonic()
@@ -255,17 +258,13 @@ def wait_until_available(rds: Any, name: str) -> None:
         message = f"{name} is still {status}."
         if status == "creating" and time.monotonic() < started_at + HINT_AFTER_SECONDS:
             return message
-        if not (failed_zones := _failed_zones(rds.meta.region_name)):
+        if not (down := failed_zones(rds.meta.region_name)):
             return message
-        zones = [
-            zone
-            for zone in (instance_zone, instance.get("SecondaryAvailabilityZone"))
-            if zone in failed_zones
-        ]
+        zones = [zone for zone in (instance_zone, instance.get("SecondaryAvailabilityZone")) if zone in down]
         # Only a new instance, or one with a cluster volume, also depends on other AZs.
         if not zones and status != "creating" and "DBClusterIdentifier" not in instance:
             return message
-        zone = (zones or failed_zones)[0]
+        zone = (zones or down)[0]
         return (
             f'{message} Is it waiting for {zone}, which is down? `lab.fault("az", "{zone}", "undo")` brings '
             "that AZ back."
@@ -275,39 +274,8 @@ def wait_until_available(rds: Any, name: str) -> None:
     wait_while(pending_reason, CREATE_SECONDS if is_new else CHANGE_SECONDS, then=advice)
 
 
-def _explain_outage(host: str) -> str:
-    """Return why an AZ outage keeps an RDS instance down until someone acts, or "" if a retry may succeed."""
-    parsed = parse_host_name(host)
-    if not parsed or parsed.kind is not EndpointKind.INSTANCE or not (zones := _failed_zones(parsed.region)):
-        return ""
-    response = create_client("rds", parsed.region).describe_db_instances()
-    instances = {item["DBInstanceIdentifier"]: item for item in response["DBInstances"]}
-    stranded = {
-        name: item["AvailabilityZone"]
-        for name, item in instances.items()
-        if item.get("AvailabilityZone") in zones and not item["MultiAZ"] and "DBClusterIdentifier" not in item
-    }
-    if parsed.name in stranded:
-        return (
-            f"{parsed.name} is in {stranded[parsed.name]}, which is down, and it has no standby to take over."
-        )
-    instance = instances.get(parsed.name, {})
-    source = instance.get("ReadReplicaSourceDBInstanceIdentifier")
-    if source in stranded and instance["DBInstanceStatus"] == "available":
-        return (
-            f"{parsed.name} is still a read replica of {source}, whose AZ is down. In the lab, a replica can't restart "
-            "without its source. Promote it first, with `rds.promote_read_replica`."
-        )
-    return ""
-
-
-def _failed_zones(region: str) -> list[str]:
-    home = Home(default_home())
-    home.region = region
-    try:
-        return list(client.call_lab_api(home, "outages")["zones"])
-    except RegionError:  # The region may run an earlier release.
-        return []
+def _print_with_outages(message: str) -> None:
+    print_line("\n".join([message, *(text for _, text in outage_rows(Home(default_home())))]))
 
 
 def _run_and_print(incident: Callable[[], object]) -> None:

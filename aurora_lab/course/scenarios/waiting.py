@@ -12,6 +12,7 @@ from typing import Any
 from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.display.rows import Rows, fetch_last_result
+from aurora_lab.course.scenarios.unreachable_hosts import find_lasting_cause
 from aurora_lab.emulator.runtime.progress_bar import ProgressLine, download_heartbeat, download_progress
 
 ProgressProbe = Callable[[], Hashable]
@@ -69,7 +70,7 @@ def wait_while(
     pending_reason: Callable[[], str],
     seconds: float,
     progress: ProgressProbe = lambda: None,
-    then: str = "To wait longer, run this again.",
+    then: str = "To wait longer, repeat this call in a new cell.",
     report_after: float | None = None,
 ) -> None:
     """Like `poll_while_pending`, but raise StillWaitingError on a timeout. `then` is the advice in its message."""
@@ -94,13 +95,12 @@ def query_with_retry(
     progress: ProgressProbe = lambda: None,
     *,
     login_may_change: bool = False,
-    find_lasting_cause: Callable[[], str] = str,
 ) -> Rows:
     """Run a query, retrying while no server answers or the server is read-only, like a former writer.
 
     Return the result of its last statement. A refused login is retried only if `login_may_change`, as a managed
-    password does while it is rotated. With `seconds` at 0, there is one attempt. If `find_lasting_cause` returns a
-    message after a failed attempt, it is raised at once as an OperationalError.
+    password does while it is rotated. With `seconds` at 0, there is one attempt. If waiting can't help, as for a
+    cluster without an instance, the cause is raised at once as an OperationalError.
     """
     import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
 
@@ -108,9 +108,10 @@ def query_with_retry(
     # Without values, `like 'a%'` needs no escaping. `%%` still stands for `%`.
     parameters = values if values or "%%" in query else None
     errors: list[psycopg.Error] = []
+    next_probe_at = monotonic()
 
     def try_query() -> str:
-        nonlocal rows
+        nonlocal rows, next_probe_at
         params = get_connect_params()
         try:
             with psycopg.connect(autocommit=True, **params) as session:
@@ -118,8 +119,10 @@ def query_with_retry(
         except (psycopg.OperationalError, psycopg.errors.ReadOnlySqlTransaction) as error:
             if not seconds or (is_permanent_error(error) and not login_may_change):
                 raise
-            if isinstance(error, psycopg.OperationalError) and (cause := find_lasting_cause()):
-                raise psycopg.OperationalError(cause) from error
+            if isinstance(error, psycopg.OperationalError) and monotonic() >= next_probe_at:
+                if cause := find_lasting_cause(params["host"]):
+                    raise psycopg.OperationalError(cause) from error
+                next_probe_at = monotonic() + PROGRESS_POLL_SECONDS
             errors.append(error)
             return f"No server is answering at {params['host']} yet."
         return ""

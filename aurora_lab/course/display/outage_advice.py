@@ -1,0 +1,42 @@
+"""Says which outages are still on, and how to end them. They outlast the lesson and the kernel that started them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from aurora_lab.common.home import Home
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.client.client import RegionError
+
+REQUEST_TIMEOUT_SECONDS = 5.0
+DESCRIPTIONS = {
+    "region": "The Region {name} is down.",
+    "network": "The Region {name} is cut off from the others.",
+    "az": "The AZ {name} is down.",
+    "storage-node": "The storage node {name} of `{cluster}` is down.",
+}
+
+
+def outage_rows(home: Home) -> list[tuple[str, str]]:
+    """Return a card's row for each outage. Some exercises need theirs, so the rows don't call it a mistake."""
+    try:
+        response = client.call_lab_api(home, "outages", seconds=REQUEST_TIMEOUT_SECONDS)
+    except RegionError:
+        return []
+    # A region of an earlier release lists only its AZs.
+    faults = response.get("faults", [{"kind": "az", "name": zone} for zone in response["zones"]])
+    return [("Outage", _describe_outage(fault)) for fault in faults]
+
+
+def _describe_outage(fault: Mapping[str, str]) -> str:
+    description = DESCRIPTIONS[fault["kind"]].format_map(fault)
+    return f"{description} Unless this step needs that, end it with {format_undo_command(fault)}."
+
+
+def format_undo_command(fault: Mapping[str, str]) -> str:
+    """Return the code that ends a fault. `lab.fault` reaches only the first Region's AZs and storage nodes."""
+    if "region" in fault:
+        options = "".join(f" --{name} {fault[name]}" for name in ("cluster", "region") if name in fault)
+        return f"`aurora-lab fault {fault['kind']} {fault['name']}{options} --undo` in a terminal"
+    cluster = f', "{fault["cluster"]}"' if "cluster" in fault else ""
+    return f'`lab.fault("{fault["kind"]}", "{fault["name"]}", "undo"{cluster})`'
