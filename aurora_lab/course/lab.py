@@ -27,14 +27,16 @@ from aurora_lab.course.display.cards import (
     format_passed_title,
     with_checkpoint_notice,
 )
-from aurora_lab.course.display.error_advice import describe_error
+from aurora_lab.course.display.error_advice import describe_error, is_already_exists_error, may_be_outage
+from aurora_lab.course.display.outage_advice import outage_rows
 from aurora_lab.course.display.output import print_line
+from aurora_lab.course.display.retry_advice import build_already_exists_card, retry_row
 from aurora_lab.course.facts import UnknownFactError, load_facts
 from aurora_lab.course.formats.editions import select_edition_of_file
 from aurora_lab.course.formats.notebooks import NotebookError
 from aurora_lab.course.formats.notebooks import read as read_notebook
 from aurora_lab.course.kernel.kernel_connection import connect_to_region, print_to_stderr
-from aurora_lab.course.kernel.kernel_guard import find_notebook_name
+from aurora_lab.course.kernel.kernel_guard import can_undo, find_notebook_name
 from aurora_lab.course.overview.home_page import record_solved
 from aurora_lab.course.overview.review import read_prediction
 from aurora_lab.course.overview.review_prompt import review_in_notebook
@@ -66,10 +68,13 @@ CHECK_MODE_ENV_VAR = "AURORA_LAB_CHECKS"
 LabMethod = Callable[..., Any]
 CONSOLE_PAGES = ("databases", "map", "query", "snapshots", "parameter-groups", "events", "code")
 
-MISTAKES_WITHOUT_HINT = ("no-cluster", "not-available", "database-refused", REGION_GONE, CHECK_CRASHED)
+MISTAKES_WITHOUT_RETRY = ("not-available", "database-refused", REGION_GONE, CHECK_CRASHED)
+"""The check couldn't judge the answer, so there may be nothing to correct in it."""
+MISTAKES_WITHOUT_HINT = ("no-cluster", *MISTAKES_WITHOUT_RETRY)
 """Mistakes that aren't about the exercise itself, so no hint is offered for them."""
 CHECK_OR_HINT_CELL = re.compile(r"\s*lab\.(check|hint)\([^()]*\)\s*")
 IMPORTED_MODULE = re.compile(r"^import (\w+)$", re.MULTILINE)
+LATER_EXERCISE_NOTICE = "It stays solved in your progress. A later exercise may have changed what it checks."
 EARLIER_EDITION_NOTICE = "Your notebook is from an earlier release, so its names may differ from this hint's."
 
 
@@ -420,6 +425,17 @@ class Lab(LabHelpers, MySqlHelpers):
         shell.events.register("pre_run_cell", self._maps.keep_newest_map)
         shell.events.register("post_run_cell", self.record_evidence)
         shell.events.register("post_run_cell", self._remember_error)
+        shell.events.register("post_run_cell", functools.partial(self._explain_error, shell))
+
+    def _explain_error(self, shell: Any, result: Any) -> None:
+        """Show a card below an error that an outage or an earlier run may have caused."""
+        error = result and result.error_in_exec
+        if not error or is_being_graded(self._home) or result.info.raw_cell.lstrip().startswith("%%real_aws"):
+            return
+        if is_already_exists_error(error):
+            shell.display_pub.publish(build_already_exists_card(can_undo=can_undo(shell)).mime_bundle())
+        elif may_be_outage(error) and (rows := outage_rows(self._home)):
+            shell.display_pub.publish(Card(Status.INFO, "", tuple(rows)).mime_bundle())
 
     def _remember_error(self, result: Any) -> None:
         if result and not CHECK_OR_HINT_CELL.fullmatch(result.info.raw_cell):
@@ -524,15 +540,18 @@ class Lab(LabHelpers, MySqlHelpers):
         before, after = (
             [entries.get(name, {}) for name in part] for part in (order[:index], order[index + 1 :])
         )
-        if "passed" in entries.get(exercise, {}) and any("passed" in entry for entry in after):
-            later = "Has a later exercise changed the region since you solved this one? Then there's nothing to fix."
-            rows.append(("Why", f"{later} If not: {verdict['explanation']}".removesuffix(" If not: ")))
-        elif verdict["explanation"]:
+        if verdict["explanation"]:
             rows.append(("Why", verdict["explanation"]))
+        rows += outage_rows(self._home)
+        if "passed" in entries.get(exercise, {}) and any("passed" in entry for entry in after):
+            rows.append(("Note", LATER_EXERCISE_NOTICE))
         if self._last_error:
             rows.append(("Your last cell", self._last_error))
         if self._namespace() and self._missing_imports(exercise):
             rows.append(("Note", "This kernel lacks the lesson's definitions. `lab.resume()` restores them."))
+        if verdict["name"] not in MISTAKES_WITHOUT_RETRY:
+            shell = _ipython_shell()
+            rows.append(retry_row(can_undo=bool(shell) and can_undo(shell), is_in_kernel=bool(shell)))
         # Offer the hint without showing it, so that learners can think first.
         if verdict["name"] not in MISTAKES_WITHOUT_HINT:
             all_seen = record.entry(metadata["id"]).get("hints", 0) >= metadata["hints"]
@@ -543,11 +562,16 @@ class Lab(LabHelpers, MySqlHelpers):
             or any("set_up" in entry for entry in before)
             or (verdict["name"] == "no-cluster" and any("passed" in entry for entry in before))
         )
-        if is_out_of_order and self._namespace() and "passed" not in entries.get(exercise, {}):
+        if is_out_of_order and self._can_set_up(exercise) and "passed" not in entries.get(exercise, {}):
             offer = f'If other exercises have changed what this one needs, `lab.set_up("{exercise}")` restores it.'
             rows.append(("Out of order?", offer))
         outcome = "solved before, but not anymore" if "passed" in record.entry(metadata["id"]) else "not yet"
         return Card(Status.FAIL, f"{metadata['id']} {metadata['title']}: {outcome}", tuple(rows))
+
+    def _can_set_up(self, exercise: str) -> bool:
+        """Return whether `set_up` works here. It needs a kernel, and either the solutions or the saved answers."""
+        has_solutions = exercise.partition(".")[0] in find_places().lesson_numbers()
+        return bool(self._namespace()) and (has_solutions or self._open_notebook().is_file())
 
     def _solution_instructions(self, exercise: str, /) -> str:
         return f"To see a solution, run `aurora-lab watch {exercise.partition('.')[0]}` in a terminal."

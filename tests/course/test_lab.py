@@ -104,7 +104,38 @@ def test_failed_check_after_later_pass_suggests_later_exercise_as_cause(notebook
     notebook.variables["x"] = 4
     assert "later exercise" not in repr(notebook.lab.check("99.1"))
     notebook.lab._lesson_record("99.2").record_pass("99.2")
-    assert "Has a later exercise changed the region" in repr(notebook.lab.check("99.1"))
+    rows = dict(notebook.lab.check("99.1").rows)
+    assert rows["Why"] == "Count again."
+    assert "A later exercise may have changed" in rows["Note"]
+
+
+@pytest.mark.parametrize(
+    ("transformers", "advice"),
+    [
+        ([SimpleNamespace(before_cell=None)], "keep every step"),
+        ([], "`!aurora-lab reset"),
+        (None, "`aurora-lab reset"),
+    ],
+    ids=["jupyterlab", "colab", "terminal"],
+)
+def test_failed_check_says_how_to_retry_in_this_editor(notebook, monkeypatch, transformers, advice):
+    shell = None if transformers is None else SimpleNamespace(ast_transformers=transformers)
+    monkeypatch.setattr("aurora_lab.course.lab._ipython_shell", lambda: shell)
+    assert advice in dict(notebook.lab.check("99.1").rows)["To retry"]
+
+
+def test_failed_check_names_an_az_outage_of_an_earlier_releases_region(notebook, monkeypatch):
+    monkeypatch.setattr(client, "call_lab_api", lambda *_, **__: {"zones": ["us-west-2a"]})
+    assert '`lab.fault("az", "us-west-2a", "undo")`' in dict(notebook.lab.check("99.1").rows)["Outage"]
+
+
+def test_setup_is_not_offered_without_solutions_and_notebook_file(notebook, tmp_path):
+    notebook.variables["x"] = 4
+    notebook.lab._lesson_record("99.2").record_pass("99.2")
+    assert "set_up" not in repr(notebook.lab.check("99.1"))
+    (path := tmp_path / "99_one.ipynb").write_text(notebooks.dumps(notebooks.new_notebook()))
+    notebook.variables["__vsc_ipynb_file__"] = str(path)
+    assert "set_up" in repr(notebook.lab.check("99.1"))
 
 
 def test_answer_filled_in_by_checkpoint_does_not_count_as_solved(

@@ -21,6 +21,20 @@ SHELL_LINE = re.compile(
 BASH_SYNTAX_EXIT_CODES = (2, 127)
 """A syntax error, and a command that wasn't found."""
 RESUME_CALL = "`lab.resume()`"
+OUTAGE_ERROR_TYPES = frozenset(
+    {
+        "OperationalError",
+        "WaiterError",
+        "CalledProcessError",
+        "TimeoutError",
+        "ConnectionError",
+        "KeyboardInterrupt",
+    }
+)
+"""By name, because each database driver has its own OperationalError. A learner interrupts a cell that hangs."""
+OUTAGE_ERROR_CODE = re.compile(r"ServiceUnavailable|Invalid\w+State(Fault)?")
+ALREADY_EXISTS_CODE = re.compile(r".*(AlreadyExists?(Fault|Exception)?|ExistsException|\.Duplicate)")
+DUPLICATE_SQLSTATES = ("42P04", "42P07", "42710")
 
 
 def is_script_error(error: BaseException | None) -> bool:
@@ -28,12 +42,27 @@ def is_script_error(error: BaseException | None) -> bool:
     return isinstance(error, CalledProcessError) and isinstance(error.cmd, bytes)
 
 
+def may_be_outage(error: BaseException) -> bool:
+    """Return whether an outage can cause this kind of error."""
+    types = {kind.__name__ for kind in type(error).__mro__}
+    return bool(types & OUTAGE_ERROR_TYPES or OUTAGE_ERROR_CODE.fullmatch(_aws_error_code(error)))
+
+
+def is_already_exists_error(error: BaseException) -> bool:
+    """Return whether AWS or PostgreSQL refused to create something that exists, such as a cluster or a table."""
+    sqlstate = getattr(error, "sqlstate", None)
+    return sqlstate in DUPLICATE_SQLSTATES or bool(ALREADY_EXISTS_CODE.fullmatch(_aws_error_code(error)))
+
+
+def _aws_error_code(error: BaseException) -> str:
+    response = getattr(error, "response", None)
+    return str(response.get("Error", {}).get("Code", "")) if isinstance(response, dict) else ""
+
+
 def describe_error(error: BaseException) -> str:
     """Return a sentence about how a cell ended, with the cause if it is certain."""
     if not (isinstance(error, CalledProcessError) and is_script_error(error)):
-        response = getattr(error, "response", None)
-        code = response.get("Error", {}).get("Code") if isinstance(response, dict) else None
-        return f"It stopped with `{code or type(error).__name__}`, so the rest of it didn't run."
+        return f"It stopped with `{_aws_error_code(error) or type(error).__name__}`, so the rest of it didn't run."
     python = PYTHON_LINE.search(script := error.cmd.decode(errors="replace"))
     if python and error.returncode in BASH_SYNTAX_EXIT_CODES:
         line = script[python.start() :].partition("\n")[0]

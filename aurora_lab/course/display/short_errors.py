@@ -16,10 +16,6 @@ from botocore.exceptions import BotoCoreError, ClientError
 
 NOTEBOOK_MODULE = "__main__"
 """The module in which a notebook's cells run."""
-ALREADY_EXISTS_ADVICE = (
-    "Something outside this cell has created it, such as another cell or the console, or this cell creates it twice. "
-    "The rest of the cell was not run."
-)
 UNKNOWN_HOST = re.compile(r"""(?:does not match host name|failed to resolve host) ["'](\w+)["']""")
 
 
@@ -34,8 +30,6 @@ def _render_short_traceback(error: BaseException) -> list[str]:
     lines = [f"\x1b[31m{_error_name(error)}\x1b[0m: {_error_message(error)}"]
     notebook_lines = _notebook_lines(error.__traceback__)
     lines += [f"    line {number}: {source}" for number, source in notebook_lines]
-    if _error_name(error).endswith(("AlreadyExists", "AlreadyExistsFault")):
-        lines.append(ALREADY_EXISTS_ADVICE)
     if (host := UNKNOWN_HOST.search(str(error))) and hasattr(sys.modules[NOTEBOOK_MODULE], host[1]):
         lines.append(f"`{host[1]}` is the name of a variable. To use its value, write it without quotes.")
     return lines

@@ -4,10 +4,17 @@ from __future__ import annotations
 
 from subprocess import CalledProcessError
 
+import psycopg
 import pytest
+from botocore.exceptions import ClientError, WaiterError
 from IPython.core.error import UsageError
 
-from aurora_lab.course.display.error_advice import advise, describe_error
+from aurora_lab.course.display.error_advice import (
+    advise,
+    describe_error,
+    is_already_exists_error,
+    may_be_outage,
+)
 
 CELLS = [
     "import boto3\nfrom aurora_lab import lab\nadd, remove = shop.add, shop.remove",
@@ -52,3 +59,30 @@ def test_python_in_script_is_blamed_only_if_shell_could_not_run_it() -> None:
     script = b"python - <<END\nimport boto3\nEND\naws rds describe-db-clusters"
     assert "exit code 254" in describe_error(CalledProcessError(254, script))
     assert "`import boto3` is Python" in describe_error(CalledProcessError(127, b"import boto3"))
+
+
+def aws_error(code):
+    return ClientError({"Error": {"Code": code}}, "Call")
+
+
+@pytest.mark.parametrize(
+    ("error", "is_outage", "exists"),
+    [
+        (aws_error("ServiceUnavailable"), True, False),
+        (aws_error("InvalidDBClusterStateFault"), True, False),
+        (WaiterError("DBInstanceAvailable", "Max attempts exceeded", {}), True, False),
+        (psycopg.errors.ConnectionTimeout(), True, False),
+        (TimeoutError(), True, False),
+        (KeyboardInterrupt(), True, False),
+        (aws_error("DBClusterAlreadyExistsFault"), False, True),
+        (aws_error("DBInstanceAlreadyExists"), False, True),
+        (aws_error("InvalidGroup.Duplicate"), False, True),
+        (psycopg.errors.DuplicateTable(), False, True),
+        (aws_error("InvalidParameterValue"), False, False),
+        (psycopg.errors.SyntaxError(), False, False),
+        (FileNotFoundError(), False, False),
+        (NameError(), False, False),
+    ],
+)
+def test_errors_are_classified_by_type_and_code(error, is_outage, exists):
+    assert (may_be_outage(error), is_already_exists_error(error)) == (is_outage, exists)

@@ -48,15 +48,12 @@ def run_cells(*cells: str) -> list[str]:
 
 
 def test_aws_error_shows_code_message_and_failing_line() -> None:
-    state_error, exists_error = run_cells(
-        "x = 1\ncreate('InvalidDBClusterStateFault')", "create('DBClusterAlreadyExistsFault')"
-    )
+    (state_error,) = run_cells("x = 1\ncreate('InvalidDBClusterStateFault')")
     lines = state_error.splitlines()
     assert lines[0] == "InvalidDBClusterStateFault: DB Cluster already exists"
     assert lines[1] == "    line 2: create('InvalidDBClusterStateFault')"
     assert "raise ClientError" in lines[2]
     assert len(lines) == 3
-    assert exists_error.splitlines()[-1].startswith("Something outside this cell has created it")
 
 
 @pytest.mark.slow(ci=True)

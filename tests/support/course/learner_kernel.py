@@ -31,8 +31,9 @@ class Output:
 
 
 class LearnerKernel:
-    def __init__(self, region: LocalRegion, lesson: str) -> None:
+    def __init__(self, region: LocalRegion, lesson: str, *, names_notebook: bool = True) -> None:
         places = find_places()
+        self._names_notebook = names_notebook
         self.region = region
         self.folder = region.home.folder.parent / "workspace"
         self.folder.mkdir(exist_ok=True)
@@ -52,7 +53,7 @@ class LearnerKernel:
         environment = {
             **os.environ,
             "AURORA_LAB_HOME": str(self.region.home.folder),
-            "JPY_SESSION_NAME": str(self.path),
+            "JPY_SESSION_NAME": str(self.path) if self._names_notebook else "",
             "IPYTHONDIR": str(self.folder / ".ipython"),
             MAP_MODE_ENV_VAR: "still",
         }
@@ -102,8 +103,10 @@ class LearnerKernel:
         )
         return [name for name in self._ids[answer + 1 : check] if name in self.solutions]
 
-    def solve_up_to(self, exercise: str) -> None:
-        """Run the cells before the exercise's answer, starting where the last call stopped."""
+    def solve_up_to(self, exercise: str, *, from_the_top: bool = False) -> None:
+        """Run the cells before the exercise's answer, by default starting where the last call stopped."""
+        if from_the_top:
+            self._solved_count = 0
         while notebooks.cell_mark(cell := self.cells[self._solved_count]).get("exercise") != exercise:
             self._solved_count += 1
             output = self.run(self.solutions[cell.id], cell.id)
@@ -111,9 +114,9 @@ class LearnerKernel:
 
 
 @contextmanager
-def start_learner_kernel(lesson: str) -> Iterator[LearnerKernel]:
+def start_learner_kernel(lesson: str, *, names_notebook: bool = True) -> Iterator[LearnerKernel]:
     with start_local_region() as region:
-        kernel = LearnerKernel(region, lesson)
+        kernel = LearnerKernel(region, lesson, names_notebook=names_notebook)
         try:
             yield kernel
         finally:

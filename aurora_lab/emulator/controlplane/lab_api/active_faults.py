@@ -1,0 +1,42 @@
+"""Lists the faults that last until someone undoes them, so that errors and cards can say how to end them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aurora_lab.emulator.controlplane.clusters.controller import get_cluster_controller
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER
+from aurora_lab.emulator.controlplane.state.outages import (
+    failed_regions,
+    isolated_regions,
+    storage_node_zone,
+    zone_outages,
+)
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+
+
+def list_active_faults(region: RegionState) -> list[dict[str, str]]:
+    """Return the faults of all Regions, each with the "kind" and "name" of the request that undoes it.
+
+    A storage node also has its "cluster", and anything outside the first Region its "region". A fault that is part of
+    a larger one is left out, because it ends with that.
+    """
+    first = region.regions.first
+    down = failed_regions(first)
+    faults = [{"kind": "region", "name": name} for name in down]
+    faults += [{"kind": "network", "name": name} for name in isolated_regions(first)]
+    for other in region.regions.all():
+        if other.name not in down:
+            location = {} if other is first else {"region": other.name}
+            faults += [fault | location for fault in _faults_within(other)]
+    return faults
+
+
+def _faults_within(region: RegionState) -> Iterator[dict[str, str]]:
+    zones = zone_outages(region)
+    yield from ({"kind": "az", "name": zone} for zone in sorted(zones))
+    for name, cluster in region.store.view(CLUSTER).items():
+        for node, fault in sorted(get_cluster_controller(region, cluster).plane.nodes.faults().items()):
+            # The region rebuilds a destroyed node by itself.
+            if fault != "destroy" and storage_node_zone(region, node) not in zones:
+                yield {"kind": "storage-node", "name": node, "cluster": name}
