@@ -95,7 +95,7 @@ lab.check("00.1")
 
 # %% [markdown]
 # If a check fails, it tells you what it saw and what it expected, and offers a hint. Just correct your answer, and run
-# its cell again: the lab first undoes what the cell's last run did. Try as often as you like.
+# its cell again: in JupyterLab and VS Code, the lab first undoes what the cell's last run did. Try as often as you like.
 
 # %% [markdown]
 # ## 2 · Create a cluster

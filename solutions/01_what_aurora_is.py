@@ -106,7 +106,7 @@ lab.predict("01.1", choice)
 # ### 01.1 Crash the instance
 #
 # Take orders 1 to 200, and crash `bakery-1` halfway through. Then calculate how many of them are **not** in the table.
-# Replace the next cell's last two assignments with these lines, and fill in the instance's name and the count:
+# Replace the next cell's two assignments with these lines, and fill in the instance's name and the count:
 #
 # ```python
 # wait = lab.take_orders(cluster_endpoint, 1, 200, fault="instance ...")
@@ -114,7 +114,6 @@ lab.predict("01.1", choice)
 # ```
 
 # %% exercise="01.1"
-lab.query(cluster_endpoint, "delete from orders where id <= 200")  # in case you retry
 wait = ...
 missing = ...
 ### BEGIN SOLUTION
@@ -163,13 +162,11 @@ lab.predict("01.2", choice)
 
 # %% exercise="01.2"
 script = """
-drop table if exists customers;
 create table `customers` (id int auto_increment primary key, name varchar(40));
 insert into `customers` (name) values ('Ada'), ('Grace');
 """
 ### BEGIN SOLUTION
 script = """
-drop table if exists customers;
 create table customers (id int generated always as identity primary key, name varchar(40));
 insert into customers (name) values ('Ada'), ('Grace');
 """
@@ -423,7 +420,6 @@ lab.predict("01.7", choice)
 # 2. Calculate how many of these 200 orders are not in the table. Store the result in `missing`.
 
 # %% exercise="01.7"
-lab.query(cluster_endpoint, "delete from orders where id > 500")  # in case you retry
 print("The writer is", bakery.writer())
 gap = ...
 missing = ...
@@ -482,7 +478,6 @@ for name, item in bakery.instances().items():
 # 3. End the outage: `lab.fault("az", zone, "undo")`.
 
 # %% exercise="01.8"
-lab.query(cluster_endpoint, "delete from orders where id > 800")  # in case you retry
 zone = bakery.instances()[bakery.writer()]["AvailabilityZone"]  # the writer's AZ
 readers = [name for name in bakery.instances() if name != bakery.writer()]
 gap = ...

@@ -261,7 +261,7 @@ def fail_aurora():
 
 ### END SOLUTION
 for host in (rds_endpoint, cluster_endpoint):
-    lab.query(host, "delete from orders")  # in case you retry
+    lab.query(host, "delete from orders")  # the test starts with no orders
 rds_gap = lab.take_orders(rds_endpoint, 101, 200, half_way=fail_rds)
 aurora_gap = lab.take_orders(cluster_endpoint, 101, 200, half_way=fail_aurora)
 
@@ -456,7 +456,6 @@ lab.predict("02.6", choice)
 # 4. End the outage: `lab.fault("az", ..., "undo")`.
 
 # %% exercise="02.6"
-lab.query(cluster_endpoint, "delete from orders where id > 600")  # in case you retry
 reports, gap = ..., ...
 ### BEGIN SOLUTION
 writer = aurora.writer()

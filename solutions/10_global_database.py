@@ -486,7 +486,6 @@ lab.query(GLOBAL, "select seat, fan, code from old_sales order by seat desc limi
 #    previous owner into the table `sorry (seat, fan)`.
 
 # %% exercise="10.6"
-shop.reset_sales()  # undoes your previous attempt
 ### BEGIN SOLUTION
 lab.query(GLOBAL, "insert into sales select * from old_sales on conflict (seat) do nothing")
 lab.query(

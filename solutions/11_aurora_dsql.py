@@ -224,7 +224,6 @@ def commit(name, session):
 
 
 # %% exercise="11.2"
-run("update seat set buyer = null where number = 7")  # in case you run this again
 ann, ben = connect(), connect()
 reserve_seat("Ann", ann)
 reserve_seat("Ben", ben)

@@ -538,7 +538,6 @@ MIGRATION = """create table titles (title text primary key);
 MIGRATION = """create table titles (title text primary key);
   insert into titles select distinct book from loans"""
 ### END SOLUTION
-lab.query(BRANCH, "drop table if exists titles")  # undoes your previous attempt
 lab.query(BRANCH, MIGRATION)
 
 # %% check="12.9"

@@ -417,8 +417,6 @@ lab.predict("13.6", choice)
 #    `bikes-before`.
 # 2. Run `restored = lab.cluster("bikes-before")`, and then `restored.add_instance()`.
 # 3. Copy the missing rows, and only those.
-#
-# To start over, run `lab.cluster("bikes-before").delete()`, and then the first cell of this part.
 
 # %% exercise="13.6"
 deleted_at = bikes.query("select max(at) from diary")[0][0]  # recorded by the lab

@@ -78,7 +78,7 @@ ready = lab.ensure_mysql(needed=True)
 # aws rds wait db-instance-available --db-instance-identifier school-a
 # ```
 #
-# This can take a minute. To start over, run `school.delete()` in a new cell.
+# This can take a minute.
 
 # %% exercise="18.1" language="bash"
 # ### BEGIN SOLUTION
@@ -160,8 +160,6 @@ lab.reveal("18.2")
 # `grep -v -e ONE -e TWO school.sql | mysql ...` drops the lines that contain either word.
 
 # %% exercise="18.2" language="bash"
-# mysql -h "$WRITER" -u teacher school -e "drop view if exists averages;
-#   drop table if exists students, grades"  # undoes your previous attempt
 # ### BEGIN SOLUTION
 # grep -v -e SQL_LOG_BIN -e GTID_PURGED -e DEFINER= school.sql |
 #   mysql -h "$WRITER" -u teacher --database=school
@@ -274,8 +272,7 @@ lab.predict("18.4", choice)
 # %% [markdown]
 # ### 18.4 Add a reader
 #
-# 1. Create the instance `school-b` in another AZ, such as `us-west-2b`. Adapt the second command from 18.1. (If you run
-#    the cell again, that command reports that the instance exists, which is harmless.)
+# 1. Create the instance `school-b` in another AZ, such as `us-west-2b`. Adapt the second command from 18.1.
 # 2. Write `query="select ..."` to get `@@aurora_server_id` and `@@innodb_read_only`. That's how a session finds out
 #    whether it's on a reader [12.23].
 #
@@ -407,7 +404,7 @@ lab.predict("18.6", choice)
 # `--backtrack-to`. The CLI accepts a Unix timestamp, so `$((DELETED_AT - 60))` is a minute before the `delete`. Is that
 # the right time? Look at when grade 9 was entered.
 #
-# If you pick the wrong time, try again. Backtrack can also move a cluster **forward** [12.17].
+# A wrong time isn't final: Backtrack can also move a cluster **forward** [12.17].
 
 # %% exercise="18.6" language="bash"
 # ### BEGIN SOLUTION

@@ -9,8 +9,7 @@ CLUSTER = "first"
 INSTANCE = "first-1"
 LOGIN = Login("me", "first-steps-1", "postgres")
 PASSWORD_ADVICE = (
-    f'The notebook logs in with that password. Use `MasterUserPassword="{LOGIN.password}"` in 00.2, and run that cell '
-    "again."
+    f'The notebook logs in with that password. Use `MasterUserPassword="{LOGIN.password}"` in 00.2.'
 )
 
 
@@ -23,8 +22,7 @@ def require_instance(region: RegionView) -> Document:
             "elsewhere",
             f"`{INSTANCE}` belongs to {other_instance.get('DBClusterIdentifier') or 'no cluster'}.",
             f"It belongs to `{CLUSTER}`.",
-            f'In 00.3, use `DBClusterIdentifier="{CLUSTER}"` and the engine `aurora-postgresql`, and run that cell '
-            "again.",
+            f'In 00.3, use `DBClusterIdentifier="{CLUSTER}"` and the engine `aurora-postgresql`.',
         )
     if not instances:
         raise Mistake(

@@ -44,12 +44,12 @@ rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier="{name}")
         ),
         "other-engine": Wrong(
             _create_cluster_code("first", engine="aurora-mysql"),
-            "This lesson needs PostgreSQL. Change the engine to `aurora-postgresql`, and run the cell again.",
+            "This lesson needs PostgreSQL. Change the engine to `aurora-postgresql`.",
             _delete_cluster_code("first"),
         ),
         "other-user": Wrong(
             _create_cluster_code("first", user="postgres"),
-            'The notebook logs in as `me`. Use `MasterUsername="me"`, and run the cell again.',
+            'The notebook logs in as `me`. Use `MasterUsername="me"`.',
             _delete_cluster_code("first"),
         ),
         "other-password": Wrong(
@@ -59,8 +59,7 @@ rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier="{name}")
         ),
         "protected": Wrong(
             _create_cluster_code("first", options="DeletionProtection=True"),
-            "Deletion protection is a good idea in production. For this lesson, remove `DeletionProtection`, and "
-            "run the cell again.",
+            "Deletion protection is a good idea in production. For this lesson, remove `DeletionProtection`.",
             _UNPROTECT_CALL + _delete_cluster_code("first"),
         ),
     },

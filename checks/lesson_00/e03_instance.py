@@ -18,18 +18,17 @@ from .common import CLUSTER, INSTANCE, create_instances_code, delete_instances_c
     wrong={
         "other-name": Wrong(
             create_instances_code("first"),
-            'Later cells expect the name `first-1`. Use `DBInstanceIdentifier="first-1"` in both calls, and run the '
-            "cell again.",
+            'Later cells expect the name `first-1`. Use `DBInstanceIdentifier="first-1"` in both calls.',
             delete_instances_code("first"),
         ),
         "other-class": Wrong(
             create_instances_code("first-1", instance_class="db.r6g.large"),
-            "The class sets the memory, the CPUs and the price. Correct `DBInstanceClass`, and run the cell again.",
+            "The class sets the memory, the CPUs and the price. Correct `DBInstanceClass`.",
             delete_instances_code("first-1"),
         ),
         "one-too-many": Wrong(
             create_instances_code("first-1", "first-2"),
-            "This lesson needs only one instance. Create just `first-1`, and run the cell again.",
+            "This lesson needs only one instance. Create just `first-1`.",
             delete_instances_code("first-2", "first-1"),
         ),
     },

@@ -42,13 +42,12 @@ _DROP_NOTES = _query_code("drop table notes")
         ),
         "other-column": Wrong(
             _query_code(f"create table notes (text text); {_INSERT_THREE_NOTES}"),
-            "In `create table`, a column's name comes before its type: `note text`. Correct that, and run the cell "
-            "again.",
+            "In `create table`, a column's name comes before its type: `note text`.",
             _DROP_NOTES,
         ),
         "other-type": Wrong(
             _query_code("create table notes (note integer); insert into notes values (1), (2), (3)"),
-            "Change the column's type to `text`, put each note in single quotes, and run the cell again.",
+            "Change the column's type to `text`, put each note in single quotes.",
             _DROP_NOTES,
         ),
         "empty": Wrong(
@@ -58,8 +57,8 @@ _DROP_NOTES = _query_code("drop table notes")
         ),
         "too-few": Wrong(
             _query_code("create table notes (note text); insert into notes values ('one')"),
-            "One `insert` can add several rows: `values ('a'), ('b'), ('c')`. Add the missing notes, and run the "
-            "cell again.",
+            "One `insert` can add several rows: `values ('a'), ('b'), ('c')`. Keep the `create table`, and put all "
+            "three notes into the `insert`.",
             _DROP_NOTES,
         ),
     },

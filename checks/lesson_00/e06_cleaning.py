@@ -65,7 +65,7 @@ def check_cleanup(region: RegionView, _evidence: Evidence) -> Passed:
                 "never-two",
                 f"`{CLUSTER}` is gone, but it never had an instance `{INSTANCE}`.",
                 "Both, created and then deleted.",
-                "Create the cluster again (00.2), and then its instance (00.3).",
+                "Do 00.2 and 00.3 first: they create the cluster and its instance.",
             )
         return Passed(f"`{INSTANCE}` and `{CLUSTER}` are gone.")
     if cluster["Status"] in ("stopping", "stopped"):
@@ -87,7 +87,7 @@ def check_cleanup(region: RegionView, _evidence: Evidence) -> Passed:
             "not-gone-yet",
             f"Still being deleted: `{format_names(remaining)}`.",
             "Neither the instance nor the cluster.",
-            "Wait until it's gone, and then delete the cluster.",
+            "Your answer has to wait until it's gone, and then delete the cluster.",
         )
     if remaining:
         raise Mistake(

@@ -37,8 +37,7 @@ _DROP_CUSTOMERS = query_code("drop table customers")
                 "create table customers (id integer primary key, name varchar(40));"
                 "insert into customers values (1, 'Ada'), (2, 'Grace');"
             ),
-            "Put `generated always as identity` where the original script has `auto_increment`, and run the cell "
-            "again.",
+            "Put `generated always as identity` where the original script has `auto_increment`.",
             _DROP_CUSTOMERS,
         ),
         "no-rows": Wrong(

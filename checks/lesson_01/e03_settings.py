@@ -38,7 +38,7 @@ _RESET_SETTINGS = modify_cluster_code(
         ),
         "other-window": Wrong(
             modify_cluster_code("BackupRetentionPeriod=7"),
-            "The retention period is correct. Now set `PreferredMaintenanceWindow` to the expected window. If the "
+            "The retention period is correct. Also set `PreferredMaintenanceWindow` to the expected window. If the "
             "API says that two windows overlap, also change `PreferredBackupWindow`.",
             _RESET_SETTINGS,
         ),

@@ -49,7 +49,7 @@ while bakery.query("select count(*) from aurora_lab_storage_nodes()") != [(6,)]:
         ),
         "never-empty": Wrong(
             _ADD_BAKERY_2 + _DELETE_BAKERY_1,
-            "The cluster always had an instance. Delete bakery-1 before you add bakery-2, and run the cell again.",
+            "The cluster always had an instance. Delete bakery-1 before you add bakery-2.",
             _ADD_BAKERY_1 + _DELETE_BAKERY_2,
         ),
         "reader-remained": Wrong(
@@ -66,14 +66,12 @@ while bakery.query("select count(*) from aurora_lab_storage_nodes()") != [(6,)]:
         ),
         "other-az": Wrong(
             _DELETE_BAKERY_1 + 'bakery.add_instance("bakery-2", "us-west-2c")\n',
-            "Any AZ would work, because the volume spans all three. But 01.5 uses the other two, so use us-west-2b, "
-            "and run the cell again.",
+            "Any AZ would work, because the volume spans all three. But 01.5 uses the other two, so use us-west-2b.",
             _DELETE_BAKERY_2 + _ADD_BAKERY_1,
         ),
         "skipped-query": Wrong(
             _DELETE_BAKERY_1 + _ADD_BAKERY_2,
-            "Only step 3 is left: end your answer with the query. If your cell ended with an error, read the "
-            "message.",
+            "Step 3 is missing: end your answer with the query. If your cell ended with an error, read the message.",
             _DELETE_BAKERY_2 + _ADD_BAKERY_1,
         ),
     },
@@ -112,7 +110,7 @@ def check_replacement_instance(region: RegionView, _evidence: Evidence) -> Passe
             "other-name",
             f"The instances: {format_names(instances)}.",
             "`bakery-2`, in us-west-2b.",
-            "Later exercises need that name. Correct it, and run the cell again.",
+            "Later exercises need that name.",
         )
     zone = instances["bakery-2"]["AvailabilityZone"]
     if zone != "us-west-2b":

@@ -81,7 +81,7 @@ def check_storage_copies(region: RegionView, evidence: Evidence) -> Passed:
             "one-reader" if len(absent) == 1 else "other-names",
             f"The instances: {format_names(instances)}.",
             f"{format_names(absent)} as well.",
-            "Later exercises need the names from the task. Correct them, and run the cell again.",
+            "Later exercises need the names from the task.",
         )
     zones = {name: instances[name]["AvailabilityZone"] for name in READER_ZONES}
     if zones != READER_ZONES:
@@ -90,7 +90,7 @@ def check_storage_copies(region: RegionView, evidence: Evidence) -> Passed:
             "other-azs",
             f"{seen}.",
             "bakery-3 in us-west-2c, bakery-4 in us-west-2a.",
-            "Correct the AZs in your calls of `bakery.add_instance`, and run the cell again.",
+            "Correct the AZs in your calls of `bakery.add_instance`.",
         )
     nodes = region.sql(
         writer, "select availability_zone from aurora_lab_storage_nodes()", database=LOGIN.database

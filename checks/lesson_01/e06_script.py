@@ -17,7 +17,7 @@ from .common import CLUSTER, fetch_orders, query_code, time_range
 
 ORDER_RANGE = (301, 330)
 READ_CONNECTIONS = 30
-RERUN_ADVICE = "Did the script stop early? Run its whole cell again, and read what it prints."
+RERUN_ADVICE = "Did the script stop early? Read what its cell printed."
 
 _WRITER_HOST, _READER_HOST = "cluster_endpoint", "reader_endpoint"
 _ONE_READER_HOST = 'bakery.instances()["bakery-3"]["Endpoint"]["Address"]'
@@ -86,7 +86,8 @@ for _ in range(30):
         ),
         "skipped-reads": Wrong(
             _script_code(f"[{_WRITER_HOST}]", _WRITER_HOST) + "to_read = reader_endpoint\n",
-            "The endpoints are correct, but the script hasn't run with them. Run the whole cell again.",
+            "The endpoints are correct, but the script hasn't run with them. Keep the script below them in the same "
+            "cell.",
             _DELETE_ORDERS,
         ),
     },
@@ -172,7 +173,7 @@ def check_script_endpoints(region: RegionView, evidence: Evidence) -> Passed:
             "no-reader-left",
             f"The reader endpoint pointed to {writer}, the writer.",
             "A cluster with readers.",
-            "Add the readers from 01.5, and run this cell again.",
+            "Do 01.5 first: it adds the readers.",
         )
     return Passed(
         f"{writer} took all {len(orders)} orders. The reader endpoint sent the reads to readers: "

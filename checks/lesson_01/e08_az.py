@@ -56,7 +56,7 @@ def _restore_az_code(instance: str) -> str:
     wrong={
         "one-too-many": Wrong(
             _FIND_ZONES + _fail_az_code("writer") + _restore_az_code("writer"),
-            "One reader is enough to take over. Keep only one of the readers, and run the cell again.",
+            "One reader is enough to take over. Keep only one of the readers.",
             _RESET_CLUSTER,
         ),
         "too-cheap": Wrong(
@@ -65,7 +65,7 @@ def _restore_az_code(instance: str) -> str:
             + _fail_az_code("writer", "patience=3")
             + _restore_az_code("writer"),
             "Without a reader, nothing can take over, and Aurora doesn't start an instance in another AZ for you "
-            "[4.12]. Keep a reader, and run the cell again.",
+            "[4.12]. Keep a reader.",
             _RESET_CLUSTER,
         ),
         "the-readers-az": Wrong(
@@ -80,12 +80,13 @@ def _restore_az_code(instance: str) -> str:
         ),
         "skipped-outage": Wrong(
             _FIND_ZONES + _DELETE_READER + "gap = 1.0\n",
-            "The number of instances is right. Now test it: pass a `fault` with the writer's AZ to `lab.take_orders`.",
+            "The number of instances is right. To test it, also pass a `fault` with the writer's AZ to "
+            "`lab.take_orders`.",
             _RESET_CLUSTER,
         ),
         "still-out": Wrong(
             _FIND_ZONES + _DELETE_READER + _fail_az_code("writer"),
-            'Only step 3 is left. End your answer with `lab.fault("az", ..., "undo")` for the AZ that failed.',
+            'Step 3 is missing. End your answer with `lab.fault("az", ..., "undo")` for the AZ that failed.',
             _restore_az_code("writer") + _RESET_CLUSTER,
         ),
     },

@@ -45,16 +45,14 @@ except rds.exceptions.ClientError as error:
             _SET_CAPACITY_RANGE
             + 'bakery.add_instance("bakery-report", "us-west-2a")\n'
             + _QUERY_REPORT_INSTANCE,
-            'By default, `add_instance` creates an instance of a fixed size. Pass `size="db.serverless"`, and run '
-            "the cell again.",
+            'By default, `add_instance` creates an instance of a fixed size. Pass `size="db.serverless"`.',
             _DELETE_REPORT_INSTANCE,
         ),
         "other-range": Wrong(
             modify_cluster_code('ServerlessV2ScalingConfiguration={"MinCapacity": 0.5, "MaxCapacity": 128}')
             + 'bakery.add_instance("bakery-report", "us-west-2a", size="db.serverless")\n'
             + _QUERY_REPORT_INSTANCE,
-            "The top of the range caps the bill for each serverless instance [5.1]. Correct the range, and run the "
-            "cell again.",
+            "The top of the range caps the bill for each serverless instance [5.1]. Correct the range.",
             _DELETE_REPORT_INSTANCE,
         ),
         "skipped-query": Wrong(

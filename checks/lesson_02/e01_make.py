@@ -32,7 +32,7 @@ lab.wait_until_available("rds-shop")
         "single-az": Wrong(
             _create_instance_code('DBName="shop"')
             + 'standby = describe_instance("rds-shop")["AvailabilityZone"]\n',
-            "RDS creates a standby only if you ask for one. Use `MultiAZ=True`, and run the cell again.",
+            "RDS creates a standby only if you ask for one. Use `MultiAZ=True`.",
             _DELETE_PRIMARY,
         ),
         "standby-pending": Wrong(
@@ -40,19 +40,18 @@ lab.wait_until_available("rds-shop")
             + 'rds.modify_db_instance(DBInstanceIdentifier="rds-shop", MultiAZ=True)\n'
             + 'standby = describe_instance("rds-shop").get("SecondaryAvailabilityZone")\n',
             "The change is waiting for the next maintenance window. Pass `MultiAZ=True` to `rds.create_db_instance` "
-            "instead, and run the cell again.",
+            "instead.",
             _DELETE_PRIMARY,
         ),
         "no-database": Wrong(
             _create_instance_code("MultiAZ=True") + _READ_STANDBY_AZ,
-            "Compare your `DBName`, `MasterUsername` and `MasterUserPassword` with the task, and run the cell "
-            "again.",
+            "Compare your `DBName`, `MasterUsername` and `MasterUserPassword` with the task.",
             _DELETE_PRIMARY,
         ),
         "other-class": Wrong(
             _create_instance_code('DBName="shop", MultiAZ=True', instance_class="db.t4g.medium")
             + _READ_STANDBY_AZ,
-            "Both shops should run on servers of the same size. Correct `DBInstanceClass`, and run the cell again.",
+            "Both shops should run on servers of the same size. Correct `DBInstanceClass`.",
             _DELETE_PRIMARY,
         ),
         "other-az": Wrong(
@@ -89,7 +88,7 @@ def check_multi_az_instance(region: RegionView, evidence: Evidence) -> Passed:
             "other-size",
             f"`{PRIMARY}` has {instance['AllocatedStorage']} GiB of storage.",
             f"{STORAGE_GIB} GiB.",
-            f"Use `AllocatedStorage={STORAGE_GIB}`, and run the cell again.",
+            f"Use `AllocatedStorage={STORAGE_GIB}`.",
         )
     if instance["DBInstanceClass"] != INSTANCE_CLASS:
         raise Mistake(

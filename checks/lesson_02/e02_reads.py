@@ -48,8 +48,7 @@ _DELETE_REPLICA = 'lab.delete_instances("rds-copy")\n'
             _CREATE_REPLICA.format(zone="us-west-2b")
             + _QUERY_ALL_HOSTS
             + "rds_machines, aurora_machines = 2, 2\n",
-            "The replica belongs in an AZ that rds-shop doesn't use. Correct `AvailabilityZone`, and run the cell "
-            "again.",
+            "The replica belongs in an AZ that rds-shop doesn't use. Correct `AvailabilityZone`.",
             _DELETE_REPLICA,
         ),
         "skipped-queries": Wrong(
@@ -92,7 +91,7 @@ def check_readable_instances(region: RegionView, evidence: Evidence) -> Passed:
             "no-copy",
             f"`{REPLICA}` is a standalone database.",
             f"A read replica of `{PRIMARY}`.",
-            "Create it with `rds.create_db_instance_read_replica` instead, and run the cell again.",
+            "Create it with `rds.create_db_instance_read_replica` instead.",
         )
     if replica["AvailabilityZone"] != "us-west-2c":
         raise Mistake(

@@ -84,7 +84,7 @@ lab.query(cluster_endpoint, "delete from orders")
             "fail_rds()\nfail_aurora()\n"
             'rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="aurora-shop")\n'
             'lab.wait_until_available("rds-shop")\n',
-            "Pass each function to `lab.take_orders` as `half_way`, without parentheses, and run the cell again.",
+            "Pass each function to `lab.take_orders` as `half_way`, without parentheses.",
             _DELETE_ORDERS,
         ),
     },

@@ -62,8 +62,7 @@ for row in lab.query(rds_endpoint, "select id, at from orders where id > 300 and
 for row in lab.query(replica_endpoint, "select id, at from orders where id > 400"):
     lab.query(rds_endpoint, "insert into orders values (%s, %s)", *row)
 """,
-            "The shop uses rds-copy now, so that's where the orders have to go. Copy the other way, and run the "
-            "cell again.",
+            "The shop uses rds-copy now, so that's where the orders have to go. Copy the other way.",
             _DELETE_COPIED_ORDERS,
         ),
     },
@@ -104,8 +103,8 @@ def check_recovered_orders(region: RegionView, _evidence: Evidence) -> Passed:
             "no-morning",
             f"`{REPLICA}` has the night's orders, but is missing {len(missing_morning)} of the morning's, 401 to 410.",
             "None are missing.",
-            "rds-shop never had those, so you can't copy them. Did a `delete` remove too many rows? The cell above "
-            "the prediction takes them, with `lab.take_orders(replica_endpoint, 401, 410)`.",
+            "rds-shop never had those, so you can't copy them. The cell above the prediction takes them. Has it run, "
+            "and does a `delete` in your answer remove them?",
         )
     mismatched = [order for order, at in night_orders.items() if replica_orders[order] != at]
     if mismatched:

@@ -53,8 +53,7 @@ lab.query(cluster_endpoint, "delete from orders where id > 600")
         "skipped-reports": Wrong(
             _FIND_WRITER + _DELETE_READER + 'reports = "none"\n' + _FAIL_WRITER_AZ + _RESTORE_WRITER_AZ,
             (
-                "The reader has to serve the reports too. Call `count_roles(reader_endpoint)` before the orders, "
-                "and try again."
+                "The reader has to serve the reports too. Call `count_roles(reader_endpoint)` before the orders."
             ),
             _RESET_CLUSTER,
         ),
@@ -106,7 +105,7 @@ def check_two_instance_cluster(region: RegionView, evidence: Evidence) -> Passed
             mistake_name,
             f"Billable instances: {format_names(instances)}.",
             "Two.",
-            "Delete only one of the readers, and run the cell again.",
+            "Delete only one of the readers.",
         )
     writer = require_available_writer(region, require_cluster(region, CLUSTER))
     order_times = require_order_times(region, writer, *ORDER_RANGE)
@@ -139,7 +138,7 @@ def check_two_instance_cluster(region: RegionView, evidence: Evidence) -> Passed
             "after-closing-time",
             f"{zone} failed after the last order.",
             "The AZ fails halfway through.",
-            "Use the `fault` argument of `lab.take_orders`, and run the cell again.",
+            "Use the `fault` argument of `lab.take_orders`.",
         )
     if not event_times(region, CLUSTER, f"AZ {zone} is back", failed_at, "db-cluster"):
         raise Mistake("still-out", f"{zone} is still down.", f"{zone} is back.")

@@ -13,9 +13,7 @@ _DELETE_SALES = 'lab.query(cluster_endpoint, "delete from sold where id > 1")\n'
 _SELL_THROUGH_WRITER = "sell(3, cluster_endpoint)\n"
 
 
-_SELL_AGAIN_ADVICE = (
-    "Sell ticket 3 only after the wait, through the cluster endpoint, and run the cell again."
-)
+_SELL_AGAIN_ADVICE = "Sell ticket 3 only after the wait, through the cluster endpoint."
 
 
 def _failover_code(target: str) -> str:
@@ -51,7 +49,7 @@ _FAIL_BACK = _WAIT_FOR_INSTANCES + _failover_code("tickets-1") + _WAIT_FOR_INSTA
         "other-target": Wrong(
             _failover_code("tickets-3") + _WAIT_FOR_INSTANCES + "sell(2, host)\n" + _SELL_THROUGH_WRITER,
             "If you don't name a target, Aurora picks the reader itself. Use "
-            '`TargetDBInstanceIdentifier="tickets-2"`, and run the cell again.',
+            '`TargetDBInstanceIdentifier="tickets-2"`.',
             _FAIL_BACK,
         ),
         "sold-before": Wrong(

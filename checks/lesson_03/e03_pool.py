@@ -158,8 +158,8 @@ def check_pool(region: RegionView, evidence: Evidence) -> Passed:
             "one-reader-works",
             f"The answers: {format_counts(answers)}.",
             f"At least {MIN_READER_SHARE:.0%} for each reader.",
-            "DNS picks readers at random, so this can happen by chance. Pause for `lab.dns_ttl()` seconds, "
-            "and run the cell again.",
+            "DNS picks readers at random, so this can happen by chance. Pause for `lab.dns_ttl()` seconds, and try "
+            "again.",
         )
     return Passed(
         f"{POOL_SIZE} connections: {format_counts(connection_counts)}. {answers.total()} queries: "

@@ -71,7 +71,7 @@ _CREATE_WEBSITE = _create_endpoint_code("website", 'ExcludedMembers=["tickets-3"
             + _SAMPLE_BOTH
             + 'rds.modify_db_cluster_endpoint(DBClusterEndpointIdentifier="website", ExcludedMembers=["tickets-3"])\n',
             "The lists are right now, but they were different during the last test. Keep the two calls of "
-            "`sample_endpoint` at the end of the cell, and run it again.",
+            "`sample_endpoint` at the end of the cell.",
             _DELETE_ENDPOINTS + _DELETE_READER,
         ),
         "other-type": Wrong(

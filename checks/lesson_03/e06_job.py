@@ -53,7 +53,7 @@ except psycopg.Error as error:
             + 'lab.query(cluster_endpoint, "alter role clerk set default_transaction_read_only = on")\n'
             + _job_code(),
             "The box office logs in as the same user, so it can't sell tickets now. Put the setting in `options` "
-            "instead, and run the cell again.",
+            "instead.",
             'lab.query(cluster_endpoint, "set transaction read write; alter role clerk reset all")\n',
         ),
         "turned-away": Wrong(

@@ -46,7 +46,7 @@ rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="tickets")
         ),
         "not-sold": Wrong(
             _RENAME_CLUSTER + "sell(100, cluster_endpoint)\n",
-            "The cluster is renamed. Get its new `Endpoint` from the API, and sell ticket 100 through it.",
+            "After the rename, get the cluster's new `Endpoint` from the API, and sell ticket 100 through it.",
             _UNDO_RENAME,
         ),
         "by-another-name": Wrong(
@@ -74,7 +74,7 @@ def check_rename(region: RegionView, _evidence: Evidence) -> Passed:
             "renamed",
             f"The cluster is called `{current_name}` now.",
             f"The name `{NEW_NAME}`.",
-            f'Use `NewDBClusterIdentifier="{NEW_NAME}"`, and run the cell again.',
+            f'Use `NewDBClusterIdentifier="{NEW_NAME}"`.',
         )
     if cluster is None:
         raise Mistake(
@@ -87,7 +87,7 @@ def check_rename(region: RegionView, _evidence: Evidence) -> Passed:
             "another-cluster",
             f"There are two clusters, `{CLUSTER}` and `{NEW_NAME}`.",
             "One cluster, renamed.",
-            "Don't create a cluster. Rename the old one with `rds.modify_db_cluster`, and run the cell again.",
+            "Don't create a cluster. Rename the old one with `rds.modify_db_cluster`.",
         )
     writer = require_writer(cluster)
     sale = find_sale(region, cluster, writer, 100)

@@ -25,31 +25,28 @@ _RESET = "lab.restore_storage(WRITER)\n" + query_code("delete from measurements 
     wrong={
         "sent-before": Wrong(
             _SEND_MEASUREMENT + FAIL_AZ_CODE,
-            "The AZ is down now, but measurement 1 was stored before that. Put the fault first, and run the cell "
-            "again.",
+            "The AZ is down now, but measurement 1 was stored before that. Put the fault first.",
             _RESET,
         ),
         "no-fault": Wrong(
             _SEND_MEASUREMENT,
-            "All six nodes were up when you sent it. Start your answer by taking the AZ down, and run the cell "
-            "again.",
+            "All six nodes were up when you sent it. Start your answer by taking the AZ down.",
             _RESET,
         ),
         "one-node": Wrong(
             'lab.fault("storage-node", "c1")\n' + _SEND_MEASUREMENT,
-            "That's only one node, and an AZ has two. Take down the whole AZ with the fault `az`, and run the cell "
-            "again.",
+            "That's only one node, and an AZ has two. Take down the whole AZ with the fault `az`.",
             _RESET,
         ),
         "other-az": Wrong(
             'lab.fault("az", "us-west-2b")\n' + _SEND_MEASUREMENT,
-            "Take down `us-west-2c` instead, the AZ that has only storage nodes, and run the cell again.",
+            "Take down `us-west-2c` instead, the AZ that has only storage nodes.",
             _RESET,
         ),
         "back-already": Wrong(
             FAIL_AZ_CODE + _SEND_MEASUREMENT + 'lab.fault("az", "us-west-2c", "undo")\n',
             "Your measurement worked, but 04.2 begins with the AZ still down. If you haven't done 04.2 yet, remove "
-            "the line that brings it back, and run the cell again.",
+            "the line that brings it back.",
             _RESET,
         ),
     },

@@ -36,8 +36,8 @@ _RESET = (
     wrong={
         "four-were-left": Wrong(
             _SEND_MEASUREMENT + _KILL_NODE + _READ_BOTH_ENDPOINTS + _RESTORE_NODE,
-            "Four nodes are a write quorum, so the commit didn't have to wait. The AZ has to be down from 04.1. "
-            "Kill `a2` before you send measurement 2, and run the cell again.",
+            "Four nodes are a write quorum, so the commit didn't have to wait. The AZ has to be down from 04.1. Kill "
+            "`a2` before you send measurement 2.",
             _RESET,
         ),
         "nobody-read": Wrong(
@@ -58,7 +58,7 @@ _RESET = (
             + 'lab.fault("az", "us-west-2c", "undo")\ncommit.print_state(10)\n'
             + _RESTORE_NODE,
             "That works, but it's more than you needed. One node is enough for a fourth copy, and `a2` isn't in the "
-            "AZ that's down. Bring back only `a2`, and run the cell again.",
+            "AZ that's down. Bring back only `a2`.",
             _RESET,
         ),
         "mended": Wrong(
@@ -67,14 +67,14 @@ _RESET = (
             + _READ_BOTH_ENDPOINTS
             + "lab.restore_storage(WRITER)\ncommit.print_state(10)\n",
             "That repairs everything at once, so you can't tell whether one node was enough. Use "
-            '`lab.fault("storage-node", "a2", "undo")` instead, and run the cell again.',
+            '`lab.fault("storage-node", "a2", "undo")` instead.',
             _RESET,
         ),
         "still-waits": Wrong(
             _KILL_NODE + _SEND_MEASUREMENT + _READ_BOTH_ENDPOINTS,
-            "With fewer than four copies, a commit waits forever. Have you read through both `WRITER` and `READER` "
-            'since you sent it? Do that first. Then bring back a node with `"undo"`. Choose one whose AZ is up: a node '
-            "can't come back while its AZ is down.",
+            "With fewer than four copies, a commit waits forever. After you send it, read through both `WRITER` and "
+            '`READER`. Then bring back a node with `"undo"`. Choose one whose AZ is up: a node can\'t come back '
+            "while its AZ is down.",
             _RESET,
         ),
     },

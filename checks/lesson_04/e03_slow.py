@@ -80,7 +80,8 @@ class _Run:
         ),
         "left-hanging": Wrong(
             _RUN_WELL + _RUN_ONE_SLOW + _PAUSE_TWO_NODES + _RUN_NO_SPARE,
-            "The runs are done, but some storage nodes are still down. `lab.restore_storage(WRITER)` brings them back.",
+            "The runs are done, but some storage nodes are still down. End your answer with "
+            "`lab.restore_storage(WRITER)`, which brings them back.",
             _RESET,
         ),
     },
@@ -114,9 +115,7 @@ def check_slow_node(region: RegionView, _evidence: Evidence) -> Passed:
             "not-well",
             f"During `well`, these nodes were down: {format_names(frozenset().union(*down_by_run['well']))}.",
             "All six nodes, for the first run.",
-            "Did an earlier attempt leave them down, or does a later run have the name `well`, too? Begin your cell "
-            "with "
-            "`lab.restore_storage(WRITER)`, and give each run its own name.",
+            "Measure `well` before any fault, and give each run its own name.",
         )
     for name in RUN_NAMES[1:]:
         if not _was_slow_node_paused(history, runs[name].started_at, runs[name].ended_at):

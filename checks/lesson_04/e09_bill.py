@@ -104,17 +104,16 @@ def check_storage_bill(region: RegionView, evidence: Evidence) -> Passed:
             "too-early",
             f"The metric says {before:g} MB before and {after:g} MB after. The last load took {load_mb:.1f} MB.",
             "The metric has grown.",
-            "Did you run `LOAD` after you stored this `before`? If not, run all three steps again. If you did, "
-            "CloudWatch may not have it yet: wait, and then run `after = used()`.",
+            "Store `before`, and then run `LOAD`. CloudWatch lags behind, so call `used()` in a loop until it has "
+            "grown, and store that in `after`.",
         )
     if after - before > 2 * load_mb:
         raise Mistake(
             "more-than-that",
             f"The metric grew by {after - before:.1f} MB, and the last load took {load_mb:.1f} MB.",
             "The metric grows by as much as you load.",
-            "Are both in MB, as `used()` returns them? Was `before` from an earlier attempt, or had an earlier load "
-            "not shown "
-            "up yet? Wait a few seconds, and run the whole cell again.",
+            "Are both in MB, as `used()` returns them? Run `LOAD` only once, after you store `before`. If you did, "
+            "the metric may have lagged: wait a few seconds, and try again.",
         )
     return Passed(
         f"The data takes {load_mb:.1f} MB, and the volume grew by {after - before:.1f} MB: once, not six times. 100 "

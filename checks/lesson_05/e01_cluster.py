@@ -33,14 +33,13 @@ lab.cluster("library").create()
     wrong={
         "other-user": Wrong(
             bash_cell(_create_cluster(user="postgres")),
-            'Later cells log in as the user in `$PGUSER`. Use `--master-username "$PGUSER"`, and run the cell '
-            "again.",
+            'Later cells log in as the user in `$PGUSER`. Use `--master-username "$PGUSER"`.',
             _DELETE_CLUSTER,
         ),
         "other-password": Wrong(
             bash_cell(_create_cluster(password="PGPASSWORD")),
             'Later cells log in with the password in `$PGPASSWORD`. Use `--master-user-password "$PGPASSWORD"`, '
-            "including the `$`, and run the cell again.",
+            "including the `$`.",
             _DELETE_CLUSTER,
         ),
         "no-database": Wrong(
@@ -50,7 +49,7 @@ lab.cluster("library").create()
         ),
         "instance-too": Wrong(
             bash_cell(_create_cluster(), create_instance("library-1", "us-west-2a")),
-            "The first instance belongs to 05.2. Create only the cluster in this cell, and run it again.",
+            "The first instance belongs to 05.2. Create only the cluster in this cell.",
             _DELETE_CLUSTER,
         ),
     },
@@ -77,7 +76,7 @@ def check_cluster(region: RegionView, _evidence: Evidence) -> Passed:
             "other-engine",
             f"The engine of `{CLUSTER}` is {cluster['Engine']}.",
             f"{ENGINE}.",
-            f"Use `--engine {ENGINE}`, and run the cell again.",
+            f"Use `--engine {ENGINE}`.",
         )
     if cluster["MasterUsername"] != LOGIN.user:
         raise Mistake(

@@ -19,18 +19,17 @@ lab.cluster("library").add_instance("library-1", "us-west-2a", size="db.r6g.larg
     wrong={
         "other-name": Wrong(
             bash_cell(create_instance("library", "us-west-2a")),
-            "Later cells expect the name library-1. Use it in both commands, and run the cell again.",
+            "Later cells expect the name library-1. Use it in both commands.",
             delete_instances_code("library"),
         ),
         "other-class": Wrong(
             bash_cell(create_instance("library-1", "us-west-2a", "db.t4g.medium")),
-            "The class determines the memory, the CPUs and the price. Correct `--db-instance-class`, and run the "
-            "cell again.",
+            "The class determines the memory, the CPUs and the price. Correct `--db-instance-class`.",
             delete_instances_code("library-1"),
         ),
         "other-az": Wrong(
             bash_cell(create_instance("library-1", "us-west-2b")),
-            "The other two AZs are for the readers. Correct `--availability-zone`, and run the cell again.",
+            "The other two AZs are for the readers. Correct `--availability-zone`.",
             delete_instances_code("library-1"),
         ),
     },

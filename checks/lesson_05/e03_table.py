@@ -61,13 +61,13 @@ _DROP_BOOKS = psql_code("drop table books;")
         ),
         "year-as-text": Wrong(
             psql_code(_CREATE_BOOKS.replace("year integer", "year text") + "\n" + _INSERT_THREE_BOOKS),
-            "Text sorts 980 after 1973. Define the column as `year integer`, and run the cell again.",
+            "Text sorts 980 after 1973. Define the column as `year integer`.",
             _DROP_BOOKS,
         ),
         "too-few-rows": Wrong(
             psql_code(_CREATE_BOOKS + "\ninsert into books (title, year) values ('Momo', 1973);"),
             "List three books in your `insert`, with commas between them: `values ('Momo', 1973), ('Dune', 1965), "
-            "...`. Run the cell again, and read what psql prints.",
+            "...`. Also read what psql printed.",
             _DROP_BOOKS,
         ),
         "no-rows": Wrong(
@@ -119,7 +119,7 @@ def check_table(region: RegionView, _evidence: Evidence) -> Passed:
             "other-columns",
             f"`books` has {format_names(columns)}.",
             "id, title, year, written_by.",
-            "Copy the `create table` from the task, and run the cell again.",
+            "Copy the `create table` from the task.",
         )
     if columns["id"] is None:
         raise Mistake(

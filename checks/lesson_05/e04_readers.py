@@ -29,13 +29,12 @@ for name, zone in (("library-2", "us-west-2b"), ("library-3", "us-west-2c")):
         ),
         "beside-the-writer": Wrong(
             bash_cell(create_instance("library-2", "us-west-2a"), create_instance("library-3", "us-west-2b")),
-            "If that AZ fails, this reader fails together with the writer. Give it another AZ, and run the cell "
-            "again.",
+            "If that AZ fails, this reader fails together with the writer. Give it another AZ.",
             delete_instances_code("library-2", "library-3"),
         ),
         "in-one-az": Wrong(
             bash_cell(create_instance("library-2", "us-west-2b"), create_instance("library-3", "us-west-2b")),
-            "One AZ outage would take down both readers. Give one of them the unused AZ, and run the cell again.",
+            "One AZ outage would take down both readers. Give one of them the unused AZ.",
             delete_instances_code("library-2", "library-3"),
         ),
     },

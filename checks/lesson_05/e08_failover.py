@@ -38,8 +38,8 @@ lab.cluster("library").fail_over("library-2")
         ),
         "other-target": Wrong(
             bash_cell(_fail_over("library-3"), _INSERT_BOOK),
-            "Name library-2 with `--target-db-instance-identifier`, and run the cell again. Without that option, "
-            "Aurora chooses a reader itself.",
+            "Name library-2 with `--target-db-instance-identifier`. Without that option, Aurora chooses a reader "
+            "itself.",
             _RESET,
         ),
         "no-row": Wrong(
@@ -50,8 +50,7 @@ lab.cluster("library").fail_over("library-2")
         ),
         "written-before": Wrong(
             bash_cell(_INSERT_BOOK, _fail_over("library-2")),
-            "That row is from before the failover. Move the `psql` command below the `sleep`, and run the cell "
-            "again.",
+            "That row is from before the failover. Move the `psql` command below the `sleep`.",
             _RESET,
         ),
     },

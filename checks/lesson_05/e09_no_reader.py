@@ -54,7 +54,7 @@ lab.cluster("library").delete_instances("library-1", "library-3")
             bash_cell(
                 delete_instance("library-1"), delete_instance("library-3"), psql("WRITER", _INSERT_BOOK)
             ),
-            'This exercise tests the reader endpoint. Insert the book through `"$READER"`, and run the cell again.',
+            'This exercise tests the reader endpoint. Insert the book through `"$READER"`.',
             add_instance_code("library-1", "us-west-2a")
             + add_instance_code("library-3", "us-west-2c")
             + """lab.cluster("library").query("delete from books where title = 'Through the reader endpoint'")\n""",
@@ -93,7 +93,7 @@ def check_write_through_reader_endpoint(region: RegionView, _evidence: Evidence)
             "no-row",
             "There's no book titled `Through the reader endpoint`.",
             "One more book, inserted through `$READER`.",
-            f"Read what psql printed, check the title's spelling, and run the cell again. {SQL_QUOTES_ADVICE}",
+            f"Read what psql printed, and check the title's spelling. {SQL_QUOTES_ADVICE}",
         )
     since = last_deleted_at(region, "library-1", "library-2", "library-3")
     if not count_connections(region, cluster["ReaderEndpoint"], since)[writer]:

@@ -5,7 +5,7 @@ from ..common import require_available, require_cluster
 from .common import CLUSTER, MAX_ACUS, MIN_ACUS, capacity_range
 
 _DELETE_CLUSTER = "ferry.delete()\n"
-_RETRY_ADVICE = " Correct the range, and run the cell again."
+_RETRY_ADVICE = " Correct the range."
 
 
 def _create_code(minimum: float, maximum: float) -> str:

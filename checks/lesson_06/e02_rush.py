@@ -79,7 +79,7 @@ def check_peak_capacity(region: RegionView, evidence: Evidence) -> Passed:
             "not-grown",
             f"Since the load began, `{WRITER}` has never had more than {actual_peak:g} ACUs.",
             "Capacity that follows the load.",
-            "Run `began = app.run_load()` again, and check its output for errors.",
+            "Check the output of `app.run_load()` for errors.",
         )
     if abs(peak - actual_peak) > ABSOLUTE_TOLERANCE:
         seen = f"`peak` is {peak:g}, but during the latest load, `{WRITER}` reached {actual_peak:g} ACUs."

@@ -55,7 +55,7 @@ ferry.add_instance("ferry-3", size="db.serverless", tier=15)
         ),
         "nobody-follows": Wrong(
             _set_tier_code("ferry-2", 15) + _CONSTANT_PEAKS,
-            "With both readers in high tiers, there's nothing to compare. Move `ferry-2` back to tier 1.",
+            "With both readers in high tiers, there's nothing to compare. Leave `ferry-2` in tier 1.",
             _set_tier_code("ferry-2", 1),
         ),
         "asked-the-readers": Wrong(
@@ -68,8 +68,8 @@ ferry.add_instance("ferry-3", size="db.serverless", tier=15)
             + "began = app.run_load(seconds=1)\n"
             + _set_tier_code("ferry-3", 15)
             + _CONSTANT_PEAKS,
-            "The tiers are right now, but the load ran with the old ones. Run `app.wait_for_min_capacity()`, and "
-            "then the load again.",
+            "The tiers are right now, but the load ran with the old ones. Change the tier first, and then run the "
+            "load.",
             _WAIT,
         ),
     },
@@ -99,7 +99,7 @@ def check_reader_scaling(region: RegionView, evidence: Evidence) -> Passed:
             "swapped",
             seen,
             f"Tier 1 for `{FOLLOWING_READER}`, and tier 15 for `{INDEPENDENT_READER}`.",
-            "Swap the two tiers with `rds.modify_db_instance(...)`.",
+            "Move `ferry-3` to tier 15, and leave `ferry-2` in tier 1.",
         )
     if tiers[INDEPENDENT_READER] < 2:
         raise Mistake("both-follow", seen, f"Tier 15 for `{INDEPENDENT_READER}`.")
@@ -161,7 +161,7 @@ def _inconclusive_rush_mistake(region: RegionView, rush_started_at: float, seen:
         "not-calm-before",
         seen,
         expected,
-        "All instances have to start at the minimum. Run `app.wait_for_min_capacity()`, and then the load again.",
+        "All instances have to start at the minimum. Call `app.wait_for_min_capacity()` before the load, too.",
     )
 
 

@@ -58,8 +58,8 @@ _RETRY_ADVICE = 'Run `app.wait_until_paused()`, and then `login_result = try_log
             + 'rds.create_db_cluster_snapshot(DBClusterIdentifier="ferry", DBClusterSnapshotIdentifier="night")\n'
             + _WAIT
             + _WRONG_LOGIN,
-            "That doesn't show whether a snapshot resumes the cluster. Run `app.wait_until_paused()`, and take "
-            "another snapshot, with a new name.",
+            "That doesn't show whether a snapshot resumes the cluster. Run `app.wait_until_paused()`, and only then "
+            "take the snapshot.",
             'rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier="night")',
         ),
     },

@@ -26,8 +26,8 @@ PROGRAMS = ("website", CULPRIT, "report")
         ),
         "other-wait": Wrong(
             set_range_code(0, 16, SecondsUntilAutoPause=3600) + 'culprit = "kiosk"\n',
-            "The timer doesn't start while a connection is open. Set `SecondsUntilAutoPause` back to 300, and close "
-            "the connection.",
+            "The timer doesn't start while a connection is open. Leave `SecondsUntilAutoPause` at 300, and close the "
+            "connection.",
             set_range_code(0, 16, SecondsUntilAutoPause=300),
         ),
         "other-program": Wrong(

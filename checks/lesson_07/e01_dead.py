@@ -32,7 +32,7 @@ from .common import (
         "minimum-of-one": Wrong(
             register_code(1) + policy_code() + "app.watch(1)\n",
             "With a minimum of 1, a reader is created regardless of the load. This exercise tests a minimum of 0. "
-            "Register with `MinCapacity=0`, and run the cell again.",
+            "Register with `MinCapacity=0`.",
             DEREGISTER_CODE + DELETE_READERS_CODE,
         ),
         "other-metric": Wrong(
@@ -86,14 +86,15 @@ def check_no_metric_without_readers(region: RegionView, evidence: Evidence) -> P
             "a-reader",
             f"There are readers: {format_names(readers)}.",
             "A writer and no readers.",
-            "Delete them with `rds.delete_db_instance(DBInstanceIdentifier=...)`, and run your answer again.",
+            "Don't add readers in this exercise. If they come from somewhere else, delete them with "
+            "`rds.delete_db_instance(DBInstanceIdentifier=...)`.",
         )
     if limits != (0, MAX_READERS):
         raise Mistake(
             "other-range",
             f"The range is {limits[0]} to {limits[1]}.",
             f"0 to {MAX_READERS}.",
-            "Register the target again, with MinCapacity and MaxCapacity from the exercise.",
+            "Register the target with MinCapacity and MaxCapacity from the exercise.",
         )
     tracking = require_tracking_config(region, CONNECTIONS_METRIC, "other-metric")
     if tracking["TargetValue"] != TARGET_CONNECTIONS:
@@ -111,7 +112,7 @@ def check_no_metric_without_readers(region: RegionView, evidence: Evidence) -> P
             "no-load",
             f"There were {len(connections)} connections to the reader endpoint.",
             f"{POOL_SIZE} connections.",
-            "Run the cell that opens the app's 8 connections, and then your answer again.",
+            "Run the cell that opens the app's 8 connections, and then your answer.",
         )
     state = read_string(evidence, "state")
     if state != "INSUFFICIENT_DATA":

@@ -36,8 +36,8 @@ _RECONNECT = "app.set_connections(0)\napp.set_connections(8)\napp.watch(4)\n"
         ),
         "still-at-the-writer": Wrong(
             _ADD_MANUAL_READERS + "added_count = len(rail.readers()) - 2\n",
-            "The metric counts only connections to readers, and the app's first connections went to the writer. If "
-            "you haven't yet, close them and open 8 new ones. Then wait with `app.watch(4)`.",
+            "The metric counts only connections to readers, and the app's first connections went to the writer. "
+            "Close them, and open 8 new ones. Then wait with `app.watch(4)`.",
             DELETE_READERS_CODE,
         ),
         "by-the-minimum": Wrong(

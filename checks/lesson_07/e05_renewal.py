@@ -104,7 +104,7 @@ def _verify_renewal(record: Document, reader_endpoint: str) -> None:
             "not-tested",
             "`renew()` hasn't been tested yet.",
             expected,
-            "Run the cell with `app.rebalance(renew)`. If it ends with an error, fix `renew()`, and run both again.",
+            "Run the cell with `app.rebalance(renew)`. If it ends with an error, fix `renew()`.",
         )
     closed, removed, hosts = record["closed"], record["removed"], record["hosts"]
     seen = f"One call of `renew()` closed {len(closed)} of the pool's connections, and added {len(hosts)}."

@@ -15,7 +15,7 @@ from .common import (
 
 COOLDOWN_SECONDS = 36_000
 """Ten hours."""
-RESTART_ADVICE = "Correct your answer, and run it again."
+ORDER_ADVICE = "Set the cooldown first, and add the connections right after that."
 PEAK_READERS = 6
 
 _SCALE_IN_COOLDOWN = "You set the cooldown after a scale-in. The one after a scale-out is `ScaleOutCooldown`."
@@ -56,12 +56,12 @@ the cell's time limit.
         "other-duration": Wrong(policy_code(ScaleOutCooldown=600), _OTHER_DURATION, policy_code()),
         "set-afterwards": Wrong(
             "app.set_connections(12)\napp.watch(6)\n" + _LONG_COOLDOWN,
-            f"The sixth reader was added before you set the long cooldown. {RESTART_ADVICE}",
+            f"The sixth reader was added before you set the long cooldown. {ORDER_ADVICE}",
             _RESET_TO_FIVE_READERS,
         ),
         "skipped-load": Wrong(
             _LONG_COOLDOWN,
-            "The cooldown is set. Now go up to 12 connections, and wait for the sixth reader.",
+            "The cooldown is set. After that, go up to 12 connections, and wait for the sixth reader.",
             policy_code(),
         ),
     },
@@ -90,7 +90,7 @@ def check_cooldown(region: RegionView, _evidence: Evidence) -> Passed:
             name, explanation = "no-cooldown", "Add `ScaleOutCooldown` to the policy's configuration."
         if len(readers) >= PEAK_READERS:  # correcting the policy is no longer enough
             name = "load-without-cooldown"
-            explanation += f" The sixth reader has already been added. {RESTART_ADVICE}"
+            explanation += " The sixth reader was added without it."
         raise Mistake(
             name,
             f"The policy's ScaleOutCooldown is {'not set' if cooldown is None else cooldown}.",
@@ -107,7 +107,7 @@ def check_cooldown(region: RegionView, _evidence: Evidence) -> Passed:
             "too-far-apart",
             "The last scale-out didn't happen within ten lab hours of an earlier one.",
             "Two scale-outs, the second during the cooldown of the first.",
-            RESTART_ADVICE,
+            ORDER_ADVICE,
         )
     last_cooldown = _last_scale_out_cooldown(region)
     if last_cooldown not in (None, COOLDOWN_SECONDS):

@@ -47,8 +47,8 @@ _LEFT = "left = sorted(rail.readers())\n"
         ),
         "deregistered": Wrong(
             'reason = "AlreadyAtMinCapacity"\n' + DEREGISTER_CODE + _LEFT,
-            "In the lab, deregistering deletes the policy and keeps its readers. Repeat both calls from 07.1, and "
-            "wait for the low alarm.",
+            "In the lab, deregistering deletes the policy and keeps its readers. Instead, register the target with "
+            "`MinCapacity=0`, and wait for the low alarm.",
             _RESTORE_MINIMUM,
         ),
     },
@@ -95,7 +95,7 @@ def check_scale_in(region: RegionView, evidence: Evidence) -> Passed:
             "yours-are-gone",
             f"The cluster's readers: {format_names(readers)}.",
             f"{format_names(MANUAL_READERS)}.",
-            'Auto scaling never changes your readers. Add a missing one with `rail.add_instance("rail-2")`.',
+            "Auto scaling never deletes the readers that you added. Leave them, and let the policy remove its own.",
         )
     remaining = read_names(evidence, "left")
     if set(remaining) != set(readers):

@@ -84,7 +84,7 @@ def check_minimum_billing(region: RegionView, evidence: Evidence) -> Passed:
             "other-minutes",
             seen,
             expected,
-            f"Read the bill again, now that the instance is gone: `60 * {_HOURS}`.",
+            f"Read the bill only after the instance is gone: `60 * {_HOURS}`.",
         )
     lifetime_text = f"{lifetime_minutes:.1f}" if lifetime_minutes >= 0.1 else "less than 0.1"
     return Passed(

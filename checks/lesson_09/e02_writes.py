@@ -98,7 +98,7 @@ def check_batched_writes(region: RegionView, evidence: Evidence) -> Passed:
             "not-the-writes",
             f"`single` is {single:g}, `batch` is {batch:g}.",
             f"About {SCANS} log writes for separate commits, and only a few for one transaction.",
-            f"Store `.writes` from each result, and measure again. {NOISE_NOTE}",
+            f"Store `.writes` from each result. {NOISE_NOTE}",
         )
     month = read_number_dict(evidence, "month", "single", "batch")
     for mode, writes in (("single", single), ("batch", batch)):

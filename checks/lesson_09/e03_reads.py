@@ -51,14 +51,13 @@ def _other_index_code(columns: str) -> str:
         ),
         "other-column": Wrong(
             _other_index_code("delivered"),
-            "The query uses none of these indexes. It needs a plain index on `address`. If the name `parcel_address` "
-            "is taken, drop that index first.",
+            "The query uses none of these indexes. It needs a plain index on `address`.",
             _DROP_INDEXES,
         ),
         "other-name": Wrong(
             _other_index_code("address"),
-            "It's the right index, but the next part expects the name `parcel_address`. Use `alter index ... "
-            "rename to parcel_address`.",
+            "It's the right index, but the next part expects the name `parcel_address`. Use that name in `create "
+            "index`.",
             _DROP_INDEXES,
         ),
         "whole-index": Wrong(
@@ -110,7 +109,7 @@ def check_index_saves_reads(region: RegionView, evidence: Evidence) -> Passed:
                 "stopped-halfway",
                 f"{seen} The index is there, and `after` has no value.",
                 "The page reads without the index, and with it.",
-                "Run your answer again, and read its output for an error.",
+                "Look for an error in your answer's output.",
             )
         raise Mistake("measured-too-late", seen, "The page reads from before there was an index.")
     after = read_io_count(evidence, "after")
@@ -119,7 +118,7 @@ def check_index_saves_reads(region: RegionView, evidence: Evidence) -> Passed:
             "not-after",
             f"`after` is {after:g} page reads, `before` was {before:g}.",
             "The number with the index, from the second run.",
-            "The index exists now, so run `after = meter.execute(LOOKUP).reads` twice.",
+            "After you create the index, run `after = meter.execute(LOOKUP).reads` twice.",
         )
     saved, correct = read_number(evidence, "saved"), (before - after) * 10 * MONTH_SECONDS * io_price()
     if (outcome := classify_amount(saved, correct, {"once-a-second": correct / 10})) != CORRECT:

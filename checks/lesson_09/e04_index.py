@@ -57,7 +57,7 @@ _RECREATE_INDEXES = (
         ),
         "measured-too-early": Wrong(
             _MEASURE_WITH + _MEASURE_WITHOUT + _DROP_NOTE_INDEX,
-            "The second measurement still has many reads. The index is gone now, so repeat that measurement.",
+            "The second measurement still has many reads. Take it after you drop the index.",
             _RECREATE_INDEXES,
         ),
         "not-the-arrivals": Wrong(
@@ -104,8 +104,7 @@ def check_unused_index_dropped(region: RegionView, evidence: Evidence) -> Passed
             "no-key",
             seen,
             expected,
-            "The primary key keeps the same parcel from being stored twice. Add it again: `alter table parcel add "
-            "primary key (id)`.",
+            "The primary key keeps the same parcel from being stored twice. Drop only the unused index.",
         )
     with_index, without_index = (
         _read_io_counts(evidence, "with_index"),

@@ -12,7 +12,6 @@ INTACT_PARCELS_SQL = """select count(distinct id) from parcel where not delivere
 """Counts the undelivered parcels that are still as `CostScenario.create_parcel_table` loaded them."""
 LOST_NEW_PARCELS_SQL = """select count(manifest.id) from manifest left join parcel
   on parcel.id = manifest.id and md5(address || note) = checksum and not delivered where parcel.id is null"""
-RELOAD_ADVICE = "Correct your answer, and run it again."
 
 _DELETE = 'parcels.query("delete from parcel where delivered")\n'
 _RELOAD = "meter.create_parcel_table()\n"
@@ -33,12 +32,12 @@ _DROP_COPY = 'parcels.query("drop table kept")\n'
         "lost-new-parcels": Wrong(
             "parcels.query(\"insert into parcel values (60000, 'Lane 1', false, 'new')\")\n"
             "meter.record_new_parcels()\n" + _COPY.replace("not delivered", "id <= 50000") + _REPLACE,
-            f"The parcels that were added later have to stay, too. {RELOAD_ADVICE}",
+            "The parcels that were added later have to stay, too.",
             _RELOAD,
         ),
         "changed-parcels": Wrong(
             _COPY.replace("*", "id, address, delivered, null::text as note") + _REPLACE,
-            f"Copy the rows unchanged, with `select *`. {RELOAD_ADVICE}",
+            "Copy the rows unchanged, with `select *`.",
             _RELOAD,
         ),
         "only-deleted": Wrong(
@@ -54,7 +53,7 @@ _DROP_COPY = 'parcels.query("drop table kept")\n'
         "rewritten-too-early": Wrong(
             'parcels.query("vacuum full parcel")\n' + _DELETE,
             "The table was rewritten, but it's still large. `VACUUM FULL` keeps deleted rows while a reader may need "
-            "them [7.52]. Wait a few seconds after the `delete`, and run it again.",
+            "them [7.52]. Wait a few seconds between the `delete` and `VACUUM FULL`.",
         ),
         "only-copied": Wrong(
             _COPY,
@@ -63,12 +62,12 @@ _DROP_COPY = 'parcels.query("drop table kept")\n'
         ),
         "no-table": Wrong(
             _COPY + 'parcels.query("drop table parcel")\n',
-            f"If you have a copy, rename it with `alter table kept rename to parcel`. {RELOAD_ADVICE}",
+            "After you drop `parcel`, rename the copy with `alter table kept rename to parcel`.",
             _DROP_COPY + _RELOAD,
         ),
         "lost-parcels": Wrong(
             'parcels.query("truncate parcel")\n',
-            f"Some undelivered parcels are missing. {RELOAD_ADVICE}",
+            "Some undelivered parcels are missing. Keep every row in which `delivered` is false.",
             _RELOAD,
         ),
         "old-table-kept": Wrong(
@@ -108,7 +107,7 @@ def check_space_reclaimed(region: RegionView, _evidence: Evidence) -> Passed:
             "lost-columns",
             f"`parcel` has no column `{missing_columns[0]}`.",
             "Every undelivered parcel, with all of its columns.",
-            f"Copy all columns with `select *`. {RELOAD_ADVICE}",
+            "Copy all columns with `select *`.",
         )
     ((delivered, undelivered, parcel_bytes, is_rewritten, vacuum_count),) = query_writer(region, query)
     seen = (
@@ -126,7 +125,7 @@ def check_space_reclaimed(region: RegionView, _evidence: Evidence) -> Passed:
             "copied-twice",
             f"`parcel` has {undelivered} rows for the {UNDELIVERED} original undelivered parcels.",
             "Each of them once.",
-            "Copy them again with `select distinct *`, and replace `parcel` with that copy.",
+            "Copy the undelivered parcels only once.",
         )
     _verify_contents(region)
     if delivered:

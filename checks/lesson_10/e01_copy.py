@@ -107,8 +107,7 @@ def check_secondary_cluster(region: RegionView, _evidence: Evidence) -> Passed:
     secondary = require_cluster(
         ireland_region,
         "ireland",
-        'Create it with `rds["ireland"].create_db_cluster`, the second step. Run only the steps that are missing: '
-        "the first can't be done twice.",
+        'Create it with `rds["ireland"].create_db_cluster`, the second step.',
     )
     if "oregon" not in members:
         raise Mistake("two-shops", f"Members of `tickets`: {format_names(members)}.", expected)

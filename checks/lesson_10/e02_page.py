@@ -50,7 +50,7 @@ def _page_code(*lines: str) -> str:
         "everybody-waits": Wrong(
             _page_code("time.sleep(1.2)", _READ_FROM_IRELAND),
             "That's the combined time for `buy` and `my_seats`. Neither should wait for replication: the primary has "
-            "the seat immediately, so read it there. If neither waits, run the cell again.",
+            "the seat immediately, so read it there. If neither waits, try again.",
         ),
         "everybody-crosses": Wrong(
             _page_code("return seats_of(fan, GLOBAL)"),
@@ -97,7 +97,7 @@ def check_read_your_writes(region: RegionView, evidence: Evidence) -> Passed:
             "no-evening",
             "`visits` isn't what `shop.simulate_visits(buy, my_seats)` returns.",
             "`visits = shop.simulate_visits(buy, my_seats)`, as the last line of your answer cell.",
-            "Put that line back, and run the cell again.",
+            "Put that line back.",
         ) from None
     sold_seats = {
         seat

@@ -52,12 +52,12 @@ _EXPECTED = "A switchover to `ireland`, and one back to `oregon`."
         "one-closed": Wrong(
             _block("ireland", "OREGON") + _block("oregon", 'ireland.describe()["Endpoint"]'),
             "A cluster endpoint reaches a writer only while its cluster is the primary. Give both clients the "
-            "endpoint that follows the primary, and run the cell again.",
+            "endpoint that follows the primary.",
         ),
         "closed-abroad": Wrong(
             _block("ireland") + _block("oregon", "OREGON"),
             "In the second block, `bend` needs a host that also works while Ireland is the primary. Give it the same "
-            "host as `cork`, and run the cell again.",
+            "host as `cork`.",
         ),
         "nothing-moved": Wrong(
             _block("ireland") + _block("oregon") + _EMPTY_BLOCK,
@@ -109,7 +109,7 @@ def check_switchover_and_back(region: RegionView, _evidence: Evidence) -> Passed
             "still-away",
             f"`{planned_changes[-1].new_primary}` is the primary.",
             "`oregon` is the primary again.",
-            "Now add the second `with` block, which switches over to `oregon`.",
+            "Keep the first `with` block, and add a second one that switches over to `oregon`.",
         )
     if any(change.kind == "failover" for change in latest_by_target.values()):
         raise Mistake("lossy", "The primary was changed by a failover.", _EXPECTED)
@@ -133,7 +133,7 @@ def check_switchover_and_back(region: RegionView, _evidence: Evidence) -> Passed
             "Neither `bend` nor `cork` has sold a seat since the switchover back.",
             "Both clients sell after the switchover.",
             "Put the switchover inside `with shop.keep_selling(bend=..., cork=...)`, with hosts that follow the "
-            "primary, and run the cell again.",
+            "primary.",
         )
     if closed_clients := {"bend", "cork"} - {fan for fan, _ in sales_by_client}:
         raise Mistake(

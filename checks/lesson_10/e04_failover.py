@@ -59,17 +59,17 @@ try_to_sell(GLOBAL, "Niamh")
         ),
         "brought-back": Wrong(
             _END_OUTAGE + 'oregon.wait_until_available()\ntry_to_sell(GLOBAL, "Niall")\n',
-            "The outage ended before Ireland took over. On AWS, you can't end an outage yourself. Run the cell with "
-            "`sell_until_outage` again, and then fail over.",
+            "The outage ended before Ireland took over. On AWS, you can't end an outage yourself. Leave Oregon down, "
+            "and fail over. If you ended the outage outside your answer, go back to the cell with "
+            "`sell_until_outage`.",
             _REPLAY_SATURDAY,
         ),
         "alone": Wrong(
             'rds["ireland"].remove_from_global_cluster(GlobalClusterIdentifier="tickets",\n'
             "    DbClusterIdentifier=IRELAND_ARN)\n"
             'rds["ireland"].get_waiter("db_cluster_available").wait(DBClusterIdentifier="ireland")\n',
-            "That's a manual failover [9.9]. `ireland` accepts writes now, but the global endpoint still points "
-            "to Oregon, so both could sell the same seats. Fail over the global database instead, and run the "
-            "cell again.",
+            "That's a manual failover [9.9]. `ireland` accepts writes now, but the global endpoint still points to "
+            "Oregon, so both could sell the same seats. Fail over the global database instead.",
             _END_OUTAGE
             + DELETE_IRELAND_CODE
             + CREATE_IRELAND_CODE
@@ -98,7 +98,8 @@ def check_global_failover(region: RegionView, _evidence: Evidence) -> Passed:
             "on-the-way",
             "A switchover or failover is in progress.",
             expected,
-            'Wait until that\'s done (`ireland.wait_until_available()`), then run `try_to_sell(GLOBAL, "Niamh")`.',
+            "After the failover, your answer has to call `ireland.wait_until_available()`, and then "
+            '`try_to_sell(GLOBAL, "Niamh")`.',
         )
     primary, failover = primary_cluster_name(global_cluster), latest_outage_failover(region)
     if not is_region_up(region, "oregon"):
@@ -131,8 +132,8 @@ def check_global_failover(region: RegionView, _evidence: Evidence) -> Passed:
             "nothing-sold",
             "Ireland has taken over, but hasn't sold Niamh a seat since.",
             expected,
-            'Run `ireland.wait_until_available()`, then `try_to_sell(GLOBAL, "Niamh")`. '
-            "Don't repeat the failover.",
+            "Keep the failover in your answer. After it, call `ireland.wait_until_available()`, and then "
+            '`try_to_sell(GLOBAL, "Niamh")`.',
         )
     seat, fan = new_sales[0]
     seen = f"Ireland has taken over, and {fan} has seat {seat}."

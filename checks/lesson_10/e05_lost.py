@@ -2,7 +2,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..common import describe_variable, read_dict
-from .common import END_OUTAGE_COMMAND, format_seats, query_cluster, require_outage_failover
+from .common import format_seats, query_cluster, require_outage_failover
 
 _READ_IRELAND_SALES = 'in_ireland = dict(lab.query(GLOBAL, "select seat, fan from sales"))\n'
 
@@ -75,8 +75,7 @@ def check_lost_sales(region: RegionView, evidence: Evidence) -> Passed:
             "nothing-was-lost",
             f"All {len(receipts)} sales on the receipts made it to Ireland.",
             "An outage while the secondary was a second behind.",
-            f"To repeat it, end the outage with {END_OUTAGE_COMMAND}, run `oregon.wait_until_available()`, switch "
-            "over to `oregon`, and go back to section 4.",
+            "To repeat the outage, go back to the cell with `sell_until_outage` in section 4.",
         )
     seen = f"`lost` has {len(lost)} seats: {format_seats(lost)}."
     expected = "Every receipt that has no matching row in Ireland's `sales`."

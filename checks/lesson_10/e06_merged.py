@@ -7,7 +7,6 @@ from .common import format_seats, query_cluster, require_oregon_up, require_outa
 RESTORED_CLUSTER = "saturday"
 EXPECTED_LETTERS = "In `sorry`: each seat that was sold again, with its previous owner, and nothing else."
 
-_START_OVER_ADVICE = "Correct your answer, and run it again."
 
 _RESTORE_SALES = "insert into sales select * from old_sales on conflict do nothing"
 _FROM_RESOLD_SEATS = "from old_sales old join sales using (seat) where old.fan <> sales.fan"
@@ -40,7 +39,7 @@ oregon.wait_until_available()
                 "insert into sales (seat, fan) select seat, fan from old_sales on conflict do nothing"
             ),
             "The printed tickets are no longer valid. If an insert leaves out `code`, the database generates a new "
-            f"one, so copy the codes, too. {_START_OVER_ADVICE}",
+            "one, so copy the codes, too.",
         ),
         "taken-away": Wrong(
             _run_statements_code(
@@ -49,19 +48,19 @@ oregon.wait_until_available()
                 )
             ),
             "The fans who bought after the failover have valid tickets, too. Don't update or delete their rows: skip "
-            f"the seats that are taken. {_START_OVER_ADVICE}",
+            "the seats that are taken.",
         ),
         "other-seats": Wrong(
             "shop.reset_sales()\nfor fan in lost.values():\n    sell(GLOBAL, fan)\n",
-            "Each fan needs the seat that's printed on their ticket, not the next free one. Copy the old rows as they "
-            f"are. {_START_OVER_ADVICE}",
+            "Each fan needs the seat that's printed on their ticket, not the next free one. Copy the old rows as "
+            "they are.",
         ),
         "other-columns": Wrong(
             _run_statements_code(
                 "insert into sales (seat, fan, code) select seat, code, fan from old_sales on conflict do nothing"
             ),
             "An insert matches values to columns by position, not by name. List `seat`, `fan` and `code` in the same "
-            f"order on both sides. {_START_OVER_ADVICE}",
+            "order on both sides.",
         ),
         "nobody-told": Wrong(
             _run_statements_code(_RESTORE_SALES),

@@ -121,8 +121,8 @@ def check_headless_price_and_failback(region: RegionView, evidence: Evidence) ->
             "not-moved",
             f"{seen} `{primary}` is the primary.",
             "`oregon` is the primary again.",
-            "The prices are right, and `oregon` has an instance. Now call `switchover_global_cluster`, "
-            "without adding another instance.",
+            "The prices are right, and `oregon` has an instance. After you add it, also call "
+            "`switchover_global_cluster`.",
         )
     if primary != "oregon":
         raise Mistake(

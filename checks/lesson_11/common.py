@@ -87,8 +87,8 @@ def recent_transactions(region: RegionView) -> list[Transaction]:
             "forgotten",
             "The lab has no record of any transaction on this cluster.",
             "The transactions from your answer cell.",
-            "Run your answer cell again. The lab records only transactions that end with "
-            "a commit or a rollback, and it forgets them when it restarts.",
+            "Has your answer cell run? The lab records only transactions that end with a commit or a rollback, and "
+            "it forgets them when it restarts.",
         )
     return sorted(
         (item for item in transactions if item.changed_rows or item.has_locked_rows),

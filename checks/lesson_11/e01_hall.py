@@ -28,12 +28,12 @@ _CREATE_INDEX = 'run("create index async on seat (buyer)")\n'
         "no-index": Wrong(
             "run(CREATE_TABLE)\nrun(INSERT_SEATS)\nrun(CREATE_INDEX)\n",
             "Only the index is missing. In DSQL, the statement starts with `create index async`. Keep the other two "
-            "statements in the cell, because grading starts with an empty cluster. You can ignore their errors now.",
+            "statements in the cell.",
             _DROP_TABLE,
         ),
         "other-column": Wrong(
             "run(CREATE_TABLE)\nrun(INSERT_SEATS)\n" + _CREATE_INDEX.replace("buyer", "number"),
-            "Your index is on another column. Create one on `buyer` in the same way.",
+            "Your index is on another column. Create it on `buyer` instead.",
             _DROP_TABLE,
         ),
         "empty-hall": Wrong(

@@ -24,7 +24,7 @@ reserve_seat("Ben", ben)
     wrong={
         "ann-won": Wrong(
             _RESERVE_SEAT + 'commit("Ann", ann)\ncommit("Ben", ben)\n',
-            "Ann committed first, so the seat is hers. Swap the two commits, and run the cell again.",
+            "Ann committed first, so the seat is hers. Swap the two commits.",
         ),
         "one-after-another": Wrong(
             _RESERVE_SEAT
@@ -66,7 +66,10 @@ def check_first_commit_wins(region: RegionView, _evidence: Evidence) -> Passed:
     if buyer != "Ben":
         mistake_name = "ann-won" if buyer == "Ann" else "no-duel"
         raise Mistake(
-            mistake_name, seen, expected, "Run your answer cell again: both write, then both commit."
+            mistake_name,
+            seen,
+            expected,
+            "In your answer, both sessions have to write, and then both have to commit.",
         )
     transactions = recent_transactions(region)
     ben = next((item for item in reversed(transactions) if item.outcome == COMMITTED), None)

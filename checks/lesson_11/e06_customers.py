@@ -8,7 +8,6 @@ CUSTOMER_COUNTS_QUERY = (
     "select count(*), count(*) filter (where name = 'customer ' || md5(id::text)), max(id) from customer"
 )
 
-_START_OVER = "Correct your answer, and run it again."
 """Loading only the missing rows would pass here, but not when the notebook is graded on an empty cluster."""
 _DELETE_CUSTOMERS = "".join(
     f'run("delete from customer where id <= {last}")\n' for last in range(2500, 10001, 2500)
@@ -39,8 +38,7 @@ _DELETE_CUSTOMERS = "".join(
             "for start in range(0, 9000, 3000):\n"
             "    with connect() as session:\n"
             "        load(session, customers[start : start + 3000])\n",
-            "The end of the list is missing. The loop has to include the last batch, even if it's shorter. "
-            + _START_OVER,
+            "The end of the list is missing. The loop has to include the last batch, even if it's shorter.",
             _DELETE_CUSTOMERS,
         ),
         "gaps": Wrong(
@@ -48,7 +46,7 @@ _DELETE_CUSTOMERS = "".join(
             "    with connect() as session:\n"
             "        load(session, customers[start : start + 2499])\n",
             "There are gaps in the IDs. Each batch has to begin where the last one ended. `customers[0:2500]` stops "
-            f"just before position 2500, so the next batch starts there. {_START_OVER}",
+            "just before position 2500, so the next batch starts there.",
             _DELETE_CUSTOMERS,
         ),
         "other-people": Wrong(

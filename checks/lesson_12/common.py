@@ -37,8 +37,7 @@ def loan_times(region: RegionView, cluster: Document) -> dict[int, datetime]:
             "not-restored",
             f"`{name}` has no table `loans`.",
             "A cluster that was restored from `library`.",
-            "Either it was created empty, or restored to a moment before there was a table. Correct the restore, "
-            "and run the cell again.",
+            "Either it was created empty, or restored to a moment before there was a table. Correct the restore.",
         )
     rows = query_writer(region, cluster, "select number, extract(epoch from at)::float8 from loans")
     return {int(number): from_epoch(at) for number, at in rows}

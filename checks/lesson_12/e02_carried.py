@@ -39,8 +39,8 @@ library.query("insert into loans select * from json_populate_recordset(null::loa
     wrong={
         "new-ones-lost": Wrong(
             query_code("library", "truncate loans"),
-            "Loans that came after Pat's mistake are missing now. They're in the backup, too: restore `library` "
-            "under another name, to a moment when it had them, and copy them back.",
+            "Loans that came after Pat's mistake are missing now. Delete nothing from `library`, and add only the "
+            "loans that the restored cluster has.",
             "library.query(ADD_LOANS, 61, 80)\n",
         ),
         "wrong-way": Wrong(
@@ -59,8 +59,7 @@ library.query("insert into loans select * from json_populate_recordset(null::loa
             query_code(
                 "library", "insert into loans select n, 'unknown', '2020-01-01' from generate_series(1, 60) n"
             ),
-            "These aren't the rows that the restored cluster has. Delete loans 1 to 60 from `library`, and insert "
-            "the values that `friday.query` returns.",
+            "These aren't the rows that the restored cluster has. Insert the values that `friday.query` returns.",
             query_code("library", "delete from loans where number <= 60"),
         ),
     },

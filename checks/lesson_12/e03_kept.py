@@ -36,9 +36,7 @@ _RESTORE_FRIDAY = restore_cluster_code("library-friday", "RestoreToTime=moment")
         ),
         "nothing-left": Wrong(
             delete_cluster_code("friday"),
-            (
-                "That snapshot doesn't exist. Delete the cluster with a final snapshot, and run the cell again."
-            ),
+            ("That snapshot doesn't exist. Delete the cluster with a final snapshot."),
             _RESTORE_FRIDAY,
         ),
         "other-cluster": Wrong(

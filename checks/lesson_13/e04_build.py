@@ -66,38 +66,36 @@ def _create_cluster_code(
     wrong={
         "other-password": Wrong(
             _create_cluster_code(zones="", password="another-password"),
-            'The next cells log in with that password. Set it with `rds.modify_db_cluster(DBClusterIdentifier="bikes", '
-            f'MasterUserPassword="{PASSWORD}", ApplyImmediately=True)`.',
+            f'The next cells log in with that password. Create the cluster with `MasterUserPassword="{PASSWORD}"`.',
             _DELETE_CLUSTER,
         ),
         "alone": Wrong(
             _create_cluster_code(zones="a"),
-            "One instance writes, and another one takes over if it fails. Create what's missing with "
-            "`bikes.add_instance`.",
+            "One instance writes, and another one takes over if it fails. Create both with `bikes.add_instance`.",
             _DELETE_CLUSTER,
         ),
         "one-az": Wrong(
             _create_cluster_code(zones="aa"),
-            "If this AZ fails, all instances fail together. Delete one of the instances, and create it in another AZ.",
+            "If this AZ fails, all instances fail together. Create one of the instances in another AZ.",
             _DELETE_CLUSTER,
         ),
         "small": Wrong(
             _create_cluster_code(max_acus=2),
-            "Serverless instances stop growing at `MaxCapacity`, and 1 ACU has 2 GiB [5.1]. "
-            "`rds.modify_db_cluster` changes it.",
+            "Serverless instances stop growing at `MaxCapacity`, and 1 ACU has 2 GiB [5.1]. Correct it in "
+            "`rds.create_db_cluster`.",
             _DELETE_CLUSTER,
         ),
         "high-minimum": Wrong(
             _create_cluster_code(min_acus=2, max_acus=8),
-            "An instance never shrinks below `MinCapacity`, so this costs more than you planned. It's in ACUs, and "
-            "1 ACU has 2 GiB [5.1]. `rds.modify_db_cluster` changes it.",
+            "An instance never shrinks below `MinCapacity`, so this costs more than you planned. It's in ACUs, and 1 "
+            "ACU has 2 GiB [5.1]. Correct it in `rds.create_db_cluster`.",
             _DELETE_CLUSTER,
         ),
         "default-retention": Wrong(
             _create_cluster_code(retention_argument=""),
             (
                 "How long backups are kept is set by `BackupRetentionPeriod`, which is one day by default [11.1]. "
-                "You can change it in place, with `rds.modify_db_cluster` and `ApplyImmediately=True`."
+                "Pass it to `rds.create_db_cluster`."
             ),
             _DELETE_CLUSTER,
         ),
@@ -118,7 +116,7 @@ def check_cluster_matches_plan(region: RegionView, evidence: Evidence) -> Passed
                 "other-setting",
                 f"`{setting}` is {cluster.get(setting) or 'not set'}.",
                 f'`{setting}="{required}"`: the cells below connect with it.',
-                "That can't be changed later. Correct your answer, and run it again.",
+                "That can't be changed later. Correct it in `rds.create_db_cluster`.",
             )
     if "MasterUserSecret" in cluster:
         raise Mistake(

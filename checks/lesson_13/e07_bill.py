@@ -159,6 +159,6 @@ def _measured_writes_and_reports(region: RegionView) -> tuple[float, int]:
             "not-measured",
             "CloudWatch has no log writes from a complete measurement.",
             "Reports that were sent between two CloudWatch data points.",
-            "Run the answer cell again, with `measure_writes` in it, and let it finish.",
+            "Call `measure_writes` in your answer, and let it finish.",
         )
     return sum(value for at, value in samples if until is None or at <= until), len(ride.reports)

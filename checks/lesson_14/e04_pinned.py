@@ -7,8 +7,8 @@ from .common import DATABASE, MASTER_USER, query_writer
 TIME_ZONE = "Europe/Dublin"
 CLIENTS, MAX_BACKENDS = 20, 10
 OLD_CONNECTIONS_ADVICE = (
-    "A role's or a database's setting only applies to new connections. The proxy closes its old ones when they have "
-    "been idle for a while, so wait half a minute, and run your answer cell again."
+    "A role's or a database's setting only applies to new connections. The proxy still has older ones. Set the time "
+    "zone in its initialization query instead."
 )
 
 _SET_TIME_ZONE = "\"set timezone to 'Europe/Dublin'\""

@@ -27,8 +27,8 @@ _DISABLE_DATA_API = 'rds.disable_http_endpoint(ResourceArn=florist.describe()["D
     wrong={
         "no-order": Wrong(
             _ENABLE_DATA_API,
-            "The Data API is on. Now call `execute_statement`. If you started a transaction, also call "
-            "`commit_transaction`.",
+            "The Data API is on. After you turn it on, call `execute_statement`. If you started a transaction, also "
+            "call `commit_transaction`.",
             _DISABLE_DATA_API,
         ),
         "by-connection": Wrong(

@@ -65,8 +65,8 @@ rehearsal.query(
         ),
         "not-again": Wrong(
             f'rehearsal.query("{_TO_TEXT}")\n',
-            "The column's type has changed. Now run `upgrade()` again. If it still fails, run the cell that prints "
-            "the log again.",
+            "The column's type has changed. Keep the call of `upgrade()` below that change. If the upgrade still "
+            "fails, the cell that prints the log shows why.",
             f'rehearsal.query("{_TO_REGPROC}")\n',
         ),
     },
@@ -115,7 +115,7 @@ def check_upgrade_rehearsal(region: RegionView, _evidence: Evidence) -> Passed:
             "fixed-elsewhere" if is_source_fixed else "not-upgraded",
             seen,
             expected,
-            "The problem that the precheck log names is still there. Fix it in the clone, and run the upgrade again.",
+            "The problem that the precheck log names is still there. Fix it in the clone, before the upgrade.",
         )
     downtime = upgrade_downtime_seconds(region, REHEARSAL, "rehearsal")
     return Passed(

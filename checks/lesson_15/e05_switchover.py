@@ -42,8 +42,8 @@ from .common import (
         ),
         "not-switched": Wrong(
             analyze_databases_code(GREEN_HOST_CODE, BOTH_DATABASES_CODE),
-            "The green cluster has been analyzed. Now call `rds.switchover_blue_green_deployment`, and wait for it "
-            "to finish.",
+            "The green cluster has been analyzed. After that, call `rds.switchover_blue_green_deployment`, and wait "
+            "for it to finish.",
         ),
     },
     prediction=Prediction(
@@ -77,7 +77,7 @@ def check_blue_green_switchover(region: RegionView, _evidence: Evidence) -> Pass
             f"`{green_name}` has no statistics for these tables: {seen}.",
             "Statistics for every table.",
             "The green cluster took over with statistics missing. Its queries may be slow until somebody runs "
-            "`analyze` in each database. Analyze `green` before the switchover, and run the cell again.",
+            "`analyze` in each database. Analyze `green` before the switchover.",
         )
     if not switched:
         raise (Pending if deployment["Status"] == "SWITCHOVER_IN_PROGRESS" else Mistake)(

@@ -82,8 +82,8 @@ def check_weekend_upgrade(region: RegionView, _evidence: Evidence) -> Passed:
             "right-now",
             f"`{TACOMA}` is being upgraded, or has already been upgraded.",
             "An upgrade scheduled for the weekend.",
-            "An upgrade starts at once with `ApplyImmediately=True`, or if the window is open. Correct your "
-            "answer, and run it again.",
+            "An upgrade starts at once with `ApplyImmediately=True`, or if the window is open. Leave that argument "
+            "out, and choose a window that isn't open now.",
         )
     if not pending:
         raise Mistake(

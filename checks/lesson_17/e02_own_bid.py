@@ -62,7 +62,7 @@ _RUN_EVENING = '\n\nauction.take_bids(page, "after")\n'
             "    time.sleep(0.2)\n"
             "    return writer.execute(MY_BIDS, [bidder]).fetchall()" + _RUN_EVENING,
             "Your loop has to run `READER_LSN` on the reader each time, and stop at `>= position`. If it already "
-            "does, the readers may have lagged because this machine was busy: run the cell again.",
+            "does, the readers may have lagged because this machine was busy: try again.",
         ),
         "all-from-the-writer": Wrong(
             "def page(bidder, position):\n    return writer.execute(MY_BIDS, [bidder]).fetchall()"

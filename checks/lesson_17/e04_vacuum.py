@@ -40,8 +40,8 @@ auction.update_and_vacuum()
         "harmed": Wrong(
             _terminate_sessions_code("state = 'idle in transaction'"),
             (
-                "The program `guide` doesn't block vacuum, so it should stay connected. Run the cell with "
-                "`start_idle_transactions` again, and end only the session that has a `backend_xmin`."
+                "The program `guide` doesn't block vacuum, so it should stay connected. End only the session that "
+                "has a `backend_xmin`."
             ),
             _RESTART_SCREENS,
         ),
@@ -49,7 +49,7 @@ auction.update_and_vacuum()
             _terminate_sessions_code("application_name = 'screen'").replace(
                 "auction.update_and_vacuum()\n", ""
             ),
-            "That session is gone, so run `auction.update_and_vacuum()`. If the rows still aren't removable, look "
+            "After you end that session, run `auction.update_and_vacuum()`. If the rows still aren't removable, look "
             "for another session with a `backend_xmin`, maybe one of your own.",
         ),
     },

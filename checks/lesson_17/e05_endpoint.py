@@ -78,8 +78,7 @@ def check_custom_endpoint(region: RegionView, _evidence: Evidence) -> Passed:
             "not-used",
             f"There is a custom endpoint, but the last visitors came through {report.host}.",
             "They come through the custom endpoint.",
-            "Put its host name in `VISITORS`. An endpoint can't be created twice, so give it a new "
-            "`DBClusterEndpointIdentifier` when you run the cell again.",
+            "Put its host name in `VISITORS`.",
         )
     if report.host == cluster["Endpoint"]:
         raise Mistake("the-writer", "The visitors were routed to the writer.", "They're routed to a reader.")

@@ -39,8 +39,7 @@ auction.run_report_during_ddl({host})
         ),
         "waited": Wrong(
             _set_standby_delay_code("30000", "READER"),
-            "The report finished, but visitors had to wait for it. Put the custom endpoint from 17.5 in `VISITORS`, "
-            "and run your answer cell again.",
+            "The report finished, but visitors had to wait for it. Put the custom endpoint from 17.5 in `VISITORS`.",
         ),
     },
 )
@@ -65,7 +64,8 @@ def check_report_finishes(region: RegionView, _evidence: Evidence) -> Passed:
             "too-early",
             seen,
             expected,
-            "That delay is long enough. Now that it has taken effect, run your answer cell again.",
+            "That delay is long enough, but it hadn't taken effect yet. Change it before the report, and wait a few "
+            "seconds in between.",
         )
     require_no_blocked_visitors(report)
     return Passed("The report finished even though a column was added, and no visitor had to wait.")

@@ -23,7 +23,7 @@ def require_cluster_and_writer(region: RegionView) -> tuple[Document, str]:
             "other-engine",
             f"The engine of `{CLUSTER}` is {cluster['Engine']}.",
             "aurora-mysql.",
-            "A cluster's engine can't be changed. Correct your answer to 18.1, and run it again.",
+            "A cluster's engine can't be changed. Correct your answer to 18.1.",
         )
     if not cluster["DBClusterMembers"]:
         raise Mistake(

@@ -5,7 +5,7 @@ from ..common import require_cluster
 from .common import CLUSTER, WAIT_COMMANDS, bash_cell, require_cluster_and_writer
 
 DAY_SECONDS = 24 * 3600
-RETRY_ADVICE = "Correct your answer, and run it again."
+OPTION_ADVICE = "Correct that option of `aws rds create-db-cluster`."
 """Advice that tells the learner to fix the answer cell itself, because a grader may run only that cell."""
 
 
@@ -28,23 +28,24 @@ def _create_cluster_code(options: str) -> str:
     wrong={
         "no-database": Wrong(
             _create_cluster_code("--backtrack-window 86400"),
-            f"The identifier names the cluster, and `--database-name` names the first database in it. {RETRY_ADVICE}",
+            "The identifier names the cluster, and `--database-name` names the first database in it. Both are "
+            "`school`.",
             "school.delete()",
         ),
         "no-backtrack": Wrong(
             _create_cluster_code("--database-name school"),
-            f"You can't turn Backtrack on later [12.11], so the command needs `--backtrack-window`. {RETRY_ADVICE}",
+            "You can't turn Backtrack on later [12.11], so the command needs `--backtrack-window`.",
             "school.delete()",
         ),
         "short-window": Wrong(
             _create_cluster_code("--database-name school --backtrack-window 24"),
-            f"The window is in seconds. {RETRY_ADVICE}",
+            "The window is in seconds, and an hour has 3,600 of them.",
             "school.delete()",
         ),
         "no-instance": Wrong(
             _create_cluster_code("--database-name school --backtrack-window 86400"),
             "A new cluster has no instances [1.26]. It gets its writer from `aws rds create-db-instance`. Keep all "
-            "three commands in your answer cell, and run it again. Ignore the error that the cluster exists.",
+            "three commands in your answer cell.",
             "school.delete()",
         ),
     },
@@ -62,7 +63,10 @@ def check_mysql_cluster(region: RegionView, _evidence: Evidence) -> Passed:
         if (actual := cluster.get(key)) != required:
             description = f"the {label} {actual}" if actual else f"no {label}"
             raise Mistake(
-                name, f"`{CLUSTER}` was created with {description}.", f"The {label} {required}.", RETRY_ADVICE
+                name,
+                f"`{CLUSTER}` was created with {description}.",
+                f"The {label} {required}.",
+                OPTION_ADVICE,
             )
     expected = f"A backtrack window of {DAY_SECONDS:,} seconds."
     if "BacktrackWindow" not in cluster:
@@ -75,7 +79,7 @@ def check_mysql_cluster(region: RegionView, _evidence: Evidence) -> Passed:
             "other-password",
             "`teacher` can't log in with the password `chalk-dust-18`.",
             "The password that the lesson's cells use.",
-            RETRY_ADVICE,
+            OPTION_ADVICE,
         )
     return Passed(
         f"`{CLUSTER}` runs Aurora MySQL on {writer}, and can be rewound by up to {window / 3600:g} hours."

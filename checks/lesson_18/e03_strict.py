@@ -36,8 +36,8 @@ _UNDO = bash_cell(*_attach_group("default.aurora-mysql8.4"), _RESET_GROUP)
     "Turn on strict mode",
     needs=("18.1", "18.2"),
     hints=[
-        "The group needs the value, the cluster needs the group, and the instance has to pick it up. Each of these "
-        "commands is safe to repeat, so keep them all in the cell.",
+        "The group needs the value, the cluster needs the group, and the instance has to pick it up. Keep all of "
+        "these commands in the cell.",
         "The cell prints `pending-reboot` for an instance that hasn't picked up its new group yet.",
         "The group is `school-settings`, and the parameter is `sql_mode`. After the three commands from the task, "
         "add the one that reboots `$writer`.",

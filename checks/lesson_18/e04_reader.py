@@ -68,7 +68,7 @@ def _answer(zone: str = "us-west-2b", host: str = "READER", columns: str = _COLU
         ),
         "the-writer": Wrong(
             _answer(host="WRITER"),
-            "The query has to go to `$READER`. If it did, DNS didn't have the new reader yet, so run the cell again.",
+            "The query has to go to `$READER`. If it did, DNS didn't have the new reader yet, so try again.",
             _REMOVE_READER,
         ),
     },

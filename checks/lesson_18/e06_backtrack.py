@@ -44,8 +44,7 @@ def _backtrack_code(target_time: str) -> str:
         ),
         "too-late": Wrong(
             _backtrack_code("$((DELETED_AT + 2))"),
-            "`--backtrack-to` is the moment that you want to return to. Choose one between grade 9 and the `delete`, "
-            "and backtrack again.",
+            "`--backtrack-to` is the moment that you want to return to. Choose one between grade 9 and the `delete`.",
         ),
         "too-early": Wrong(
             _backtrack_code(
@@ -91,6 +90,6 @@ def check_backtrack(region: RegionView, _evidence: Evidence) -> Passed:
             "changed-since",
             f"{seen} That's the right moment, but grade {missing[0]} isn't there now.",
             expected,
-            "The table has changed since the backtrack. Backtrack to the same moment again.",
+            "The table has changed since the backtrack. Change nothing in it after the backtrack.",
         )
     return Passed(f"{seen} Grades 1 to 9 are back.")

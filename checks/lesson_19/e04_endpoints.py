@@ -40,8 +40,8 @@ _QUERY = '-c "select aurora_db_instance_identifier(), count(*) from tickets"'
             delete_instances_code(SECOND_INSTANCE)
             + f'!psql -h "$READER" {_QUERY}\n'
             + add_instances_code(SECOND_INSTANCE),
-            "Until a reader is available, the reader endpoint connects you to the writer [3.11]. Wait until the "
-            "console shows the reader as Available, and run your query again.",
+            "Until a reader is available, the reader endpoint connects you to the writer [3.11]. Run your query once "
+            "the console shows the reader as Available.",
         ),
     },
     prediction=Prediction(

@@ -14,7 +14,6 @@ CELL_SECONDS = 240
 CLUSTER = DATABASE = "toyshop"
 CLUSTER_TYPE, INSTANCE_TYPE = "aws_rds_cluster", "aws_rds_cluster_instance"
 FINAL_SNAPSHOT = "toyshop-final"
-PLAN_AGAIN = "Then run your answer cell and the plan below it again."
 LIFECYCLE = "lifecycle {\n    ignore_changes  = [availability_zones]\n    prevent_destroy = true\n  }"
 SAFE_CHANGES = ("backup_retention_period = 7", "copy_tags_to_snapshot = true", "deletion_protection = true")
 _ONE_PER_LINE = "Write each setting on its own line, as `name = value`, without a comma at the end."
@@ -99,7 +98,7 @@ def require_safe_plan(
             f"The plan would destroy {format_names(item['address'] for item in destroyed)}"
             + (f", because of {format_names(causes)}." if causes else "."),
             "A plan with 0 to destroy.",
-            f"Look for `forces replacement` or `will be destroyed` in the plan, and undo that change. {PLAN_AGAIN}",
+            "Look for `forces replacement` or `will be destroyed` in the plan, and undo that change.",
         )
     require_valid_plan(plan)
     return plan, shop
@@ -125,14 +124,14 @@ def require_valid_plan(plan: Document) -> None:
             "invalid",
             f"The last plan failed with an error: {plan['error']}.",
             "A plan without errors.",
-            f"{advice} {PLAN_AGAIN}",
+            f"{advice}",
         )
     if plan["ignores_all"]:
         raise Mistake(
             "ignores-all",
             "Your file has `ignore_changes = all`.",
             "Terraform still manages the other arguments.",
-            f"List only the arguments that Terraform should ignore. {PLAN_AGAIN}",
+            "List only the arguments that Terraform should ignore.",
         )
 
 
@@ -145,7 +144,7 @@ def require_resource(plan: Document, kind: str) -> Document:
         "not-in-state",
         f"The plan has no existing `{kind}`.",
         "The resource that Terraform created in 21.1.",
-        f"Keep the resource block as it was given, and don't delete `terraform.tfstate`. {PLAN_AGAIN}",
+        "Keep the resource block as it was given, and don't delete `terraform.tfstate`.",
     )
 
 
@@ -155,7 +154,7 @@ def require_prevent_destroy(plan: Document) -> None:
             "unprotected",
             "The cluster's block has no `prevent_destroy = true`.",
             "Terraform refuses any plan that destroys the cluster.",
-            f"Put it in the `lifecycle` block. {PLAN_AGAIN}",
+            "Put it in the `lifecycle` block.",
         )
 
 

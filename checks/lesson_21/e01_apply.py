@@ -17,8 +17,8 @@ aws rds wait db-cluster-deleted --db-cluster-identifier toyshop
     hints=[
         "A plan changes nothing. Which command makes the changes?",
         "`terraform apply` takes the name of a saved plan. The cell above saved it with `-out`.",
-        "Write `terraform apply`, followed by the plan's file name. If Terraform says that the plan is stale, run "
-        "the cell with `terraform plan` again first.",
+        "Write `terraform apply`, followed by the plan's file name. If Terraform says that the plan is stale, go "
+        "back to the cell with `terraform plan`.",
     ],
     wrong={
         "no-cluster": Wrong(

@@ -25,13 +25,13 @@ from .common import (
     wrong={
         "destroys": Wrong(
             cluster_cell("lifecycle {", "prevent_destroy = true", "}"),
-            "`prevent_destroy` only makes such a plan fail. Find the argument marked `forces replacement`, and list it "
-            "in `ignore_changes`. Then run your cell and the plan again.",
+            "`prevent_destroy` only makes such a plan fail. Find the argument marked `forces replacement`, and list "
+            "it in `ignore_changes`.",
         ),
         "unprotected": Wrong(
             cluster_cell("lifecycle {", "ignore_changes = [availability_zones]", "}"),
             "This plan is safe, but the next edit could replace the cluster again. Add `prevent_destroy` to the "
-            "`lifecycle` block, and run your cell and the plan again.",
+            "`lifecycle` block.",
         ),
         "ignores-all": Wrong(
             cluster_cell("lifecycle {", "ignore_changes = all", "prevent_destroy = true", "}"),

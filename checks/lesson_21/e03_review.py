@@ -29,13 +29,12 @@ _FORCE_REPLACEMENT = {"master_username", "storage_encrypted"}
     wrong={
         "destroys": Wrong(
             cluster_cell(*SAFE_CHANGES, "storage_encrypted = true", LIFECYCLE),
-            "AWS can't modify that setting, so Terraform would replace the whole cluster. Undo that change, and run "
-            "your cell and the plan again.",
+            "AWS can't modify that setting, so Terraform would replace the whole cluster. Undo that change.",
         ),
         "incomplete": Wrong(
             cluster_cell(SAFE_CHANGES[0], LIFECYCLE),
             "Only the changes marked `forces replacement` are dangerous. Copy all the others with your colleague's "
-            "values, and run your cell and the plan again.",
+            "values.",
         ),
         "unprotected": Wrong(
             cluster_cell(*SAFE_CHANGES, "lifecycle {", "ignore_changes = [availability_zones]", "}"),

@@ -32,7 +32,7 @@ resource "aws_rds_cluster_instance" "first" {{
         "deferred": Wrong(
             _instance_cell("# --apply-immediately"),
             "This apply would succeed too, and the change would still wait for the maintenance window. Set the "
-            "argument on the instance, and run your cell and the plan again.",
+            "argument on the instance.",
         ),
         "other-class": Wrong(
             _instance_cell("apply_immediately = true", size="db.t4g.medium"),

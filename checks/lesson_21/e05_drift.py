@@ -28,8 +28,7 @@ _FIRST_VERSION = "17.10"
     wrong={
         "downgrade": Wrong(
             cluster_cell(*SAFE_CHANGES, "apply_immediately = true", LIFECYCLE),
-            "Aurora can't go back to an older version. Put the running version in your file, and run your "
-            "cell and the plan again.",
+            "Aurora can't go back to an older version. Put the running version in your file.",
         ),
         "upgrade": Wrong(
             cluster_cell(*SAFE_CHANGES, LIFECYCLE, version='"18.6"'),
@@ -61,7 +60,7 @@ def check_version(region: RegionView, evidence: Evidence) -> Passed:
             "not-upgraded",
             f"`{CLUSTER}` still runs {running}.",
             "The cluster runs the next minor version.",
-            "Run the cell with `shop.start_minor_upgrade()`, and then the plan again.",
+            "Run the cell with `shop.start_minor_upgrade()`, and then your answer and the plan.",
         )
     resource = require_resource(plan, CLUSTER_TYPE)
     if "engine_version" not in resource["arguments"]:
@@ -70,7 +69,7 @@ def check_version(region: RegionView, evidence: Evidence) -> Passed:
             "Your file has no `engine_version`.",
             "A version that matches the cluster.",
             "Without one, a new cluster from this file would get AWS's default version, which may be another major "
-            "version. Add the line, and run your cell and the plan again.",
+            "version. Add the line.",
         )
     planned = str(resource["values"].get("engine_version"))
     if not _numbers(planned):
@@ -78,8 +77,7 @@ def check_version(region: RegionView, evidence: Evidence) -> Passed:
             "not-a-version",
             f"The plan sets the version to `{planned}`.",
             "The version number that the cluster runs now.",
-            "AWS only accepts a version number here. Copy it from the output of the upgrade, and run your cell and "
-            "the plan again.",
+            "AWS only accepts a version number here. Copy it from the output of the upgrade.",
         )
     if not f"{running}.".startswith(f"{planned}."):
         raise Mistake(

@@ -29,13 +29,11 @@ _ADD_READER = (
         ),
         "no-snapshot-name": Wrong(
             cluster_cell("deletion_protection = false", "skip_final_snapshot = false", _LIFECYCLE),
-            "The provider doesn't generate a name for the snapshot. Set the argument that the error mentions, and run "
-            "your cell and the plan again.",
+            "The provider doesn't generate a name for the snapshot. Set the argument that the error mentions.",
         ),
         "protected": Wrong(
             cluster_cell("deletion_protection = true", _SNAPSHOT, _LIFECYCLE),
-            "The next destroy would fail again. Turn `deletion_protection` off, leave `prevent_destroy` out, and run "
-            "your cell and the plan again.",
+            "The next destroy would fail again. Turn `deletion_protection` off, leave `prevent_destroy` out.",
         ),
     },
     prediction=Prediction(

@@ -26,15 +26,13 @@ _EXPECTED = f"`{CLUSTER}` is gone, and its final snapshot exists."
         "stopped": Wrong(
             'rds = boto3.client("rds")\nrds.stop_db_cluster(DBClusterIdentifier="toyshop")\n'
             'shop.cluster.wait_for_status("stopped")\n',
-            "A stopped cluster still exists, and so do its instances. Start it with `aws rds start-db-cluster`, and "
-            "then delete the instance.",
+            "A stopped cluster still exists, and so do its instances. Instead of stopping it, delete the instance.",
             'rds.start_db_cluster(DBClusterIdentifier="toyshop")\nshop.cluster.wait_until_available()\n',
         ),
         "cluster-left": Wrong(
             "shop.cluster.delete_instances(*shop.cluster.instances())\n",
             "A cluster without instances still stores its data, and costs money. Run `terraform destroy "
-            "-auto-approve` in the folder `toyshop`, and read any error that it prints. The instance is already "
-            "gone, so you can ignore `DBInstanceNotFound` if you run the whole cell again.",
+            "-auto-approve` in the folder `toyshop`, and read any error that it prints.",
             'shop.cluster.add_instance("application-autoscaling-1")\n',
         ),
     },
@@ -91,7 +89,8 @@ def check_destroyed(region: RegionView, evidence: Evidence) -> Passed:
         "no-snapshot",
         f"`{CLUSTER}` is gone, but there is no snapshot of the shop's original cluster.",
         _EXPECTED,
-        "In production, the orders would be lost. Correct your answer, and run it again.",
+        "In production, the orders would be lost. Let `terraform destroy` delete the cluster, because it takes the "
+        "final snapshot.",
     )
 
 

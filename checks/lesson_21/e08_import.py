@@ -2,7 +2,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exerci
 from aurora_lab.course.region_view import RegionView
 
 from ..common import format_names, require_cluster
-from .common import CLUSTER_TYPE, PLAN_AGAIN, read_plan, require_valid_plan
+from .common import CLUSTER_TYPE, read_plan, require_valid_plan
 
 CATALOG = "catalog"
 _IMPORT = 'import {\n  to = aws_rds_cluster.catalog\n  id = "catalog"\n}\n'
@@ -31,15 +31,15 @@ resource "aws_rds_cluster" "catalog" {{
     wrong={
         "not-imported": Wrong(
             _answer("owner", ""),
-            f"Terraform doesn't look for existing resources by itself. Add the `import` block. {PLAN_AGAIN}",
+            "Terraform doesn't look for existing resources by itself. Add the `import` block.",
         ),
         "replaces": Wrong(
             _answer("postgres", _IMPORT),
-            f"The file has to describe the cluster as it is. Copy that value from the printed settings. {PLAN_AGAIN}",
+            "The file has to describe the cluster as it is. Copy that value from the printed settings.",
         ),
         "no-cluster-block": Wrong(
             "%%writefile toyshop/cluster.tf\n# Nothing yet\n",
-            f"Keep the resource block that the cell came with, and add the `import` block below it. {PLAN_AGAIN}",
+            "Keep the resource block that the cell came with, and add the `import` block below it.",
         ),
     },
 )

@@ -69,7 +69,7 @@ def test_machine_count_passes_only_if_plausible_and_reader_was_queried(
         (
             "02.5",
             fake_region(copied=NIGHT),
-            "take_orders(replica_endpoint, 401, 410)",
+            "The cell above the prediction takes them",
             "Read the orders from rds-shop",
         ),
     ],

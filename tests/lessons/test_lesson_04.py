@@ -187,4 +187,4 @@ def test_ratio_card_addresses_wrong_value(slip: dict[str, float], expected: str)
 
 def test_unchanged_metric_card_mentions_load_before_cloudwatch() -> None:
     card = verdict("04.9", fake_region({}, {"history": [(20.0,)]}), before=72.9, after=72.9, dollars=10)
-    assert card.index("Did you run `LOAD`") < card.index("CloudWatch")
+    assert card.index("run `LOAD`") < card.index("CloudWatch")

@@ -91,9 +91,9 @@ def test_failed_login_is_quoted_and_not_blamed_on_password() -> None:
 
 @pytest.mark.parametrize(
     ("status", "books", "mistake", "advice"),
-    [("deleting", [], "not-gone-yet", "then insert the book"), ("", [], "no-row", "run the cell again")],
+    [("deleting", [], "not-gone-yet", "then insert the book"), ("", [], "no-row", "Read what psql printed")],
 )
-def test_insert_before_readers_are_gone_gets_advice_to_insert_again(
+def test_insert_before_readers_are_gone_gets_its_own_advice(
     status: str, books: list[Any], mistake: str, advice: str
 ) -> None:
     """The INSERT was refused by a reader that was still being deleted, so rerunning the check alone won't help."""

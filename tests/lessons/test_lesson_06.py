@@ -246,9 +246,9 @@ def test_scalar_hours_variable_is_not_mistaken_for_areas() -> None:
 
 
 @pytest.mark.parametrize(("low", "high"), [(0, 16), (0.5, 32), (1, 16), (0.5, 8)])
-def test_wrong_capacity_range_card_says_to_correct_the_cell(low: float, high: float) -> None:
+def test_wrong_capacity_range_card_says_to_correct_it(low: float, high: float) -> None:
     view = fake_region()
     view.cluster("ferry")["ServerlessV2ScalingConfiguration"] = {"MinCapacity": low, "MaxCapacity": high}
     with pytest.raises(Mistake) as raised:
         LESSON["06.1"].check(view, {})
-    assert "Correct the range, and run the cell again." in LESSON["06.1"].explain_mistake(raised.value)
+    assert "Correct the range." in LESSON["06.1"].explain_mistake(raised.value)

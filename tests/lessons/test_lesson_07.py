@@ -134,4 +134,4 @@ def test_wrong_cooldown_card_says_whether_sixth_reader_exists(
     )
     verdict = run_check(LESSON["07.6"], region, {})
     assert verdict.name == (mistake if readers == 5 else "load-without-cooldown")
-    assert ("The sixth reader has already been added" in verdict.explanation) == (readers == 6)
+    assert ("The sixth reader was added without it" in verdict.explanation) == (readers == 6)
