@@ -1,0 +1,36 @@
+"""Makes sure that a lesson's Terraform folder is its own. The lesson overwrites files there, and destroys its state."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from aurora_lab.course.learner_files import is_lab_file
+
+MARKER_FILE = ".aurora-lab-lesson"
+TERRAFORM_FILES = ("*.tf", "*.tf.json", "*.tofu", "*.tfstate", "tfplan")
+UNMARKED_MAIN_TF = b"""
+terraform { required_providers { aws = { source = "hashicorp/aws", version = "6.46.0" } } }
+provider "aws" { default_tags { tags = { ManagedBy = "terraform" } } }
+"""
+"""Releases up to ca812e08 left no marker, but this `main.tf`."""
+
+
+class ForeignFolderError(Exception):
+    def _render_traceback_(self) -> list[str]:
+        """Make IPython show the message without a traceback."""
+        return [f"\x1b[31mStop here\x1b[0m: {self}"]
+
+
+def claim_folder(folder: Path) -> None:
+    """Create the folder, and mark it as the lesson's. Raise ForeignFolderError if it has a learner's configuration."""
+    is_lessons = (folder / MARKER_FILE).is_file() or is_lab_file(
+        folder / "main.tf", lambda content: content.split() == UNMARKED_MAIN_TF.split()
+    )
+    names = sorted(path.name for pattern in TERRAFORM_FILES for path in folder.glob(pattern))
+    if names and not is_lessons:
+        raise ForeignFolderError(
+            f"{folder.absolute()} has files that this lesson didn't write: {', '.join(names)}. The next cells would "
+            "overwrite them, and destroy what they manage. Rename that folder, and run this cell again."
+        )
+    folder.mkdir(exist_ok=True)
+    (folder / MARKER_FILE).touch()
