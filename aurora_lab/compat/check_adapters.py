@@ -33,19 +33,15 @@ RENAMED_REQUIREMENTS = {
 }
 """The current name of each requirement in lesson 13."""
 
-_DELETE_ROWS_ADVICE = "First delete the rows that this attempt has added to `sales`."
-UNDO_BY_HAND = {
-    "new-codes": "The printed tickets are no longer valid. If an insert leaves out `code`, the database generates a "
-    f"new one, so copy the codes, too. {_DELETE_ROWS_ADVICE}",
-    "taken-away": "The fans who bought after the failover have valid tickets, too. Don't update or delete their rows: "
-    "skip the seats that are taken. Give the seats back with an `update`: the cells of 10.4 and of section 5 printed "
-    "who bought each one.",
-    "other-seats": "Each fan needs the seat that's printed on their ticket, not the next free one. Copy the old rows "
-    f"as they are. {_DELETE_ROWS_ADVICE}",
-    "other-columns": "An insert matches values to columns by position, not by name. List `seat`, `fan` and `code` in "
-    f"the same order on both sides. {_DELETE_ROWS_ADVICE}",
-}
-"""The explanations of 10.6 for a notebook without `shop.reset_sales()`."""
+_MERGE_MISTAKES = (
+    "new-codes",
+    "taken-away",
+    "other-seats",
+    "other-columns",
+    "empty-seats",
+    "other-letters",
+    "nobody-told",
+)
 
 
 @dataclass(slots=True)
@@ -192,8 +188,8 @@ def verify_measurements(call: CheckCall) -> Any:
     return passed
 
 
-def explain_undo_by_hand(call: CheckCall) -> Any:
-    """Old notebooks have neither `shop.reset_sales()` nor the table `sunday`, which records the new owners."""
+def require_new_owners(call: CheckCall) -> Any:
+    """Old notebooks lack the table `sunday`, which records the new owners."""
 
     def query(cluster: str, sql: str) -> Any:
         return call.lesson.query_cluster(call.region, cluster, sql)
@@ -202,7 +198,7 @@ def explain_undo_by_hand(call: CheckCall) -> Any:
     try:
         passed = call.run()
     except call.common.Mistake as error:
-        if error.name not in (*UNDO_BY_HAND, "empty-seats", "other-letters", "nobody-told"):
+        if error.name not in _MERGE_MISTAKES:
             raise
         mistake = error
     if query("ireland", "select to_regclass('sunday')::text") == [(None,)]:
@@ -214,8 +210,6 @@ def explain_undo_by_hand(call: CheckCall) -> Any:
             mistake = call.common.Mistake(
                 "taken-away", "None of Saturday's seats has a new owner.", "New owners keep their seats."
             )
-        if mistake and mistake.name in UNDO_BY_HAND:
-            mistake.name, mistake.explanation = f"{mistake.name}-by-hand", UNDO_BY_HAND[mistake.name]
     if mistake:
         raise mistake
     return passed

@@ -82,7 +82,7 @@ DIFFERENCES = {
     "09.10": Difference(
         "check_cheapest_plan", {"better_storage": "storage_saving", "better_instances": "instance_saving"}
     ),
-    "10.6": Difference("check_merged_sales", adapter=adapters.explain_undo_by_hand),
+    "10.6": Difference("check_merged_sales", adapter=adapters.require_new_owners),
     "11.3": Difference(
         "check_retry_on_conflict", variables=("happy",), adapter=adapters.supply_confirmed_sales
     ),

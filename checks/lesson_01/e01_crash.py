@@ -43,7 +43,7 @@ bakery.query("insert into orders select generate_series(1, 200)")
     wrong={
         "no-crash": Wrong(
             "wait = lab.take_orders(cluster_endpoint, 1, 200)\n" + _COUNT_MISSING,
-            'Pass `fault="instance bakery-1"` to `lab.take_orders`.',
+            'To crash the instance during the orders, pass `fault="instance bakery-1"` to `lab.take_orders`.',
             _TRUNCATE_ORDERS,
         ),
         "shut-down": Wrong(

@@ -49,8 +49,8 @@ if toll.writer() != "toll-3":
         ),
         "small-one-writes": Wrong(
             _set_tier_code("toll-3", 15),
-            "The tier is right, but changing it doesn't move the writer: it takes effect at the next failover [4.11]. "
-            "Fail over once more.",
+            "The tier is right, but changing it doesn't move the writer: it takes effect at the next failover "
+            "[4.11]. Fail over after you change it.",
             _RESET_TIERS,
         ),
         "not-the-last": Wrong(
@@ -106,7 +106,7 @@ def check_promotion_tiers(region: RegionView, _evidence: Evidence) -> Passed:
             "earlier-failover",
             f"{writer} has been the writer since before you changed the tier of `{SMALL_READER}`.",
             "A failover with the new tiers.",
-            "You can't tell yet whether the new tiers work. Fail over once more.",
+            "You can't tell yet whether the new tiers work. Fail over after you change them.",
         )
     if promoted[-2:] == [LARGE_READER, writer] and tiers[LARGE_READER] == tiers[writer]:
         return Passed(

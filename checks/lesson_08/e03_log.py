@@ -112,8 +112,8 @@ def check_failover_events(region: RegionView, evidence: Evidence) -> Passed:
             seen,
             "All failovers so far.",
             (
-                "Your pairs are right, but more failovers have happened since. Run your answer cell again, then "
-                "check right away."
+                "Your pairs are right, but more failovers have happened since. Try again, and check right after your "
+                "answer."
             ),
         )
     if answer != expected:

@@ -154,7 +154,7 @@ def check_client_settings(region: RegionView, evidence: Evidence) -> Passed:
             "other-failover",
             "No failover started during the measurement `after`.",
             "The writer is killed during the measurement.",
-            "Run your answer cell again.",
+            "Keep `toll.kill_writer()` inside the `with` block.",
         )
     failover_seconds = (failovers[-1].completed_at - failovers[-1].started_at).total_seconds()
     if gate.longest_gap > failover_seconds + SLACK_SECONDS:
@@ -162,7 +162,7 @@ def check_client_settings(region: RegionView, evidence: Evidence) -> Passed:
             "long-downtime",
             f"The failover took {failover_seconds:.1f} s, but the client was down for {gate.longest_gap:.1f} s.",
             "A downtime that isn't much longer than the failover.",
-            "Your settings are right. Run the whole answer cell again, to measure with them.",
+            "Your settings are right. Keep the `with` block below them, and try again.",
         )
     # Report no durations. The cell has already printed the downtime that the client saw, and the table only records
     # when the rows were written.

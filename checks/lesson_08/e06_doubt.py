@@ -39,7 +39,7 @@ def _answer_code(stored: list[int], *inserted: int) -> str:
         "other-answer": Wrong(
             _answer_code([602, 603], 602, 603),
             "The table is right, but `stored` should list the cars that paid `at the gate`. Fix `stored`, and keep "
-            "your inserts. Run the cell above your answer to reset the table, and then run your answer again.",
+            "your inserts.",
             _DELETE_LATE_PAYMENTS,
         ),
     },

@@ -10,9 +10,7 @@ from .common import CLUSTER, GatePayments, fetch_gate_payments
 AZ_OUT_EVENT = re.compile(r"AZ (\S+) is out")
 ONLY_INSTANCE = "toll-1"
 
-START_OVER = (
-    "Run the whole answer cell again: its first line brings the AZ back, and deletes the other instances."
-)
+KEEP_FIRST_LINE = "Keep the answer cell's first line: it leaves only `toll-1`, in `us-west-2a`."
 
 _START = 'bridge.delete_instances_except("toll-1")\n'
 _RESTORE_AZ = 'lab.fault("az", "us-west-2a", "undo")\ntoll.wait_until_available()\n'
@@ -48,14 +46,13 @@ def _outage_code(action: str, start: str = _START) -> str:
         ),
         "same-az": Wrong(
             _outage_code(_create_code("us-west-2a")) + _RESTORE_AZ,
-            "An instance can't start in an AZ that's down. Choose `us-west-2b` or `us-west-2c`, and run the whole "
-            "cell again.",
+            "An instance can't start in an AZ that's down. Choose `us-west-2b` or `us-west-2c`.",
             _RESET_TO_ONE_INSTANCE,
         ),
         "still-out": Wrong(
             _outage_code(_create_code("us-west-2c")),
-            "Payments work again, but `toll-1` can't run while its AZ is down. Bring the AZ back: "
-            '`lab.fault("az", "us-west-2a", "undo")`.',
+            "Payments work again, but `toll-1` can't run while its AZ is down. Keep the line that brings the AZ "
+            'back: `lab.fault("az", "us-west-2a", "undo")`.',
             _RESET_TO_ONE_INSTANCE,
         ),
         "skipped": Wrong(
@@ -128,7 +125,7 @@ def _require_writer_az_up(region: RegionView) -> None:
             "nobody-there",
             f"The writer is {writer}, in {zone}, which is down.",
             "A writer in an AZ that's up.",
-            START_OVER,
+            KEEP_FIRST_LINE,
         )
 
 
@@ -153,7 +150,7 @@ def _no_takeover_mistake(region: RegionView, gate: GatePayments, failed_at: date
             "writer-elsewhere",
             f"{zone} failed, but {gate.instances[0]} stored the payments, in {writer['AvailabilityZone']}.",
             "The AZ of the only instance fails.",
-            START_OVER,
+            KEEP_FIRST_LINE,
         )
     added_in_zone = [
         instance

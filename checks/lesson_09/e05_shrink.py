@@ -37,7 +37,7 @@ _DROP_COPY = 'parcels.query("drop table kept")\n'
         ),
         "changed-parcels": Wrong(
             _COPY.replace("*", "id, address, delivered, null::text as note") + _REPLACE,
-            "Copy the rows unchanged, with `select *`.",
+            "The remaining parcels have to keep their values. Copy the rows unchanged, with `select *`.",
             _RELOAD,
         ),
         "only-deleted": Wrong(

@@ -30,7 +30,6 @@ RECONNECT_TIMEOUT_SECONDS = 5.0
 """How long to wait for disconnected tills to reconnect."""
 ERROR_REPORT_SECONDS = 0.5
 """The time that a disconnected program needs to reconnect and record its error."""
-RETRY_ADVICE = "Run your answer again: that restarts the incident."
 PROGRAMS = (*PROGRAM_USERS, MIGRATION_PROGRAM)
 EXPECTED_CAUSE = "Two strings: the wait event with the most load, and the program that causes it."
 
@@ -69,7 +68,7 @@ def require_incident(region: RegionView, number: int) -> ActiveIncident:
             "other-incident",
             "This exercise's incident isn't in progress.",
             f"Incident {number}.",
-            f"Run the cell with `pizzeria.start_incident({number}, ...)` again, and then your answer.",
+            f"Run the cell with `pizzeria.start_incident({number}, ...)`, and then your answer.",
         )
     ((_, seed, instance_classes, started_at, ended_by),) = rows
     time.sleep(ERROR_REPORT_SECONDS)
@@ -82,7 +81,7 @@ def require_incident(region: RegionView, number: int) -> ActiveIncident:
             "closed",
             "None of the tills is connected.",
             "The tills keep selling while you work.",
-            "The programs run in the notebook's kernel, so they stop if it restarts. " + RETRY_ADVICE,
+            "The programs run in the notebook's kernel, so they stop if it restarts. Try again.",
         )
     return ActiveIncident(
         number, choose_culprit(number, seed), instance_classes, from_epoch(started_at), ended_by
@@ -180,7 +179,7 @@ def require_instances_unchanged(region: RegionView, incident: ActiveIncident) ->
             "bigger",
             f"The instances are {format_names(f'{name} ({size})' for name, size in classes.items())}.",
             f"Their original class: {format_names(incident.instance_classes.values())}.",
-            "Hardware isn't the problem here. Leave the class as it is. " + RETRY_ADVICE,
+            "Hardware isn't the problem here. Leave the class as it is.",
         )
     ((server_start_epoch,),) = query_writer(
         region, "select extract(epoch from pg_postmaster_start_time())::float8"
@@ -190,7 +189,7 @@ def require_instances_unchanged(region: RegionView, incident: ActiveIncident) ->
             "restarted",
             "The writer was restarted during the incident.",
             "The writer keeps running.",
-            "A reboot disconnects every client, and doesn't fix the cause. " + RETRY_ADVICE,
+            "A reboot disconnects every client, and doesn't fix the cause.",
         )
 
 
@@ -210,7 +209,7 @@ def require_no_program_errors(region: RegionView) -> None:
             "harmed",
             f"Errors in {format_names(errors)}. {program} reports: {error}",
             "Only the program that caused the incident is affected.",
-            "Errors from earlier attempts during this incident count, too. " + RETRY_ADVICE,
+            "Act only on the program that causes the incident.",
         )
 
 

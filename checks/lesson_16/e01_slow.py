@@ -35,14 +35,14 @@ pizza.wait_until_available()
     wrong={
         "bigger": Wrong(
             _NAME_CAUSE + _resize_instance_code("db.r6g.4xlarge"),
-            "On any instance class, a lookup without an index scans the whole table. Change the class back, start the "
-            "incident again, and build an index.",
+            "On any instance class, a lookup without an index scans the whole table. Leave the class as it is, and "
+            "build an index.",
             _resize_instance_code("db.t4g.medium") + _RESTART_INCIDENT,
         ),
         "locked-out": Wrong(
             _NAME_CAUSE + 'pizza.query("create index on orders (voucher)")\n',
-            "Here that only took a moment, but on a large table it would be a long outage. Remove the index with "
-            "`drop index`, and build it again with `create index concurrently`.",
+            "Here that only took a moment, but on a large table it would be a long outage. Build the index with "
+            "`create index concurrently`.",
             _RESTART_INCIDENT,
         ),
         "still-reads-all": Wrong(
@@ -85,8 +85,7 @@ def check_missing_index_fixed(region: RegionView, evidence: Evidence) -> Passed:
             expected,
             "An index with a `where` clause, or of a special type, may not fit this query. Build an ordinary one."
             if valid
-            else "A build that fails or is interrupted leaves an unfinished index behind. "
-            "Drop it, and build it again.",
+            else "A build that fails or is interrupted leaves an unfinished index behind. Let the build finish.",
         )
     if blocking_builds := [name for name, _, concurrently in indexes if not concurrently]:
         raise Mistake(

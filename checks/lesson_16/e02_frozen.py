@@ -38,23 +38,21 @@ _NAME_CAUSE = 'cause_2 = "transactionid", "stocktake"\n'
             _NAME_CAUSE + 'pizza.query("""select pg_terminate_backend(pid) from pg_stat_activity\n'
             '  where state = \'idle in transaction\'""")\n',
             (
-                "The tills are selling again, but a session that wasn't blocking anyone was disconnected, too. Start "
-                "the incident again, and end only the session that blocks the tills."
+                "The tills are selling again, but a session that wasn't blocking anyone was disconnected, too. End "
+                "only the session that blocks the tills."
             ),
             START_INCIDENT_2_CODE,
         ),
         "restarted": Wrong(
             _NAME_CAUSE
             + 'rds.reboot_db_instance(DBInstanceIdentifier="pizza-1")\npizza.wait_until_available()\n',
-            "A reboot disconnects all programs to get rid of one. Start the incident again, and end only that "
-            "program's session.",
+            "A reboot disconnects all programs to get rid of one. End only that program's session.",
             START_INCIDENT_2_CODE,
         ),
         "other-program": Wrong(
             'cause_2 = "transactionid", "till"\npizza.query("""select pg_terminate_backend(pid) from pg_stat_activity\n'
             '  where application_name = \'till\'""")\n',
-            "Follow the pids in `blocked_by`, from a till to the session that isn't blocked. If you have already "
-            "ended other sessions, start the incident again.",
+            "Follow the pids in `blocked_by`, from a till to the session that isn't blocked. End only that one.",
             START_INCIDENT_2_CODE,
         ),
     },

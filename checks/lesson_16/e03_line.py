@@ -72,19 +72,17 @@ pizzeria.deploy(till=sell)
         ),
         "skipped-orders": Wrong(
             _deploy_sell_code(WITH_TRANSACTION_CODE, "    pay()"),
-            "`sell` still has to insert the order, and commit it. Start the incident again, and then run your answer.",
+            "`sell` still has to insert the order, and commit it.",
             _RESTART_INCIDENT,
         ),
         "books": Wrong(
             _deploy_sell_code("pay()", WITH_TRANSACTION_CODE, _INSERT_ORDER),
-            "Each sale has to insert the order and update the total, in one transaction. A mismatch from an earlier "
-            "version remains, so start the incident again, and then run your answer.",
+            "Each sale has to insert the order and update the total, in one transaction.",
             _RESTART_INCIDENT,
         ),
         "paid-late": Wrong(
             _deploy_sell_code(WITH_TRANSACTION_CODE, _INSERT_ORDER, _UPDATE_TAKINGS, "pay()"),
-            "`sell` has to call `pay()` before it commits the order. Errors from an earlier version count, too, so "
-            "start the incident again, and then run your answer.",
+            "`sell` has to call `pay()` before it commits the order.",
             _RESTART_INCIDENT,
         ),
         "other-wait": Wrong(

@@ -4,7 +4,6 @@ from aurora_lab.course.region_view import RegionView
 
 from .common import (
     POLL_SECONDS,
-    RETRY_ADVICE,
     WITH_TRANSACTION_CODE,
     query_writer,
     require_incident,
@@ -70,8 +69,7 @@ pizzeria.deploy(scooters=save)
         ),
         "no-commit": Wrong(
             _deploy_save_code('session.execute("begin")', _FOR_EACH_POSITION, _INSERT),
-            "`save` has to commit each transaction that it starts. One that an earlier version left open stays open, "
-            "so start the incident again, and then run your answer.",
+            "`save` has to commit each transaction that it starts.",
             _RESTART_INCIDENT,
         ),
     },
@@ -147,5 +145,5 @@ def _require_new_positions(region: RegionView) -> None:
         "nothing-stored",
         seen,
         expected,
-        "`save` has to insert the positions unchanged, and must not roll back. " + RETRY_ADVICE,
+        "`save` has to insert the positions unchanged, and must not roll back.",
     )

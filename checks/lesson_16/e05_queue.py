@@ -43,25 +43,24 @@ _RESTART_INCIDENT = "pizzeria.start_incident(5, seed=16)\n"
     wrong={
         "other-program": Wrong(
             'cause_5 = "relation", "accountant"\n',
-            "The report ran for hours without blocking the tills. Which pid is in their `blocked_by`? If you have "
-            "already ended other sessions, start the incident again.",
+            "The report ran for hours without blocking the tills. Which pid is in their `blocked_by`? Cancel only "
+            "that one.",
         ),
         "report-lost": Wrong(
             _NAME_CAUSE + _CANCEL_MIGRATION.replace("cancel", "terminate").replace("migration", "accountant"),
-            "The report has lost hours of work. Start the incident again, and cancel only the session that hasn't "
-            "done any work yet.",
+            "The report has lost hours of work. Cancel only the session that hasn't done any work yet.",
             _RESTART_INCIDENT,
         ),
         "no-column": Wrong(
             _NAME_CAUSE + _CANCEL_MIGRATION,
-            "The tills are selling again. Now add the column: run `alter table` in a session with a short "
+            "The tills are selling again. Also add the column: run `alter table` in a session with a short "
             "`lock_timeout`, and retry until it succeeds.",
             _RESTART_INCIDENT,
         ),
         "queued-again": Wrong(
             _NAME_CAUSE + _CANCEL_MIGRATION + 'pizza.query("alter table orders add column gift boolean")\n',
-            "While `alter table` waits, it blocks everyone else. It needs a short `lock_timeout` in the same session, "
-            "and each `pizza.query` opens a new one. Start the incident again, and then run your answer.",
+            "While `alter table` waits, it blocks everyone else. It needs a short `lock_timeout` in the same "
+            "session, and each `pizza.query` opens a new one.",
             _RESTART_INCIDENT,
         ),
     },

@@ -38,7 +38,7 @@ def _reset_timeout_code(target: str) -> str:
         ),
         "harmed": Wrong(
             _set_timeout_code("database pizza"),
-            "The timeout must not apply to other users. Set it for that one user, and run the cell again.",
+            "The timeout must not apply to other users. Set it for that one user.",
             _reset_timeout_code("database pizza"),
         ),
         "no-night": Wrong(

@@ -44,8 +44,7 @@ for host in (trial_host, old_host):
         ),
         "too-many": _grant(
             "grant all on products, orders to shop_app",
-            "With these privileges, a bug in the shop could damage its data. Grant only what it needs, and run the "
-            "cell again.",
+            "With these privileges, a bug in the shop could damage its data. Grant only what it needs.",
         ),
         "member": _grant(
             "grant pg_read_all_data, pg_write_all_data to shop_app",
@@ -64,7 +63,7 @@ def check_role(region: RegionView, _evidence: Evidence) -> Passed:
                 "no-role",
                 f"`{instance}` has no role `shop_app` that can log in.",
                 "The role on both databases.",
-                "The answer cell creates it. If the cell stopped with an error, correct `grants`, and run it again.",
+                "The answer cell creates it. If the cell stopped with an error, correct `grants`.",
             )
         if roles := [name for (name,) in region.sql(instance, _BUILT_IN_ROLES_QUERY)]:
             raise Mistake(

@@ -37,8 +37,7 @@ _NETWORK = 'DBSubnetGroupName="shop-aurora", VpcSecurityGroupIds=[group_id]'
         ),
         "other-network": Wrong(
             _CREATE.format(_SOURCE),
-            "A replica doesn't inherit the network of its source. Pass your DB subnet group and your security "
-            "group, and run the cell again.",
+            "A replica doesn't inherit the network of its source. Pass your DB subnet group and your security group.",
             "new.delete()",
         ),
         "unlogged": Wrong(
@@ -55,8 +54,7 @@ _NETWORK = 'DBSubnetGroupName="shop-aurora", VpcSecurityGroupIds=[group_id]'
         ),
         "no-instance": Wrong(
             _CREATE.format(f"{_SOURCE}, {_NETWORK}"),
-            "The cluster has the data, but only an instance can answer queries. Add `new.add_instance()`, and run "
-            "the cell again.",
+            "The cluster has the data, but only an instance can answer queries. Add `new.add_instance()`.",
             "new.delete()",
         ),
     },

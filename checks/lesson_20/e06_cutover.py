@@ -21,7 +21,6 @@ rds.promote_read_replica_db_cluster(DBClusterIdentifier="shop-new")
 rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="shop-new")
 """
 _START_OVER = "shop.restore_replica()"
-_START_OVER_ADVICE = "Correct the steps, and run the cell again."
 _LAST_ORDER_QUERY = (
     f"select extract(epoch from max(ordered_at))::float8 from orders where id < {FIRST_PHONE_ORDER}"
 )
@@ -45,18 +44,18 @@ _LAST_ORDER_QUERY = (
         "skipped-wait": Wrong(
             f"shop.pause()\n{_PROMOTE}shop.resume(new_host)\n",
             "No order was lost, but only because the lab's replica is fast. Call `wait_for_replica()` between the "
-            f"pause and the promotion. {_START_OVER_ADVICE}",
+            "pause and the promotion.",
             _START_OVER,
         ),
         "not-switched": Wrong(
             f"{_PAUSE}{_PROMOTE}",
-            "A promotion doesn't redirect clients. End with `shop.resume(new_host)`, and run the cell again.",
+            "A promotion doesn't redirect clients. End with `shop.resume(new_host)`.",
             _START_OVER,
         ),
         "orders-lost": Wrong(
             f"{_PROMOTE}shop.resume(old_host)\nshop.pause()\nshop.resume(new_host)\n",
             "The shop wrote to `shop-old` after replication stopped. It must be paused from before the promotion "
-            f"until it resumes on `shop-new`. {_START_OVER_ADVICE}",
+            "until it resumes on `shop-new`.",
             _START_OVER,
         ),
     },

@@ -85,7 +85,7 @@ def check_proof(region: RegionView, evidence: Evidence) -> Passed:
             "orders-lost",
             seen,
             f"No order is missing on `{NEW_CLUSTER}`.",
-            "Your function is right, and has found lost orders. Correct 20.6, and run it again.",
+            "Your function is right, and has found lost orders. Correct 20.6.",
         )
     return Passed(
         f"`{NEW_CLUSTER}` has all {len(confirmed):,} confirmed orders. `{TRIAL_CLUSTER}` is missing the "

@@ -14,8 +14,7 @@ from aurora_lab.course.places import find_places
 from support.course.lesson_sources import load_source
 
 PLACES = find_places()
-NOT_YET_CONVERTED = ("08", "16", "20")
-LESSONS = [number for number in PLACES.lesson_numbers() if number not in NOT_YET_CONVERTED]
+LESSONS = PLACES.lesson_numbers()
 RERUN = (
     r"\brerun (it|the|your|this)\b"
     r"|\brun (it|both|(the|this|that|your|its) (whole )?(answer|cell|answer cell))( and the plan[a-z ]*)? again"

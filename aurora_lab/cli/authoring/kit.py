@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from html import escape
@@ -21,8 +22,9 @@ from aurora_lab.cli.authoring.outline import (
 )
 from aurora_lab.course.exercises import Lesson, load_lesson
 from aurora_lab.course.formats.lesson_source import LessonSource, read_source
+from aurora_lab.course.learner_files import is_lab_file
 from aurora_lab.course.learning_paths import FIRST_PATH, LearningPath
-from aurora_lab.course.places import CoursePaths
+from aurora_lab.course.places import CourseError, CoursePaths
 
 CITATION = re.compile(r"\s*\[\d+\.\d+\]")
 """Citations can't be followed from a slide."""
@@ -70,6 +72,11 @@ def write_kit(
             f"| [notes, with the answers]({number}_notes.html) |"
         )
     pages["index.html"] = _render_page("notes.html", "Workshop kit", MARKDOWN.render("\n".join(rows)))
+    existing = (name for name in pages if os.path.lexists(folder / name))
+    if foreign := [name for name in existing if not is_lab_file(folder / name, _is_kit_page)]:
+        raise CourseError(
+            f"{folder} has {', '.join(foreign)}, which isn't from a kit. Choose another folder."
+        )
     folder.mkdir(parents=True, exist_ok=True)
     for name, page in pages.items():
         (folder / name).write_text(page, encoding="utf-8")
@@ -150,6 +157,15 @@ def _prediction_slides(step: Step) -> Iterator[str]:
 
 def _render_markdown(text: str) -> str:
     return str(MARKDOWN.render(CITATION.sub("", text)))
+
+
+def _is_kit_page(content: bytes) -> bool:
+    """Go by a line of each template, which the kits of earlier releases have too."""
+    signatures = (
+        b"body { font: 16px/1.45 system-ui, sans-serif; max-width: 52em; margin: 2em auto; padding: 0 1em }",
+        b"/* Always light: projectors wash out dark slides, and the pictures have a white background. */",
+    )
+    return any(signature in content for signature in signatures)
 
 
 def _render_page(template: str, title: str, body: str) -> str:

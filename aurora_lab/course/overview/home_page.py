@@ -16,6 +16,7 @@ from urllib.parse import quote
 
 from aurora_lab.common.home import Home
 from aurora_lab.course.formats import notebooks
+from aurora_lab.course.learner_files import is_lab_file, set_learners_file_aside
 from aurora_lab.course.learning_paths import FIRST_PATH, LEARNING_PATHS, LearningPath
 from aurora_lab.course.overview.review import ReviewSchedule, format_due_count
 from aurora_lab.course.places import (
@@ -55,10 +56,11 @@ repair them in a simulation, so you need no AWS account, and it costs nothing.""
 
 
 def write_home_page(home: Home, paths: CoursePaths, folder: Path) -> str:
-    """Write the page to the learner's folder, and return its line about due questions. Raises OSError."""
+    """Write the page to the learner's folder, and return what to tell them, such as due questions. Raises OSError."""
     lessons, progress = read_catalog(paths.lessons), ProgressLog(home)
     solved_at = progress.solved_exercises()
     due_line = format_due_count(len(ReviewSchedule(home, lessons).due_exercises()))
+    notice = set_learners_file_aside(folder / HOME_PAGE, _is_home_page)
     (folder / HOME_PAGE).write_text(
         render_home_page(lessons, solved_at, due_line, load_recent_shift(home), progress.chosen_path()),
         encoding="utf-8",
@@ -67,7 +69,15 @@ def write_home_page(home: Home, paths: CoursePaths, folder: Path) -> str:
         (folder / QUESTIONS_NOTEBOOK).write_text(
             notebooks.dumps(_build_questions_notebook()), encoding="utf-8"
         )
-    return due_line
+    return " ".join(filter(None, (notice, due_line)))
+
+
+def _is_home_page(content: bytes) -> bool:
+    """The page of every release has one of these titles, and links to the lessons."""
+    return (
+        content.startswith((b"# Your lessons\n", b"# Learn Amazon Aurora, hands on\n"))
+        and b".ipynb" in content
+    )
 
 
 def clear_review_outputs(folder: Path) -> None:
@@ -87,8 +97,8 @@ def record_solved(home: Home, exercise: str) -> None:
 def refresh_home_page(home: Home, folder: Path | None = None) -> None:
     """Rewrite the home page, if it exists, after the learner's progress has changed."""
     folder = folder or Path(os.environ.get(WORKSPACE_ENV_VAR) or os.devnull)
-    if (folder / HOME_PAGE).is_file():
-        with suppress(OSError, CourseError):
+    with suppress(OSError, CourseError):
+        if is_lab_file(folder / HOME_PAGE, _is_home_page):
             write_home_page(home, find_places(), folder)
 
 

@@ -253,10 +253,8 @@ class AuctionScenario(Scenario):
         """Run a report on the last instance, while a column is added and visitors connect to `host`."""
         if not isinstance(host, str):
             print_line(
-                "That's not a host name. `create_db_cluster_endpoint` returns a dictionary, with the host "
-                'name under "Endpoint". '
-                "The endpoint has already been created, so delete it before you run the cell again, or choose "
-                "another name."
+                "That's not a host name. `create_db_cluster_endpoint` returns a dictionary, with the host name under "
+                '"Endpoint".'
             )
             return
         self.cluster.wait_until_available()

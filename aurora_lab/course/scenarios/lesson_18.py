@@ -13,6 +13,7 @@ from typing import Any
 
 from aurora_lab.common.timeouts import wait_until
 from aurora_lab.course.display.output import print_line
+from aurora_lab.course.learner_files import set_learners_file_aside
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.trials import MAX_CALL_SECONDS, call_with_timeout
 
@@ -66,6 +67,8 @@ class SchoolScenario(Scenario):
 
     def write_dump(self, file: str) -> None:
         """Write the dump of the school's old server to a file."""
+        if notice := set_learners_file_aside(Path(file), lambda content: content == DUMP.encode()):
+            print_line(notice)
         Path(file).write_text(DUMP, encoding="utf-8")
 
     def create_parameter_group(self, name: str) -> None:

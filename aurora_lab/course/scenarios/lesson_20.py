@@ -17,6 +17,7 @@ from time import monotonic, sleep
 from typing import TYPE_CHECKING, Any
 
 from aurora_lab.course.display.output import print_line
+from aurora_lab.course.learner_files import is_lab_file, set_learners_file_aside
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.checkout import Checkout
 from aurora_lab.course.scenarios.cluster import LabCluster
@@ -37,12 +38,16 @@ QUERY_SECONDS, FIRST_ORDER_SECONDS = 30.0, 15.0
 STEADY_SECONDS = 1.0
 """How long a measurement watches the shop before and after the move."""
 ALARM_WAIT_MINUTES = 3
+DUMP_FILE = Path("shop.dump")
+DUMP_MARK = "The shop of the Aurora lab, lesson 20"
+"""A comment on a table. A dump has it as plain text, which tells the lesson's dump from a learner's own."""
 SCHEMA_SQL = f"""
     create role agency;
     grant agency to current_user;
     grant create on schema public to agency;
     set local role agency;
     create table products (id int primary key, name text not null, price numeric(6, 2) not null);
+    comment on table products is '{DUMP_MARK}';
     insert into products values
         (1, 'tea', 4.5), (2, 'mug', 12), (3, 'teapot', 34), (4, 'kettle', 49), (5, 'tray', 19);
     create table orders (
@@ -133,6 +138,8 @@ class ShopMoveScenario(Scenario):
         Notebooks without a preflight leave out `all_tables`, and so don't get the table that it has to find.
         """
         _checkout.stop()
+        if notice := set_learners_file_aside(DUMP_FILE, _is_lessons_dump):
+            print_line(notice)
         rds = _silent_client("rds")
         if self._find_old_instance() is None:
             print_line(f"Creating the shop's VPC and {OLD_INSTANCE} ...")
@@ -351,8 +358,9 @@ class ShopMoveScenario(Scenario):
             rds.delete_db_instance(DBInstanceIdentifier=OLD_INSTANCE, SkipFinalSnapshot=True)
             rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier=OLD_INSTANCE)
         self._delete_network()
-        Path("shop.dump").unlink(missing_ok=True)
-        print_line("The databases, the alarm, the VPC and shop.dump are deleted.")
+        if is_lab_file(DUMP_FILE, _is_lessons_dump):
+            DUMP_FILE.unlink()
+        print_line("The databases, the alarm, the VPC and the lesson's dump are deleted.")
 
     def delete_cluster_network(self) -> None:
         """Delete the two groups that learners create for their clusters, so that the lesson can start over."""
@@ -514,6 +522,10 @@ def _silent_client(service: str) -> Any:
     import boto3  # type: ignore[import-untyped]  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
 
     return boto3.client(service)
+
+
+def _is_lessons_dump(content: bytes) -> bool:
+    return DUMP_MARK.encode() in content
 
 
 def _query(host: str, sql: str, retry_seconds: float = QUERY_SECONDS) -> list[tuple[Any, ...]]:

@@ -15,6 +15,7 @@ from aurora_lab.course.display.output import print_line
 from aurora_lab.course.iac import terraform_plans
 from aurora_lab.course.iac.terraform import ensure_terraform
 from aurora_lab.course.scenarios.base import Scenario
+from aurora_lab.course.scenarios.terraform_folder import claim_folder
 from aurora_lab.course.scenarios.waiting import cluster_progress_probe, wait_while
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 
@@ -85,7 +86,7 @@ class ToyShopScenario(Scenario):
 
     def set_up(self) -> None:
         """Create the folder, and make the command `terraform` work in this kernel. Download it if necessary."""
-        Path(self.cluster.name).mkdir(exist_ok=True)
+        claim_folder(Path(self.cluster.name))
         home = Home(default_home())
         if not is_being_graded(home):  # the grader has done this already, because its sandbox has no network
             try:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping
 from typing import Any
 
@@ -9,6 +10,7 @@ from aurora_lab.common.home import Home, default_home
 from aurora_lab.course.scenarios.shown_calls import create_client
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
+from aurora_lab.emulator.client.environment import is_connected_to_region
 from aurora_lab.emulator.endpoints.names import EndpointKind, HostName, parse_host_name
 
 Document = dict[str, Any]
@@ -21,7 +23,8 @@ def find_lasting_cause(host: str) -> str:
     """Return why a host stays unreachable until someone acts, or "" if a retry may succeed."""
     from botocore.exceptions import BotoCoreError, ClientError  # noqa: PLC0415 - slow to import
 
-    if (parsed := parse_host_name(host)) is None:
+    # Never ask a real account, as boto3 would in a `%%real_aws` cell.
+    if (parsed := parse_host_name(host)) is None or not is_connected_to_region(os.environ):
         return ""
     try:
         rds = create_client("rds", parsed.region)

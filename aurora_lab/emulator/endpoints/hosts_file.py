@@ -1,7 +1,7 @@
 """Maintains a block with the region's endpoints in this machine's hosts file.
 
 Drivers other than libpq resolve endpoint names themselves, and these names aren't in DNS. The block is enclosed in
-two marker lines, and every line outside them is left unchanged.
+two marker lines. Every line outside them is left unchanged, and so is a line that a user has put between them.
 """
 
 from __future__ import annotations
@@ -13,6 +13,8 @@ import tempfile
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
+
+from aurora_lab.emulator.endpoints.names import is_aws_database_host
 
 HOSTS_PATH = Path("/etc/hosts")
 BEGIN_MARKER, END_MARKER = "# aurora-lab begin", "# aurora-lab end"
@@ -38,11 +40,16 @@ def remove_lab_block(text: str) -> str:
             inside = not inside
         elif marker in (BEGIN_MARKER, END_MARKER):
             raise MarkerError(f"the line {marker!r} has no matching marker")
-        elif not inside:
+        elif not inside or not _is_lab_entry(line):
             other_lines.append(line)
     if inside:
         raise MarkerError(f"the line {BEGIN_MARKER!r} has no matching marker")
     return "\n".join(other_lines)
+
+
+def _is_lab_entry(line: str) -> bool:
+    fields = line.split()
+    return len(fields) == 2 and is_aws_database_host(fields[1])
 
 
 def replace_lab_block(text: str, entries: Iterable[str]) -> str:

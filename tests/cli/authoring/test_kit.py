@@ -18,7 +18,7 @@ from aurora_lab.cli.main import main
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats.lesson_source import SourceError
 from aurora_lab.course.learning_paths import LEARNING_PATHS
-from aurora_lab.course.places import find_places
+from aurora_lab.course.places import CourseError, find_places
 from support.course.browser import CHROMIUM_ARGUMENTS, require_chromium
 from support.course.lesson_sources import load_source
 
@@ -137,3 +137,13 @@ def test_no_slide_is_cut_off_and_arrow_keys_turn_the_page(tmp_path: Path) -> Non
         page.keyboard.press("ArrowRight")
         page.wait_for_function("scrollY === innerHeight")
         browser.close()
+
+
+def test_kit_replaces_only_a_kits_pages(tmp_path):
+    for _ in range(2):
+        index = write_kit(PLACES, ["00"], tmp_path, None)
+    index.write_text("<!doctype html>My website")
+    with pytest.raises(CourseError, match=r"has index\.html, which isn't from a kit"):
+        write_kit(PLACES, ["01"], tmp_path, None)
+    assert index.read_text() == "<!doctype html>My website"
+    assert not (tmp_path / "01_slides.html").exists()

@@ -67,7 +67,7 @@ def test_delete_waits_for_upgrade_and_can_be_repeated_after_timeout(
     monkeypatch.setattr(waiting, "REPORT_AFTER_SECONDS", 0.0)
     with monkeypatch.context() as patch:
         patch.setattr(cluster, "CREATE_SECONDS", 0.0)
-        with pytest.raises(StillWaitingError, match=r"is being upgraded.* run this again"):
+        with pytest.raises(StillWaitingError, match=r"is being upgraded.* repeat this call"):
             shop.delete()
     assert len(shop.instances()) == 1
     shop.delete()

@@ -148,3 +148,12 @@ def test_forgotten_client_sets_off_an_alarm_on_connections(shop: ShopMoveScenari
     eventually(lambda: state() == "OK", "the alarm is quiet")
     assert shop.start_forgotten_client() == lesson_20.FIRST_PHONE_ORDER
     eventually(lambda: state() == "ALARM", "the alarm goes off")
+
+
+def test_only_the_lessons_dump_is_replaced_and_deleted(shop, tmp_path):
+    (tmp_path / "shop.dump").write_text("mine")
+    shop.set_up()
+    subprocess.run(["pg_dump", f"--host={shop.old_host}", "--format=custom", "--file=shop.dump"], check=True)
+    shop.set_up()
+    shop.delete_everything()
+    assert {file.name: file.read_text() for file in tmp_path.glob("shop*")} == {"shop.yours.dump": "mine"}

@@ -8,6 +8,7 @@ import psycopg
 import pytest
 from botocore.exceptions import ClientError
 
+from aurora_lab.common.home import DUMMY_KEY
 from aurora_lab.course.scenarios import unreachable_hosts
 from aurora_lab.course.scenarios.helpers import LabHelpers
 
@@ -33,6 +34,8 @@ MEMBER = STRANDED_MEMBER | {"DBInstanceIdentifier": "shop-2", "AvailabilityZone"
 def paginate(monkeypatch):
     """Lists the resources of a region in which us-west-2a is down, and only the second connection succeeds."""
     client = Mock()
+    monkeypatch.setenv("AWS_ACCESS_KEY_ID", DUMMY_KEY)
+    monkeypatch.setenv("AWS_ENDPOINT_URL", "http://127.0.0.1:9")
     monkeypatch.setattr(unreachable_hosts, "create_client", lambda *_: client)
     monkeypatch.setattr(unreachable_hosts, "failed_zones", lambda _region: ["us-west-2a"])
     monkeypatch.setattr(
@@ -86,6 +89,12 @@ def test_only_a_region_outage_is_a_cause_if_the_api_refuses(paginate):
     ]
     assert unreachable_hosts.find_lasting_cause(WRITER) == "The Region us-west-2 is down."
     assert unreachable_hosts.find_lasting_cause(WRITER) == ""
+
+
+def test_api_is_not_asked_unless_it_is_the_labs(paginate, monkeypatch):
+    monkeypatch.delenv("AWS_ENDPOINT_URL")
+    assert unreachable_hosts.find_lasting_cause(WRITER) == ""
+    paginate.assert_not_called()
 
 
 def test_take_orders_says_the_cause_at_once(paginate, capsys):

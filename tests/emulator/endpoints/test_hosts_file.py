@@ -20,14 +20,18 @@ from aurora_lab.emulator.endpoints.hosts_file import (
     write_hosts,
 )
 
-LAB_ENTRIES = format_entries({"b.example": "127.0.0.2", "a.example": "127.0.0.3"})
+LAB_ENTRIES = format_entries({"b.rds.amazonaws.com": "127.0.0.2", "a.rds.amazonaws.com": "127.0.0.3"})
 OTHER_LINES = st.text(alphabet="a1. #\t\r\x0b\x85\u2028\udc80\n").map(lambda text: text and f"{text}\n")
 
 
 @given(OTHER_LINES, OTHER_LINES)
 def test_adding_and_removing_lab_block_preserves_other_lines(before: str, after: str) -> None:
     installed = replace_lab_block(before, LAB_ENTRIES)
-    assert installed == before + f"{BEGIN_MARKER}\n127.0.0.3 a.example\n127.0.0.2 b.example\n{END_MARKER}\n"
+    assert (
+        installed
+        == before
+        + f"{BEGIN_MARKER}\n127.0.0.3 a.rds.amazonaws.com\n127.0.0.2 b.rds.amazonaws.com\n{END_MARKER}\n"
+    )
     assert replace_lab_block(installed, LAB_ENTRIES) == installed
     assert remove_lab_block(installed + after) == before + after
     assert remove_lab_block(before) == before
@@ -71,3 +75,8 @@ def test_bind_mounted_file_is_overwritten_in_place(tmp_path: Path, monkeypatch: 
     write_hosts(file, "short\n")
     assert file.read_text() == "short\n"
     assert list(tmp_path.iterdir()) == [file]
+
+
+def test_users_line_between_the_markers_is_kept():
+    entry = "127.0.0.2 shop.cluster-abc.us-west-2.rds.amazonaws.com"
+    assert remove_lab_block(f"{BEGIN_MARKER}\n10.0.0.7 nas\n{entry}\n{END_MARKER}\n") == "10.0.0.7 nas\n"

@@ -75,9 +75,11 @@ def region_down_error(region: str) -> AwsError:
 
     On AWS, a client waits until it times out. Here it gets HTTP 501 at once, which no SDK retries.
     """
-    return AwsError(
-        "ServiceUnavailable", f"The Region {region} is down and is not responding.", 501, sender=False
+    message = (
+        f"The Region {region} is down and is not responding. "
+        f"To end this outage: `aurora-lab fault region {region} --undo`"
     )
+    return AwsError("ServiceUnavailable", message, 501, sender=False)
 
 
 def disk_full_error(subject: str) -> AwsError:

@@ -48,10 +48,13 @@ def unavailable_reason(region: RegionState, cluster: DsqlCluster) -> str:
     first_region = region.regions.first
     down_regions, cut_off_regions = set(failed_regions(first_region)), set(isolated_regions(first_region))
     if region.name in down_regions:
-        return f"the Region {region.name} is down"
+        return f"the Region {region.name} is down, until `aurora-lab fault region {region.name} --undo`"
     if len(linked_cluster_arns(cluster)) > 1:
         if region.name in cut_off_regions:
-            return f"the Region {region.name} is cut off from the cluster's other Regions"
+            return (
+                f"the Region {region.name} is cut off from the cluster's other Regions, until "
+                f"`aurora-lab fault network {region.name} --undo`"
+            )
         region_names = linked_region_names(cluster)
         if 2 * len(region_names - down_regions - cut_off_regions) <= len(region_names):
             return "most of the cluster's Regions can't be reached"

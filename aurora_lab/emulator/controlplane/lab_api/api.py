@@ -40,6 +40,7 @@ from aurora_lab.emulator.controlplane.global_databases.links import (
     set_global_lag,
 )
 from aurora_lab.emulator.controlplane.iam_authentication.token_validation import expire_tokens
+from aurora_lab.emulator.controlplane.lab_api.active_faults import list_active_faults
 from aurora_lab.emulator.controlplane.lab_api.live_view import LiveView
 from aurora_lab.emulator.controlplane.lab_api.status import (
     DirectMetrics,
@@ -152,7 +153,10 @@ class LabApi:
                 "live": self._live_view.snapshot,
                 "events": self._region.store.events,
                 "problems": lambda: {"problems": all_failure_causes(region)},
-                "outages": lambda: {"zones": sorted(zone_outages(region))},
+                "outages": lambda: {
+                    "zones": sorted(zone_outages(region)),
+                    "faults": list_active_faults(region),
+                },
                 "closed": lambda: {
                     "closed": _blocked_connection_reasons(region),
                     "instances": explain_blocked_instances(region),
