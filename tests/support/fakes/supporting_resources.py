@@ -374,8 +374,10 @@ def make_network(work: Workload, index: int) -> None:
         "IpRanges": [{"CidrIp": "10.0.0.0/8", **note}],
         **sources,
     }
+    rule_tags = [{"ResourceType": "security-group-rule", "Tags": work.tags()}]
+    direction = work.random.choice(("ingress", "egress"))
     work.call(
-        f"authorize_security_group_{work.random.choice(('ingress', 'egress'))}", **group, IpPermissions=[rule]
+        f"authorize_security_group_{direction}", **group, IpPermissions=[rule], TagSpecifications=rule_tags
     )
     work.maybe("create_tags", Resources=[*group.values(), *subnet.values()], Tags=work.tags())
     work.maybe("delete_security_group", **other)

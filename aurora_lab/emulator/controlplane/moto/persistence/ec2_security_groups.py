@@ -47,10 +47,9 @@ def _rule_from_document(backend: Any, group_id: str, document: Mapping[str, Any]
     attributes = {name: document[name] for name in RULE_ATTRIBUTES if name != "id"}
     if attributes["prefix_list_id"] is not None:
         attributes["prefix_list_id"] = {"PrefixListId": attributes["prefix_list_id"]}
-    rule = models.SecurityGroupRule(
-        backend, group_id=group_id, is_egress=is_egress, tags=document["tags"], **attributes
-    )
+    rule = models.SecurityGroupRule(backend, group_id=group_id, is_egress=is_egress, **attributes)
     rule.id = document["id"]
+    rule.add_tags(document["tags"])  # moto stores tags by id, so they come after it.
     return rule
 
 
