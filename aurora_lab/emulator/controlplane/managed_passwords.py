@@ -14,11 +14,13 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Any, ClassVar
 
+from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, Cluster
 from aurora_lab.emulator.controlplane.schema.shapes import MasterUserSecret
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.common import invalid_parameter_combination
 from aurora_lab.emulator.controlplane.state.component import ReconcilingComponent
+from aurora_lab.emulator.controlplane.state.global_databases import find_global_database
 from aurora_lab.emulator.controlplane.state.kms_keys import (
     AWS_MANAGED_SECRETS_KEY,
     default_kms_key_arn,
@@ -151,6 +153,14 @@ def generate_password_if_managed(params: dict[str, Any]) -> None:
         )
 
 
+def global_database_error() -> AwsError:
+    """Return the error for a managed password in a global database (FACTS 21.15). AWS doesn't document its text."""
+    return invalid_parameter_combination(
+        "Secrets Manager can't manage the master password of a DB cluster in a global database. Set "
+        "ManageMasterUserPassword to false, and specify MasterUserPassword."
+    )
+
+
 def modify_password_management(region: RegionState, cluster: Cluster, params: dict[str, Any]) -> None:
     """Apply ModifyDBCluster's parameters for managed passwords. Call this in a transaction.
 
@@ -178,6 +188,8 @@ def modify_password_management(region: RegionState, cluster: Cluster, params: di
             "MasterUserSecretKmsKeyId can only be specified when you turn on ManageMasterUserPassword."
         )
     if manage and not is_managed:
+        if find_global_database(region, cluster) is not None:
+            raise global_database_error()
         cluster["MasterUserSecret"] = new_master_user_secret(region, key)
         begin_password_rotation(cluster)
     elif params.get("RotateMasterUserPassword"):

@@ -24,6 +24,7 @@ from aurora_lab.emulator.controlplane.global_databases.members import (
     prepare_global_join,
     require_global_available,
 )
+from aurora_lab.emulator.controlplane.managed_passwords import global_database_error
 from aurora_lab.emulator.controlplane.schema.documents import Cluster
 from aurora_lab.emulator.controlplane.schema.shapes import Tag
 from aurora_lab.emulator.controlplane.simple_resources.engines import resolve_engine_version
@@ -211,6 +212,8 @@ def _get_source_cluster(region: RegionState, identifier: str) -> Cluster:
     get_engine(cluster).require_feature("GlobalClusterIdentifier")
     validation.require_vpc_networking(cluster, "A global cluster")
     validation.require_not_replica(cluster, "A global cluster")
+    if "MasterUserSecret" in cluster:
+        raise global_database_error()
     require_cluster_available(cluster)
     if find_global_database(region, cluster) is not None:
         raise aws_error(

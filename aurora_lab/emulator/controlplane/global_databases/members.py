@@ -6,6 +6,7 @@ from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.global_databases.links import get_replication_links
+from aurora_lab.emulator.controlplane.managed_passwords import global_database_error
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, IAM_DB_AUTH, INSTANCE, Cluster
 from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state.arns import parse_arn, resolve_resource_name
@@ -68,6 +69,8 @@ def prepare_global_join(
     if global_database["StorageEncrypted"]:
         params["StorageEncrypted"] = True
     if global_database["_lab"]["primary"] is None:
+        if params.get("ManageMasterUserPassword"):
+            raise global_database_error()
         if global_database.get("DatabaseName") and not params.get("DatabaseName"):
             params["DatabaseName"] = global_database["DatabaseName"]
         return global_database
@@ -87,6 +90,8 @@ def prepare_global_join(
             "For encrypted cross-region replica, kmsKeyId should be explicitly specified"
         )
     member_region, primary = clusters[0]
+    if "MasterUserSecret" in primary:  # Earlier releases allowed it.
+        raise global_database_error()
     writer = member_region.store.get(INSTANCE, primary["_lab"]["writer"] or "")
     if is_region_down(member_region) or primary["Status"] != "available" or writer is None:
         raise aws_error(

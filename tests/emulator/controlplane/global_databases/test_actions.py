@@ -216,3 +216,23 @@ def test_global_cluster_tags_are_shared_by_all_regions(regions: tuple[FakeRegion
         "Tags": [{"Key": "aws:x", "Value": ""}],
     }
     assert first_region.rds.expect_error("CreateGlobalCluster", **invalid)[0] == "InvalidParameterValue"
+
+
+def test_managed_password_is_refused_on_each_way_into_a_global_database(
+    regions: tuple[FakeRegion, FakeRegion],
+) -> None:
+    region, _ = regions
+    managed = {"ManageMasterUserPassword": True}
+    shop = {"DBClusterIdentifier": "shop", "ApplyImmediately": True}
+    create_global_cluster(region)
+    region.rds("CreateGlobalCluster", GlobalClusterIdentifier="empty", Engine=POSTGRESQL)
+    new = {"DBClusterIdentifier": "new", "Engine": POSTGRESQL, "MasterUsername": "teacher", **managed}
+    errors = [
+        region.rds.expect_error("ModifyDBCluster", **shop, **managed),
+        region.rds.expect_error("CreateDBCluster", **new, GlobalClusterIdentifier="empty"),
+    ]
+    source = {"SourceDBClusterIdentifier": region.rds("CreateDBCluster", **new)["DBCluster"]["DBClusterArn"]}
+    errors.append(region.rds.expect_error("CreateGlobalCluster", GlobalClusterIdentifier="other", **source))
+    for code, message in errors:
+        assert code == "InvalidParameterCombination"
+        assert "Secrets Manager can't manage" in message
