@@ -10,7 +10,7 @@ import os
 import threading
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -35,6 +35,7 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     replica_source,
 )
 from aurora_lab.emulator.controlplane.state.component import Component
+from aurora_lab.emulator.controlplane.state.global_databases import find_global_database, member_clusters
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane import servers
 from aurora_lab.emulator.dataplane.connections import Address
@@ -74,7 +75,7 @@ class IamAuthentication(Component):
         self._lock = threading.Lock()
         self._listeners: dict[str, IamAuthListener] = {}
         self._token_servers: dict[str, TokenValidationServer] = {}
-        self._password_leases = PasswordLeases(region.store)
+        self.password_leases = PasswordLeases(region.store)
         self._closed = False
 
     def redirect_dns_records(self, records: Mapping[str, Record]) -> Mapping[str, Record]:
@@ -242,37 +243,36 @@ class IamAuthentication(Component):
             # Endpoints still resolve to the listener for a moment after IAM authentication is disabled.
             if self._is_enabled(instance) and self._is_iam_member(instance, user):
                 return True
-            self._password_leases.restore_after_crash(
-                self._replication_group_id(resource_id), user, lambda: self._connect_to_writer(resource_id)
-            )
+            if (source := self._find_role_source(instance)) is not None:
+                source.leases.restore_after_crash(source.group_id, user, source.connect)
         return False
 
     def _is_iam_member(self, instance: Instance, user: str) -> bool:
-        with self._connect_as_admin(instance) as connection:
+        with _connect_as_admin(self.region, instance) as connection:
             row = connection.execute(IS_IAM_MEMBER_SQL, (user,)).fetchone()
         return row is not None and bool(row[0])
 
     @contextmanager
     def _lease_password(self, resource_id: str, user: str) -> Iterator[str]:
-        group_id = self._replication_group_id(resource_id)
+        source = self._require_role_source(resource_id)
         with (
             _translate_errors(),
-            self._password_leases.lease_password(
-                group_id, user, lambda: self._connect_to_writer(resource_id)
+            source.leases.lease_password(
+                source.group_id, user, lambda: self._require_role_source(resource_id).connect()
             ) as password,
         ):
-            if self._find_writer(resource_id)["DbiResourceId"] != resource_id:
-                self._wait_for_replay(resource_id)
+            if (source := self._require_role_source(resource_id)).writer["DbiResourceId"] != resource_id:
+                self._wait_for_replay(resource_id, source)
             yield password
 
-    def _wait_for_replay(self, resource_id: str) -> None:
+    def _wait_for_replay(self, resource_id: str, source: _RoleSource) -> None:
         """Wait until a reader has replayed the writer's current WAL. Raise RefusedError."""
-        with self._connect_to_writer(resource_id) as connection:
+        with source.connect() as connection:
             (lsn,) = connection.execute(
                 servers.build_end_of_wal_query(connection.info.server_version // 10_000)
             ).fetchone() or ("0/0",)
         replayed_sql = "SELECT pg_last_wal_replay_lsn() >= %s::pg_lsn"
-        with self._connect_as_admin(self._require_instance(resource_id)) as connection:
+        with _connect_as_admin(self.region, self._require_instance(resource_id)) as connection:
             if not wait_until(
                 lambda: connection.execute(replayed_sql, (lsn,)).fetchone() == (True,),
                 REPLAY_TIMEOUT_SECONDS,
@@ -280,38 +280,54 @@ class IamAuthentication(Component):
             ):
                 raise _unavailable_error("the reader is too far behind its writer")
 
-    def _find_writer(self, resource_id: str) -> Instance:
-        """Return the instance on which roles can be changed. Raise RefusedError."""
-        instance = self._require_instance(resource_id)
-        if is_rds_instance(instance):
-            while (source := replica_source(instance)) is not None:
-                upstream = self.region.store.get(INSTANCE, source)
-                if upstream is None:
-                    break
-                instance = upstream
-            return instance
-        cluster = self.region.store.get(CLUSTER, instance["DBClusterIdentifier"])
-        name = cluster["_lab"]["writer"] if cluster is not None else None
-        upstream = self.region.store.get(INSTANCE, name) if name else None
-        if upstream is None:
+    def _find_role_source(self, instance: Instance) -> _RoleSource | None:
+        """Follow replication upstream: from a replica cluster to its source, or from a secondary to its primary."""
+        region = self.region
+        cluster = region.store.get(CLUSTER, instance.get("DBClusterIdentifier", ""))
+        if cluster is None:
+            return _rds_role_source(region, instance)
+        if (replica := cluster["_lab"].get("replica")) and not cluster["_lab"]["writer"]:
+            upstream = find_instance(region.store, replica["source"])
+            return _rds_role_source(region, upstream) if upstream is not None else None
+        if (global_database := find_global_database(region, cluster)) is not None:
+            region, cluster = member_clusters(region, global_database)[0]
+        writer = region.store.get(INSTANCE, cluster["_lab"]["writer"] or "")
+        return _RoleSource(region, writer, cluster["DbClusterResourceId"]) if writer is not None else None
+
+    def _require_role_source(self, resource_id: str) -> _RoleSource:
+        source = self._find_role_source(self._require_instance(resource_id))
+        if source is None:
             raise _unavailable_error(
-                "the lab can't sign in with tokens where a cluster has no writer; use a password"
+                "the lab can check a token only while there is a writer to replicate from"
             )
-        return upstream
+        return source
 
-    def _replication_group_id(self, resource_id: str) -> str:
-        """Return the id of the cluster or replication group, whose instances share their users."""
-        instance = self._require_instance(resource_id)
-        if is_rds_instance(instance):
-            return str(instance["_lab"]["plane"])
-        cluster = self.region.store.get(CLUSTER, instance["DBClusterIdentifier"])
-        return str(cluster["DbClusterResourceId"]) if cluster is not None else resource_id
 
-    def _connect_to_writer(self, resource_id: str) -> psycopg.Connection[Any]:
-        return self._connect_as_admin(self._find_writer(resource_id))
+@dataclass(frozen=True, slots=True)
+class _RoleSource:
+    """The writer on which an instance's roles can be changed."""
 
-    def _connect_as_admin(self, instance: Instance) -> psycopg.Connection[Any]:
-        return instance_controller(self.region, instance).plane.connect(active_server_id(instance))
+    region: RegionState
+    writer: Instance
+    group_id: str
+    """The id of its cluster or replication group."""
+
+    @property
+    def leases(self) -> PasswordLeases:
+        return self.region.component(IamAuthentication).password_leases
+
+    def connect(self) -> psycopg.Connection[Any]:
+        return _connect_as_admin(self.region, self.writer)
+
+
+def _rds_role_source(region: RegionState, instance: Instance) -> _RoleSource:
+    while (upstream := region.store.get(INSTANCE, replica_source(instance) or "")) is not None:
+        instance = upstream
+    return _RoleSource(region, instance, instance["_lab"]["plane"])
+
+
+def _connect_as_admin(region: RegionState, instance: Instance) -> psycopg.Connection[Any]:
+    return instance_controller(region, instance).plane.connect(active_server_id(instance))
 
 
 @contextmanager

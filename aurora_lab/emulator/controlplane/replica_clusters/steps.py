@@ -207,8 +207,7 @@ def _poll_source(controller: ClusterController, cluster: Cluster, replication: _
             replayed_lsn = controller.plane.measure(instance["DbiResourceId"], brief=True).lsn
             # Whole seconds, so that a replica that keeps up reports 0, which is what AWS says to wait for.
             seconds = replication.source_history.lag_ms(replayed_lsn) // 1000
-            dimensions = instance_dimensions(cluster, instance)
-            dimensions.append({"DBClusterIdentifier": cluster["DBClusterIdentifier"]})
+            dimensions = instance_dimensions(region, cluster, instance)
             region.metrics.record(LAG_METRIC, seconds, "Seconds", *dimensions)
             replication.next_sample_at = monotonic() + region.clock.to_real_seconds(
                 SAMPLE_INTERVAL_LAB_SECONDS
