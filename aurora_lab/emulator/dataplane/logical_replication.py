@@ -1,7 +1,7 @@
 """Logical replication from a cluster to its clone, database by database, for blue/green deployments.
 
     publish          the source gets a publication and a slot in each database, so it keeps its WAL
-    (clone)          the target has everything up to `clone_lsn`; then it may be upgraded
+    (clone)          the target has everything up to `clone_lsn`, but no publication; it may be upgraded
     subscribe        the target receives everything that was committed after that LSN
     copy_sequences   sequence values are not replicated, so they are copied at the end
     unsubscribe, unpublish
@@ -18,7 +18,13 @@ from contextlib import contextmanager
 from typing import Final
 
 from aurora_lab.emulator.dataplane.configuration import format_conninfo
-from aurora_lab.emulator.dataplane.connections import ADMIN_USER, AdminConnection, first_error_line
+from aurora_lab.emulator.dataplane.connections import (
+    ADMIN_USER,
+    Address,
+    AdminConnection,
+    connect,
+    first_error_line,
+)
 from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
 from aurora_lab.emulator.dataplane.template import read_sql_file
 from aurora_lab.emulator.dataplane.types import ClusterError
@@ -33,6 +39,15 @@ _DATABASES_SQL = """
 _SUBSCRIPTION_SQL = """
     SELECT s.oid::bigint, s.subenabled, s.subconninfo FROM pg_subscription s JOIN pg_database d ON d.oid = s.subdbid
     WHERE d.datname = current_database() AND s.subname = %s
+"""
+_DROP_DEPLOYMENT_OBJECTS_SQL = """
+    SELECT format('DROP PUBLICATION %I', pubname) FROM pg_publication
+    WHERE pubowner = current_user::regrole AND starts_with(pubname, 'bgd_')
+    UNION ALL
+    SELECT format(unnest(ARRAY[
+        'ALTER SUBSCRIPTION %I DISABLE', 'ALTER SUBSCRIPTION %I SET (slot_name = NONE)', 'DROP SUBSCRIPTION %I'
+    ]), subname) FROM pg_subscription s JOIN pg_database d ON d.oid = s.subdbid
+    WHERE d.datname = current_database() AND subowner = current_user::regrole AND starts_with(subname, 'bgd_')
 """
 _SEQUENCES_SQL = """
     SELECT schemaname, sequencename, last_value FROM pg_sequences WHERE last_value IS NOT NULL
@@ -155,12 +170,6 @@ class LogicalReplication:
             )
         return max(read_timeline_ends(histories[-1]).values())
 
-    def drop_target_grant_warnings(self) -> None:
-        """Remove the GRANT and REVOKE warning trigger from the clone, because only the source needs it."""
-        for database in _list_databases(self._target, self._target_writer):
-            with _connect(self._target, self._target_writer, database) as connection:
-                drop_grant_warnings(connection)
-
     def subscribe(self, start_lsn: int) -> None:
         """Subscribe the target to the source's changes, starting at `start_lsn`."""
         start = format_lsn(start_lsn)
@@ -186,8 +195,6 @@ class LogicalReplication:
                         "SELECT pg_replication_origin_advance(%s, %s::pg_lsn)", (origin, start)
                     )
                     self._alter_subscription(connection, "ENABLE")
-                # The clone has the source's publication, too.
-                connection.execute(sql.SQL("DROP PUBLICATION IF EXISTS {}").format(sql.Identifier(self.name)))
 
     def repoint_subscriptions(self) -> None:
         """Point the target's subscriptions at the source's current writer."""
@@ -271,6 +278,22 @@ class LogicalReplication:
         literals = [sql.Literal(value) for value in values]
         clause = sql.SQL(change).format(*literals) if literals else sql.SQL(change)
         connection.execute(sql.SQL("ALTER SUBSCRIPTION {} ").format(sql.Identifier(self.name)) + clause)
+
+
+def drop_deployment_objects(address: Address, password: str) -> None:
+    """Remove what a deployment has added to the source of a restored volume. Raise psycopg.Error.
+
+    Its publication would refuse updates of tables without a key, its subscription would compete for blue's slot, and
+    a copy of green would stay read-only.
+    """
+    with connect(address, password) as connection:
+        connection.execute("ALTER ROLE ALL RESET default_transaction_read_only")
+        databases = [name for name, _ in connection.execute(_DATABASES_SQL.encode())]
+    for database in databases:
+        with connect(address, password, dbname=database) as connection:
+            for (statement,) in connection.execute(_DROP_DEPLOYMENT_OBJECTS_SQL.encode()).fetchall():
+                connection.execute(statement.encode())
+            drop_grant_warnings(connection)
 
 
 def set_read_only(servers: PostgreSqlServers, writer: str, read_only: bool) -> None:

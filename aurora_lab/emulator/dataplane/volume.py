@@ -358,6 +358,8 @@ def restore_volume(
     Restartable, because the volume exists only after the final rename. Raise BackupError, ServerStartError, ToolError
     or ClusterError.
     """
+    from aurora_lab.emulator.dataplane.logical_replication import drop_deployment_objects  # noqa: PLC0415 - speeds up startup
+
     layout, runtime = servers.layout, servers.runtime
     if has_volume(servers):
         return
@@ -379,6 +381,7 @@ def restore_volume(
                 verifier = scram_verifier(connection, REPLICATION_USER, replication_password)
                 command = sql.SQL("ALTER ROLE {} PASSWORD {}")
                 connection.execute(command.format(sql.Identifier(REPLICATION_USER), sql.Literal(verifier)))
+                drop_deployment_objects(server.address, servers.password)
             ((lsn,),) = connection.execute("SELECT (pg_current_wal_insert_lsn() - '0/0')::bigint")
     finally:
         server.stop("fast")

@@ -144,7 +144,6 @@ def create_green_cluster(region: RegionState, deployment: Deployment, blue: Clus
         return False
     if "position" not in private:
         replication = build_logical_replication(region, deployment, blue, green)
-        replication.drop_target_grant_warnings()
         clone_lsn = replication.clone_lsn()
         update_deployment_private_fields(region, deployment, position=clone_lsn)
     return True

@@ -417,3 +417,26 @@ def test_region_killed_during_blue_green_switchover_loses_no_acknowledged_write(
             assert region.query(host, "INSERT INTO item DEFAULT VALUES RETURNING id") == [(1,)]
             delete_deployment(region, identifier)
             delete_clusters(region)
+
+
+@pytest.mark.slow(covers="aurora_lab/emulator/dataplane/logical_replication.py")
+def test_restored_snapshots_of_blue_and_green_have_nothing_of_the_deployment(region: LocalRegion) -> None:
+    blue = create_blue_cluster(region)
+    region.query(region.describe_cluster(blue)["Endpoint"], "CREATE PUBLICATION mine")
+    identifier = create_deployment(region, blue)
+    green = wait_while_status(region, identifier, "PROVISIONING")["Target"].rpartition(":")[2]
+    for source in (blue, green):
+        name = unique_name("copy")
+        region.rds.restore_db_cluster_from_snapshot(
+            DBClusterIdentifier=name,
+            SnapshotIdentifier=region.create_snapshot(source),
+            Engine="aurora-postgresql",
+        )
+        region.finish_restore(name)
+        with region.connect(region.describe_cluster(name)["Endpoint"]) as session:
+            session.execute("CREATE TABLE keyless AS SELECT 1 AS n")
+            session.execute("UPDATE keyless SET n = 2")
+            leftovers = """SELECT pubname FROM pg_publication UNION ALL SELECT subname FROM pg_subscription
+                UNION ALL SELECT evtname FROM pg_event_trigger"""
+            assert session.execute(leftovers).fetchall() == [("mine",)]
+    delete_deployment(region, identifier)
