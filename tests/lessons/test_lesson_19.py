@@ -26,6 +26,7 @@ PASSWORD = "open-daily-19"
 FIRST, SECOND = "museum-instance-1", "museum-instance-2"
 SELL_TICKET = "create table tickets as select 'Ada'::text as visitor"
 COUNT_TICKETS = "select aurora_db_instance_identifier(), count(*) from tickets"
+CLASS_CHANGE_EVENT = "Applying modification to database instance class."
 CREATED_AT = datetime(2026, 12, 1, tzinfo=UTC)
 
 uses_console = pytest.mark.slow(ci=True)
@@ -189,6 +190,24 @@ def test_reader_endpoint_check_uses_roles_at_time_of_connection(
 def test_work_on_deleted_cluster_of_same_name_does_not_count(exercise: str, mistake: str) -> None:
     with pytest.raises(Mistake, match=mistake):
         LESSON[exercise].check(fake_region(-5, -10, FIRST), {})
+
+
+@pytest.mark.parametrize(
+    ("resized_at", "mistake"),
+    [({FIRST: 15}, ""), ({SECOND: 15}, "writer-resized"), ({FIRST: 5, SECOND: 15}, "")],
+    ids=["reader", "writer", "both as writers, as an old notebook may"],
+)
+def test_resize_check_uses_roles_at_time_of_change(resized_at: dict[str, int], mistake: str) -> None:
+    region = fake_region(10, 0, FIRST)
+    failovers = region.events()
+    changes = {
+        name: [{"Date": CREATED_AT + timedelta(minutes=minute), "Message": CLASS_CHANGE_EVENT}]
+        for name, minute in resized_at.items()
+    }
+    region.events = lambda name, *_type: failovers if name == "museum" else changes.get(name, [])
+    for instance in region.instances("museum").values():
+        instance.update(DBInstanceClass="db.r6g.large", PendingModifiedValues={})
+    assert run_check(LESSON["19.6"], region, {}).name == mistake
 
 
 def test_empty_table_card_explains_that_the_shell_removes_nested_single_quotes() -> None:

@@ -280,7 +280,7 @@ def _run_next_instance_step(controller: ClusterController, cluster: Cluster) -> 
         "deleting": delete_instance,
         "creating": _create_instance,
         "rebooting": _restart_instance,
-        "modifying": _restart_instance,
+        "modifying": _modify_instance,
         "starting": _restart_instance,
         "upgrading": _restart_instance,
         "available": _recover_reader,
@@ -364,6 +364,22 @@ def _start_new_instance(controller: ClusterController, cluster: Cluster, instanc
     if not _is_reader(cluster, instance) and _has_master_change(cluster):
         _apply_master_password(controller, cluster)
     return True
+
+
+def _modify_instance(controller: ClusterController, cluster: Cluster, instance: Instance) -> bool:
+    """A writer whose class changes fails over first, if it has a reader, and restarts as a reader (FACTS 21.14)."""
+    if (
+        instance["_lab"].get("change") == "class"
+        and instance["_lab"].get("restart")
+        and not _is_reader(cluster, instance)
+        and cluster["Status"] == "available"
+        # An abandoned failover takes the writer out of this set.
+        and instance["DbiResourceId"] in controller.started_servers
+        and (target := choose_failover_target(controller, cluster)) is not None
+    ):
+        begin_failover(controller.region, cluster, instance, target, planned=True)
+        return True
+    return _restart_instance(controller, cluster, instance)
 
 
 def _restart_instance(controller: ClusterController, cluster: Cluster, instance: Instance) -> bool:

@@ -12,6 +12,7 @@ from cryptography import x509
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.clusters.maintenance import is_maintenance_window_open
+from aurora_lab.emulator.dataplane.types import ClusterError
 from support.fakes.rds_instances import start_fake_rds_region
 from support.fakes.region import FakeRegion
 from support.waiting import eventually
@@ -377,3 +378,34 @@ def test_dual_stack_is_refused_as_a_limit_of_the_lab(fake_region):
         "ModifyDBCluster", DBClusterIdentifier="shop", NetworkType="DUAL"
     )
     assert (code, "not offered by this local region" in message) == ("NetworkTypeNotSupported", True)
+
+
+@pytest.mark.parametrize(
+    ("instances", "resized", "writer"),
+    [(2, "shop-1", "shop-2"), (2, "shop-2", "shop-1"), (1, "shop-1", "shop-1")],
+)
+def test_resized_writer_fails_over_if_it_has_a_reader(
+    fake_region: FakeRegion, instances: int, resized: str, writer: str
+) -> None:
+    fake_region.create_cluster("shop", instances)
+    params = {"DBInstanceIdentifier": resized, "DBInstanceClass": "db.r6g.xlarge", "ApplyImmediately": True}
+    fake_region.rds("ModifyDBInstance", **params)
+    fake_region.wait_for_status("shop")
+    assert fake_region.writer_id("shop") == writer
+    messages = [event["Message"] for event in fake_region.rds("DescribeEvents")["Events"]]
+    assert messages.count("Finished applying modification to DB instance class.") == 1
+
+
+def test_resized_writer_restarts_in_place_if_the_failover_is_abandoned(
+    fake_region: FakeRegion, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    fake_region.create_cluster("shop", 2)
+
+    def fail(*_: object, **__: object) -> None:
+        raise ClusterError("no promotion")
+
+    monkeypatch.setattr(fake_region.cluster_plane("shop"), "promote", fail)
+    params = {"DBInstanceIdentifier": "shop-1", "DBInstanceClass": "db.r6g.xlarge", "ApplyImmediately": True}
+    fake_region.rds("ModifyDBInstance", **params)
+    fake_region.wait_for_status("shop")
+    assert fake_region.writer_id("shop") == "shop-1"
