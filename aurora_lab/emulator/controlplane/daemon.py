@@ -40,6 +40,7 @@ from aurora_lab.emulator.endpoints.addresses import ALL_INTERFACES, LOOPBACK, Pu
 from aurora_lab.emulator.endpoints.certificates import copy_shared_ca
 from aurora_lab.emulator.endpoints.router import PortTakenError
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerStartError, ToolError
+from aurora_lab.emulator.runtime.files import ServerUser
 from aurora_lab.emulator.runtime.lazy_imports import psycopg
 from aurora_lab.emulator.runtime.processes import is_alive
 from aurora_lab.emulator.runtime.select import select_runtime
@@ -206,6 +207,7 @@ def _start_http_server(
     from aurora_lab.emulator.controlplane.interfaces import HttpApplications  # noqa: PLC0415
 
     peers.is_guest = GuestList(region.home.guests_file).allows_user
+    peers.server_uid = ServerUser.current().uid
     applications = HttpApplications(region, runtime_reason, release_version, stopping.set)
     if published := region.frontend.published:
         try:

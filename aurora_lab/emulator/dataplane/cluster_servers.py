@@ -45,6 +45,8 @@ class ClusterServers(ABC):
         self.password = password
         self.replica_lag_ms = 0
         """The minimum time between a writer's commit and its visibility on a reader. Ignored for MySQL."""
+        self.router_address: Callable[[], str] = lambda: "127.0.0.1"
+        """Returns the address at which a server reaches the region's endpoints. Ignored for MySQL."""
         self._cache_lock = threading.Lock()
         self._server_cache: dict[str, Server] = {}
 

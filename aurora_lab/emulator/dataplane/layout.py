@@ -3,6 +3,7 @@
     topology.json              the writer and the readers; every server reads it
     storage.json               the storage nodes and their LSNs; every server reads it
     global.json                the progress of a global database's Regions; every server reads it
+    router                     the address that the servers resolve endpoints to (see `runtime/shims/resolver.c`)
     injections/                faults that were requested in SQL (see `controlplane/clusters/injections.py`)
     volume/nodes/              the storage nodes' copies of the WAL (see `storage_nodes.py`)
     volume/seed                the data directory, while there is no instance

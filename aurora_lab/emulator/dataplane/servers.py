@@ -231,6 +231,7 @@ class PostgreSqlServers(ClusterServers):
         """
         require_matching_version(self.runtime, self.layout.data_dir(spec.name))
         self.install_secrets()
+        self.runtime.write(self.layout.folder / "router", self.router_address())
         parameters, errors = filter_parameters(self.template.metadata(), spec.parameters)
         start_server = partial(
             self._start_with_parameters, spec, reader=reader, primary=primary, restore_command=restore_command

@@ -136,7 +136,7 @@ class _Channel(HTTPChannel):  # type: ignore[misc]
 
     def __init__(self, server: Any, connection: socket.socket, *args: Any, **kwargs: Any) -> None:
         # The peer's user can be identified only while the connection is open.
-        self.unauthorized_uid = peers.unauthorized_peer_uid(connection)
+        self.unauthorized_uid = peers.unauthorized_peer_uid(connection, allow_servers=False)
         super().__init__(server, connection, *args, **kwargs)
 
     def close(self) -> None:

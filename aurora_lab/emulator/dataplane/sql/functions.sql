@@ -528,6 +528,22 @@ CREATE OR REPLACE VIEW pg_catalog.pg_settings AS
     ) AS own (name, description, context, type, default_value)
     WHERE current_setting(own.name, true) IS NOT NULL;
 
+-- A server without rdsutils has placeholders for the extensions that it lacks (runtime/shims). They aren't available.
+DO $do$
+DECLARE
+    listing regclass;
+BEGIN
+    FOREACH listing IN ARRAY ARRAY['pg_catalog.pg_available_extensions', 'pg_catalog.pg_available_extension_versions']
+    LOOP
+        IF strpos(pg_get_viewdef(listing), 'missing in this local region') = 0 THEN
+            EXECUTE format(
+                'CREATE OR REPLACE VIEW pg_catalog.%s AS SELECT * FROM (%s) AS listed WHERE comment IS DISTINCT FROM %L',
+                listing, rtrim(pg_get_viewdef(listing), ';'), 'missing in this local region');
+        END IF;
+    END LOOP;
+END
+$do$;
+
 -- Who may read all data may read statistics, too: they would hold some of the password hashes.
 ALTER TABLE pg_catalog.pg_authid ALTER COLUMN rolpassword SET STATISTICS 0;
 DELETE FROM pg_catalog.pg_statistic WHERE starelid = 'pg_catalog.pg_authid'::regclass;

@@ -258,6 +258,8 @@ def test_other_local_user_is_denied_unless_guest_or_sudo_caller(monkeypatch: pyt
         assert response.startswith("403")
         assert "belongs to another user of this machine, root" in response
         assert "`user 4711`" in response
+        monkeypatch.setattr(peers, "server_uid", 4711)  # It may reach only the endpoints.
+        assert request_as_user(4711, server).startswith("403")
         monkeypatch.setattr(peers, "is_guest", {4711}.__contains__)
         assert not request_as_user(4711, server).startswith("403")
         monkeypatch.setattr(peers, "is_guest", lambda _: False)
