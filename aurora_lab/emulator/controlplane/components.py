@@ -7,10 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from aurora_lab.emulator.controlplane.alarms import AlarmEvaluator
 from aurora_lab.emulator.controlplane.autoscaling.controller import AutoScalingController
 from aurora_lab.emulator.controlplane.blue_green.controller import BlueGreenController
 from aurora_lab.emulator.controlplane.branches import BranchController
+from aurora_lab.emulator.controlplane.cloudwatch.alarm_controller import AlarmController
+from aurora_lab.emulator.controlplane.cloudwatch.volatile_resources import VolatileResources
 from aurora_lab.emulator.controlplane.clusters.snapshot_controller import ClusterSnapshotController
 from aurora_lab.emulator.controlplane.clusters.stopping import KmsKeyChangeHook
 from aurora_lab.emulator.controlplane.data_api.transactions import DataApiTransactions
@@ -46,6 +47,7 @@ COMPONENTS: Sequence[type[Component]] = (
     BlueGreenController,
     BranchController,
     EventPublisher,
-    AlarmEvaluator,
+    AlarmController,
+    VolatileResources,
     StrictModeNotifier,
 )

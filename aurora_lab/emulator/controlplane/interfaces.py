@@ -11,7 +11,6 @@ from typing import Any, Final
 from aurora_lab.emulator.controlplane.api.access_control import GuestList
 from aurora_lab.emulator.controlplane.api.application import ApiApplication, LazyServiceMap
 from aurora_lab.emulator.controlplane.api.long_polling import LongPollSlots
-from aurora_lab.emulator.controlplane.autoscaling.alarms import list_scaling_alarms
 from aurora_lab.emulator.controlplane.components import COMPONENTS
 from aurora_lab.emulator.controlplane.lab_api.api import LabApi
 from aurora_lab.emulator.controlplane.moto.mount import MotoMount
@@ -28,6 +27,7 @@ MAX_HELD_RESPONSES = 32
 _PROVIDER_PATHS: Final = {
     "rds": "aurora_lab.emulator.controlplane.rds_api.provider:RdsProvider",
     "application-autoscaling": "aurora_lab.emulator.controlplane.autoscaling.provider:ScalingProvider",
+    "cloudwatch": "aurora_lab.emulator.controlplane.cloudwatch.provider:CloudWatchProvider",
     "dsql": "aurora_lab.emulator.controlplane.dsql.provider:DsqlProvider",
     "rds-data": "aurora_lab.emulator.controlplane.data_api.provider:DataApiProvider",
     "pi": "aurora_lab.emulator.controlplane.insights.provider:InsightsProvider",
@@ -76,12 +76,9 @@ class HttpApplications:
         return self._mounts[region.name]
 
     def _mount_moto(self, region: RegionState, first_mount: MotoMount | None = None) -> MotoMount:
-        alarms = partial(list_scaling_alarms, region)
         moto = MotoMount(
-            region.metrics,
             region.account,
             region.name,
-            alarms,
             first_mount,
             before_hooks=_collect_moto_hooks(region, lambda component: component.before_moto_hooks),
             after_hooks=_collect_moto_hooks(region, lambda component: component.after_moto_hooks),

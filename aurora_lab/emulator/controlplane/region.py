@@ -12,6 +12,9 @@ from typing import Any
 
 from aurora_lab.common.home import DEFAULT_REGION, Home
 from aurora_lab.common.ports import find_free_port, is_port_free
+from aurora_lab.emulator.controlplane.autoscaling.documents import POLICY
+from aurora_lab.emulator.controlplane.cloudwatch.alarm_controller import AlarmController
+from aurora_lab.emulator.controlplane.cloudwatch.alarm_documents import ALARM
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, get_cluster_controller
 from aurora_lab.emulator.controlplane.clusters.dns_records import build_dns_records
 from aurora_lab.emulator.controlplane.clusters.replica_lag import get_replica_lag_ms
@@ -217,6 +220,7 @@ class Region(ManagedRegion):
         secrets = (self.certificate, self.key, self.identity.superuser_password)
         plane = engine.create_data_plane(self.engines, version, folder, backup, secrets)
         plane.volume_monitor.zone_prefix = self.name
+        plane.servers.router_address = lambda: self.router_address[0]
         if engine.is_aurora:
             plane.servers.replica_lag_ms = get_replica_lag_ms(self)
         return plane
@@ -306,6 +310,8 @@ class Region(ManagedRegion):
         instances = (after for kind, _, after in changes if kind == INSTANCE and after)
         if any(item.get("PerformanceInsightsEnabled") for item in instances):
             self.component(SessionSampler).wake_if_sleeping()
+        if any(kind in (ALARM, POLICY) and before is None for kind, before, _ in changes):
+            self.component(AlarmController).wake()
 
     def _backend_addresses(self) -> list[tuple[str, int]]:
         servers = [("127.0.0.1", item["_lab"]["port"]) for item in self.store.view(INSTANCE).values()]

@@ -1,6 +1,6 @@
 """The Resource Groups Tagging API (`aws resourcegroupstaggingapi`): reads and writes tags across services.
 
-It covers the emulator's own RDS and DSQL resources, and those of moto's services.
+It covers the emulator's own RDS, DSQL and CloudWatch resources, and those of moto's services.
 """
 
 from __future__ import annotations
@@ -9,8 +9,8 @@ import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from aurora_lab.emulator.controlplane.alarms import ALARM
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
+from aurora_lab.emulator.controlplane.cloudwatch.provider import CloudWatchProvider, taggable_resources
 from aurora_lab.emulator.controlplane.dsql.documents import DSQL_CLUSTER
 from aurora_lab.emulator.controlplane.dsql.provider import DsqlProvider
 from aurora_lab.emulator.controlplane.moto.persistence.kinds import BUCKET, LOG_GROUP
@@ -36,7 +36,6 @@ from aurora_lab.emulator.controlplane.store import Document, Kind
 
 Tags = dict[str, str]
 MOTO_SERVICES: Final[Mapping[str, Kind[Document]]] = {
-    "cloudwatch": ALARM,
     "ec2": EC2_SECURITY_GROUP,
     "events": EVENT_RULE,
     "kms": KMS_KEY,
@@ -64,6 +63,10 @@ def tagged_resources(region: RegionState, services: Iterable[str]) -> Iterator[t
         yield from _tagged_rds_resources(region)
     if not selected or "dsql" in selected:
         yield from ((item["arn"], item["tags"]) for item in region.store.all(DSQL_CLUSTER) if item["tags"])
+    if not selected or "cloudwatch" in selected:
+        yield from (
+            (arn, dict(item["tags"])) for arn, item in taggable_resources(region).items() if item["tags"]
+        )
     for service, kind in MOTO_SERVICES.items():
         # Loading one of moto's services takes seconds and memory, and an unused service has no tags.
         owner = region.regions.first if service == "s3" else region
@@ -79,6 +82,8 @@ def tag_arn(region: RegionState, arn: str, tags: Tags) -> None:
         add_tags(region, arn, tags_to_list(tags))
     elif service == "dsql":
         DsqlProvider(region).tag_resource(resourceArn=arn, tags=tags)
+    elif service == "cloudwatch":
+        CloudWatchProvider(region).tag_resource(ResourceARN=arn, Tags=tags_to_list(tags))
     else:
         _change_moto_tags(region, service, "tag_resource", arn, tags)
 
@@ -89,6 +94,8 @@ def untag_arn(region: RegionState, arn: str, keys: Sequence[str]) -> None:
         remove_tags_by_key(region, arn, keys)
     elif service == "dsql":
         DsqlProvider(region).untag_resource(resourceArn=arn, tagKeys=list(keys))
+    elif service == "cloudwatch":
+        CloudWatchProvider(region).untag_resource(ResourceARN=arn, TagKeys=keys)
     else:
         _change_moto_tags(region, service, "untag_resource", arn, list(keys))
 
@@ -114,7 +121,7 @@ def _tagged_moto_resources(region: RegionState, service: str) -> list[tuple[str,
 
 def _require_service(region: RegionState, arn: str) -> str:
     parsed = parse_arn(arn)
-    if parsed is None or parsed.service not in {"rds", "dsql", *MOTO_SERVICES}:
+    if parsed is None or parsed.service not in {"rds", "dsql", "cloudwatch", *MOTO_SERVICES}:
         raise UnknownResourceError(
             f"{arn} belongs to a service whose tags this local region doesn't support."
         )

@@ -1,7 +1,7 @@
 """The readers' health check, replica lag, and the metrics of PostgreSQL instances.
 
 A reader passes the health check while it streams WAL. Its lag is the time since the writer was at the reader's
-current LSN.
+current LSN, or the time by which it delays each commit, whichever is longer.
 """
 
 from __future__ import annotations
@@ -25,7 +25,8 @@ _HEALTH_CHECK_SQL = """
                SELECT string_agg(concat_ws(' ', application_name, state, flush_lsn), ', ' ORDER BY pid)
                FROM pg_stat_replication WHERE usename = 'rdsrepladmin'
            ) END,
-           reader AND NOT EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')
+           reader AND NOT EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'),
+           1000 * extract(epoch FROM current_setting('recovery_min_apply_delay')::interval)::float8
     FROM (SELECT pg_is_in_recovery() AS reader) AS r
 """
 _METRICS_SQL = """
@@ -102,7 +103,7 @@ def run_health_check(
     server = servers.require_running(name)
     lag_tracker.idle_measurements.pop(name, None)
     measured_at = time()
-    ((is_reader, lsn, replication_states, is_disconnected),) = servers.sessions.query(
+    ((is_reader, lsn, replication_states, is_disconnected, delay_ms),) = servers.sessions.query(
         name, _HEALTH_CHECK_SQL, seconds=HEALTH_CHECK_TIMEOUT_SECONDS
     )
     if not is_reader:
@@ -110,7 +111,7 @@ def run_health_check(
     lag_ms = lag_tracker.lag_ms(lsn) if is_reader else None
     replication_error = "it receives no WAL" if is_disconnected else ""
     if brief:
-        return Measurement(is_reader, lsn, lag_ms, 0, 0, stuck=replication_error)
+        return Measurement(is_reader, lsn, lag_ms, 0, 0, stuck=replication_error, apply_delay_ms=delay_ms)
     # Read the memory first, because the queries below increase it.
     memory, cpu = server.memory_bytes(), server.cpu_seconds()
     writes_sql = _WAL_WRITES_SQL if servers.template.metadata().major < 18 else _WAL_WRITES_SINCE_18_SQL
@@ -135,6 +136,7 @@ def run_health_check(
         wal_bytes,
         replication_error,
         health,
+        delay_ms,
     )
 
 

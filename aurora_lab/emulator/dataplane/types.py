@@ -74,7 +74,7 @@ class RestoreSource:
 
 @dataclass(frozen=True, slots=True)
 class HealthReadings:
-    """The inputs of the metrics that AWS recommends alarms on. A field is None if the server has no such value."""
+    """The inputs of the metrics of memory, storage and vacuum. A field is None if the server has no such value."""
 
     started_at: float
     """The server's start, in seconds since the epoch."""
@@ -99,7 +99,7 @@ class Measurement:
     lsn: int
     """The LSN up to which the writer has written, or a reader has replayed."""
     lag_ms: float | None
-    """A reader's replica lag in milliseconds; None on the writer."""
+    """How long ago the writer was seen beyond a reader's LSN; 0 if it has caught up, and None on the writer."""
     connections: int
     """The number of client connections, excluding the region's own."""
     memory: int
@@ -119,6 +119,13 @@ class Measurement:
     """The result of the health check: why a reader isn't replicating right now, or empty if it is."""
     health: HealthReadings | None = None
     """Only a full measurement has them."""
+    apply_delay_ms: float = 0.0
+    """The time by which a reader delays each commit."""
+
+    @property
+    def replica_lag_ms(self) -> float | None:
+        """The lag that a reader's clients see. `lag_ms` misses most of a delay below the time between measurements."""
+        return None if self.lag_ms is None else max(self.lag_ms, self.apply_delay_ms)
 
     @property
     def is_idle(self) -> bool:

@@ -12,7 +12,7 @@ import aurora_lab
 from aurora_lab.cli.main import main
 from aurora_lab.emulator.controlplane.api_coverage import action_support
 from aurora_lab.emulator.controlplane.interfaces import PROVIDERS
-from aurora_lab.emulator.runtime import rdsutils
+from aurora_lab.emulator.runtime import rdsutils, shims
 
 REFERENCE = Path(aurora_lab.__file__).parents[1] / "docs" / "reference"
 
@@ -52,7 +52,7 @@ def test_reference_lists_exactly_the_rejected_extensions() -> None:
     source = Path(rdsutils.__file__).with_name("rdsutils.c").read_text(encoding="utf-8")
     refused = set(re.findall(r'"([\w-]+)"', source.split("elsewhere[] = {")[1].split("};")[0]))
     listed = re.findall(r"`([\w-]+)`", page.split("PostgreSQL does not have:")[1].split("\n\n")[0])
-    assert set(listed) | {"uuid-ossp", "vector"} == refused
+    assert set(listed) | {"uuid-ossp", "vector"} == refused == set(shims.AURORA_EXTENSIONS)
 
 
 @pytest.mark.parametrize(

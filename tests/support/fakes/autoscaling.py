@@ -11,7 +11,7 @@ from typing import Any
 from aurora_lab.emulator.controlplane.autoscaling.controller import AutoScalingController
 from aurora_lab.emulator.controlplane.autoscaling.provider import ScalingProvider
 from aurora_lab.emulator.controlplane.state.clock import LabClock, iso_timestamp
-from aurora_lab.emulator.controlplane.state.metrics import MetricBuffer
+from aurora_lab.emulator.controlplane.state.metrics import MetricStore
 from aurora_lab.emulator.controlplane.store import Document, Store
 
 TARGET_PARAMS = {"ServiceNamespace": "rds", "ScalableDimension": "rds:cluster:ReadReplicaCount"}
@@ -44,7 +44,7 @@ class FakeScalingRegion:
     def __init__(self, store_path: Path) -> None:
         self.store = Store(store_path)
         self.clock = LabClock(1)  # slow enough that minutes pass only when a test simulates them
-        self.metrics = MetricBuffer()
+        self.metrics = MetricStore()
         self.reader_scaling = AutoScalingController(self)  # type: ignore[arg-type]
         self.reader_scaling.instance_actions = FakeInstanceActions(self.store)  # type: ignore[assignment]
         self.provider = ScalingProvider(self)  # type: ignore[arg-type]

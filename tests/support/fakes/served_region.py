@@ -16,7 +16,7 @@ from aurora_lab.emulator.controlplane.interfaces import HttpApplications
 from support.api.stub_server import boto_client
 from support.fakes.region import FakeRegion, start_fake_region
 
-MOTO_SERVICES = ("sqs", "sns", "events", "cloudwatch", "secretsmanager")
+MOTO_SERVICES = ("sqs", "sns", "events", "secretsmanager")
 """moto keeps their state in memory for the whole process, so only one served region can run at a time."""
 
 

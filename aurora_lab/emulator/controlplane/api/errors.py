@@ -35,6 +35,8 @@ class AwsError(Exception):
         self.status = status
         self.sender = sender
         self.fields = dict(fields or {})
+        self.shape_name = ""
+        """The name of the error's shape in the model, if several shapes may share its code."""
 
 
 def aws_error(name: str, message: str, service: str = "rds", **fields: Any) -> AwsError:
@@ -50,7 +52,9 @@ def aws_error(name: str, message: str, service: str = "rds", **fields: Any) -> A
     is_server_fault = bool(shape.metadata.get("fault"))
     status = int(traits.get("httpStatusCode", 500 if is_server_fault else 400))
     sender = bool(traits.get("senderFault", not is_server_fault))
-    return AwsError(models.error_code(shape), message, status, sender=sender, fields=fields)
+    error = AwsError(models.error_code(shape), message, status, sender=sender, fields=fields)
+    error.shape_name = shape.name
+    return error
 
 
 def invalid_parameter_value(message: str) -> AwsError:

@@ -17,7 +17,15 @@ from typing import Any, Final
 from aurora_lab.emulator.controlplane.api.dispatch import KNOWN_PARAMETERS_FILE, element_shape
 from aurora_lab.emulator.controlplane.api.models import service_model
 
-SERVICES: Final = ("application-autoscaling", "dsql", "pi", "rds", "rds-data", "resourcegroupstaggingapi")
+SERVICES: Final = (
+    "application-autoscaling",
+    "cloudwatch",
+    "dsql",
+    "pi",
+    "rds",
+    "rds-data",
+    "resourcegroupstaggingapi",
+)
 """The services that the emulator implements itself."""
 
 

@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 RDS_PAGE_SIZES = (20, 100, 100)
 """The minimum, maximum and default page size of an RDS operation, unless its documentation gives others."""
 DEFAULT_PAGE_SIZE = 50
+FIXED_PAGE_SIZES = {"ListMetrics": 500, "ListDashboards": 1000}
+"""The page sizes of CloudWatch's operations that have no parameter for it."""
 HTML_TAG_PATTERN = re.compile(r"<[^>]*>")
 MINIMUM_PATTERN = re.compile(r"[Mm]inimum(?: of)? (\d+)")
 MAXIMUM_PATTERN = re.compile(r"(?:maximum|exceed) (\d+)")
@@ -133,7 +135,7 @@ def _infer_paginator_config(model: OperationModel) -> dict[str, Any] | None:
 def _page_sizes(service: str, model: OperationModel, limit_param: str) -> tuple[int, int, int]:
     members: Any = model.input_shape.members if model.input_shape else {}
     if limit_param not in members:
-        return 1, 1 << 30, DEFAULT_PAGE_SIZE
+        return 1, 1 << 30, FIXED_PAGE_SIZES.get(model.name, DEFAULT_PAGE_SIZE)
     shape = members[limit_param]
     # RDS and Application Auto Scaling state the range in their documentation only.
     text = HTML_TAG_PATTERN.sub("", shape.documentation)

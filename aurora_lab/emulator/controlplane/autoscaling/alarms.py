@@ -4,27 +4,26 @@ A datapoint is the metric of all readers in one lab minute. The region samples a
 (`MIN_SAMPLE_INTERVAL_SECONDS`), so when the lab clock's scale exceeds 60, a datapoint covers one real second instead.
 CloudWatch shows a period of 60 seconds, as on AWS. These are lab seconds, whereas the metrics have real timestamps.
 
-Application Auto Scaling owns the alarms. If a user deletes or changes one in CloudWatch, it is restored at the next
-check. On AWS that would break the policy, and AWS warns against it (FACTS 6.10).
+Users can't change or delete these alarms. On AWS that would break the policy, and AWS warns against it (FACTS 6.10).
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
+from datetime import datetime, timedelta
 
 from aurora_lab.emulator.controlplane.autoscaling.documents import (
     ALARM_SIDES,
     POLICY,
     Policy,
-    alarm_name,
+    format_policy_alarms,
     parse_cluster_name,
     parse_tracking_policy,
     tracked_metric,
 )
 from aurora_lab.emulator.controlplane.state.metrics import NAMESPACE, MetricSample
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.models.target_tracking import (
     EXTRA_EVALUATION_POINTS,
     HIGH_ALARM_POINTS,
@@ -50,18 +49,6 @@ STATISTICS: dict[str, Callable[[Sequence[float]], DataPoint]] = {
     "Maximum": max,
     "SampleCount": len,
 }
-
-
-@dataclass(frozen=True, slots=True)
-class ScalingAlarm:
-    """A scaling policy's alarm, in the form in which it is published to CloudWatch."""
-
-    name: str
-    definition: Mapping[str, object]
-    """The arguments of moto's `put_metric_alarm`."""
-    state: str
-    reason: str
-    since: datetime
 
 
 def collect_datapoints(region: RegionState, policy: Policy, now: datetime) -> bool:
@@ -102,9 +89,12 @@ def build_policy_reading(policy: Policy) -> PolicyReading:
     )
 
 
-def list_scaling_alarms(region: RegionState) -> list[ScalingAlarm]:
+def list_scaling_alarms(region: RegionState) -> list[Document]:
+    """Return the policies' alarms, with the fields of the alarms that users create."""
     return [
-        _build_cloudwatch_alarm(policy, side) for policy in region.store.all(POLICY) for side in ALARM_SIDES
+        _build_cloudwatch_alarm(policy, side, names)
+        for policy in region.store.view(POLICY).values()
+        for side, names in zip(ALARM_SIDES, format_policy_alarms(region, policy), strict=True)
     ]
 
 
@@ -148,17 +138,18 @@ def _format_state_reason(
     return f"Threshold Crossed: {len(datapoints)} datapoints [{', '.join(datapoints)}] {verb} {crossed}."
 
 
-def _build_cloudwatch_alarm(policy: Policy, side: str) -> ScalingAlarm:
+def _build_cloudwatch_alarm(policy: Policy, side: str, names: Mapping[str, str]) -> Document:
     configuration = policy["TargetTrackingScalingPolicyConfiguration"]
     tracking_policy, (metric, statistic, unit) = (
         parse_tracking_policy(configuration),
         tracked_metric(configuration),
     )
     private = policy["_lab"]["alarms"][side]
-    high, name = side == "High", alarm_name(policy, side)
+    high = side == "High"
     dimensions = {"DBClusterIdentifier": parse_cluster_name(policy["ResourceId"]), "Role": "READER"}
-    definition = {
-        "name": name,
+    return {
+        "name": names["AlarmName"],
+        "alarm_arn": names["AlarmARN"],
         "namespace": NAMESPACE,
         "metric_name": metric,
         "comparison_operator": "GreaterThanThreshold" if high else "LessThanThreshold",
@@ -169,7 +160,12 @@ def _build_cloudwatch_alarm(policy: Policy, side: str) -> ScalingAlarm:
         "description": f"DO NOT EDIT OR DELETE. For TargetTrackingScaling policy {policy['PolicyARN']}.",
         "dimensions": [{"Name": key, "Value": value} for key, value in dimensions.items()],
         "alarm_actions": [policy["PolicyARN"]],
+        "ok_actions": [],
+        "insufficient_data_actions": [],
+        "actions_enabled": True,
         "unit": unit,
+        "configuration_updated_timestamp": policy["CreationTime"],
+        "state_value": private["state"],
+        "state_reason": private["reason"],
+        "state_updated_timestamp": private["since"],
     }
-    since = datetime.fromisoformat(private["since"]).astimezone(UTC)
-    return ScalingAlarm(name, definition, private["state"], private["reason"], since)

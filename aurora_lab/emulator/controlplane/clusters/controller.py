@@ -274,7 +274,7 @@ class ClusterController(Controller[Cluster]):
 
     def _replica_lag_ms(self, resource_id: str) -> float | None:
         measurement = self.measurements.get(resource_id)
-        return measurement.lag_ms if measurement else None
+        return measurement.replica_lag_ms if measurement else None
 
 
 def get_cluster_controller(region: RegionState, cluster: Cluster) -> ClusterController:

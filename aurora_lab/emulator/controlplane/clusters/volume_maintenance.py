@@ -18,7 +18,11 @@ from aurora_lab.emulator.controlplane.clusters.backups import DAY_SECONDS, reten
 from aurora_lab.emulator.controlplane.controllers.background import BackgroundSteps
 from aurora_lab.emulator.controlplane.controllers.failures import VOLUME_STEPS
 from aurora_lab.emulator.controlplane.controllers.idle import IDLE_VOLUME_CHECK_SECONDS
-from aurora_lab.emulator.controlplane.controllers.metrics_collector import SAMPLE_INTERVAL_LAB_SECONDS
+from aurora_lab.emulator.controlplane.controllers.metrics_collector import (
+    SAMPLE_INTERVAL_LAB_SECONDS,
+    volume_dimensions,
+)
+from aurora_lab.emulator.controlplane.engines.mysql import max_volume_bytes
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, Cluster
 from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL
 from aurora_lab.emulator.controlplane.state.global_databases import secondary_storage_server
@@ -26,8 +30,6 @@ from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.health_check import WalSample
 from aurora_lab.emulator.dataplane.plane import ClusterPlane
 
-MAX_VOLUME_BYTES = 256 << 40
-"""FACTS 1.8."""
 SIZE_INTERVAL_SECONDS = 2.0
 """Real seconds between two measurements of a volume's size."""
 FULL_CHECK_SECONDS = 10.0
@@ -167,9 +169,8 @@ class VolumeMaintenance:
             return
         self._next_metric_at = monotonic() + region.clock.to_real_seconds(SAMPLE_INTERVAL_LAB_SECONDS)
         bytes_used, _ = self._controller.plane.volume_monitor.bytes_used()
-        dimensions = {"DBClusterIdentifier": cluster["DBClusterIdentifier"]}
-        region.metrics.record("VolumeBytesUsed", bytes_used, "Bytes", dimensions, at=at)
+        dimensions = volume_dimensions(cluster)
+        region.metrics.record("VolumeBytesUsed", bytes_used, "Bytes", *dimensions, at=at)
         if cluster["Engine"] != AURORA_POSTGRESQL:  # On AWS, only Aurora MySQL has this metric.
-            region.metrics.record(
-                "AuroraVolumeBytesLeftTotal", MAX_VOLUME_BYTES - bytes_used, "Bytes", dimensions, at=at
-            )
+            bytes_left = max_volume_bytes(cluster["EngineVersion"]) - bytes_used
+            region.metrics.record("AuroraVolumeBytesLeftTotal", bytes_left, "Bytes", *dimensions, at=at)

@@ -190,7 +190,7 @@ class ServerlessScaler:
         if statistics is None or not statistics.count:
             return
         maximum = float((cluster.get("ServerlessV2ScalingConfiguration") or {}).get("MaxCapacity", 1.0))
-        record, dimensions = self._region.metrics.record, instance_dimensions(cluster, instance)
+        record, dimensions = self._region.metrics.record, instance_dimensions(self._region, cluster, instance)
         record("ServerlessDatabaseCapacity", statistics.average, "Count", *dimensions, statistics=statistics)
         utilization = statistics.scaled_by(100 / maximum)
         record("ACUUtilization", utilization.average, "Percent", *dimensions, statistics=utilization)

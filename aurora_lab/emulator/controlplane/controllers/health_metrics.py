@@ -1,4 +1,4 @@
-"""Computes the instance metrics that AWS recommends alarms on. The manual's page on monitoring defines them."""
+"""Computes an instance's metrics of memory, storage and vacuum. The manual's page on monitoring defines them."""
 
 from __future__ import annotations
 
@@ -27,7 +27,8 @@ def compute_health_metrics(
     if health.transaction_id_age is not None:
         yield "MaximumUsedTransactionIDs", health.transaction_id_age, "Count"
         yield "OldestReplicationSlotLag", _or_not_in_use(health.slot_lag_bytes), "Bytes"
-        yield "TransactionLogsDiskUsage", _or_not_in_use(health.wal_bytes), "Bytes"
+        if cluster is None or not now.in_recovery:  # Aurora's readers have no WAL of their own.
+            yield "TransactionLogsDiskUsage", _or_not_in_use(health.wal_bytes), "Bytes"
     if cluster is None:
         used = sum(filter(None, (health.data_bytes, health.wal_bytes, health.temp_file_bytes)))
         yield "FreeStorageSpace", max(0, instance["AllocatedStorage"] * GIB - used), "Bytes"

@@ -9,9 +9,9 @@
     VolumeReadIOPs         cluster     Count         billed reads in the last 5 minutes, of all instances
     VolumeWriteIOPs        cluster     Count         billed writes in the last 5 minutes (FACTS 8.31, 8.33)
 
-`health_metrics.py` adds more. Instances have a data point each lab minute, under DBInstanceIdentifier and under
-DBClusterIdentifier with Role; clusters have one every five lab minutes. Nothing is sampled more than once per real
-second. The state file stores the total billed I/O (kind `BilledIO`), so that it survives a restart.
+`health_metrics.py` adds more. Instances have a data point each lab minute, and clusters one every five lab minutes.
+Nothing is sampled more than once per real second. The state file stores the total billed I/O (kind `BilledIO`), so
+that it survives a restart.
 """
 
 from __future__ import annotations
@@ -92,10 +92,9 @@ class MetricsCollector:
         self._measured_since_sample.clear()
         for instance in instances:
             if is_paused(instance):
-                for name, unit in (("CPUUtilization", "Percent"), ("DatabaseConnections", "Count")):
-                    self._region.metrics.record(
-                        name, 0.0, unit, *instance_dimensions(cluster, instance), at=at
-                    )
+                # A paused instance reports only this, and its capacity (FACTS 21.13).
+                dimensions = instance_dimensions(self._region, cluster, instance)
+                self._region.metrics.record("CPUUtilization", 0.0, "Percent", *dimensions, at=at)
             elif instance["DbiResourceId"] in self._latest and "DBInstanceIdentifier" in instance:
                 self._sample_instance(cluster, instance, at)
         self._last_sampled = dict(self._latest)
@@ -107,13 +106,13 @@ class MetricsCollector:
         now, measurement = self._latest[resource_id]
         since, before = self._last_sampled.get(resource_id, (now, measurement))
         usage = _cpu_usage(now - since, before, measurement)
-        record, dimensions = self._region.metrics.record, instance_dimensions(cluster, instance)
+        record, dimensions = self._region.metrics.record, instance_dimensions(self._region, cluster, instance)
         if usage.seconds:
             percent = min(100.0, 100 * usage.vcpus / effective_vcpus(cluster, instance))
             record("CPUUtilization", percent, "Percent", *dimensions, at=at)
         record("DatabaseConnections", measurement.connections, "Count", *dimensions, at=at)
-        if measurement.lag_ms is not None and cluster is not None:
-            record("AuroraReplicaLag", measurement.lag_ms, "Milliseconds", *dimensions, at=at)
+        if measurement.replica_lag_ms is not None and cluster is not None:
+            record("AuroraReplicaLag", measurement.replica_lag_ms, "Milliseconds", *dimensions, at=at)
         from aurora_lab.emulator.controlplane.controllers.health_metrics import compute_health_metrics  # noqa: PLC0415 - speeds up startup
 
         for name, value, unit in compute_health_metrics(cluster, instance, before, measurement):
@@ -139,10 +138,10 @@ class MetricsCollector:
         if monotonic() < self._next_io:
             return
         if self._next_io:
-            dimensions = {"DBClusterIdentifier": cluster["DBClusterIdentifier"]}
+            dimensions = volume_dimensions(cluster)
             for name, key in (("VolumeReadIOPs", "reads"), ("VolumeWriteIOPs", "writes")):
                 self._region.metrics.record(
-                    name, total[key] - self._reported_io[key], "Count", dimensions, at=at
+                    name, total[key] - self._reported_io[key], "Count", *dimensions, at=at
                 )
         self._reported_io = total
         self._next_io = monotonic() + self._region.clock.to_real_seconds(IO_INTERVAL_LAB_SECONDS)
@@ -154,14 +153,30 @@ def read_billed_io(region: RegionState, resource_id: str) -> Document:
     return total or {"reads": 0, "writes": 0, "servers": {}}
 
 
-def instance_dimensions(cluster: Cluster | None, instance: Instance) -> list[dict[str, str]]:
-    """Return the dimension sets under which CloudWatch shows an instance's metrics."""
+def instance_dimensions(
+    region: RegionState, cluster: Cluster | None, instance: Instance
+) -> list[dict[str, str]]:
+    """Return the dimension sets under which CloudWatch shows an instance's metrics (FACTS 21.11)."""
     identifier = instance["DBInstanceIdentifier"]
-    dimensions = [{"DBInstanceIdentifier": identifier}]
+    dimensions = [
+        {"DBInstanceIdentifier": identifier},
+        {"DatabaseClass": instance["DBInstanceClass"]},
+        {"EngineName": instance["Engine"]},
+        {"SourceRegion": region.name},
+        {},
+    ]
     if cluster is not None:
+        of_cluster = {"DBClusterIdentifier": cluster["DBClusterIdentifier"]}
         role = "WRITER" if cluster["_lab"]["writer"] == identifier else "READER"
-        dimensions.append({"DBClusterIdentifier": cluster["DBClusterIdentifier"], "Role": role})
+        dimensions += [of_cluster, {**of_cluster, "Role": role}]
     return dimensions
+
+
+def volume_dimensions(cluster: Cluster) -> list[dict[str, str]]:
+    """Return the dimension sets of a volume's metrics. AWS does spell one of them `DbClusterIdentifier`."""
+    identifier = cluster["DBClusterIdentifier"]
+    engine = {"EngineName": cluster["Engine"]}
+    return [{"DBClusterIdentifier": identifier}, {"DbClusterIdentifier": identifier, **engine}, engine, {}]
 
 
 def effective_vcpus(cluster: Cluster | None, instance: Instance) -> float:

@@ -33,6 +33,7 @@ if TYPE_CHECKING:
 
 # The first versions that scale to 256 ACUs, and that pause at 0 (FACTS 5.2). No version here supports 384.
 _MIN_VERSION_FOR_256_ACUS, _MIN_VERSION_FOR_AUTO_PAUSE = (3, 6), (3, 8)
+_MIN_VERSION_FOR_256_TIB = (3, 10)
 # The reserved words of MySQL 8.0 and 8.4 (`information_schema.KEYWORDS`): as names, they would need backquotes.
 _WORDS = """accessible add all alter analyze and as asc asensitive before between bigint binary blob both by call
     cascade case change char character check collate column condition constraint continue convert create cross
@@ -61,6 +62,12 @@ SLOW_QUERY_LOG = "slowquery/mysql-slowquery.log"
 GENERAL_LOG = "general/mysql-general.log"
 AUDIT_LOGS = ("audit.log.1", "audit.log.0")
 """The files that `runtime/mysql/audit_log.h` writes, the older one first."""
+
+
+def max_volume_bytes(version: str) -> int:
+    """Return the size limit of a cluster's volume (FACTS 1.8)."""
+    tebibytes = 256 if parse_version(aurora_version_number(version)) >= _MIN_VERSION_FOR_256_TIB else 128
+    return tebibytes << 40
 
 
 class AuroraMySql(Engine):

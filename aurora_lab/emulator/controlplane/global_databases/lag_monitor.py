@@ -66,11 +66,7 @@ class GlobalLagMonitor:
                 }
                 if storage is not None:
                     row |= self._secondary_status(storage["resource"], feedback)
-                    dimensions = {"DBClusterIdentifier": cluster["DBClusterIdentifier"]}
-                    region.metrics.record(
-                        "AuroraGlobalDBReplicationLag", row["durable"], "Milliseconds", dimensions
-                    )
-                    region.metrics.record("AuroraGlobalDBRPOLag", row["rpo"], "Milliseconds", dimensions)
+                    _record_lag_metrics(region, cluster, row, controller.region.name)
                 regions.append(row)
                 instances += _instance_status_rows(get_cluster_controller(region, cluster), cluster, row)
             self._enforce_rpo(controller, [row["rpo"] for row in regions if row["rpo"] >= 0])
@@ -117,6 +113,15 @@ class GlobalLagMonitor:
         }
 
 
+def _record_lag_metrics(
+    region: RegionState, secondary: Cluster, row: dict[str, Any], primary_region: str
+) -> None:
+    cluster = {"DBClusterIdentifier": secondary["DBClusterIdentifier"]}
+    source = {"SourceRegion": primary_region}
+    for name, key in (("AuroraGlobalDBReplicationLag", "durable"), ("AuroraGlobalDBRPOLag", "rpo")):
+        region.metrics.record(name, row[key], "Milliseconds", cluster, cluster | source, source, {})
+
+
 def _instance_status_rows(
     controller: ClusterController, cluster: Cluster, region_row: dict[str, Any]
 ) -> list[dict[str, Any]]:
@@ -131,7 +136,7 @@ def _instance_status_rows(
         }
         if item["DBInstanceIdentifier"] != cluster["_lab"]["writer"]:
             lsn = measurement.lsn if measurement else 0
-            lag = (measurement.lag_ms or 0.0) if measurement else 0.0
+            lag = (measurement.replica_lag_ms or 0.0) if measurement else 0.0
             row |= {
                 "session_id": item["_lab"]["session_id"],
                 "received": lsn,

@@ -62,13 +62,15 @@ class SessionSampler(ReconcilingComponent):
         )
 
     def _record_load(self, instances: list[Instance]) -> None:
-        """Record the CloudWatch metric DBLoad: the average number of active sessions since its last data point."""
+        """Record the CloudWatch metric DBLoad: the average number of active sessions since its last data point.
+
+        As on AWS, there is no data point without load (FACTS 21.13).
+        """
         since, self._load_recorded_at = self._load_recorded_at, time.time()
         for instance in instances:
             history = reversed(self.samples.get(instance["DbiResourceId"], deque()))
-            if counts := [
-                len(sample.sessions) for sample in takewhile(lambda item: item.at > since, history)
-            ]:
+            counts = [len(sample.sessions) for sample in takewhile(lambda item: item.at > since, history)]
+            if any(counts):
                 dimensions = {"DBInstanceIdentifier": instance["DBInstanceIdentifier"]}
                 self.region.metrics.record("DBLoad", sum(counts) / len(counts), "None", dimensions)
 

@@ -80,7 +80,7 @@ def format_server_metrics(
     measurement: Measurement | None, is_running: bool, connections: int
 ) -> dict[str, Any]:
     return {
-        "lag_ms": measurement.lag_ms if measurement and is_running else None,
+        "lag_ms": measurement.replica_lag_ms if measurement and is_running else None,
         "lsn": measurement.lsn if measurement else None,
         "connections": connections if is_running else 0,
         "memory_bytes": measurement.memory if measurement and is_running else 0,

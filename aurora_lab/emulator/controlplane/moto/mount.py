@@ -7,12 +7,11 @@ moto is imported lazily at the first request to one of them, which costs 0.4 s a
 from __future__ import annotations
 
 import importlib
-import inspect
 import logging
 import threading
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, nullcontext
-from datetime import UTC, datetime
+from datetime import datetime
 from functools import partial
 from pkgutil import resolve_name
 from typing import TYPE_CHECKING, Any, Final
@@ -22,11 +21,8 @@ from aurora_lab.emulator.controlplane.api.application import ApiApplication, Fal
 from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpResponse
 from aurora_lab.emulator.controlplane.api.errors import AwsError, not_implemented_error
 from aurora_lab.emulator.controlplane.api.long_polling import LongPollSlots
-from aurora_lab.emulator.controlplane.autoscaling.alarms import ScalingAlarm
 from aurora_lab.emulator.controlplane.moto.version import require_tested_moto
-from aurora_lab.emulator.controlplane.notifications.eventbridge import patch_eventbridge
 from aurora_lab.emulator.controlplane.security_groups.ec2 import patch_default_vpc_ids
-from aurora_lab.emulator.controlplane.state.metrics import NAMESPACE, MetricBuffer, MetricSample
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Kind, created_by
 from aurora_lab.emulator.runtime.lazy_imports import botocore_model
@@ -39,7 +35,7 @@ if TYPE_CHECKING:
 log = logging.getLogger(__name__)
 
 MOTO_SERVICES = frozenset(
-    {"kms", "s3", "sts", "iam", "cloudwatch", "secretsmanager", "logs", "ec2", "sqs", "sns", "events"}
+    {"kms", "s3", "sts", "iam", "secretsmanager", "logs", "ec2", "sqs", "sns", "events"}
 )
 """The services that moto serves, by botocore's names.
 
@@ -50,7 +46,6 @@ DOWNSTREAM_SERVICES: Final[Mapping[str, Sequence[str]]] = {"sns": ("sqs",), "eve
 """The services that each service delivers messages to. moto needs them to be loaded first."""
 
 PERSISTERS: Final = {
-    "cloudwatch": "aurora_lab.emulator.controlplane.moto.persistence.cloudwatch:open_persister",
     "ec2": "aurora_lab.emulator.controlplane.moto.persistence.ec2:open_persister",
     "events": "aurora_lab.emulator.controlplane.moto.persistence.events:open_persister",
     "iam": "aurora_lab.emulator.controlplane.moto.persistence.iam:open_persister",
@@ -74,19 +69,14 @@ RELATED_SERVICES: Final[Mapping[str, Mapping[str, str]]] = {
 }
 """The services whose backends moto uses directly. Each is restored, too, if it has records of the given kind."""
 
-MAX_METRIC_DATAPOINTS = 100_000
-"""CloudWatch keeps only this many of the newest values. moto itself never drops any."""
-
 
 class MotoMount:
     """Dispatches requests to moto, one at a time, because its backends are not thread-safe."""
 
     def __init__(
         self,
-        metrics: MetricBuffer | None = None,
         account: str = ACCOUNT,
         region: str = DEFAULT_REGION,
-        alarms: Callable[[], Sequence[ScalingAlarm]] = tuple,
         share_lock_with: MotoMount | None = None,
         *,
         before_hooks: Mapping[str, Callable[[Any], None]] | None = None,
@@ -96,7 +86,6 @@ class MotoMount:
     ) -> None:
         """Set up moto for one AWS Region.
 
-        `metrics` and `alarms` come from the emulator, and are copied into moto before each CloudWatch request.
         `before_hooks` and `after_hooks` map a service to a function that is called with moto's backend around each
         request.
 
@@ -104,9 +93,9 @@ class MotoMount:
         `long_poll_slots` limits how many long polls may wait for a message at once.
         Without `persist_in`, resources are kept only in memory.
         """
-        self._metrics, self._account, self._region, self._alarms = metrics, account, region, alarms
+        self._account = account
+        self._region = region
         self._before_hooks, self._after_hooks = before_hooks or {}, after_hooks or {}
-        self._published_alarms: set[str] = set()
         self._long_poll_slots = long_poll_slots or LongPollSlots()
         self._lock: threading.Condition = (
             share_lock_with._lock if share_lock_with is not None else threading.Condition()
@@ -126,8 +115,6 @@ class MotoMount:
         """Return moto's response. Raises AwsError if moto does not implement the operation."""
         # moto reads the path as it was sent; PATH_INFO has lost encoded slashes and spaces.
         environ = {**environ, "RAW_URI": environ.get("REQUEST_URI") or environ.get("PATH_INFO", "/")}
-        if service == "cloudwatch" and self._metrics is not None:
-            self._metrics.request_times.append(datetime.now(UTC).isoformat())
         try:
             with self._locked_app(service) as app:
                 persister, handler = self._find_persister(service), partial(_call_wsgi_app, app)
@@ -154,22 +141,22 @@ class MotoMount:
                 yield self._get_backend(service)
 
     def replace_records(self, service: str, records: Mapping[tuple[str, str], dict[str, Any] | None]) -> None:
-        """See `RecordPersister.replace`."""
-        with self.locked_backend(service):
-            persister: Any = self._find_persister(service)
-            persister.replace(records)
+        """See `RecordPersister.replace`. The records of a service that moto doesn't serve are plain documents."""
+        if service in MOTO_SERVICES:
+            with self.locked_backend(service):
+                persister: Any = self._find_persister(service)
+                persister.replace(records)
+        elif (region := self._persist_in) is not None:
+            for (kind, name), record in records.items():
+                if record is None:
+                    region.store.delete(kind, name)
+                else:
+                    region.store.put(Kind(kind), name, record)
 
     def discard_metrics(self, since: datetime, resources: Collection[str]) -> None:
-        """Drop the data points of these resources that CloudWatch has received, and that are later than `since`."""
-        with self._lock:
-            if "cloudwatch" in self._apps:
-                points = self._get_backend("cloudwatch").metric_data
-                points[:] = [
-                    point
-                    for point in points
-                    if point.timestamp.replace(tzinfo=UTC) <= since
-                    or not any(dimension.value in resources for dimension in point.dimensions)
-                ]
+        """See `MetricStore.discard`."""
+        if self._persist_in is not None:
+            self._persist_in.metrics.discard(since, resources)
 
     @contextmanager
     def _locked_app(self, service: str) -> Iterator[WSGIApplication]:
@@ -178,9 +165,6 @@ class MotoMount:
             for downstream in DOWNSTREAM_SERVICES.get(service, ()):
                 stack.enter_context(self._locked_app(downstream))
             app = self._load_app(service)
-            if service == "cloudwatch" and self._metrics is not None:
-                self._publish_metrics(self._metrics.drain())
-                self._publish_alarms(self._alarms())
             if service in self._before_hooks:
                 self._before_hooks[service](self._get_backend(service))
             try:
@@ -192,36 +176,6 @@ class MotoMount:
             if service in self._after_hooks:
                 self._after_hooks[service](self._get_backend(service))
             self._lock.notify_all()
-
-    def _publish_metrics(self, samples: list[MetricSample]) -> None:
-        backend = self._get_backend("cloudwatch")
-        data = [
-            {
-                "MetricName": sample.name,
-                "Dimensions": [{"Name": name, "Value": value} for name, value in dimensions],
-                "Timestamp": sample.at.replace(tzinfo=None),  # moto uses naive UTC times.
-                "Unit": sample.unit,
-                **_metric_value_fields(sample),
-            }
-            for sample in samples
-            for dimensions in sample.dimension_sets
-        ]
-        backend.put_metric_data(NAMESPACE, data)
-        del backend.metric_data[:-MAX_METRIC_DATAPOINTS]
-
-    def _publish_alarms(self, alarms: Sequence[ScalingAlarm]) -> None:
-        """Put these alarms into CloudWatch in their current state, and delete published ones that no longer exist."""
-        backend = self._get_backend("cloudwatch")
-        names = {alarm.name for alarm in alarms}
-        backend.delete_alarms(list(self._published_alarms - names))
-        self._published_alarms = names
-        for alarm in alarms:
-            # Unwrap the method to skip the validation that is meant for users' requests. These alarms belong to
-            # Application Auto Scaling, which carries out their actions itself.
-            moto_alarm = inspect.unwrap(backend.put_metric_alarm)(**alarm.definition)
-            # Set the state directly, because moto would record the current time as the time of the change.
-            moto_alarm.state_value, moto_alarm.state_reason = alarm.state, alarm.reason
-            moto_alarm.state_updated_timestamp = alarm.since.replace(tzinfo=None)
 
     def _load_app(self, service: str) -> WSGIApplication:
         if service not in self._apps:
@@ -247,16 +201,18 @@ class MotoMount:
                 resolve_name("aurora_lab.emulator.controlplane.moto.aws_managed_keys:patch_aws_managed_keys")(
                     self._get_backend("kms")
                 )
-            elif service == "cloudwatch":
-                patches.patch_cloudwatch(self._get_backend("cloudwatch"))
             elif service == "s3":
                 resolve_name("aurora_lab.emulator.controlplane.moto.s3_patches:patch_s3")()
             elif service == "sqs":
                 patches.patch_sqs(self._get_backend("sqs"), self._lock, self._long_poll_slots)
             elif service == "sns":
-                patches.patch_sns(self._get_backend("sns"))
+                resolve_name("aurora_lab.emulator.controlplane.moto.sns_patches:patch_sns")(
+                    self._get_backend("sns")
+                )
             elif service == "events":
-                patch_eventbridge(self._get_backend("events"), self._get_backend)
+                resolve_name("aurora_lab.emulator.controlplane.notifications.eventbridge:patch_eventbridge")(
+                    self._get_backend("events"), self._get_backend
+                )
             with created_by(""):  # moto's default resources are everybody's
                 self._restore(service, app)
             self._apps[service] = app
@@ -295,18 +251,6 @@ class MotoMount:
 
 def _persister_key(service: str, region: str) -> tuple[str, str]:
     return service, "" if service in GLOBAL_SERVICES else region
-
-
-def _metric_value_fields(sample: MetricSample) -> dict[str, Any]:
-    if (summary := sample.statistics) is None:
-        return {"Value": sample.value}
-    statistics = {
-        "Sum": summary.total,
-        "Minimum": summary.minimum,
-        "Maximum": summary.maximum,
-        "SampleCount": summary.count,
-    }
-    return {"StatisticValues": statistics}
 
 
 def _invalid_action_error(service: str) -> AwsError:

@@ -5,15 +5,11 @@ from __future__ import annotations
 import functools
 import importlib
 import inspect
-import re
 import threading
 import time
 from collections.abc import Callable
-from contextlib import suppress
-from datetime import datetime
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.errors import not_implemented_error
 from aurora_lab.emulator.controlplane.api.long_polling import RECHECK_SECONDS, LongPollSlots
 from aurora_lab.emulator.controlplane.security_groups.ec2 import patch_default_vpc_ids
 from aurora_lab.emulator.controlplane.simple_resources.subnets import (
@@ -21,15 +17,6 @@ from aurora_lab.emulator.controlplane.simple_resources.subnets import (
     DEFAULT_SUBNETS,
     DEFAULT_VPC_ID,
 )
-from aurora_lab.models.metric_alarm import COMPARISON_OPERATORS, MISSING_DATA_TREATMENTS
-
-STATISTICS = ("SampleCount", "Average", "Sum", "Minimum", "Maximum")
-EXTENDED_STATISTIC_PATTERN = re.compile(
-    r"(p|tm|wm|tc|ts)\d+(\.\d+)?|(tm|wm|tc|ts|pr)\(.*:.*\)|iqm", re.IGNORECASE
-)
-"""Extended statistics: percentiles, trimmed means and the like."""
-MAX_DATAPOINTS = 1440
-"""The limit of one GetMetricStatistics response."""
 
 
 class _KeysByIdOrArn(dict[str, Any]):
@@ -101,51 +88,6 @@ def patch_vpcs(backend: Any) -> None:
     )
 
 
-def patch_cloudwatch(backend: Any) -> None:
-    """Make CloudWatch validate periods, statistics and times as AWS does.
-
-    moto accepts any value, and hangs on a period of 0 (API `GetMetricStatistics`, `MetricStat`, `PutMetricAlarm`).
-    """
-    errors = importlib.import_module("moto.cloudwatch.exceptions")
-
-    def validate_statistics_request(params: dict[str, Any]) -> None:
-        _validate_period(params["period"], (1, 5, 10, 20, 30), errors.InvalidParameterValue)
-        if not params["stats"]:
-            raise not_implemented_error("The parameter ExtendedStatistics of GetMetricStatistics")
-        begin, end = params["start_time"], params["end_time"]
-        assert isinstance(begin, datetime)
-        points = int((end - begin).total_seconds() / params["period"])
-        # Periods under a minute are exempt from the limit. Unlike AWS, the lab records RDS metrics more than once a
-        # minute, and the code that computes the bill requests hours of them at a time.
-        if points > MAX_DATAPOINTS and params["period"] >= 60:
-            raise errors.InvalidParameterCombination(
-                f"You have requested up to {points:,} datapoints, which exceeds the limit of "
-                f"{MAX_DATAPOINTS:,}. You may "
-                "reduce the datapoints requested by increasing Period, or decreasing the time range."
-            )
-
-    def validate_data_request(params: dict[str, Any]) -> None:
-        names = {query.get("Id") for query in params["queries"]}
-        for query in params["queries"]:
-            # moto supports only one kind of expression: the name of another query.
-            if query.get("Expression", query.get("Id")) not in names:
-                raise not_implemented_error(f"The expression {query['Expression']} of GetMetricData")
-            if "MetricStat" in query:
-                _validate_period(query["MetricStat"]["Period"], (1, 5, 10, 20, 30), errors.ValidationError)
-                _validate_statistic(query["MetricStat"]["Stat"], errors.ValidationError)
-
-    def validate_alarm_request(params: dict[str, Any]) -> None:
-        _validate_alarm(params, errors.ValidationError)
-
-    backend.get_metric_statistics = with_validation(
-        validate_statistics_request, backend.get_metric_statistics
-    )
-    backend.get_metric_data = with_validation(validate_data_request, backend.get_metric_data)
-    backend.put_metric_alarm = _with_aws_alarm_state(
-        backend, with_validation(validate_alarm_request, backend.put_metric_alarm)
-    )
-
-
 def patch_sqs(backend: Any, lock: threading.Condition, long_poll_slots: LongPollSlots) -> None:
     """Make an SQS long poll release moto's `lock` while it waits, so that other requests can send messages.
 
@@ -180,38 +122,6 @@ def patch_sqs(backend: Any, lock: threading.Condition, long_poll_slots: LongPoll
     backend.receive_message = receive_message
 
 
-def patch_sns(backend: Any) -> None:
-    """Make SNS reject requests that moto accepts but never delivers, and skip deleted queues as AWS does."""
-    subscribe = backend.subscribe
-
-    @functools.wraps(subscribe)
-    def subscribe_queue(topic_arn: str, endpoint: str, protocol: str) -> Any:
-        if protocol != "sqs":
-            raise not_implemented_error(f"The protocol {protocol} of Subscribe (topics deliver to sqs only)")
-        subscription = subscribe(topic_arn, endpoint, protocol)
-        patch_subscription(subscription)
-        return subscription
-
-    def validate_publish_request(params: dict[str, Any]) -> None:
-        if params.get("phone_number"):
-            raise not_implemented_error("The parameter PhoneNumber of Publish")
-
-    backend.subscribe = subscribe_queue
-    backend.publish = with_validation(validate_publish_request, backend.publish)
-
-
-def patch_subscription(subscription: Any) -> None:
-    missing_queue_error = importlib.import_module("moto.sqs.exceptions").QueueDoesNotExist
-
-    def publish(*args: Any, **kwargs: Any) -> None:
-        with suppress(missing_queue_error):
-            type(subscription).publish(subscription, *args, **kwargs)
-
-    subscription.publish = publish
-    # All subscriptions sign with one key, as on AWS. Generating a key takes half a second.
-    subscription.private_key = functools.partial(type(subscription).private_key, None)
-
-
 def with_validation(
     validate: Callable[[dict[str, Any]], None], method: Callable[..., Any]
 ) -> Callable[..., Any]:
@@ -224,66 +134,3 @@ def with_validation(
         return method(*args, **kwargs)
 
     return wrapper
-
-
-def _with_aws_alarm_state(backend: Any, put_metric_alarm: Callable[..., Any]) -> Callable[..., Any]:
-    """Start new alarms as INSUFFICIENT_DATA, and keep the state of modified ones. moto sets both to OK."""
-
-    @functools.wraps(put_metric_alarm)
-    def put(name: str, **params: Any) -> Any:
-        existing = backend.alarms.get(name)
-        alarm = put_metric_alarm(name=name, **params)
-        alarm.state_value = "INSUFFICIENT_DATA"
-        if existing is not None:
-            previous_state = {
-                key: value for key, value in vars(existing).items() if key.startswith(("state_", "history"))
-            }
-            vars(alarm).update(previous_state)
-        return alarm
-
-    return put
-
-
-def _validate_alarm(params: dict[str, Any], error_class: type[Exception]) -> None:
-    """Reject an alarm that AWS would not accept, or that could never fire here."""
-    for name, feature in (
-        ("rule", "The operation PutCompositeAlarm"),
-        ("metric_data_queries", "The parameter Metrics of PutMetricAlarm"),
-        ("extended_statistic", "The parameter ExtendedStatistic of PutMetricAlarm"),
-    ):
-        if params.get(name):
-            raise not_implemented_error(feature)
-    for name in ("namespace", "metric_name", "statistic", "period", "threshold"):
-        if params.get(name) is None:
-            title = "".join(map(str.capitalize, name.split("_")))
-            raise error_class(f"The parameter {title} is required for an alarm on a metric.")
-    if params["comparison_operator"] not in COMPARISON_OPERATORS:
-        raise not_implemented_error(f"The comparison {params['comparison_operator']} of an alarm")
-    _validate_period(params["period"], (10, 20, 30), error_class)
-    periods, datapoints = params["evaluation_periods"], params.get("datapoints_to_alarm")
-    if periods < 1 or not 1 <= (datapoints or periods) <= periods:
-        raise error_class(
-            "EvaluationPeriods must be at least 1, and DatapointsToAlarm from 1 to EvaluationPeriods."
-        )
-    if params.get("treat_missing_data") not in (None, *MISSING_DATA_TREATMENTS):
-        raise error_class(
-            f"The parameter TreatMissingData must be one of {', '.join(MISSING_DATA_TREATMENTS)}."
-        )
-    for actions in ("alarm_actions", "ok_actions", "insufficient_data_actions"):
-        for arn in params.get(actions) or ():
-            if not arn.startswith("arn:aws:sns:"):
-                raise not_implemented_error(f"The action {arn} (alarm actions must be SNS topics)")
-
-
-def _validate_statistic(name: str, error_class: type[Exception]) -> None:
-    if EXTENDED_STATISTIC_PATTERN.fullmatch(name):
-        raise not_implemented_error(f"The statistic {name} of GetMetricData")
-    if name not in STATISTICS:
-        raise error_class(f"The value {name} for parameter Stat is not supported.")
-
-
-def _validate_period(period: int, sub_minute_periods: tuple[int, ...], error_class: type[Exception]) -> None:
-    if period not in sub_minute_periods and (period < 1 or period % 60):
-        raise error_class(
-            f"The parameter Period must be {', '.join(map(str, sub_minute_periods))} or a multiple of 60."
-        )

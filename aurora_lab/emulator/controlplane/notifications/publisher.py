@@ -15,7 +15,6 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager
 from typing import Any
 
-from aurora_lab.emulator.controlplane.notifications.eventbridge import put_on_default_bus
 from aurora_lab.emulator.controlplane.notifications.messages import (
     SnsMessage,
     build_eventbridge_event,
@@ -59,6 +58,12 @@ class EventPublisher(ReconcilingComponent):
         self._pending.append(message)
         self.wake()
 
+    def enqueue_bus_event(self, event: Document) -> None:
+        """Queue an event for EventBridge's default bus, unless there is no rule that could match it."""
+        if self.region.store.view(EVENT_RULE):
+            self._pending.append(event)
+            self.wake()
+
     def reconcile(self) -> float | None:
         self.collect_new_events()
         while self.open_moto is not None and self._pending:
@@ -67,6 +72,8 @@ class EventPublisher(ReconcilingComponent):
                 _publish_to_sns(self.open_moto, message)
             else:
                 with self.open_moto("events") as events:
+                    from aurora_lab.emulator.controlplane.notifications.eventbridge import put_on_default_bus  # noqa: PLC0415 - speeds up startup
+
                     put_on_default_bus(events, message)
         store = self.region.store
         return POLL_SECONDS if any(store.view(SUBSCRIPTION)) or any(store.view(EVENT_RULE)) else None

@@ -45,6 +45,7 @@ from aurora_lab.emulator.controlplane.security_groups.rules import (
 )
 from aurora_lab.emulator.controlplane.state.auto_pause import pause_state
 from aurora_lab.emulator.controlplane.state.component import ReconcilingComponent
+from aurora_lab.emulator.controlplane.state.metrics import StatisticSet
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.connections import Address
 from aurora_lab.emulator.endpoints.dns import Record, Target
@@ -370,10 +371,15 @@ class ProxyController(ReconcilingComponent):
         dimensions = {"ProxyName": proxy["DBProxyName"]}
         for name, value in values.items():
             self.region.metrics.record(name, value, "Count", dimensions)
-        if pool_metrics.borrow_latencies:
-            mean_latency = 1e6 * sum(pool_metrics.borrow_latencies) / len(pool_metrics.borrow_latencies)
+        latencies = [1e6 * seconds for seconds in pool_metrics.borrow_latencies]
+        if latencies:
+            summary = StatisticSet(sum(latencies), min(latencies), max(latencies), len(latencies))
             self.region.metrics.record(
-                "DatabaseConnectionsBorrowLatency", mean_latency, "Microseconds", dimensions
+                "DatabaseConnectionsBorrowLatency",
+                summary.average,
+                "Microseconds",
+                dimensions,
+                statistics=summary,
             )
 
 

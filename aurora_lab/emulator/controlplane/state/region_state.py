@@ -22,7 +22,7 @@ from aurora_lab.emulator.controlplane.state.billing_ledger import BillingLedger
 from aurora_lab.emulator.controlplane.state.clock import LabClock, iso_timestamp
 from aurora_lab.emulator.controlplane.state.frontend import ConnectionLog, Frontend
 from aurora_lab.emulator.controlplane.state.identity import Identity
-from aurora_lab.emulator.controlplane.state.metrics import MetricBuffer
+from aurora_lab.emulator.controlplane.state.metrics import MetricStore
 from aurora_lab.emulator.controlplane.store import Kind, Store
 from aurora_lab.emulator.dataplane.plane import ClusterPlane
 from aurora_lab.emulator.endpoints.dns import Zone
@@ -77,7 +77,7 @@ class RegionState(ABC):
         self.identity = identity
         track_authors(store)
         self.ledger = BillingLedger(store)
-        self.metrics = MetricBuffer()
+        self.metrics = MetricStore()
         self.changed = threading.Condition()
         """Notified after each change to a document."""
         self._components: dict[type, object] = {}

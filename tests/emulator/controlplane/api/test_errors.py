@@ -16,6 +16,7 @@ SERVICE_BY_MODULE = {
     "dsql": "dsql",
     "data_api": "rds-data",
     "autoscaling": "application-autoscaling",
+    "cloudwatch": "cloudwatch",
     "insights": "pi",
     "tagging": "resourcegroupstaggingapi",
 }

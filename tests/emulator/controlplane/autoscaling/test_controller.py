@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from botocore.exceptions import ClientError
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.autoscaling.activities import scale_out_cooldowns
@@ -16,7 +17,7 @@ from aurora_lab.emulator.controlplane.autoscaling.alarms import (
     collect_datapoints,
     list_scaling_alarms,
 )
-from aurora_lab.emulator.controlplane.moto.mount import MotoMount
+from aurora_lab.emulator.controlplane.cloudwatch.provider import CloudWatchProvider
 from support.api.stub_server import boto_client, serve_providers
 from support.fakes.autoscaling import FakeScalingRegion, make_scaling_region, scalable_target, tracking_policy
 
@@ -124,7 +125,7 @@ def test_cluster_without_readers_is_not_scaled(region: FakeScalingRegion) -> Non
     for _ in range(20):
         region.reader_scaling.reconcile()
     assert region.readers("shop") == [] and activities(region, IncludeNotScaledActivities=True) == []
-    assert {alarm.state for alarm in list_scaling_alarms(region)} == {"INSUFFICIENT_DATA"}  # type: ignore[arg-type]
+    assert {alarm["state_value"] for alarm in list_scaling_alarms(region)} == {"INSUFFICIENT_DATA"}  # type: ignore[arg-type]
 
 
 def test_alarm_becomes_insufficient_data_after_minutes_without_metrics(region: FakeScalingRegion) -> None:
@@ -167,7 +168,7 @@ def test_alarm_counts_only_datapoints_with_policy_unit(
     )
     region.simulate_minutes("shop", total=25, count=3)
     (high, _) = list_scaling_alarms(region)  # type: ignore[arg-type]
-    assert (high.definition["unit"], high.state) == (unit, state)
+    assert (high["unit"], high["state_value"]) == (unit, state)
 
 
 def test_cooldowns_delay_scaling_and_expire_on_lab_clock(region: FakeScalingRegion) -> None:
@@ -310,11 +311,7 @@ def test_cloudwatch_describes_policy_alarms_until_policy_is_deleted(region: Fake
     region.add_cluster("shop", readers=1)
     register_target(region)
     put_policy(region, 50)
-
-    def alarms() -> list[Any]:
-        return list_scaling_alarms(region)  # type: ignore[arg-type]
-
-    with serve_providers({}, fallback=MotoMount(region.metrics, alarms=alarms)) as server:
+    with serve_providers({"cloudwatch": CloudWatchProvider(region)}) as server:  # type: ignore[arg-type]
         cloudwatch = boto_client(server, "cloudwatch")
 
         def describe_alarm(side: str) -> dict[str, Any]:
@@ -341,9 +338,7 @@ def test_cloudwatch_describes_policy_alarms_until_policy_is_deleted(region: Fake
         since = describe_alarm("High")["StateUpdatedTimestamp"]
         cloudwatch.delete_alarms(AlarmNames=[high["AlarmName"]])
         assert describe_alarm("High")["StateUpdatedTimestamp"] == since
-        user_alarm = {"AlarmName": "mine", "EvaluationPeriods": 1, "ComparisonOperator": "LessThanThreshold"}
-        cloudwatch.put_metric_alarm(
-            **user_alarm, Threshold=1, Period=60, MetricName="m", Namespace="n", Statistic="Sum"
-        )
+        with pytest.raises(ClientError, match="belongs to a scaling policy"):
+            cloudwatch.disable_alarm_actions(AlarmNames=[high["AlarmName"]])
         region.provider.delete_scaling_policy(PolicyName="p", **scalable_target("shop"))
-        assert [item["AlarmName"] for item in cloudwatch.describe_alarms()["MetricAlarms"]] == ["mine"]
+        assert cloudwatch.describe_alarms()["MetricAlarms"] == []

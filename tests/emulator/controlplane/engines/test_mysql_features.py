@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from aurora_lab.emulator.controlplane.engines.mysql import max_volume_bytes
 from aurora_lab.emulator.controlplane.lab_api.faults import FaultError, apply_fault
 from aurora_lab.emulator.controlplane.lab_api.status import DirectMetrics, summarize_clusters
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
@@ -158,3 +159,11 @@ def test_storage_node_fault_is_rejected_for_mysql(fake_region: FakeRegion) -> No
     create_mysql_cluster(fake_region)
     with pytest.raises(FaultError, match="has no storage nodes in the lab"):
         apply_fault(fake_region, {"kind": "storage-node", "name": "a1", "action": "kill"})
+
+
+@pytest.mark.parametrize(
+    ("version", "tebibytes"),
+    [("8.0.mysql_aurora.3.05.2", 128), ("8.0.mysql_aurora.3.10.0", 256), ("8.4.mysql_aurora.8.4.7", 256)],
+)
+def test_volume_limit_depends_on_the_version(version: str, tebibytes: int) -> None:
+    assert max_volume_bytes(version) == tebibytes << 40

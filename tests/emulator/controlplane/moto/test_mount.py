@@ -10,7 +10,6 @@ import urllib.request
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from concurrent.futures import TimeoutError as FutureTimeout
-from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import pytest
@@ -100,128 +99,6 @@ def test_iam_creates_role_and_reports_missing_role(server: HttpServer) -> None:
         iam.get_role(RoleName="none")
 
 
-def test_cloudwatch_counts_all_samples_of_compressed_put_metric_data(server: HttpServer) -> None:
-    cloudwatch = boto_client(server, "cloudwatch")
-    now = datetime.now(UTC).replace(microsecond=0)
-    data: list[dict[str, Any]] = [
-        {
-            "MetricName": "Load",
-            "Timestamp": now,
-            "Value": float(n),
-            "Dimensions": [{"Name": "N", "Value": "x" * 200}],
-        }
-        for n in range(100)
-    ]
-    cloudwatch.put_metric_data(Namespace="Lesson", MetricData=data)  # long enough for boto3 to compress it
-    datapoints = cloudwatch.get_metric_statistics(
-        Namespace="Lesson",
-        MetricName="Load",
-        Dimensions=data[0]["Dimensions"],
-        StartTime=now - timedelta(minutes=5),
-        EndTime=now + timedelta(minutes=5),
-        Period=60,
-        Statistics=["Average", "SampleCount"],
-    )["Datapoints"]
-    assert sum(point["SampleCount"] for point in datapoints) == 100
-
-
-@pytest.mark.parametrize(
-    ("period", "is_valid"), [(1, True), (20, True), (45, False), (90, False), (300, True)]
-)
-def test_cloudwatch_accepts_only_periods_valid_on_aws(
-    server: HttpServer, period: int, is_valid: bool
-) -> None:
-    cloudwatch, now = boto_client(server, "cloudwatch"), datetime.now(UTC)
-    metric = {"Namespace": "Lesson", "MetricName": "Load"}
-    times = {"StartTime": now - timedelta(minutes=5), "EndTime": now}
-    query = {"Id": "load", "MetricStat": {"Metric": metric, "Period": period, "Stat": "Sum"}}
-    alarm = {
-        "AlarmName": "a",
-        "EvaluationPeriods": 1,
-        "ComparisonOperator": "LessThanThreshold",
-        "Threshold": 1,
-    }
-    for action, params, code in (
-        (
-            cloudwatch.get_metric_statistics,
-            {**metric, **times, "Period": period, "Statistics": ["Sum"]},
-            "InvalidParameterValue",
-        ),
-        (cloudwatch.get_metric_data, {**times, "MetricDataQueries": [query]}, "ValidationError"),
-        # An alarm's shortest period is ten seconds.
-        (
-            cloudwatch.put_metric_alarm,
-            {**metric, **alarm, "Statistic": "Sum", "Period": 10 if period == 1 else period},
-            "ValidationError",
-        ),
-    ):
-        if is_valid:
-            action(**params)
-            cloudwatch.delete_alarms(AlarmNames=["a"])
-            continue
-        with pytest.raises(ClientError, match="or a multiple of 60") as caught:
-            action(**params)
-        assert caught.value.response["Error"]["Code"] == code
-
-
-@pytest.mark.parametrize(
-    ("statistic", "code"),
-    [("p99", "NotImplemented"), ("TM(10%:90%)", "NotImplemented"), ("Median", "ValidationError")],
-)
-def test_cloudwatch_rejects_extended_and_unknown_statistics(
-    server: HttpServer, statistic: str, code: str
-) -> None:
-    cloudwatch, now = boto_client(server, "cloudwatch"), datetime.now(UTC)
-    metric = {"Namespace": "Lesson", "MetricName": "Load"}
-    cloudwatch.put_metric_data(Namespace="Lesson", MetricData=[{"MetricName": "Load", "Value": 1.0}])
-    query = {"Id": "a", "MetricStat": {"Metric": metric, "Period": 60, "Stat": statistic}}
-    times = {"StartTime": now - timedelta(minutes=5), "EndTime": now + timedelta(minutes=5)}
-    with pytest.raises(ClientError) as caught:
-        cloudwatch.get_metric_data(MetricDataQueries=[query], **times)
-    assert caught.value.response["Error"]["Code"] == code
-
-
-@pytest.mark.parametrize("expression", ["load * 2", 'SELECT AVG(Load) FROM "Lesson"'])
-def test_cloudwatch_metric_math_and_sql_expressions_are_not_implemented(
-    server: HttpServer, expression: str
-) -> None:
-    cloudwatch, now = boto_client(server, "cloudwatch"), datetime.now(UTC)
-    times = {"StartTime": now - timedelta(minutes=5), "EndTime": now + timedelta(minutes=5)}
-    cloudwatch.put_metric_data(Namespace="Lesson", MetricData=[{"MetricName": "Load", "Value": 1.0}])
-    metric = {"Metric": {"Namespace": "Lesson", "MetricName": "Load"}, "Period": 60, "Stat": "Sum"}
-    queries = [{"Id": "load", "MetricStat": metric}, {"Id": "same", "Expression": "load"}]
-    first, second = cloudwatch.get_metric_data(MetricDataQueries=queries, **times)["MetricDataResults"]
-    assert first["Values"] == second["Values"] != []
-    queries[1]["Expression"] = expression
-    with pytest.raises(ClientError) as caught:
-        cloudwatch.get_metric_data(MetricDataQueries=queries, **times)
-    assert caught.value.response["Error"]["Code"] == "NotImplemented"
-
-
-@pytest.mark.parametrize(
-    ("params", "code"),
-    [
-        ({"Period": 60, "Statistics": ["Sum"], "days": 2}, "InvalidParameterCombination"),
-        ({"Period": 300, "Statistics": ["Sum"], "days": 2}, ""),
-        ({"Period": 1, "Statistics": ["Sum"], "days": 1}, ""),
-        ({"Period": 60, "ExtendedStatistics": ["p90"], "days": 1}, "NotImplemented"),
-    ],
-)
-def test_get_metric_statistics_rejects_too_many_datapoints_and_percentiles(
-    server: HttpServer, params: dict[str, Any], code: str
-) -> None:
-    now = datetime.now(UTC)
-    common = {"Namespace": "Lesson", "MetricName": "Load", "EndTime": now}
-    params = {**params, **common, "StartTime": now - timedelta(days=params["days"])}
-    del params["days"]
-    try:
-        boto_client(server, "cloudwatch").get_metric_statistics(**params)
-        actual_code = ""
-    except ClientError as error:
-        actual_code = error.response["Error"]["Code"]
-    assert actual_code == code
-
-
 def test_secrets_manager_stores_secret_and_reports_missing_secret(server: HttpServer) -> None:
     secrets = boto_client(server, "secretsmanager")
     secrets.create_secret(Name="lesson/password", SecretString="s3cret")
@@ -286,11 +163,11 @@ def test_sqs_long_poll_returns_empty_when_server_closes() -> None:
         assert "Messages" not in future.result(timeout=5)
 
 
-def test_sns_rejects_email_and_sms_and_tolerates_deleted_queue(server: HttpServer) -> None:
+def test_sns_rejects_http_and_sms_and_tolerates_deleted_queue(server: HttpServer) -> None:
     sns = boto_client(server, "sns")
     topic, queue = create_topic_with_queue(server, "takes")
     for unsupported_call in (
-        lambda: sns.subscribe(TopicArn=topic, Protocol="email", Endpoint="me@example.com"),
+        lambda: sns.subscribe(TopicArn=topic, Protocol="http", Endpoint="http://127.0.0.1:1/"),
         lambda: sns.publish(PhoneNumber="+15550100", Message="hello"),
     ):
         with pytest.raises(ClientError) as caught:
@@ -299,6 +176,25 @@ def test_sns_rejects_email_and_sms_and_tolerates_deleted_queue(server: HttpServe
     # A deleted queue doesn't make Publish fail.
     boto_client(server, "sqs").delete_queue(QueueUrl=queue)
     assert sns.publish(TopicArn=topic, Message="hello")["MessageId"]
+
+
+def test_email_subscription_stays_pending(server: HttpServer) -> None:
+    sns = boto_client(server, "sns")
+    topic, _ = create_topic_with_queue(server, "mail")
+    request = {"TopicArn": topic, "Protocol": "email", "Endpoint": "me@example.com"}
+    assert sns.subscribe(**request)["SubscriptionArn"] == "pending confirmation"
+    arn = sns.subscribe(**request, ReturnSubscriptionArn=True)["SubscriptionArn"]
+    assert sns.get_subscription_attributes(SubscriptionArn=arn)["Attributes"]["PendingConfirmation"] == "true"
+    queue, mail = sns.list_subscriptions_by_topic(TopicArn=topic)["Subscriptions"]
+    assert queue["SubscriptionArn"].startswith(topic)
+    assert mail == {**mail, **request, "SubscriptionArn": "PendingConfirmation"}
+    attributes = sns.get_topic_attributes(TopicArn=topic)["Attributes"]
+    assert (attributes["SubscriptionsPending"], attributes["SubscriptionsConfirmed"]) == ("1", "1")
+    assert sns.publish(TopicArn=topic, Message="hello")["MessageId"]
+    with pytest.raises(sns.exceptions.InvalidParameterException, match="sends no mail"):
+        sns.confirm_subscription(TopicArn=topic, Token="made-up")
+    with pytest.raises(sns.exceptions.InvalidParameterException, match="Email address"):
+        sns.subscribe(**{**request, "Endpoint": "me"})
 
 
 def test_s3_handles_concurrent_puts_and_gets(server: HttpServer) -> None:

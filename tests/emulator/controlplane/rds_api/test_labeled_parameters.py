@@ -1038,6 +1038,40 @@ def data_api_statements(lab: ReadBackRegion) -> None:
     }
 
 
+ALARM_VALUES = {
+    "AlarmName": "busy",
+    "AlarmDescription": "Too many orders",
+    "ActionsEnabled": False,
+    **{
+        f"{state}Actions": [f"arn:aws:sns:us-west-2:123456789012:{state}"]
+        for state in ("Alarm", "OK", "InsufficientData")
+    },
+    "Namespace": "Shop",
+    "MetricName": "Orders",
+    "Dimensions": [{"Name": "Till", "Value": "1"}],
+    "Unit": "Count",
+    "Statistic": "Sum",
+    "Period": 300,
+    "EvaluationPeriods": 3,
+    "DatapointsToAlarm": 2,
+    "ComparisonOperator": "GreaterThanThreshold",
+    "Threshold": 7.5,
+    "TreatMissingData": "ignore",
+    "EvaluateLowSampleCountPercentile": "ignore",
+}
+
+
+@covers("CloudWatch", PutMetricAlarm=" ".join([*ALARM_VALUES, "Tags"]))
+def alarm_configuration(lab: ReadBackRegion) -> None:
+    """The tests of `cloudwatch/` assert the effects."""
+    tags = [{"Key": "team", "Value": "shop"}]
+    with http_client(lab, "cloudwatch") as cloudwatch:
+        cloudwatch.put_metric_alarm(**ALARM_VALUES, Tags=tags)
+        (alarm,) = cloudwatch.describe_alarms()["MetricAlarms"]
+        assert alarm.items() >= ALARM_VALUES.items()
+        assert cloudwatch.list_tags_for_resource(ResourceARN=alarm["AlarmArn"])["Tags"] == tags
+
+
 CASES: list[ReadBack | Scenario] = [*READ_BACKS, *SCENARIOS]
 
 

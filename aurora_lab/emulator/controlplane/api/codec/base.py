@@ -58,10 +58,9 @@ def json_validation_error(violations: Sequence[ParamViolation], operation: Opera
     marker_violation = next((p for p in violations if p.rule == "marker"), None)
     error_shapes = {error_code(shape): shape for shape in operation.error_shapes}
     service = operation.service_model.service_name
-    if marker_violation is not None and "InvalidNextTokenException" in error_shapes:
-        return aws_error(
-            "InvalidNextTokenException", "The next token is not one that this operation returned.", service
-        )
+    for code in ("InvalidNextTokenException", "InvalidNextToken"):
+        if marker_violation is not None and code in error_shapes:
+            return aws_error(code, "The next token is not one that this operation returned.", service)
     count = len(violations)
     message = f"{count} validation error{'s' if count > 1 else ''} detected: " + "; ".join(
         f"Value {_format_value(p)} at '{_format_member_path(p.path)}' failed to satisfy constraint: "
@@ -71,7 +70,8 @@ def json_validation_error(violations: Sequence[ParamViolation], operation: Opera
     for code in ("ValidationException", "BadRequestException"):
         if code in error_shapes:
             return aws_error(code, message, service, **_reason_field(error_shapes[code]))
-    return AwsError("ValidationException", message)
+    is_query_compatible = "awsQueryCompatible" in operation.service_model.metadata
+    return AwsError("ValidationError" if is_query_compatible else "ValidationException", message)
 
 
 def _reason_field(shape: Shape) -> dict[str, str]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import json
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, NoReturn
 
@@ -33,6 +34,7 @@ from aurora_lab.emulator.controlplane.api.codec.scalars import (
 from aurora_lab.emulator.controlplane.api.codec.validation import InvalidInputError, ParamPath, ParamViolation
 from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpRequest, HttpResponse
 from aurora_lab.emulator.controlplane.api.errors import AwsError
+from aurora_lab.emulator.controlplane.api.models import error_shapes
 from aurora_lab.emulator.runtime.lazy_imports import cbor2
 
 if TYPE_CHECKING:
@@ -260,7 +262,14 @@ class JsonCodec:
         return HttpResponse(200, json.dumps(document, allow_nan=False).encode(), headers)
 
     def serialize_error(self, error: AwsError, request_id: str) -> HttpResponse:
-        return build_error_response(error, self.protocol, request_id)
+        if "awsQueryCompatible" not in self.service.metadata:
+            return build_error_response(error, self.protocol, request_id)
+        # A service that began with the query protocol names the shape in the body, and its old code in a header.
+        shape = error_shapes(self.service.service_name).get(error.shape_name or error.code)
+        renamed = error if shape is None else AwsError(shape.name, error.message, error.status)
+        response = build_error_response(renamed, self.protocol, request_id)
+        query_error = f"{error.code};{'Sender' if error.sender else 'Receiver'}"
+        return replace(response, headers={**response.headers, "x-amzn-query-error": query_error})
 
 
 class CborCodec(JsonCodec):

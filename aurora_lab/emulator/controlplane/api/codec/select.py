@@ -16,12 +16,15 @@ from aurora_lab.emulator.controlplane.api.models import service_model
 def select_codec(service: str, client_protocol: WireProtocol | None = None) -> Codec:
     """Return the codec for a service, given botocore's name for it.
 
-    If the service has several protocols, pick the first that is implemented here, but CBOR only for clients that use
-    it. Raise ValueError if none is implemented.
+    If the service has several protocols, pick the client's, or else the first one other than CBOR. Raise ValueError
+    if none is implemented.
     """
     model = service_model(service)
-    for protocol in model.metadata.get("protocols") or [model.metadata["protocol"]]:
-        if protocol == WireProtocol.CBOR.value and client_protocol is WireProtocol.CBOR:
+    protocols = model.metadata.get("protocols") or [model.metadata["protocol"]]
+    if client_protocol in protocols:
+        protocols = [client_protocol]
+    for protocol in protocols:
+        if protocol == WireProtocol.CBOR and client_protocol is WireProtocol.CBOR:
             return CborCodec(model)
         if protocol == "query":
             return QueryCodec(model)

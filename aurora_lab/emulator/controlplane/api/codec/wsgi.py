@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import gzip
+import io
+import zlib
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from http import HTTPStatus
@@ -73,7 +76,22 @@ def read_request_body(environ: WSGIEnvironment, max_bytes: int) -> bytes:
             f"The request's body is {size} bytes long, but the limit is {max_bytes}.",
             413,
         )
-    return environ["wsgi.input"].read(size) if size else b""
+    body: bytes = environ["wsgi.input"].read(size) if size else b""
+    return _decompress(body, max_bytes) if environ.get("HTTP_CONTENT_ENCODING") == "gzip" else body
+
+
+def _decompress(body: bytes, max_bytes: int) -> bytes:
+    """The SDKs compress long requests of some operations, such as PutMetricData."""
+    try:
+        with gzip.open(io.BytesIO(body)) as file:
+            content = file.read(max_bytes + 1)
+    except (OSError, EOFError, zlib.error) as error:
+        raise AwsError("SerializationException", "The request's body is not valid gzip.") from error
+    if len(content) > max_bytes:
+        raise AwsError(
+            "RequestEntityTooLarge", f"The request's body expands to more than {max_bytes} bytes.", 413
+        )
+    return content
 
 
 def send_response(response: HttpResponse, start_response: StartResponse, *, is_head: bool) -> list[bytes]:

@@ -8,7 +8,6 @@ from typing import Any, Final
 from moto.sns import models
 from moto.sns.utils import FilterPolicyMatcher
 
-from aurora_lab.emulator.controlplane.moto.patches import patch_subscription
 from aurora_lab.emulator.controlplane.moto.persistence.fields import (
     read_fields,
     read_open_fields,
@@ -20,6 +19,7 @@ from aurora_lab.emulator.controlplane.moto.persistence.records import (
     RecordPersister,
     RecordType,
 )
+from aurora_lab.emulator.controlplane.moto.sns_patches import patch_subscription
 from aurora_lab.emulator.controlplane.notifications.subscriptions import SNS_TOPIC
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind

@@ -1,14 +1,16 @@
-"""Tests of user-defined CloudWatch alarms: evaluation, SNS notifications, persistence and validation."""
+"""Tests of CloudWatch alarms: evaluation, notifications, history, persistence and validation."""
 
 from __future__ import annotations
 
 import json
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
 import pytest
 from botocore.exceptions import ClientError
 
+from support.fakes.autoscaling import scalable_target, tracking_policy
 from support.fakes.served_region import ServedRegion, start_served_region
 from support.waiting import eventually
 
@@ -17,7 +19,6 @@ ALARM: dict[str, Any] = {
     "Namespace": "Shop",
     "MetricName": "Waiting",
     "Statistic": "Minimum",
-    # Long enough in real time that the datapoints don't expire on a slow machine.
     "Period": 600,
     "EvaluationPeriods": 1,
     "Threshold": 10.0,
@@ -31,6 +32,136 @@ def describe_alarm(served: ServedRegion, name: str = "orders") -> dict[str, Any]
     (alarm,) = served.boto_client("cloudwatch").describe_alarms(AlarmNames=[name])["MetricAlarms"]
     description: dict[str, Any] = alarm
     return description
+
+
+def wait_for_state(served: ServedRegion, state: str, name: str = "orders") -> dict[str, Any]:
+    eventually(lambda: describe_alarm(served, name)["StateValue"] == state, f"{name} is {state}")
+    return describe_alarm(served, name)
+
+
+def test_datapoints_to_alarm_decides_on_the_points_of_the_graph(served_region, cloudwatch) -> None:
+    now = datetime.now(UTC)
+    data = [
+        {"MetricName": "Waiting", "Value": value, "Timestamp": now - timedelta(minutes=10 * age)}
+        for age, value in enumerate((12, 3, 14))
+    ]
+    cloudwatch.put_metric_data(Namespace="Shop", MetricData=data)
+    for name, needed in (("two", {"DatapointsToAlarm": 2}), ("three", {"DatapointsToAlarm": 3}), ("all", {})):
+        cloudwatch.put_metric_alarm(**{**ALARM, "AlarmName": name, "EvaluationPeriods": 3, **needed})
+    alarm = wait_for_state(served_region, "ALARM", "two")
+    assert "2 out of the last 3 datapoints [14.0 (" in alarm["StateReason"]
+    graph = cloudwatch.get_metric_statistics(
+        Namespace="Shop",
+        MetricName="Waiting",
+        StartTime=now - timedelta(minutes=29),
+        EndTime=now + timedelta(minutes=1),
+        Period=600,
+        Statistics=["Minimum"],
+    )["Datapoints"]
+    recent = json.loads(alarm["StateReasonData"])["recentDatapoints"]
+    assert recent == [point["Minimum"] for point in graph] == [14, 3, 12]
+    for name in ("three", "all"):
+        assert (
+            "1 out of the last 3 datapoints [3.0 ("
+            in wait_for_state(served_region, "OK", name)["StateReason"]
+        )
+
+
+def test_sum_covers_a_whole_real_period_of_a_custom_metric(served_region, cloudwatch) -> None:
+    now = datetime.now(UTC)
+    times = [now - timedelta(seconds=50 * age) for age in range(10)]
+    cloudwatch.put_metric_data(
+        Namespace="Shop", MetricData=[{"MetricName": "Waiting", "Value": 1, "Timestamp": at} for at in times]
+    )
+    cloudwatch.put_metric_alarm(**{**ALARM, "Statistic": "Sum"})
+    assert "[10.0 (" in wait_for_state(served_region, "ALARM")["StateReason"]
+
+
+def test_alarm_on_an_unpublished_metric_says_so(served_region, cloudwatch) -> None:
+    metric = {"Namespace": "AWS/RDS", "MetricName": "ReadLatency", "TreatMissingData": "notBreaching"}
+    cloudwatch.put_metric_alarm(**{**ALARM, **metric})
+    assert "has published no such metric" in wait_for_state(served_region, "OK")["StateReason"]
+
+
+@pytest.mark.slow
+def test_alarm_on_a_cluster_sees_its_instances(served_region, cloudwatch) -> None:
+    name = served_region.region.create_cluster("shop", 2)
+    settings = {**ALARM, "Namespace": "AWS/RDS", "MetricName": "DatabaseConnections", "Threshold": 0}
+    dimension_sets = [
+        {"DBClusterIdentifier": name},
+        {"DBClusterIdentifier": name, "Role": "READER"},
+        {"DatabaseClass": "db.r6g.large"},
+        {"EngineName": "aurora-postgresql"},
+        {"SourceRegion": "us-west-2"},
+        {},
+    ]
+    for number, values in enumerate(dimension_sets):
+        dimensions = [{"Name": key, "Value": value} for key, value in values.items()]
+        cloudwatch.put_metric_alarm(**{**settings, "AlarmName": str(number)}, Dimensions=dimensions)
+        wait_for_state(served_region, "ALARM", str(number))
+
+
+def subscribe_to_alarm_events(served: ServedRegion) -> str:
+    events = served.boto_client("events")
+    url, arn = served.create_queue("alarm-events")
+    events.put_rule(Name="alarms", EventPattern='{"source": ["aws.cloudwatch"]}')
+    events.put_targets(Rule="alarms", Targets=[{"Id": "queue", "Arn": arn}])
+    return url
+
+
+def test_changes_reach_eventbridge_and_the_history(served_region, cloudwatch) -> None:
+    queue = subscribe_to_alarm_events(served_region)
+    gone = "arn:aws:sns:us-west-2:123456789012:gone"
+    settings = {**ALARM, "TreatMissingData": "ignore", "AlarmActions": [gone]}
+    cloudwatch.put_metric_alarm(**settings)
+    cloudwatch.set_alarm_state(AlarmName="orders", StateValue="ALARM", StateReason="a drill")
+    between = datetime.now(UTC)
+    cloudwatch.put_metric_alarm(**{**settings, "Threshold": 20.0})
+    cloudwatch.delete_alarms(AlarmNames=["orders"])
+    created, changed, updated, deleted = served_region.receive_messages(queue, 4)
+    assert [event["detail"]["operation"] for event in (created, updated, deleted)] == [
+        "create",
+        "update",
+        "delete",
+    ]
+    assert updated["detail"]["previousConfiguration"]["threshold"] == 10
+    assert changed["detail-type"] == "CloudWatch Alarm State Change"
+    assert changed["resources"] == ["arn:aws:cloudwatch:us-west-2:123456789012:alarm:orders"]
+    assert [changed["detail"][key]["value"] for key in ("previousState", "state")] == [
+        "INSUFFICIENT_DATA",
+        "ALARM",
+    ]
+
+    def summaries(**params: Any) -> list[str]:
+        return [
+            item["HistorySummary"]
+            for item in cloudwatch.describe_alarm_history(**params)["AlarmHistoryItems"]
+        ]
+
+    history = summaries(AlarmName="orders", ScanBy="TimestampAscending")
+    assert history == [
+        'Alarm "orders" created',
+        "Alarm updated from INSUFFICIENT_DATA to ALARM",
+        f"Failed to execute action {gone}",
+        'Alarm "orders" updated',
+        'Alarm "orders" deleted',
+    ]
+    assert summaries(HistoryItemType="StateUpdate") == history[1:2]
+    assert summaries(StartDate=between) == history[:2:-1]
+    assert summaries(EndDate=between, MaxRecords=1) == history[2:3]
+    assert summaries(AlarmName="other") == []
+
+
+@pytest.mark.slow
+def test_alarms_of_a_scaling_policy_send_events(served_region) -> None:
+    name = served_region.region.create_cluster("shop", 2)
+    queue = subscribe_to_alarm_events(served_region)
+    scaling = served_region.boto_client("application-autoscaling")
+    scaling.register_scalable_target(**scalable_target(name), MinCapacity=1, MaxCapacity=2)
+    scaling.put_scaling_policy(**scalable_target(name), PolicyName="p", **tracking_policy(50))
+    events = served_region.receive_messages(queue, 3)
+    assert [event["detail"].get("operation") for event in events[:3]] == ["create", "create", None]
+    assert events[2]["detail"]["alarmName"].startswith("TargetTracking-cluster:shop-")
 
 
 def test_custom_metric_alarm_notifies_on_alarm_and_on_ok(served_region: ServedRegion) -> None:
@@ -118,19 +249,18 @@ def test_alarms_keep_state_and_tags_after_region_restart(tmp_path: Path) -> None
         extra = {"AlarmActions": [topic], "Dimensions": [{"Name": "Till", "Value": "1"}], "Tags": tags}
         cloudwatch = before.boto_client("cloudwatch")
         for name, period in (("slow", 86_400), ("quick", 60)):
-            cloudwatch.put_metric_alarm(**{**ALARM, **extra, "AlarmName": name, "Period": period})
-            cloudwatch.set_alarm_state(AlarmName=name, StateValue="ALARM", StateReason="a drill")
+            settings = {"AlarmName": name, "Period": period, "Namespace": "AWS/RDS"}
+            cloudwatch.put_metric_alarm(**{**ALARM, **extra, **settings})
+            datum = {"MetricName": "Waiting", "Value": 12, "Dimensions": extra["Dimensions"]}
+            cloudwatch.put_metric_data(Namespace="AWS/RDS", MetricData=[datum])
+            wait_for_state(before, "ALARM", name)
         slow_alarm = describe_alarm(before, "slow")
-        assert slow_alarm["StateValue"] == "ALARM"
     with start_served_region(tmp_path) as after:
         # Metrics don't survive a restart, so an alarm keeps its state until its evaluation period has passed.
         assert describe_alarm(after, "slow") == slow_alarm
         response = after.boto_client("cloudwatch").list_tags_for_resource(ResourceARN=slow_alarm["AlarmArn"])
         assert response["Tags"] == tags
-        eventually(
-            lambda: describe_alarm(after, "quick")["StateValue"] == "INSUFFICIENT_DATA",
-            "the alarm is evaluated",
-        )
+        wait_for_state(after, "INSUFFICIENT_DATA", "quick")
 
 
 @pytest.mark.parametrize(
@@ -143,6 +273,11 @@ def test_alarms_keep_state_and_tags_after_region_restart(tmp_path: Path) -> None
         ({"DatapointsToAlarm": 2}, "ValidationError", "DatapointsToAlarm"),
         ({"TreatMissingData": "good"}, "ValidationError", "notBreaching"),
         ({"Statistic": None}, "ValidationError", "Statistic"),
+        ({"Statistic": "Avg"}, "ValidationError", "Average"),
+        ({"Period": 45}, "ValidationError", "multiple of 60"),
+        ({"EvaluationPeriods": 145}, "ValidationError", "86400"),
+        ({"OKActions": ["arn:aws:sns:eu-west-1:123456789012:far"]}, "ValidationError", "Only us-west-2"),
+        ({"ThresholdMetricId": "band"}, "NotImplemented", "ThresholdMetricId"),
     ],
 )
 def test_unsupported_or_invalid_alarm_is_rejected(

@@ -1,0 +1,1 @@
+"""Amazon CloudWatch: metrics, alarms and dashboards. `state/metrics.py` holds the samples."""
