@@ -6,7 +6,7 @@ from fractions import Fraction
 
 from aurora_lab.console.databases import SERVERLESS_CLASS
 from aurora_lab.console.forms import Form
-from aurora_lab.models.billing import HOURS_PER_MONTH, Bill, bill, bill_rds_instance
+from aurora_lab.models.billing import HOURS_PER_MONTH, Bill, LineItem, bill, bill_rds_instance
 from aurora_lab.models.curves import Curve
 from aurora_lab.models.money import format_money
 from aurora_lab.models.price_book import PriceBookError, price_book
@@ -40,14 +40,11 @@ def add_cost_estimate(
     except PriceBookError:
         form.note(f"There is no estimate, because the lab's price book has no price for {instance_class}.")
         return
-    costs = [{line.what: line.cost for line in estimate.lines} for estimate in estimates.values()]
+    costs = [{_label(line): line.cost for line in estimate.lines} for estimate in estimates.values()]
     items = [item for item in costs[-1] if costs[-1][item]]
     form.table(
         ("Item", *estimates),
-        [
-            (item[0].upper() + item[1:] if item[:3] != "db." else item, *_format(costs, item))
-            for item in items
-        ],
+        [(item, *_format(costs, item)) for item in items],
         ("Total", *(format_money(estimate.total) for estimate in estimates.values())),
     )
     assumption = f" for {ASSUMED_VOLUME_GB} GB of data," if is_aurora else ""
@@ -55,6 +52,11 @@ def add_cost_estimate(
         f"What AWS would charge on demand in {price_book().region},{assumption} without I/O, backups and data "
         "transfer. Here it costs nothing."
     )
+
+
+def _label(line: LineItem) -> str:
+    label = line.what if line.what.startswith("db.") else line.what[0].upper() + line.what[1:]
+    return f"{label} ({len(line.instances)} instances)" if len(line.instances) > 1 else label
 
 
 def _format(costs: list[dict[str, Fraction]], item: str) -> list[str]:

@@ -31,9 +31,9 @@ PAUSED_TO_TWO_ACUS = [
             {"Production": True},
             [
                 ["Item", "Per month"],
-                ["db.r7g.large, I/O-Optimized", "$523.85"],  # two instances at 1.3 times $0.276
+                ["db.r7g.large, I/O-Optimized (2 instances)", "$523.85"],  # each at 1.3 times $0.276
                 ["Volume, I/O-Optimized", "$4.50"],
-                ["Database Insights Advanced", "$36.50"],
+                ["Database Insights Advanced (2 instances)", "$36.50"],
                 ["Total", "$564.85"],
             ],
             id="Aurora with a reader",

@@ -9,9 +9,14 @@ from datetime import UTC, datetime, timedelta
 
 from aurora_lab.console.aws import Aws
 from aurora_lab.console.databases import SERVERLESS_CLASS, Database
+from aurora_lab.console.errors import RegionUnavailableError
+from aurora_lab.emulator.client import client
 
 RANGE_MINUTES = 10
+RANGE = timedelta(minutes=RANGE_MINUTES)
 PERIOD_SECONDS = 10
+MAX_SAMPLE_DELAY_SECONDS = 2
+Point = tuple[datetime, float]
 WIDTH, HEIGHT = 300, 100
 """The plot's coordinate system. The stylesheet stretches it."""
 
@@ -21,6 +26,8 @@ class Metric:
     name: str
     unit: str
     factor: float = 1
+    lab_minutes: int = 1
+    """The time between two samples."""
 
 
 CPU = Metric("CPUUtilization", "percent")
@@ -30,8 +37,8 @@ CAPACITY = Metric("ServerlessDatabaseCapacity", "ACUs")
 GLOBAL_LAG = Metric("AuroraGlobalDBReplicationLag", "milliseconds")
 VOLUME_METRICS = (
     Metric("VolumeBytesUsed", "MB", 1e-6),
-    Metric("VolumeReadIOPs", "billed reads"),
-    Metric("VolumeWriteIOPs", "billed writes"),
+    Metric("VolumeReadIOPs", "billed reads", lab_minutes=5),
+    Metric("VolumeWriteIOPs", "billed writes", lab_minutes=5),
 )
 MEMORY = Metric("FreeableMemory", "MB", 1e-6)
 LOAD = Metric("DBLoad", "active sessions")
@@ -69,6 +76,8 @@ class Chart:
     top: str
     """The value at the top of the vertical axis, which starts at 0."""
     series: Sequence[Series]
+    ticks: Sequence[datetime]
+    """The times at the start, the middle and the end of the horizontal axis."""
     minutes: int = RANGE_MINUTES
     view_box: str = f"0 0 {WIDTH} {HEIGHT}"
 
@@ -95,31 +104,53 @@ def load_charts(aws: Aws, database: Database) -> list[Chart]:
         math.ceil(datetime.now(UTC).timestamp() / PERIOD_SECONDS) * PERIOD_SECONDS, UTC
     )
     colors = {instance.key: index for index, instance in enumerate(instances)}
+    clock_scale = _read_clock_scale(aws)
     return [
         build_chart(
             metric,
             [(item.identifier, colors.get(item.key, 0), _read(aws, metric, item, end)) for item in items],
+            end,
+            clock_scale,
         )
         for metric, items in sources.items()
         if items
     ]
 
 
-def build_chart(metric: Metric, lines: Sequence[tuple[str, int, Sequence[tuple[float, float]]]]) -> Chart:
-    """Scale lines to the plot. Each has a label, a color, and points of (share of the time range, value)."""
+def build_chart(
+    metric: Metric, lines: Sequence[tuple[str, int, Sequence[Point]]], end: datetime, clock_scale: float
+) -> Chart:
+    """Scale lines to the plot. Each has a label, a color and points. A line breaks where samples are missing."""
     top = _round_up(max((value for *_, points in lines for _, value in points), default=0))
-    series = []
-    for label, color, points in lines:
-        coordinates = [f"{share * WIDTH:.1f},{HEIGHT - value / top * HEIGHT:.1f}" for share, value in points]
-        if coordinates:  # the first point is repeated, so that a single one is drawn as a dot
-            series.append(
-                Series(label, color, f"M{coordinates[0]} L{' '.join(coordinates)}", _format(points[-1][1]))
-            )
-    return Chart(metric, _format(top), series)
+    sample_seconds = 60 * metric.lab_minutes / clock_scale + MAX_SAMPLE_DELAY_SECONDS
+    max_gap = timedelta(seconds=math.ceil(sample_seconds / PERIOD_SECONDS) * PERIOD_SECONDS)
+    series = [
+        Series(label, color, _format_path(points, end, top, max_gap), _format(points[-1][1]))
+        for label, color, points in lines
+        if points
+    ]
+    return Chart(metric, _format(top), series, (end - RANGE, end - RANGE / 2, end))
 
 
-def _read(aws: Aws, metric: Metric, database: Database, end: datetime) -> list[tuple[float, float]]:
-    span = timedelta(minutes=RANGE_MINUTES)
+def _format_path(points: Sequence[Point], end: datetime, top: float, max_gap: timedelta) -> str:
+    commands = []
+    previous = end - 2 * RANGE - max_gap
+    for at, value in points:
+        position = f"{(1 - (end - at) / RANGE) * WIDTH:.1f},{HEIGHT - value / top * HEIGHT:.1f}"
+        # The first point of a stretch is repeated, so that a single one is drawn as a dot.
+        commands.append(f"M{position} L{position}" if at - previous > max_gap else position)
+        previous = at
+    return " ".join(commands)
+
+
+def _read_clock_scale(aws: Aws) -> float:
+    try:
+        return client.read_clock_scale(aws.connection.info)
+    except client.RegionError as error:
+        raise RegionUnavailableError(str(error)) from error
+
+
+def _read(aws: Aws, metric: Metric, database: Database, end: datetime) -> list[Point]:
     dimension = "DBClusterIdentifier" if database.kind == "cluster" else "DBInstanceIdentifier"
     response = aws.read(
         "cloudwatch",
@@ -127,16 +158,14 @@ def _read(aws: Aws, metric: Metric, database: Database, end: datetime) -> list[t
         Namespace="AWS/RDS",
         MetricName=metric.name,
         Dimensions=[{"Name": dimension, "Value": database.identifier}],
-        StartTime=end - span,
+        StartTime=end - RANGE,
         EndTime=end,
         Period=PERIOD_SECONDS,
         Statistics=["Average"],
     )
     points = response["Datapoints"]
     # A metric that isn't in use has the value -1, which is below the axis.
-    return sorted(
-        (1 - (end - point["Timestamp"]) / span, max(0, point["Average"]) * metric.factor) for point in points
-    )
+    return sorted((point["Timestamp"], max(0, point["Average"]) * metric.factor) for point in points)
 
 
 def _round_up(value: float) -> float:

@@ -37,7 +37,7 @@ def show(kind: Kind, identifier: str) -> str:
     )
 
 
-# The page fetches these two parts separately, because the region takes seconds to load EC2 or CloudWatch on first use.
+# The page fetches these two parts separately: EC2 takes seconds to load on first use, and the charts take many calls.
 
 
 @blueprint.get("/<kind:kind>/<identifier>/security-groups")

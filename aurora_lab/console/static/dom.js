@@ -60,7 +60,8 @@ export function localizeTimes(root) {
   for (const time of root.querySelectorAll("time[datetime]")) {
     const date = new Date(time.dateTime);
     time.title = `UTC${utcOffset(date)}`;
-    time.textContent = localIso(date).replace("T", " ");
+    const [day, clock] = localIso(date).split("T");
+    time.textContent = "clock" in time.dataset ? clock : `${day} ${clock}`;
   }
   for (const input of root.querySelectorAll("input[type=datetime-local]")) {
     const date = new Date(input.defaultValue + input.nextElementSibling.value);

@@ -4,15 +4,30 @@ from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
 
-from aurora_lab.console.pages.charts import CPU, build_chart
+import pytest
+
+from aurora_lab.console.pages.charts import CPU, VOLUME_METRICS, build_chart
 from support.console_client import ConsoleClient, text_of
 from support.fakes.rds_instances import FakeRdsRegion
 
+END = datetime(2026, 1, 1, 12, tzinfo=UTC)
+
 
 def test_lines_are_scaled_to_a_round_maximum() -> None:
-    chart = build_chart(CPU, [("a", 0, [(0.0, 0.0), (0.5, 12.34)]), ("silent", 1, [])])
+    points = [(END - timedelta(minutes=10), 0.0), (END - timedelta(minutes=9), 12.34)]
+    chart = build_chart(CPU, [("a", 0, points), ("silent", 1, [])], END, 1)
     (series,) = chart.series
-    assert (chart.top, series.latest, series.path) == ("20", "12.3", "M0.0,100.0 L0.0,100.0 150.0,38.3")
+    assert (chart.top, series.latest, series.path) == ("20", "12.3", "M0.0,100.0 L0.0,100.0 30.0,38.3")
+    assert [f"{tick:%H:%M}" for tick in chart.ticks] == ["11:50", "11:55", "12:00"]
+
+
+@pytest.mark.parametrize(
+    ("metric", "clock_scale", "stretches"), [(CPU, 10, 2), (CPU, 1, 1), (VOLUME_METRICS[1], 10, 1)]
+)
+def test_line_breaks_where_samples_are_missing(metric, clock_scale, stretches) -> None:
+    points = [(END - timedelta(seconds=age), 1.0) for age in (50, 40, 20, 10)]
+    (series,) = build_chart(metric, [("a", 0, points)], END, clock_scale).series
+    assert series.path.count("M") == stretches
 
 
 def test_cluster_shows_a_line_for_each_instance(
@@ -26,3 +41,4 @@ def test_cluster_shows_a_line_for_each_instance(
     chart = console_client.get("clusters/shop/charts").soup.select("#chart-DatabaseConnections")[0]
     assert list(map(text_of, chart.select(".legend span"))) == ["shop-1", "shop-2"]
     assert text_of(chart.select_one(".y-axis span")) == "20"
+    assert len(chart.select(".x-axis time[datetime]")) == 3
