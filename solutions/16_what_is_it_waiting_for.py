@@ -503,11 +503,37 @@ lab.check("16.7")
 # %%
 cloudwatch, sqs = boto3.client("cloudwatch"), boto3.client("sqs")
 topic, queue = pizzeria.create_pager()
-SLOT_ALARM = {
+
+
+def read_pages():
+    """Take all messages off the queue, and return their texts."""
+    texts = []
+    while batch := sqs.receive_message(QueueUrl=queue, WaitTimeSeconds=2).get("Messages"):
+        sqs.delete_message(QueueUrl=queue, ReceiptHandle=batch[0]["ReceiptHandle"])
+        text = json.loads(batch[0]["Body"])["Message"]
+        fields = json.loads(text) if text.startswith("{") else {}  # the first is plain text
+        texts.append(fields.get("Event Message") or fields.get("NewStateReason") or text)
+    return texts
+
+
+# %% [markdown]
+# A **replication slot** keeps WAL until a consumer, such as a search index, has read it. Only the writer has slots.
+# Tonight, the cluster gets a reader, `pizza-2`, and fails over. Then two consumers are set up, which takes a reboot.
+# One of them is switched off, and its slot is forgotten.
+#
+# An alarm's **dimensions** say whose metric it watches [21.11]:
+#
+# | dimensions | watches |
+# |---|---|
+# | `DBInstanceIdentifier` | one instance, in whichever role |
+# | `DBClusterIdentifier` | all instances of a cluster together |
+# | `DBClusterIdentifier` and `Role` | the cluster's `WRITER`, or each `READER` |
+
+# %%
+SLOT_LAG = {
     "AlarmName": "slot-lag",
     "Namespace": "AWS/RDS",
     "MetricName": "OldestReplicationSlotLag",
-    "Dimensions": [{"Name": "DBInstanceIdentifier", "Value": "pizza-1"}],
     "Statistic": "Maximum",
     "Period": 60,
     "EvaluationPeriods": 1,
@@ -517,33 +543,33 @@ SLOT_ALARM = {
 # %% [markdown]
 # ### 16.8 Set an alarm, and subscribe to events
 #
-# A **replication slot** keeps WAL until a consumer, such as a search index, has read it. Tonight, two consumers are set
-# up, which takes a reboot. Then one of them is switched off, and its slot is forgotten.
+# 1. Call `cloudwatch.put_metric_alarm(**SLOT_LAG, Dimensions=[...], Threshold=..., AlarmActions=[...])`. It must notify
+#    `topic` at 10 MB of lag on the writer of `pizza`, whichever instance that is. The metric is in bytes [21.3]. A
+#    dimension looks like `{"Name": ..., "Value": ...}`.
+# 2. Call `rds.create_event_subscription` with `SubscriptionName="pizza-events"` and `SnsTopicArn`. You must hear of the
+#    cluster's failover, and of the instance's reboot. The optional `SourceType` limits a subscription to the events of
+#    `"db-cluster"` or of `"db-instance"` [21.4].
 #
-# 1. Call `cloudwatch.put_metric_alarm(**SLOT_ALARM, Threshold=..., AlarmActions=[...])`. It must notify `topic` at 10 MB
-#    of lag. The metric is in bytes [21.3].
-# 2. Call `rds.create_event_subscription` with `SubscriptionName="pizza-events"`, `SnsTopicArn` and
-#    `SourceType="db-instance"`.
-#
-# The rest of the cell causes the failure, and reads your messages.
+# The rest of the cell runs the night, and reads your messages. It takes about a minute.
 
 # %% exercise="16.8"
 ### BEGIN SOLUTION
-cloudwatch.put_metric_alarm(**SLOT_ALARM, Threshold=10_000_000, AlarmActions=[topic])
-rds.create_event_subscription(
-    SubscriptionName="pizza-events",
-    SnsTopicArn=topic,
-    SourceType="db-instance",
+cloudwatch.put_metric_alarm(
+    **SLOT_LAG,
+    Dimensions=[
+        {"Name": "DBClusterIdentifier", "Value": "pizza"},
+        {"Name": "Role", "Value": "WRITER"},
+    ],
+    Threshold=10_000_000,
+    AlarmActions=[topic],
 )
+rds.create_event_subscription(SubscriptionName="pizza-events", SnsTopicArn=topic)
 ### END SOLUTION
+pizzeria.fail_over()
 pizzeria.start_incident(8, seed=16)
 pizzeria.wait_for_alarm()
-response = sqs.receive_message(QueueUrl=queue, MaxNumberOfMessages=10, WaitTimeSeconds=2)
-for message in response.get("Messages", []):
-    text = json.loads(message["Body"])["Message"]
-    fields = json.loads(text) if text.startswith("{") else {}  # the first one is plain text
-    print("Message:", fields.get("Event Message") or fields.get("NewStateReason") or text)
-    sqs.delete_message(QueueUrl=queue, ReceiptHandle=message["ReceiptHandle"])
+pages = read_pages()
+print("Your messages:", *pages, sep="\n- ")
 
 # %% check="16.8"
 lab.check("16.8")
@@ -554,7 +580,7 @@ lab.check("16.8")
 # billion, PostgreSQL refuses all writes [21.2]. AWS recommends an alarm on `MaximumUsedTransactionIDs` at one billion
 # [21.1].
 #
-# **Predict.** You run `vacuum freeze`. What happens to the age of the database?
+# **Predict.** You run `vacuum freeze`. What happens to the age of the database `pizza`?
 #
 # - **a** it drops to almost 0
 # - **b** it stays about the same
@@ -568,35 +594,39 @@ choice = "b"
 lab.predict("16.9", choice)
 
 # %%
-AGE = "select age(datfrozenxid) from pg_database where datname = current_database()"
-pizza.query("vacuum freeze")
-print(pizza.query(AGE))
+AGES = "select datname, age(datfrozenxid) from pg_database order by datname"
 print(
-    pizza.query("""select slot_name, age(catalog_xmin),
+    pizza.query("""select slot_name, active, age(catalog_xmin),
       pg_size_pretty(pg_current_wal_lsn() - confirmed_flush_lsn) as lag
       from pg_replication_slots where slot_type = 'logical'""")
 )
+pizza.query("vacuum freeze")
+print(pizza.query(AGES))
 lab.reveal("16.9")
 
 # %% [markdown]
 # ### 16.9 Let vacuum catch up
 #
-# 1. Drop the abandoned slot with `select pg_drop_replication_slot('NAME')`. Keep the other one: a consumer that loses
-#    its slot has to copy everything again. (At work, ask the owner first: an inactive consumer may come back [21.3].)
-# 2. Bring the age of the database down.
+# One slot holds back every database, and the metric is the age of the oldest. `vacuum` only works on the database that
+# you're connected to, and you can't connect to `rdsadmin` or `template0`. **Autovacuum** can: it freezes each database
+# that reaches an age of 200 million [21.16], or 100,000 tonight. It's already trying.
+#
+# Drop the abandoned slot with `select pg_drop_replication_slot('NAME')`. Keep the other one: a consumer that loses its
+# slot has to copy everything again. (At work, ask the owner first: an inactive consumer may come back [21.3].)
 
 # %% exercise="16.9"
 ### BEGIN SOLUTION
 pizza.query("select pg_drop_replication_slot('search')")
-pizza.query("vacuum freeze")
 ### END SOLUTION
-pizza.query(AGE)
+pizzeria.wait_for_autovacuum()
+pizza.query(AGES)
 
 # %% check="16.9"
 lab.check("16.9")
 
 # %% [markdown]
-# An old open transaction or a forgotten prepared transaction holds vacuum back in the same way.
+# `MaximumUsedTransactionIDs` falls with the oldest database. An old open transaction or a forgotten prepared
+# transaction holds vacuum back, too.
 
 # %% [markdown]
 # ## The whole evening
@@ -668,7 +698,7 @@ lab.progress()
 # <!-- held by test_lock_wait_appears_in_db_load_by_statement_and_wait_event | test_lock_wait_appears_in_db_load_by_statement_and_wait_event -->
 # | an index that is built while others write | all instances share your machine's CPU | each instance has its own CPUs |
 # <!-- held by test_concurrent_index_fixes_seq_scan_without_stopping_tills | test_instance_class_changes_neither_cpu_affinity_nor_priority -->
-# | a slot that blocks vacuum | the unlucky sample; an age of only 100,000 | paging your phone |
+# | a slot that blocks vacuum | the unlucky sample; autovacuum at an age of only 100,000 | paging your phone |
 # <!-- held by test_aurora_postgresql_slot_and_transaction_ids | test_solution_passes_with_full_points -->
 # | a commit that waits for four of six log copies | the copies are on this machine, and PostgreSQL calls this wait `SyncRep` | three Availability Zones, and the latency between them |
 # <!-- held by test_quorum_commit_survives_az_loss_and_waits_after_third_node_fails | test_quorum_commit_survives_az_loss_and_waits_after_third_node_fails -->

@@ -1,44 +1,79 @@
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Wrong, exercise
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Wrong, exercise, need_lines
 from aurora_lab.course.region_view import Document, RegionView
-from aurora_lab.course.scenarios.lesson_16 import ALARM, PAGER
+from aurora_lab.course.scenarios.lesson_16 import ALARM, PAGER, SUBSCRIPTION
 from aurora_lab.course.scenarios.pizzeria_incidents import SLOT_LEAK
 
-from ..common import require_cluster
+from ..common import require_cluster, require_writer
 from .common import CLUSTER, require_incident
 
 _MIN_BYTES, _MAX_BYTES = 9_000_000, 11_000_000
 """Both 10 MB and 10 MiB are right."""
-_INCIDENT = "pizzeria.start_incident(8, seed=16)\n"
-_ALARM = "cloudwatch.put_metric_alarm(**SLOT_ALARM, Threshold={}, AlarmActions={})\n"
+_OF_CLUSTER = {"DBClusterIdentifier": CLUSTER}
+_OF_WRITER = {**_OF_CLUSTER, "Role": "WRITER"}
+_OF_INSTANCE = {"DBInstanceIdentifier": "NAME"}
+_NIGHT = """pizzeria.fail_over()
+pizzeria.start_incident(8, seed=16)
+pizzeria.wait_for_alarm()
+pages = read_pages()
+"""
+_UNSUBSCRIBE = f'rds.delete_event_subscription(SubscriptionName="{SUBSCRIPTION}")\n'
+
+
+def _alarm_code(dimensions: dict[str, str], threshold: str = "10e6", actions: str = "[topic]") -> str:
+    listed = [{"Name": name, "Value": value} for name, value in dimensions.items()]
+    return (
+        f"cloudwatch.put_metric_alarm(**SLOT_LAG, Dimensions={listed}, Threshold={threshold}, "
+        f"AlarmActions={actions})\n"
+    )
+
+
+def _subscription_code(arguments: str = "") -> str:
+    return f'rds.create_event_subscription(SubscriptionName="{SUBSCRIPTION}", SnsTopicArn=topic{arguments})\n'
 
 
 @exercise(
     "16.8",
     "Set an alarm, and subscribe to events",
-    cell_seconds=120,
+    cell_seconds=180,
+    variables=["pages"],
     hints=[
         "Both calls need the topic's ARN, which is in the variable `topic`.",
-        "`AlarmActions` is a list of ARNs. A megabyte has a million bytes.",
-        "The alarm gets `AlarmActions=[topic]`, and the subscription gets `SnsTopicArn=topic`.",
+        "`AlarmActions` is a list of ARNs. A megabyte has a million bytes. An instance's name stays with it after a "
+        "failover, but the role `WRITER` moves.",
+        "The alarm gets `AlarmActions=[topic]`, and the subscription gets `SnsTopicArn=topic`. Without a "
+        "`SourceType`, a subscription gets the events of clusters and of instances.",
     ],
     wrong={
         "no-action": Wrong(
-            _ALARM.format("10e6", "[]") + _INCIDENT,
+            _alarm_code(_OF_WRITER, actions="[]"),
             "An alarm without an action only changes its color in the console. Give it `AlarmActions=[topic]`.",
         ),
         "other-threshold": Wrong(
-            _ALARM.format("10", "[topic]"),
+            _alarm_code(_OF_WRITER, "10"),
             "The metric is in bytes, and even a healthy consumer is a little behind. Convert 10 MB to bytes.",
         ),
         "no-subscription": Wrong(
-            _ALARM.format("10e6", "[topic]"),
-            "A reboot is an event, not a metric. Subscribe `topic` to the events of DB instances.",
+            _alarm_code(_OF_WRITER) + _subscription_code(', SourceType="db-cluster"'),
+            "A reboot is an event of a DB instance, not of its cluster. Subscribe `topic` to the events of instances.",
+            _UNSUBSCRIBE,
+        ),
+        "other-dimensions": Wrong(
+            _alarm_code(_OF_INSTANCE).replace("'NAME'", "pizza.writer()") + _subscription_code() + _NIGHT,
+            "Only the writer has slots, and a failover changes which instance that is. Name the cluster and the "
+            "role, spelled as in the table. CloudWatch accepts any dimensions, even if they have no data.",
+            _UNSUBSCRIBE,
+        ),
+        "no-failover": Wrong(
+            _alarm_code(_OF_WRITER) + _subscription_code(', SourceType="db-instance"') + _NIGHT,
+            "On Aurora, a failover is an event of the cluster, not of an instance [21.4]. Leave out `SourceType`, or "
+            "add a second subscription.",
+            _UNSUBSCRIBE,
         ),
     },
 )
-def check_paged(region: RegionView, _evidence: Evidence) -> Passed:
-    """Check the settings, and that the alarm has gone off. The learner has already taken the messages off the queue."""
-    require_cluster(region, CLUSTER)
+def check_paged(region: RegionView, evidence: Evidence) -> Passed:
+    """What earlier editions didn't ask for comes last, so that their adapter can let it pass."""
+    writer = require_writer(require_cluster(region, CLUSTER))
     alarm = region.alarm(ALARM)
     if alarm is None:
         raise Mistake(
@@ -55,29 +90,63 @@ def check_paged(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "other-threshold", f"The threshold is {alarm['Threshold']:,.0f} bytes.", "A threshold of 10 MB."
         )
-    if not any(_reports_reboot(item, region) for item in region.event_subscriptions()):
+    if not _is_subscribed(region, "db-instance", "availability", writer):
         raise Mistake(
             "no-subscription",
             f"No subscription sends the writer's reboot to `{PAGER}`.",
             "A subscription that does.",
         )
     require_incident(region, SLOT_LEAK)
+    dimensions = {item["Name"]: item["Value"] for item in alarm["Dimensions"]}
+    if dimensions not in (_OF_WRITER, _OF_CLUSTER, {"DBInstanceIdentifier": writer}):
+        raise _dimensions_mistake("other-dimensions", dimensions, f"The writer is `{writer}`.")
     if alarm["StateValue"] != "ALARM":
         raise Pending(
             "not-fired",
             f"The alarm is `{alarm['StateValue']}`.",
             "The state `ALARM`.",
-            "Keep the settings in `SLOT_ALARM`, and check this exercise before you drop a slot.",
+            "Keep the alarm's given settings, and check this exercise before you drop a slot.",
         )
-    return Passed(f"The reboot and the alarm `{ALARM}` both reached the topic `{PAGER}`.")
+    if "DBInstanceIdentifier" in dimensions:
+        raise _dimensions_mistake(
+            "one-instance",
+            dimensions,
+            "That's the writer now, but not after the next failover.",
+            "Name the cluster and the role `WRITER` instead of an instance.",
+        )
+    if not _is_subscribed(region, "db-cluster", "failover", CLUSTER):
+        raise Mistake(
+            "no-failover", f"No subscription sends a failover to `{PAGER}`.", "A subscription that does."
+        )
+    pages = need_lines(evidence, "pages")
+    for subject, events, category in (
+        ("failover", region.events(CLUSTER), "failover"),
+        ("reboot", region.events(writer, "db-instance"), "availability"),
+    ):
+        if not any(category in event["EventCategories"] and event["Message"] in pages for event in events):
+            raise Mistake(
+                "not-paged",
+                f"`pages` has no message about a {subject}.",
+                "Messages about the failover and the reboot.",
+                "A subscription gets only the events after its creation. Keep the cell's last lines below your calls.",
+            )
+    return Passed(f"The failover and the reboot reached your queue, and `{ALARM}` went off for `{writer}`.")
 
 
-def _reports_reboot(subscription: Document, region: RegionView) -> bool:
-    sources = set(subscription.get("SourceIdsList") or region.instances(CLUSTER))
-    return bool(
-        subscription["Enabled"]
-        and subscription["SnsTopicArn"].endswith(f":{PAGER}")
-        and subscription.get("SourceType") in (None, "db-instance")
-        and "availability" in (subscription.get("EventCategoriesList") or ["availability"])
-        and sources & region.instances(CLUSTER).keys()
-    )
+def _dimensions_mistake(name: str, dimensions: dict[str, str], remark: str, explanation: str = "") -> Mistake:
+    listed = " and ".join(f"`{key}={value}`" for key, value in dimensions.items())
+    seen = f"The alarm watches {listed or 'all databases in the Region'}. {remark}"
+    return Mistake(name, seen, f"An alarm that follows the writer of `{CLUSTER}`.", explanation)
+
+
+def _is_subscribed(region: RegionView, source_type: str, category: str, source: str) -> bool:
+    def forwards(subscription: Document) -> bool:
+        return bool(
+            subscription["Enabled"]
+            and subscription["SnsTopicArn"].endswith(f":{PAGER}")
+            and subscription.get("SourceType") in (None, source_type)
+            and category in (subscription.get("EventCategoriesList") or [category])
+            and source in (subscription.get("SourceIdsList") or [source])
+        )
+
+    return any(map(forwards, region.event_subscriptions()))

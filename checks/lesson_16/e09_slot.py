@@ -1,12 +1,15 @@
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.course.scenarios.lesson_16 import AGED_TRANSACTIONS
+from aurora_lab.course.scenarios.lesson_16 import AGED_TRANSACTIONS, RETAINED_WAL_MB
 from aurora_lab.course.scenarios.pizzeria_incidents import SLOT_LEAK
-from aurora_lab.course.scenarios.pizzeria_schema import ABANDONED_SLOT, LIVE_SLOT
+from aurora_lab.course.scenarios.pizzeria_schema import ABANDONED_SLOT, DATABASE_AGES_SQL, LIVE_SLOT
 
+from ..common import format_names
 from .common import query_writer, require_incident
 
-_DROP = "pizza.query(\"select pg_drop_replication_slot('{}')\")\n"
+_SLOT_LAGS_SQL = (
+    "select slot_name::text, (pg_current_wal_lsn() - confirmed_flush_lsn)::bigint from pg_replication_slots"
+)
 _RESTART_INCIDENT = "pizzeria.start_incident(8, seed=16)\n"
 
 
@@ -16,8 +19,8 @@ _RESTART_INCIDENT = "pizzeria.start_incident(8, seed=16)\n"
     cell_seconds=120,
     hints=[
         "The abandoned slot is the one that is far behind. Look at the columns `age` and `lag`.",
-        "Dropping the slot only lets vacuum do its work. It doesn't start one.",
-        "Run two statements: drop the slot, and then repeat the vacuum from the cell above.",
+        "As long as the slot exists, no vacuum can freeze what its consumer may still need.",
+        "Call `pg_drop_replication_slot` with the name of the slot that is behind. Autovacuum does the rest.",
     ],
     wrong={
         "slot-left": Wrong(
@@ -25,13 +28,14 @@ _RESTART_INCIDENT = "pizzeria.start_incident(8, seed=16)\n"
             "No vacuum can freeze what this slot may still need. Drop the slot first.",
         ),
         "consumer-harmed": Wrong(
-            _DROP.format(LIVE_SLOT),
+            f'''pizza.query("""select pg_terminate_backend(active_pid, 5000), pg_drop_replication_slot(slot_name)
+  from pg_replication_slots where slot_name = '{LIVE_SLOT}'""")\n''',
             "That consumer was keeping up, and now has to copy everything again. Drop only the slot that is behind.",
             _RESTART_INCIDENT,
         ),
-        "not-frozen": Wrong(
-            _DROP.format(ABANDONED_SLOT),
-            "The slot is gone, but only a vacuum freezes old rows. Vacuum the whole database, with `freeze`.",
+        "slot-advanced": Wrong(
+            f"pizza.query(\"select pg_replication_slot_advance('{ABANDONED_SLOT}', pg_current_wal_lsn())\")\n",
+            "Nobody reads from this slot, so it's already falling behind again. Drop it.",
             _RESTART_INCIDENT,
         ),
     },
@@ -46,15 +50,25 @@ _RESTART_INCIDENT = "pizzeria.start_incident(8, seed=16)\n"
 )
 def check_slot_dropped(region: RegionView, _evidence: Evidence) -> Passed:
     require_incident(region, SLOT_LEAK)
-    slots = {name for (name,) in query_writer(region, "select slot_name::text from pg_replication_slots")}
-    expected = f"Only the slot `{LIVE_SLOT}` is left, and the database is young again."
-    if LIVE_SLOT not in slots:
+    lags = dict(query_writer(region, _SLOT_LAGS_SQL))
+    expected = f"Only the slot `{LIVE_SLOT}` is left, and every database is young again."
+    if LIVE_SLOT not in lags:
         raise Mistake("consumer-harmed", f"The slot `{LIVE_SLOT}` is gone.", expected)
-    if ABANDONED_SLOT in slots:
+    if ABANDONED_SLOT in lags and lags[ABANDONED_SLOT] < RETAINED_WAL_MB * 1_000_000:
+        raise Mistake(
+            "slot-advanced", f"The slot `{ABANDONED_SLOT}` has moved forward, but still exists.", expected
+        )
+    if ABANDONED_SLOT in lags:
         raise Mistake("slot-left", f"The slot `{ABANDONED_SLOT}` still exists.", expected)
-    ((age,),) = query_writer(
-        region, "select age(datfrozenxid) from pg_database where datname = current_database()"
+    ages = dict(query_writer(region, DATABASE_AGES_SQL))
+    if old := [name for name, age in ages.items() if age >= AGED_TRANSACTIONS]:
+        raise Pending(
+            "not-frozen",
+            f"The age is still above {AGED_TRANSACTIONS:,} in {format_names(old)}.",
+            expected,
+            "Autovacuum freezes one database after the other, so check again in a few seconds. If nothing changes, "
+            "look for an old transaction that is still open.",
+        )
+    return Passed(
+        f"`{ABANDONED_SLOT}` is gone, and the oldest database's age is down to {max(ages.values()):,}."
     )
-    if age >= AGED_TRANSACTIONS:
-        raise Mistake("not-frozen", f"The age of the database is {age:,}.", expected)
-    return Passed(f"`{ABANDONED_SLOT}` is gone, and the age of the database is down to {age:,}.")

@@ -26,8 +26,10 @@ from aurora_lab.course.scenarios.pizzeria_schema import (
     ABANDONED_SLOT,
     CONSUME_TRANSACTION_IDS_SQL,
     CREATE_INDEX_SQL,
+    CREATE_PUBLICATION_SQL,
     CREATE_SLOT_SQL,
     CREATE_USERS_SQL,
+    DATABASE_AGES_SQL,
     DISTORT_STATISTICS_SQL,
     IDLE_TRANSACTION_PROGRAMS,
     LIVE_SLOT,
@@ -55,6 +57,14 @@ COMPLAINT_SECONDS = 1.0
 """How long a disconnected program needs to reconnect and record its complaint."""
 AGED_TRANSACTIONS, RETAINED_WAL_MB = 100_000, 20
 """What piles up behind the abandoned slot."""
+LOGICAL_PARAMETERS = {
+    "rds.logical_replication": "1",
+    # Autovacuum starts on every database at an age of 200 million, which would take half an hour to reach. Aurora's
+    # lower limit of 100 million applies only to plain numbers.
+    "autovacuum_freeze_max_age": f"LEAST({{DBInstanceClassMemory/1}},{AGED_TRANSACTIONS})",
+    "vacuum_freeze_min_age": "0",
+}
+AUTOVACUUM_STALL_SECONDS = 20.0
 PAGER = "on-call"
 """The name of the SNS topic, and of the SQS queue that stands in for a phone."""
 LOGICAL_GROUP, ALARM, SUBSCRIPTION = "pizza-logical", "slot-lag", "pizza-events"
@@ -124,6 +134,26 @@ class PizzeriaScenario(Scenario):
         sns.subscribe(TopicArn=topic, Protocol="sqs", Endpoint=queue_arn)
         return topic, queue
 
+    def fail_over(self) -> None:
+        """Stop the programs, and fail over to a reader. Add one if there is none."""
+        self._stop_programs()
+        cluster = self.cluster
+        if not cluster.readers():
+            cluster.add_instance(f"{cluster.name}-2")
+        cluster.fail_over(next(iter(cluster.readers())))
+        print_line(f"The writer is now {cluster.writer()}.")
+
+    def wait_for_autovacuum(self) -> None:
+        """Wait while autovacuum freezes the old databases, unless the abandoned slot still holds it back."""
+        query = self.cluster.query
+
+        def count_old() -> int:
+            return sum(age >= AGED_TRANSACTIONS for _, age in query(DATABASE_AGES_SQL) or ())
+
+        if not query("select 1 from pg_replication_slots where slot_name = %s", ABANDONED_SLOT):
+            print_line("Waiting for autovacuum.")
+            wait_until(lambda: not count_old(), AUTOVACUUM_STALL_SECONDS, 0.5, count_old)
+
     def wait_for_alarm(self) -> None:
         """Wait up to three lab minutes for the alarm to go off, and print its state."""
         cloudwatch = self.cluster.cloudwatch
@@ -184,9 +214,9 @@ class PizzeriaScenario(Scenario):
         self._stop_programs()
         self.cluster.delete()
         rds = self.cluster.rds
-        subscriptions = rds.describe_event_subscriptions()["EventSubscriptionsList"]
-        if any(item["CustSubscriptionId"] == SUBSCRIPTION for item in subscriptions):
-            rds.delete_event_subscription(SubscriptionName=SUBSCRIPTION)
+        for subscription in rds.describe_event_subscriptions()["EventSubscriptionsList"]:
+            if subscription["CustSubscriptionId"].startswith(SUBSCRIPTION):
+                rds.delete_event_subscription(SubscriptionName=subscription["CustSubscriptionId"])
         if self._has_logical_group():
             rds.delete_db_cluster_parameter_group(DBClusterParameterGroupName=LOGICAL_GROUP)
             self.cluster.cloudwatch.delete_alarms(AlarmNames=[ALARM])
@@ -233,6 +263,8 @@ class PizzeriaScenario(Scenario):
         self._stop_programs()
         if number == SLOT_LEAK:
             self._enable_logical_replication()
+        elif (first := f"{self.cluster.name}-1") in self.cluster.readers():
+            self.cluster.fail_over(first)  # The lesson's cells plot this instance's load.
         factory = ProgramFactory(self._host, number, seed, functions)
         instances = self.cluster.instances()
         unmonitored = [name for name, item in instances.items() if not item.get("PerformanceInsightsEnabled")]
@@ -288,7 +320,7 @@ class PizzeriaScenario(Scenario):
         """Also reboot if it is enabled already, so that each attempt at an event subscription gets an event."""
         cluster = self.cluster
         if not self._has_logical_group():
-            create_parameter_group(cluster.rds, LOGICAL_GROUP, {"rds.logical_replication": "1"})
+            create_parameter_group(cluster.rds, LOGICAL_GROUP, LOGICAL_PARAMETERS)
         cluster.rds.modify_db_cluster(
             DBClusterIdentifier=cluster.name, DBClusterParameterGroupName=LOGICAL_GROUP
         )
@@ -298,6 +330,7 @@ class PizzeriaScenario(Scenario):
     def _abandon_slot(self) -> None:
         """Let WAL and transactions pile up behind one slot. The other is created last, as if it had kept up."""
         query = self.cluster.query
+        query(CREATE_PUBLICATION_SQL)
         query(CREATE_SLOT_SQL, ABANDONED_SLOT)
         query(CONSUME_TRANSACTION_IDS_SQL.format(count=AGED_TRANSACTIONS))
         query(

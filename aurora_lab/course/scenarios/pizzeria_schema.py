@@ -53,6 +53,13 @@ CONSUME_TRANSACTION_IDS_SQL = (
 )
 LIVE_SLOT, ABANDONED_SLOT = "warehouse", "search"
 CREATE_SLOT_SQL = "select pg_create_logical_replication_slot(%s, 'pgoutput')"
+CREATE_PUBLICATION_SQL = (
+    f"drop publication if exists {LIVE_SLOT}; create publication {LIVE_SLOT} for table orders"
+)
+START_REPLICATION_COMMAND = (
+    f"START_REPLICATION SLOT {LIVE_SLOT} LOGICAL 0/0 (proto_version '1', publication_names '{LIVE_SLOT}')"
+)
+DATABASE_AGES_SQL = "select datname::text, age(datfrozenxid) from pg_database order by datname"
 CREATE_INDEX_SQL = "create index on orders ({column})"
 INDEX_STATUS_SQL = """
 select i.indexrelid::regclass::text, i.indisvalid, i.xmin::text <> first.xmin::text

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import select
+import struct
 import time
 from collections.abc import Callable
 from itertools import count
@@ -11,7 +12,7 @@ from threading import Event
 from typing import Any
 
 from aurora_lab.course.scenarios.pizzeria_programs import Session, Work
-from aurora_lab.course.scenarios.pizzeria_schema import LIVE_SLOT, ORDERS, PRODUCTS
+from aurora_lab.course.scenarios.pizzeria_schema import ORDERS, PRODUCTS, START_REPLICATION_COMMAND
 
 BATCH_LOOKUP_SQL = "select (select count(*) from orders where {column} = guest) from unnest(%s::int[]) guest"
 GUESTS = 4
@@ -19,6 +20,9 @@ PAYMENT_SECONDS = 0.1
 BATCH_SIZE, BATCH_SECONDS = 100, 0.15
 """How many positions a district's scooters send at a time, and at what interval."""
 POLL_SECONDS = 0.1
+FEEDBACK_SECONDS = 0.5
+STATUS_UPDATE = struct.Struct("!cQQQq?")
+"""The replication protocol's message: its type, three LSNs, the time, and whether to reply at once."""
 REPORT_BREAK_SECONDS = 1.5
 """The pause between two parts of the accountant's report."""
 MAX_BLOCKING_SECONDS, MAX_REPORT_PART_SECONDS = 5.0, 10.0
@@ -68,8 +72,33 @@ def build_batch_lookup_work(column: str, rng: Random) -> Work:
     return work
 
 
-def consume_changes(session: Session, _stop_event: Event) -> None:
-    session.execute("select pg_replication_slot_advance(%s, pg_current_wal_lsn())", [LIVE_SLOT])
+def consume_changes(session: Session, stop_event: Event) -> None:
+    """Stream from the live slot and confirm what arrives, so that the slot is `active`, as a real consumer's is."""
+    import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
+
+    with psycopg.connect(
+        session.info.dsn, password=session.info.password, replication="database"
+    ) as connection:
+        stream = connection.pgconn  # psycopg has no API for the replication protocol.
+        result = stream.exec_(START_REPLICATION_COMMAND.encode())
+        if result.status != psycopg.pq.ExecStatus.COPY_BOTH:
+            raise psycopg.OperationalError(result.error_message.decode())
+        try:
+            _confirm_until_stopped(stream, stop_event)
+        finally:
+            connection.close()
+
+
+def _confirm_until_stopped(stream: Any, stop_event: Event) -> None:
+    lsn = 0
+    while not stop_event.wait(FEEDBACK_SECONDS):
+        while select.select([stream.socket], [], [], 0)[0]:
+            stream.consume_input()
+            while message := bytes(stream.get_copy_data(1)[1]):
+                # Both data and keepalives begin with their position.
+                lsn = max(lsn, int.from_bytes(message[1:9]))
+        stream.put_copy_data(STATUS_UPDATE.pack(b"r", lsn, lsn, lsn, 0, True))
+        stream.flush()
 
 
 def sum_order_prices(session: Session, _stop_event: Event) -> None:
