@@ -293,7 +293,8 @@ lab.check("20.5")
 
 # %% [markdown]
 # The source keeps all WAL that the replica hasn't received, in a **replication slot**. If the copy takes hours, that
-# can fill the source's disk, and stop the shop. So watch these three metrics from the start [19.10]:
+# can fill the source's disk, and stop the shop. So watch these three metrics from the start [19.10]. (The
+# inactive slot `rds_backup` is the lab's own, for its backups. Leave it alone.)
 
 # %%
 shop.print_source_metrics()
@@ -523,6 +524,9 @@ shop.delete_everything()
 # The replica must be in the source's Region and account. If Aurora doesn't have the source's minor version, set
 # `VERSION` to a higher one. If the source is encrypted, add `--storage-encrypted` to `create-db-cluster` [19.1].
 #
+# Choose a class that is at least as large as the source's. The copy can take hours, so watch the source's
+# `FreeStorageSpace`, and repeat the waiter after 30 minutes. Add a reader to fail over to after the promotion [19.3].
+#
 # ```sh
 # aws rds create-db-cluster --db-cluster-identifier shop-new --engine aurora-postgresql \
 #   --engine-version "$VERSION" --replication-source-identifier "$SOURCE" \
@@ -530,15 +534,13 @@ shop.delete_everything()
 #   --db-cluster-parameter-group-name shop-new --backup-retention-period 14 --deletion-protection
 # ```
 #
-# A writer, and a reader to fail over to. Choose a class that is at least as large as the source's. This can take hours
-# [19.1], so watch the source's `FreeStorageSpace`. After 30 minutes, repeat the waiter.
+# Add the writer, in a class that is at least as large as the source's. This can take hours [19.1], so watch the
+# source's `FreeStorageSpace`. After 30 minutes, repeat the waiter.
 #
 # ```sh
-# for name in shop-new-1 shop-new-2; do
-#   aws rds create-db-instance --db-instance-identifier "$name" --engine aurora-postgresql \
-#     --db-cluster-identifier shop-new --db-instance-class db.r6g.large
-#   aws rds wait db-instance-available --db-instance-identifier "$name"
-# done
+# aws rds create-db-instance --db-instance-identifier shop-new-1 --engine aurora-postgresql \
+#   --db-cluster-identifier shop-new --db-instance-class db.r6g.large
+# aws rds wait db-instance-available --db-instance-identifier shop-new-1
 # ```
 
 # %% [markdown]
@@ -553,6 +555,13 @@ shop.delete_everything()
 #
 # ```sh
 # aws rds describe-events --source-type db-cluster --source-identifier shop-new
+# ```
+#
+# Now add a reader to fail over to.
+#
+# ```sh
+# aws rds create-db-instance --db-instance-identifier shop-new-2 --engine aurora-postgresql \
+#   --db-cluster-identifier shop-new --db-instance-class db.r6g.large
 # ```
 #
 # Run `ANALYZE` in each database, and test. To roll back, let the clients write to `$OLD` again. Then switch the

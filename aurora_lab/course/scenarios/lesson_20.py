@@ -197,7 +197,8 @@ class ShopMoveScenario(Scenario):
 
     def print_source_metrics(self) -> None:
         """Wait for the next values of the metrics that show whether the replica fills the source's disk."""
-        since, values = datetime.now(UTC), dict[str, float]()
+        since = datetime.now(UTC)
+        values: dict[str, float] = {}
 
         def pending_reason() -> str:
             for name in SOURCE_METRICS:
@@ -207,7 +208,7 @@ class ShopMoveScenario(Scenario):
                     Dimensions=[{"Name": "DBInstanceIdentifier", "Value": OLD_INSTANCE}],
                     StartTime=since,
                     EndTime=since + timedelta(hours=1),
-                    Period=3600,
+                    Period=1,
                     Statistics=["Average"],
                 )["Datapoints"]:
                     values[name] = point["Average"]
