@@ -22,6 +22,7 @@ ACU_HOURS = {
     "ferry": 26.5,
 }
 """The right value of `hours` in 06.8. The last workload is named after the lesson's cluster."""
+CLASS_CHANGE_EVENT = "Applying modification to database instance class."
 DOWNTIME_TOLERANCE_SECONDS = 0.5
 RENAMED_REQUIREMENTS = {
     "speaks MySQL": "MySQL compatibility",
@@ -257,3 +258,27 @@ class _RegionWithTillLogins:
     def sql(self, instance: str, query: str, *parameters: Any, **options: Any) -> Any:
         values = (["checkout", "till"] if value == ["checkout"] else value for value in parameters)
         return self._region.sql(instance, query, *values, **options)
+
+
+def allow_no_failover(call: CheckCall) -> Any:
+    """Old notebooks have `SLOT_ALARM`, which names an instance, and their night has only a reboot."""
+    try:
+        return call.run()
+    except call.common.Mistake as mistake:
+        is_old = call.evidence.get("SLOT_ALARM") is not None and call.evidence.get("SLOT_LAG") is None
+        if not is_old or mistake.name not in ("one-instance", "no-failover", "no-answer"):
+            raise
+    return call.common.Passed("The alarm has gone off, and the topic gets the writer's reboots.")
+
+
+def allow_both_resized(call: CheckCall) -> Any:
+    """An old notebook may resize the writer and then the reader, which has become the writer by then."""
+    try:
+        return call.run()
+    except call.common.Mistake as mistake:
+        if mistake.name != "writer-resized":
+            raise
+        instances = call.region.instances(call.lesson.CLUSTER).values()
+        if not all(call.lesson.find_event_times(call.region, each, CLASS_CHANGE_EVENT) for each in instances):
+            raise
+    return call.common.Passed("You resized both instances, with a failover for each. A reader needs none.")

@@ -91,7 +91,11 @@ DIFFERENCES = {
     "14.7": Difference("check_secret_rotation", adapter=adapters.include_till_logins),
     "15.1": Difference("check_maintenance_window", leaves="tonight = []\n"),
     "15.4": Difference("check_blue_green_deployment", leaves="tonight = rehearsed = reboot = []\n"),
+    "16.8": Difference(
+        "check_paged", variables=("SLOT_ALARM", "SLOT_LAG"), adapter=adapters.allow_no_failover
+    ),
     "18.4": Difference("check_mysql_reader", {"said": "output"}),
+    "19.6": Difference("check_reader_resized", adapter=adapters.allow_both_resized),
 }
 
 

@@ -269,6 +269,14 @@ def read_blocked_instances(info: RegionInfo, region: str) -> dict[str, str]:
         raise RegionError(NOT_RUNNING_MESSAGE) from error
 
 
+def read_clock_scale(info: RegionInfo) -> float:
+    """Return the lab seconds that pass in a real one. Raise RegionError."""
+    try:
+        return float(_send_request(info, "clock", None)["scale"])
+    except (OSError, HTTPException, ValueError) as error:
+        raise RegionError(NOT_RUNNING_MESSAGE) from error
+
+
 def _send_request(info: RegionInfo, route: str, body: dict[str, Any] | None, seconds: float = 60.0) -> Any:
     request = urllib.request.Request(
         f"{info.url}/_lab/{route}",

@@ -29,9 +29,11 @@ _SOCKID_BYTES = 48
 
 is_guest: Callable[[int], bool] = lambda _user: False  # noqa: E731
 """Return whether a user id other than the owner's and root's is allowed. Set when the region starts."""
+server_uid: int | None = None
+"""The user that the region's servers run as. They connect to endpoints for subscriptions and foreign tables."""
 
 
-def unauthorized_peer_uid(connection: socket.socket) -> int | None:
+def unauthorized_peer_uid(connection: socket.socket, *, allow_servers: bool = True) -> int | None:
     """Return the user id of an accepted connection's peer, if that user may not use the region.
 
     Return None if the user is allowed, or can't be identified, as on macOS.
@@ -43,7 +45,7 @@ def unauthorized_peer_uid(connection: socket.socket) -> int | None:
     except OSError:
         return CLOSED_PEER_UID
     uid = socket_owner_uid(peer, local)
-    return None if uid is None or _is_allowed(uid) else uid
+    return None if uid is None or (allow_servers and uid == server_uid) or _is_allowed(uid) else uid
 
 
 def user_name(uid: int) -> str:

@@ -49,6 +49,7 @@ from aurora_lab.emulator.runtime.server_log import (
     startup_failure_message,
     startup_timeout_message,
 )
+from aurora_lab.emulator.runtime.shims import with_resolver
 from aurora_lab.emulator.runtime.versions import ensure_binaries
 
 POLL_SECONDS = 0.004
@@ -316,7 +317,7 @@ class EmbeddedRuntime(files.ServerFiles):
             process = subprocess.Popen(
                 self.user.wrap_command(command),
                 cwd=cwd,
-                env=self._server_environment(root),
+                env=with_resolver(self._server_environment(root), self.binaries.folder.with_name("lib")),
                 stdin=subprocess.DEVNULL,
                 stdout=server_log.descriptor,
                 stderr=server_log.descriptor,

@@ -18,10 +18,10 @@ import hashlib
 import re
 from pathlib import Path
 
-from aurora_lab.emulator.runtime import postgis, rdsutils
+from aurora_lab.emulator.runtime import postgis, rdsutils, shims
 from aurora_lab.emulator.runtime.package_cache import copy_next_to
 
-PATCH_VERSION = 3
+PATCH_VERSION = 4
 """Increment when this module patches the copy differently, but not when only the added files change."""
 TRUSTED_EXTENSIONS = (
     *(
@@ -52,6 +52,7 @@ def patch_fingerprint(major: int) -> str:
     """Return an identifier of the patches. When it changes, a new copy of PostgreSQL is needed."""
     library = rdsutils.find_compiled_library(major)
     added = [*sorted(SQL_EXTENSIONS_FOLDER.iterdir()), *([library] if library else [])]
+    added += shims.compiled_libraries().values()
     contents = [*(file.read_bytes() for file in added), postgis.POSTGIS_VERSIONS.get(major, "").encode()]
     digest = hashlib.sha256(b"\0".join(contents)).hexdigest()
     return f"{PATCH_VERSION}-{digest[:8]}"
@@ -74,6 +75,9 @@ def patch_extensions(tree: Path, major: int) -> None:
     if (library := rdsutils.find_compiled_library(major)) is not None:
         copy_next_to(tree, "plpgsql.so", [library], f"{rdsutils.NAME}.so")
         postgis.write_placeholder_controls(tree, major)
+    else:
+        shims.install_placeholders(tree, major, (*shims.AURORA_EXTENSIONS, *postgis.EXTENSIONS))
+    shims.install_libraries(tree)
 
 
 def _append_text(file: Path, text: str) -> None:

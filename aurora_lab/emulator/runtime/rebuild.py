@@ -20,7 +20,7 @@ from pathlib import Path
 
 import click
 
-from aurora_lab.emulator.runtime import installer, rdsutils, relay
+from aurora_lab.emulator.runtime import installer, rdsutils, relay, shims
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.compiler import download_zig
 from aurora_lab.emulator.runtime.mysql import build as mysql_build
@@ -37,7 +37,8 @@ HEADERS_PLATFORM = "x86_64-manylinux_2_39"
 
 
 def checked_in_libraries() -> list[Path]:
-    return sorted([*rdsutils.FOLDER.glob("*.so"), *COMPILED_FOLDER.glob("*.so"), *relay.FOLDER.glob("*.so")])
+    folders = (rdsutils.FOLDER, COMPILED_FOLDER, relay.FOLDER, shims.FOLDER)
+    return sorted(file for folder in folders for file in folder.glob("*.so"))
 
 
 def build_all_libraries(folder: Path) -> dict[Path, bytes]:
@@ -54,6 +55,12 @@ def build_all_libraries(folder: Path) -> dict[Path, bytes]:
             ["cc", f"--target={triple}", *mysql_build.COMPILER_FLAGS, "-o", str(file), "relay.c"],
             relay.FOLDER,
         )
+        for name in shims.LIBRARY_NAMES:
+            file = built[shims.FOLDER / f"{name}-{system}.so"] = output / f"{name}-{system}.so"
+            zig(
+                ["cc", f"--target={triple}", *mysql_build.COMPILER_FLAGS, "-o", str(file), f"{name}.c"],
+                shims.FOLDER,
+            )
     return {target: file.read_bytes() for target, file in built.items()}
 
 

@@ -17,7 +17,7 @@ SOURCE_FILE = re.compile(rb"[\w./+-]*/[\w.+-]+\.[cho](?=\0)")
 
 
 def test_ten_libraries_are_checked_in() -> None:
-    assert len(rebuild.checked_in_libraries()) == 10
+    assert len(rebuild.checked_in_libraries()) == 14
 
 
 @pytest.mark.parametrize("library", rebuild.checked_in_libraries(), ids=lambda file: file.name)

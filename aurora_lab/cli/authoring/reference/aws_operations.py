@@ -17,6 +17,7 @@ SERVICE_TITLES = {
     "dsql": "Aurora DSQL",
     "rds-data": "RDS Data API",
     "pi": "Performance Insights",
+    "cloudwatch": "Amazon CloudWatch",
     "resourcegroupstaggingapi": "Resource Groups Tagging API",
 }
 
