@@ -9,6 +9,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable
 from contextlib import suppress
+from typing import TYPE_CHECKING
 
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, REGION, Cluster, find_cluster
 from aurora_lab.emulator.controlplane.state.component import Component
@@ -26,9 +27,11 @@ from aurora_lab.emulator.controlplane.state.outages import failed_regions, isola
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.connections import Address
 from aurora_lab.emulator.dataplane.global_plane import GlobalPlane
-from aurora_lab.emulator.dataplane.replication_link import ReplicationLink
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.endpoints.dns import Record
+
+if TYPE_CHECKING:
+    from aurora_lab.emulator.dataplane.replication_link import ReplicationLink
 
 DEFAULT_GLOBAL_LAG_MS = 100
 MAX_GLOBAL_LAG_MS = 20_000
@@ -54,6 +57,8 @@ class ReplicationLinks(Component):
 
     def ensure_link(self, region: RegionState, cluster: Cluster) -> Address:
         """Open a secondary cluster's link if necessary, and return the address to stream WAL from. Raise OSError."""
+        from aurora_lab.emulator.dataplane.replication_link import ReplicationLink  # noqa: PLC0415 - start-up time
+
         storage = secondary_storage_server(cluster)
         assert storage is not None, "a secondary cluster has a storage server"
         name, resource_id = storage["resource"], cluster["DbClusterResourceId"]

@@ -6,9 +6,6 @@ from functools import cache
 
 from aurora_lab.emulator.controlplane.api.codec.base import Codec
 from aurora_lab.emulator.controlplane.api.codec.error_responses import WireProtocol
-from aurora_lab.emulator.controlplane.api.codec.json import CborCodec, JsonCodec
-from aurora_lab.emulator.controlplane.api.codec.query import QueryCodec
-from aurora_lab.emulator.controlplane.api.codec.rest_json import RestJsonCodec
 from aurora_lab.emulator.controlplane.api.models import service_model
 
 
@@ -19,17 +16,20 @@ def select_codec(service: str, client_protocol: WireProtocol | None = None) -> C
     If the service has several protocols, pick the client's, or else the first one other than CBOR. Raise ValueError
     if none is implemented.
     """
+    # Like the service models, the codecs aren't needed until the first AWS request.
+    from aurora_lab.emulator.controlplane.api.codec import json, query, rest_json  # noqa: PLC0415
+
     model = service_model(service)
     protocols = model.metadata.get("protocols") or [model.metadata["protocol"]]
     if client_protocol in protocols:
         protocols = [client_protocol]
     for protocol in protocols:
         if protocol == WireProtocol.CBOR and client_protocol is WireProtocol.CBOR:
-            return CborCodec(model)
+            return json.CborCodec(model)
         if protocol == "query":
-            return QueryCodec(model)
+            return query.QueryCodec(model)
         if protocol == "json":
-            return JsonCodec(model)
+            return json.JsonCodec(model)
         if protocol == "rest-json":
-            return RestJsonCodec(model)
+            return rest_json.RestJsonCodec(model)
     raise ValueError(f"{service} speaks {model.metadata['protocol']}, for which there is no codec")
