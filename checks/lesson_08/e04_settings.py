@@ -213,7 +213,7 @@ def _verify_vanished_writer(region: RegionView) -> None:
             "hung",
             "In the measurement `vanished`, the client waited until the lab closed its connection.",
             "A client that notices by itself.",
-            "Your settings are right. Pass them to both measurements, and run the whole answer cell again.",
+            "Your settings are right. Pass them to both measurements.",
         )
 
 
