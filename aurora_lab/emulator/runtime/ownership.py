@@ -158,7 +158,7 @@ def _owned_processes(path: Path) -> Iterator[psutil.Process]:
             return os.getpgid(process.pid) == group
         return path.name in "\0".join([*process.cmdline(), process.cwd()])
 
-    for process in psutil.process_iter():
+    for process in processes.all_processes():
         # Both tests are needed. Unrelated processes may use the folder, and an owned process may start children that
         # are meant to outlive it.
         with suppress(psutil.Error, OSError):

@@ -155,13 +155,20 @@ def find_postmasters(
                     yield process, Path(argument)
 
 
+def all_processes() -> Iterator[psutil.Process]:
+    """Yield every process. `psutil.process_iter` won't do: after an id is reused, its cache has the dead process."""
+    for pid in psutil.pids():
+        with contextlib.suppress(psutil.NoSuchProcess):
+            yield psutil.Process(pid)
+
+
 def scan_command_lines(substring: str = "") -> Iterator[CommandLine]:
     """Yield the id and command line of every process whose command line contains `substring`.
 
     This reads /proc directly if possible, because clusters often search hundreds of processes for their servers.
     """
     if sys.platform != "linux":
-        for process in psutil.process_iter():
+        for process in all_processes():
             command = read_command_line(process)
             if substring in "\0".join(command):
                 yield process.pid, command

@@ -131,3 +131,15 @@ def test_zombie_owner_counts_as_dead_without_procfs(monkeypatch: pytest.MonkeyPa
             "the killed owner counts as dead before it is reaped",
             10,
         )
+
+
+def test_terminate_kills_process_whose_id_was_reused(start_python, monkeypatch):
+    marked = {**os.environ, **ownership.owner_environment()}
+    child = start_python(WAIT_SCRIPT, env=marked, start_new_session=True)
+    child.stdout.readline()
+    # What psutil has cached after an earlier process with the same id.
+    earlier = psutil.Process(child.pid)
+    earlier._ident = (child.pid, 1.0)
+    monkeypatch.setattr(psutil, "_pmap", {child.pid: earlier})
+    ownership.terminate_owned_processes(ownership.record_process_group(child.pid))
+    assert child.poll() is not None
