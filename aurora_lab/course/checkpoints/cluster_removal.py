@@ -32,7 +32,7 @@ class Cluster:
     name: str
     region: str
     is_lessons: bool
-    """Whether a lesson's cell has created it."""
+    """Whether a lesson's cell has created it, and the user hasn't protected it since."""
     is_dsql: bool = False
     is_protected: bool = False
 
@@ -53,7 +53,7 @@ class Removal:
                 [item for item in self.removed if not item.is_lessons],
                 "which no lesson's cell made, but which is in this lesson's way. A final snapshot keeps the data.",
             ),
-            ("Keeps", self.kept, "which no lesson's cell made."),
+            ("Keeps", self.kept, "which you made or protected yourself."),
         )
         return [
             (label, f"{', '.join(map(self._name, items))}, {text}") for label, items, text in groups if items
@@ -92,8 +92,8 @@ def plan_removal(home: Home, names: Collection[str], create_client: ClientFactor
     for item in removal.removed:
         if not item.is_lessons and (item.is_protected or item.is_dsql):
             raise CourseError(
-                f"The cluster {item.name} is in this lesson's way. No lesson's cell made it, and the lab doesn't "
-                "delete such a cluster if it is protected or can't have a snapshot. Rename or delete it yourself."
+                f"The cluster {item.name} is in this lesson's way. You made or changed it yourself, and the lab "
+                "doesn't delete such a cluster if it is protected or can't have a snapshot. Rename or delete it."
             )
     return removal
 

@@ -40,3 +40,10 @@ def test_protected_cluster_in_the_way_is_refused(lab):
 def test_names_come_from_python_and_shell_cells():
     assert "first" in list_lesson_names(find_places(), "00")
     assert "library" in list_lesson_names(find_places(), "05")
+
+
+def test_lessons_cluster_that_the_learner_has_protected_is_kept(lab):
+    with attributed_to("91"):
+        lab.create_cluster("adopted")
+    lab.rds.modify_db_cluster(DBClusterIdentifier="adopted", DeletionProtection=True)
+    assert {cluster.name for cluster in plan_removal(lab.home, [], lab.client).kept} == {"adopted", "mine"}

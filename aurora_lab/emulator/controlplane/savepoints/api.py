@@ -11,10 +11,12 @@ from typing import Any
 from aurora_lab.common.changes import read_changes
 from aurora_lab.emulator.controlplane.lab_api.api import LabError
 from aurora_lab.emulator.controlplane.savepoints.lesson import LessonSavepoints, UndoRequest
-from aurora_lab.emulator.controlplane.savepoints.resources import list_resources, read_authors
+from aurora_lab.emulator.controlplane.savepoints.resources import Resource, list_resources, read_authors
 from aurora_lab.emulator.controlplane.savepoints.rollback import MountFinder
 from aurora_lab.emulator.controlplane.savepoints.storage import SAVEPOINT_ID, Storage
+from aurora_lab.emulator.controlplane.state.authors import Author
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import USER
 
 WATCH_SECONDS = 600.0
 """How long after a cell's end the region waits for a database that the cell has left without a writer."""
@@ -30,7 +32,7 @@ class SavepointApi:
     preview    those to undo       a `Preview`
     roll-back  those to undo       the `Preview` that was carried out
     progress                       the `bytes` copied so far. It doesn't wait for other requests
-    creators                       the creator of each database, by data plane. It needs no lesson
+    creators                       the owner of each database, by data plane. It needs no lesson
     """
 
     def __init__(self, first: RegionState, find_mount: MountFinder) -> None:
@@ -47,7 +49,7 @@ class SavepointApi:
         if action == "creators":
             databases = [item for item in list_resources(self._first) if item.plane_id]
             authors = read_authors(self._first, databases)
-            return {item.plane_id: authors[item.id]["creator"] for item in databases}
+            return {item.plane_id: _find_owner(item, authors[item.id]) for item in databases}
         if action == "progress":
             return {"bytes": self._lessons[number].bytes_done if number in self._lessons else 0}
         savepoints = _read_strings(body, "savepoints")
@@ -91,6 +93,12 @@ class SavepointApi:
                 return
 
         threading.Thread(target=watch, name="aurora-lab-savepoint", daemon=True).start()
+
+
+def _find_owner(database: Resource, author: Author) -> str:
+    """Return its creator, unless it is protected and the user has changed it, which may have been to protect it."""
+    is_adopted = database.document.get("DeletionProtection") and USER in author["changes"]
+    return USER if is_adopted else author["creator"]
 
 
 def _read_strings(body: dict[str, Any], name: str) -> list[str]:
