@@ -31,13 +31,32 @@ _SERVER_OBJECTS_SQL = f"""
     UNION ALL
     SELECT 'role', rolname::text FROM pg_authid WHERE oid >= 16384 AND rolname !~ '^rds' AND {_IN_PERIODS}
         AND oid NOT IN (
-            SELECT member FROM pg_auth_members WHERE roleid::regrole::text IN ('rds_superuser', 'rds_iam'))"""
+            SELECT member FROM pg_auth_members WHERE roleid::regrole::text IN ('rds_superuser', 'rds_iam'))
+    UNION
+    SELECT 'role', rolname::text FROM pg_roles WHERE oid >= 16384 AND rolname !~ '^rds' AND oid IN (
+        SELECT member FROM pg_auth_members WHERE {_IN_PERIODS}
+        UNION ALL SELECT setrole FROM pg_db_role_setting WHERE {_IN_PERIODS})"""
 _OF_USERS = "NOT IN (SELECT oid FROM pg_roles WHERE rolname = current_user)"
 _DEFINITIONS_SQL = f"""
-    SELECT CASE relkind WHEN 'i' THEN 'index' WHEN 'v' THEN 'view' WHEN 'm' THEN 'view' ELSE 'table' END, relname::text
-    FROM pg_class WHERE relkind IN ('r', 'p', 'i', 'v', 'm') AND relpersistence <> 't' AND relowner {_OF_USERS}
-        AND relnamespace <> 'pg_toast'::regnamespace AND {_IN_PERIODS}
-        AND oid NOT IN (SELECT conindid FROM pg_constraint)
+    SELECT CASE WHEN relkind = 'i' THEN 'index' WHEN relkind IN ('v', 'm') THEN 'view'
+        WHEN relkind = 'S' THEN 'sequence' WHEN relkind = 'c' THEN 'type' ELSE 'table' END, relname::text
+    FROM pg_class WHERE relkind <> 'I' AND relpersistence <> 't' AND relowner {_OF_USERS}
+        AND relnamespace <> 'pg_toast'::regnamespace AND oid NOT IN (SELECT conindid FROM pg_constraint)
+        AND ({_IN_PERIODS} OR oid IN (
+            SELECT attrelid FROM pg_attribute WHERE {_IN_PERIODS}
+            UNION ALL SELECT conrelid FROM pg_constraint WHERE {_IN_PERIODS}
+            UNION ALL SELECT polrelid FROM pg_policy WHERE {_IN_PERIODS}
+            UNION ALL SELECT ev_class FROM pg_rewrite WHERE {_IN_PERIODS}
+            UNION ALL SELECT objoid FROM pg_description WHERE classoid = 'pg_class'::regclass AND {_IN_PERIODS}))
+    UNION ALL
+    SELECT 'type', typname::text FROM pg_type WHERE typtype IN ('d', 'e', 'r') AND typowner {_OF_USERS}
+        AND ({_IN_PERIODS} OR oid IN (SELECT enumtypid FROM pg_enum WHERE {_IN_PERIODS}))
+    UNION ALL
+    SELECT DISTINCT 'large object', loid::text FROM pg_largeobject WHERE {_IN_PERIODS}
+    UNION ALL
+    SELECT 'publication', pubname::text FROM pg_publication WHERE pubowner {_OF_USERS} AND {_IN_PERIODS}
+    UNION ALL
+    SELECT 'foreign server', srvname::text FROM pg_foreign_server WHERE {_IN_PERIODS}
     UNION ALL
     SELECT 'function', proname::text FROM pg_proc WHERE proowner {_OF_USERS} AND {_IN_PERIODS}
     UNION ALL
@@ -53,9 +72,10 @@ _TABLES_SQL = f"""SELECT nspname::text, relname::text FROM pg_class JOIN pg_name
 def find_writes(
     connect: Connect, periods: Sequence[Period], ignored_tables: Collection[str]
 ) -> list[Written]:
-    """Return the objects that were defined in the periods, and the tables that have rows from them.
+    """Return the objects that were defined or altered in the periods, and the tables that have rows from them.
 
-    A rollback loses exactly those. It reads the tables, so it takes as long as they are large. Raises ClusterError.
+    A deletion leaves no such trace, but a rollback only brings its data back. It reads the tables, so it takes
+    as long as they are large. Raises ClusterError.
     """
     ranges = [f"[{start},{end})" for start, end in periods if int(start) < int(end)]
     if not ranges:

@@ -38,7 +38,7 @@ _LOSSES = {
     Verb.CREATED: "{it}",
     Verb.CHANGED: "changes to {it}",
     Verb.DELETED: "the deletion of {it}",
-    Verb.WRITTEN: "{other} in {it}",
+    Verb.WRITTEN: "your work on {other} in {it}",
 }
 _WRITTEN = {"rows": "new or changed rows of `{other_name}` in {it}", "data": "what was written to {it}"}
 _REASONS = {

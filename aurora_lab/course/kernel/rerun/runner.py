@@ -50,6 +50,7 @@ class Question:
 
     cell_id: str
     preview: Preview
+    is_run_all: bool
 
     def covers(self, cell: LessonCell, preview: Preview) -> bool:
         was_possible = self.preview.has_copy and not self.preview.obstacles
@@ -152,6 +153,9 @@ class CellRunner:
 
     def _prepare(self, cell: LessonCell, source: str, *, is_run_all: bool) -> None:
         question, self._question = self._question, None
+        if question is not None and question.cell_id == cell.id:
+            # Only Run All goes back to a cell that changed nothing, so the answer counts as a part of it.
+            is_run_all = is_run_all or question.is_run_all
         runs = self._history.read()
         if "lab" not in self._shell.user_ns:
             if not runs and "aurora_lab" not in source:
@@ -194,7 +198,7 @@ class CellRunner:
             self._begin(cell, source, runs, is_in_place=True)
         else:
             self._history.resume(runs)
-            self._question = Question(cell.id, preview)
+            self._question = Question(cell.id, preview, is_run_all)
             card = messages.question_card(cell, later, preview, is_skipped=action is Action.SKIP)
             self._refusal = Refusal(card, is_error=action is Action.ASK)
 

@@ -208,6 +208,9 @@ class LessonSavepoints:
         gaps = [(run.end or run.start, following.start) for run, following in pairwise(runs)]
         gaps.append((runs[-1].end or runs[-1].start, now))
         for item in find_writable(resources):
+            if any(_has_appeared(item, run, following) for run, following in pairwise(runs)):
+                yield Change(Verb.WRITTEN, item.rules.noun, item.name, item.region, *ANY_DATA)
+                continue
             periods = [(start.positions.get(item.id), end.positions.get(item.id)) for start, end in gaps]
             known = [(start, end) for start, end in periods if start and end and start != end]
             if not known or (plane := find_plane(self._first, item)) is None:
@@ -283,6 +286,12 @@ class LessonSavepoints:
         if self._reserved < size:
             raise NoRoomError
         self._reserved -= size
+
+
+def _has_appeared(item: Resource, run: Savepoint, following: Savepoint) -> bool:
+    """Return whether a run that is no longer recorded made the database, so that anybody may have written to it."""
+    was_missing = run.end is not None and item.id not in run.summary and item.id not in run.end.positions
+    return was_missing and item.id in following.start.positions
 
 
 def _describe(changed_settings: Collection[str]) -> list[Change]:

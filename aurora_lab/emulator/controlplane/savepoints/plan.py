@@ -3,7 +3,7 @@
     a resource that                                                   a rollback
     is in the savepoint, or is a part of such a one                   replaces it
     the undone cells have made                                        removes it
-    the undone cells have made, but that somebody else uses           keeps it
+    the undone cells have made, but that somebody else uses           keeps it, or is refused if it is a database
     somebody else has made, such as a cluster or a manual snapshot    leaves it alone
 
 What somebody else has changed in the first two is a loss, which the learner has to accept.
@@ -54,7 +54,7 @@ def plan_rollback(lesson: str, now: State, saved: State, needed: Sequence[Resour
         replaced = add_parts(roots.values(), now.resources, former)
         replaced_ids = {item.id for item in replaced}
         others = [item for item in now.resources if item.id not in replaced_ids]
-        new = [item for item in roots.values() if item.id not in saved_ids]
+        new = [item for item in roots.values() if item.id not in saved_ids and not item.plane_id]
         if (use := next(find_uses(others, new), None)) is None:
             break
         user, item = use
@@ -104,7 +104,7 @@ def _find_links(
             yield describe(Verb.LINKED_TO, item, other)
         for address in other.sources & by_address.keys():
             yield describe(Verb.BEING_COPIED_TO, by_address[address], other)
-    # An Aurora instance goes with its cluster, so it can't be kept for another resource that uses it.
+    # A database that was kept would have the undone cells' data, and an Aurora instance goes with its cluster.
     for user, item in find_uses(others, [item for item in replaced if item.id not in saved_ids]):
         yield describe(Verb.USED_BY, item, user)
 

@@ -271,3 +271,32 @@ def test_lessons_file_that_the_learner_has_edited_is_a_loss(lab, tmp_path):
     file.write_text("mine")
     assert "You would lose: changes to the file `infra/main.tf`" in kernel.run("1", append)
     assert file.read_text() == "mine"
+
+
+def test_question_of_run_all_at_a_reading_cell_can_be_confirmed(lab, tmp_path):
+    path = write_lesson(tmp_path / "91.ipynb", "91")
+    first, *answers = json.loads(path.read_text())["cells"]
+    given = {**first, "id": "given", "metadata": {"aurora_lab": {"id": "given", "role": "given"}}}
+    path.write_text(json.dumps({"cells": [first, given, *answers]}))
+    kernel = Kernel(lab, path)
+    cells = {"first": "x = 1", "given": "lab.names('DBCluster')", "1": CREATE}
+    for cell, source in cells.items():
+        kernel.run(cell, source)
+    lab.insert("shop", "mine")
+    kernel.run("first", cells["first"])
+    kernel.run("given", cells["given"], by_editor=True)
+    assert kernel.has_asked
+    assert "removed the cluster `shop`" in kernel.run("given", cells["given"])
+
+
+def test_cluster_that_outlived_an_undo_is_not_removed_unasked(lab, kernel, monkeypatch):
+    kernel.run("1", "lab.create_group('g')")
+    with monkeypatch.context() as patch:
+        patch.setattr(storage.LessonStorage, "write_copy", lambda *_: None)
+        kernel.run("2", CREATE)
+    lab.insert("shop", "mine")
+    assert "can't undo" in kernel.run("2", "pass")
+    assert "You would lose: what was written to the cluster `shop`" in kernel.run(
+        "1", "lab.create_group('g')"
+    )
+    assert lab.rows("shop") == ["mine"]

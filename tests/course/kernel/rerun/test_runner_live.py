@@ -70,3 +70,17 @@ def test_table_and_row_from_outside_the_lessons_cells_are_named_before_they_are_
     assert question.error == "CellNotRunError"
     assert "the table `mine` in the cluster `first` and new or changed rows of `notes`" in question.text
     assert "4" in kernel.run('lab.query(cluster_endpoint, "select count(*) from notes")').text
+
+
+def test_other_definitions_from_outside_the_lessons_cells_are_named(kernel):
+    kernel.solve_up_to("00.5")
+    statements = {
+        "select lo_from_bytea(77777, 'mine')": "large object `77777`",
+        "create type mood as enum ('calm')": "type `mood`",
+        "create sequence tickets": "sequence `tickets`",
+        "create policy own on notes using (true)": "table `notes`",
+    }
+    for statement in statements:
+        assert not kernel.run(f"lab.query(cluster_endpoint, {statement!r})").error
+    question = kernel.answer("00.4").text
+    assert [name for name in statements.values() if name not in question] == []
