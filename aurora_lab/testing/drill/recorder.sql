@@ -16,6 +16,8 @@ CREATE TABLE {schema}.lab_drill_notes (
     after json
 );
 CREATE INDEX ON {schema}.lab_drill_notes (at);
+-- A publication FOR ALL TABLES includes the drill's, and refuses updates and deletes without a replica identity.
+ALTER TABLE {schema}.lab_drill_notes REPLICA IDENTITY FULL;
 
 -- Each name by which a program may know a watched table: those that it has had, and those of the tables above it.
 CREATE TABLE {schema}.lab_drill_names (
@@ -87,6 +89,7 @@ WHERE relkind = 'r' AND relnamespace NOT IN ('pg_catalog'::regnamespace, 'inform
 
 -- The drill's own heartbeat: shows when the database takes writes, and when the program last wrote.
 CREATE TABLE {schema}.lab_drill_pulse (number int PRIMARY KEY, at timestamptz NOT NULL);
+ALTER TABLE {schema}.lab_drill_pulse REPLICA IDENTITY FULL;
 INSERT INTO {schema}.lab_drill_pulse VALUES (1, clock_timestamp());
 CREATE FUNCTION {schema}.lab_drill_beat() RETURNS float LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog AS $$
     UPDATE {schema}.lab_drill_pulse SET at = clock_timestamp();

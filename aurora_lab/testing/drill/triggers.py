@@ -68,6 +68,9 @@ BEGIN
 END $$;
 DROP SCHEMA IF EXISTS {RECORDER_USER} CASCADE;
 DROP ROLE IF EXISTS {RECORDER_USER}"""
+SUBSCRIBED_PUBLICATIONS_SQL = """
+SELECT pubname::text, slot_name::text FROM pg_publication, pg_replication_slots
+WHERE puballtables AND database = current_database() AND plugin = 'pgoutput' ORDER BY 1, 2"""
 NODES_TO_PAUSE = ("a1", "b1", "c1")
 """One storage node in each AZ. Without these three, no commit reaches its quorum."""
 OTHER_COMMITS_SECONDS = 0.2
@@ -184,6 +187,7 @@ def install_recorder(cluster: RecordableCluster) -> str:
         )
 
     uninstall_recorder(cluster)  # clean up after a drill that was killed
+    _require_no_subscriber(cluster)
     try:
         run_scripts("recorder.sql", "new_tables.sql", *(["hidden.sql"] if cluster.has_superuser else []))
     except InsufficientPrivilege as error:
@@ -191,6 +195,16 @@ def install_recorder(cluster: RecordableCluster) -> str:
             raise
         run_scripts("recorder.sql", "new_tables_polled.sql")
     return password
+
+
+def _require_no_subscriber(cluster: RecordableCluster) -> None:
+    """Raise RegionError if the recorder's rows might reach a subscriber, which would stop at the unknown table."""
+    if rows := cluster.execute_as_admin(cluster.writer_and_readers()[0], SUBSCRIBED_PUBLICATIONS_SQL):
+        publication, slot = rows[0]
+        raise client.RegionError(
+            f"The publication {publication} is FOR ALL TABLES, so the tables that record your program's writes could "
+            f"break the subscriber of the slot {slot}. Use another database, or a publication that lists its tables."
+        )
 
 
 def query_recorder(cluster: RecordableCluster, writer: str, sql: str, *values: Any) -> list[list[Any]]:

@@ -12,10 +12,12 @@ from dataclasses import replace
 from itertools import count
 from pathlib import Path
 from typing import Any
+from unittest.mock import MagicMock
 
 import psycopg
 import pytest
 
+from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.runtime.binaries import client_bin_folder
 from aurora_lab.testing.cluster import ProgramCluster, temporary_cluster
 from aurora_lab.testing.connection_env import build_program_environment
@@ -460,3 +462,20 @@ def test_heartbeat_finds_new_tables_without_event_triggers(shared_cluster: Progr
             assert sorted(recorded) == [["orders", key] for key in KEYS]
         finally:
             triggers.uninstall_recorder(cluster)
+
+
+def test_recorder_works_under_a_publication_for_all_tables(cluster: ProgramCluster, program: Session) -> None:
+    for statement in ("CREATE PUBLICATION everything FOR ALL TABLES", CREATE_ORDERS, INSERT_ORDERS):
+        program.execute(statement.encode())
+    writer = cluster.writer_and_readers()[0]
+    ((last_write,),) = triggers.query_recorder(cluster, writer, "SELECT aurora_lab_drill.beat()")
+    assert float(last_write) > 0
+    triggers.query_recorder(cluster, writer, "DELETE FROM aurora_lab_drill.notes")
+
+
+def test_recorder_is_not_installed_where_it_would_break_a_subscriber() -> None:
+    cluster = MagicMock()
+    cluster.execute_as_admin.return_value = [["everything", "warehouse"]]
+    with pytest.raises(RegionError, match=r"publication everything .* slot warehouse"):
+        triggers.install_recorder(cluster)
+    assert not any("CREATE" in each.args[1] for each in cluster.execute_as_admin.mock_calls)
