@@ -43,8 +43,9 @@ SELECT table_schema, table_name, column_name, column_type LIKE '%unsigned%', col
     OR extra <> '' OR data_type IN ('datetime', 'timestamp', 'time')
 FROM information_schema.columns WHERE table_schema NOT IN {SYSTEM_SCHEMAS} ORDER BY ordinal_position"""
 UNIQUE_INDEXES_SQL = f"""
-SELECT table_name, index_name, column_name FROM information_schema.statistics
-WHERE NOT non_unique AND column_name IS NOT NULL AND table_schema NOT IN {SYSTEM_SCHEMAS}"""
+SELECT table_schema, table_name, index_name, column_name FROM information_schema.statistics
+WHERE NOT non_unique AND column_name IS NOT NULL AND table_schema NOT IN {SYSTEM_SCHEMAS}
+ORDER BY index_name <> 'PRIMARY'"""
 SESSIONS_SQL = "SELECT id FROM information_schema.processlist WHERE user = %s AND state LIKE %s"
 IDLE_IN_TRANSACTION_SQL = """
 SELECT processlist_id FROM performance_schema.threads
@@ -164,6 +165,9 @@ class BinlogRecorder(Recorder):
     def _query_writer(self, sql: str, *values: Any) -> list[list[Any]]:
         return self._cluster.execute_as_admin(self._cluster.writer_and_readers()[0], sql, *values)
 
+    def _qualify(self, schema: str, table: str) -> str:
+        return table if schema == self._cluster.login.database else f"{schema}.{table}"
+
     def _connect(self, **options: Any) -> Any:
         return self._cluster.connect(user=RECORDER_USER, password=self._password, database=None, **options)
 
@@ -237,7 +241,7 @@ class BinlogRecorder(Recorder):
         """Return the tables that were written continuously, by the same rule as `triggers.STEADY_TABLES_SQL`."""
         commit_times: dict[str, set[float]] = {}
         for event in self._events_between(begin, end):
-            commit_times.setdefault(event.table, set()).add(event.committed_at)
+            commit_times.setdefault(self._qualify(event.schema, event.table), set()).add(event.committed_at)
         return {
             table
             for table, times in commit_times.items()
@@ -252,7 +256,7 @@ class BinlogRecorder(Recorder):
         ((_, uptime),) = self._query_writer("SHOW GLOBAL STATUS LIKE 'Uptime'")
         server_start = time.time() - int(uptime)
         return {
-            event.table
+            self._qualify(event.schema, event.table)
             for event in self._events_between(baseline_start)
             if event.committed_at > since
             or (event.session in open_sessions and event.committed_at > server_start)
@@ -280,7 +284,7 @@ class BinlogRecorder(Recorder):
                 event.transaction,
                 event.session,
                 event.committed_at,
-                event.table,
+                self._qualify(event.schema, event.table),
                 event.operation,
                 before,
                 after,
@@ -301,21 +305,22 @@ class BinlogRecorder(Recorder):
     def volatile_columns(self, tables: list[str]) -> set[tuple[str, str]]:
         keys = {(table, column) for table, columns in self.unique_indexes(tables) for column in columns}
         return keys | {
-            (table, column.name)
-            for (_, table), columns in self._fetch_columns().items()
+            (self._qualify(schema, table), column.name)
+            for (schema, table), columns in self._fetch_columns().items()
             for column in columns
             if column.volatile
         }
 
     def unique_indexes(self, tables: list[str]) -> list[tuple[str, list[str]]]:
-        table_names, indexes = {table.lower() for table in tables}, dict[tuple[str, str], list[str]]()
-        for table, index, column in self._query_writer(UNIQUE_INDEXES_SQL):
-            if table.lower() in table_names:
-                indexes.setdefault((table, index), []).append(column)
+        indexes: dict[tuple[str, str], list[str]] = {}
+        for schema, table, index, column in self._query_writer(UNIQUE_INDEXES_SQL):
+            if (name := self._qualify(schema, table)) in tables:
+                indexes.setdefault((name, index), []).append(column)
         return [(table, columns) for (table, _), columns in indexes.items()]
 
     def key_columns(self, table: str) -> list[str]:
-        return sorted({column for _, columns in self.unique_indexes([table]) for column in columns})
+        rows = self._query_writer(UNIQUE_INDEXES_SQL)
+        return sorted({column for _, name, _, column in rows if name.lower() == table.lower()})
 
     def find_stored_keys(self, table: str, column: str, keys: list[str]) -> set[str]:
         tables = {
@@ -407,7 +412,8 @@ class BinlogRecorder(Recorder):
     @contextmanager
     def _stop_before_write(self, table: str, seconds: float) -> Iterator[None]:
         """Lock a table, and wait until the program wants to write to it."""
-        schema = next((event.schema for event in reversed(self._events) if event.table == table), "")
+        schema, _, table = table.rpartition(".")
+        schema = schema or self._cluster.login.database
         with closing(self._connect()) as connection, connection.cursor() as cursor:
             with suppress(pymysql.OperationalError, pymysql.ProgrammingError):  # it is in use, or was dropped
                 cursor.execute("SET lock_wait_timeout = 1")

@@ -35,17 +35,20 @@ class EngineAdvice:
     detect_reader: str
     stored_key: str
     """How a program can tell that a key is already stored."""
+    schema_setting: str
 
 
 ENGINE_ADVICE = {
     POSTGRESQL: EngineAdvice(
         "Close a connection after SQLSTATE 25006, or have the pool check that pg_is_in_recovery() is false.",
         "ON CONFLICT DO NOTHING inserts no row",
+        "search_path",
     ),
     MYSQL: EngineAdvice(
         "Close a connection after error 1290 or 1836, or have the pool check that @@innodb_read_only is 0.",
         # ON DUPLICATE KEY UPDATE won't do: many drivers count one affected row even if nothing changed.
         "the INSERT fails with error 1062",
+        "USE statement",
     ),
 }
 
@@ -147,6 +150,8 @@ class Outcome:
     """Whether a connection to an instance that is down ends with a socket error, and not with SQLSTATE 57P03."""
     drops_packets: bool = True
     """Whether a vanished host drops packets, so that TCP timeouts and keepalives can detect it."""
+    other_schema: list[str] = field(default_factory=list)
+    """Tables that the program began to write in the incident, with the name of a usual one in another schema."""
 
     @property
     def not_checked(self) -> dict[str, str]:
@@ -211,7 +216,7 @@ class Outcome:
             text = f"It resumed writing {when} the database had recovered."
         elif self.last_line or self.has_fewer_sessions:
             text = "It kept writing without a pause."
-        if self.confirmed and not (self.unchecked or self.lost):
+        if not self.lost and LOST_ROWS not in self.not_checked:
             text += " Nothing that it confirmed is missing."
         if not self.twice and DUPLICATES not in self.not_checked:
             text += " There's no sign that it stored a transaction twice."
@@ -294,7 +299,16 @@ def _explain_unchecked_rows(outcome: Outcome) -> str:
             f"No column of {', '.join(outcome.unchecked)} with a unique index contains the keys that the program "
             "printed."
         )
+    if outcome.other_schema and not outcome.silent:
+        return _describe_other_schema(outcome)
     return "" if outcome.confirmed else "The program printed no line `confirmed TABLE KEY`."
+
+
+def _describe_other_schema(outcome: Outcome) -> str:
+    return (
+        f"It began to write to {', '.join(outcome.other_schema)}, in another schema than before. A new connection has "
+        f"none of the old one's settings: does each get its {ENGINE_ADVICE[outcome.engine].schema_setting}?"
+    )
 
 
 def _explain_unchecked_duplicates(outcome: Outcome) -> str:
@@ -467,10 +481,12 @@ def _describe_stopped_writes(outcome: Outcome) -> str:
         "Did a thread or a worker exit at its first error? Each worker must catch connection errors and "
         "reconnect."
     )
+    advice = (
+        _describe_other_schema(outcome) if outcome.other_schema else _advice_for_workers(outcome, question)
+    )
     return (
         f"It kept running, but stopped writing to {', '.join(outcome.silent)}, which it had written to steadily "
-        f"before.{quote}\n"
-        f"{_advice_for_workers(outcome, question)}"
+        f"before.{quote}\n{advice}"
     )
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 import uuid
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from itertools import dropwhile
 
@@ -12,7 +12,7 @@ import psycopg
 
 from aurora_lab.emulator.client import client
 from aurora_lab.testing.drill.program import ConfirmedWrite
-from aurora_lab.testing.drill.recorder import Recorder, RowChange
+from aurora_lab.testing.drill.recorder import Recorder, RowChange, unqualified
 
 KEY_SAMPLE_SIZE = 20
 """The number of confirmed keys that are used to find the key column.
@@ -95,9 +95,15 @@ class LostWriteDetector:
 def is_unconfirmed(rows: Sequence[RowChange], confirmed_writes: Sequence[ConfirmedWrite]) -> bool:
     """Return whether a transaction inserted rows of a kind that the program confirms, and it confirmed none of them."""
     tables = {write.table.lower() for write in confirmed_writes}
-    inserts = [row for row in rows if row.operation == "INSERT" and row.table.lower() in tables]
+    inserts = [row for row in rows if row.operation == "INSERT" and unqualified(row.table).lower() in tables]
     values = {str(value) for row in inserts for value in row.after.values()}
     return bool(inserts) and all(values.isdisjoint(_key_spellings(write.key)) for write in confirmed_writes)
+
+
+def find_tables_in_other_schema(before: Collection[str], after: Collection[str]) -> list[str]:
+    """Return the tables that were written only `after` a fault, and have the name of one that was written `before`."""
+    names = set(map(unqualified, before))
+    return sorted(table for table in after if table not in before and unqualified(table) in names)
 
 
 def _key_spellings(key: str) -> list[str]:

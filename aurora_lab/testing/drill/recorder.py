@@ -38,8 +38,16 @@ class RowChange(NamedTuple):
     after: dict[str, Any]
 
 
+def unqualified(table: str) -> str:
+    return table.rpartition(".")[2]
+
+
 class Recorder(ABC):
-    """Records a program's writes from the database's side. All timestamps are Unix times."""
+    """Records a program's writes from the database's side. All timestamps are Unix times.
+
+    A table outside the default schema is called `schema.table`. Only `key_columns`, `find_stored_keys` and
+    `table_names` use unqualified names, as programs do.
+    """
 
     @abstractmethod
     def start(self) -> None:
@@ -97,7 +105,7 @@ class Recorder(ABC):
 
     @abstractmethod
     def unique_indexes(self, tables: list[str]) -> list[tuple[str, list[str]]]:
-        """Return the table and the columns of each unique index."""
+        """Return the table and the columns of each unique index, with primary keys first."""
 
     @abstractmethod
     def key_columns(self, table: str) -> list[str]:

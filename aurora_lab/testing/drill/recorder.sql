@@ -19,10 +19,16 @@ CREATE INDEX ON {schema}.lab_drill_notes (at);
 -- A publication FOR ALL TABLES includes the drill's, and refuses updates and deletes without a replica identity.
 ALTER TABLE {schema}.lab_drill_notes REPLICA IDENTITY FULL;
 
+-- Tells apart the tables of one name in different schemas.
+CREATE FUNCTION {schema}.lab_drill_qualify(namespace oid, name name) RETURNS text LANGUAGE sql STABLE SET search_path = pg_catalog AS $$
+    SELECT concat_ws('.', nullif(nspname, 'public'), name) FROM pg_namespace WHERE oid = namespace;
+$$;
+
 -- Each name by which a program may know a watched table: those that it has had, and those of the tables above it.
 CREATE TABLE {schema}.lab_drill_names (
     relation oid NOT NULL,
     name text NOT NULL,
+    qualified_name text NOT NULL,
     height int NOT NULL,
     at timestamptz NOT NULL DEFAULT clock_timestamp()
 );
@@ -30,11 +36,11 @@ CREATE INDEX ON {schema}.lab_drill_names (relation);
 
 -- A row of a partition is one of the partitioned table, wherever it is moved.
 CREATE VIEW {schema}.lab_drill_writes AS
-SELECT at, transaction, session, (
-    SELECT name FROM {schema}.lab_drill_names AS names
-    WHERE names.relation = notes.relation ORDER BY height DESC, names.at DESC LIMIT 1
-) AS place, operation, before, after
-FROM {schema}.lab_drill_notes AS notes;
+SELECT at, transaction, session, name AS place, operation, before, after, qualified_name
+FROM {schema}.lab_drill_notes LEFT JOIN (
+    SELECT DISTINCT ON (relation) relation, name, qualified_name FROM {schema}.lab_drill_names
+    ORDER BY relation, height DESC, at DESC
+) AS names USING (relation);
 
 CREATE FUNCTION {schema}.lab_drill_note() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog AS $$
 BEGIN
@@ -69,7 +75,7 @@ BEGIN
         WHERE tgname = 'zz_aurora_lab_drill' AND NOT tgisinternal;
     END IF;
 
-    INSERT INTO {schema}.lab_drill_names (relation, name, height)
+    INSERT INTO {schema}.lab_drill_names (relation, name, qualified_name, height)
     WITH RECURSIVE below AS (
         SELECT unnest(tables) AS relation
         UNION SELECT inhrelid FROM below JOIN pg_inherits ON inhparent = relation
@@ -77,10 +83,11 @@ BEGIN
         SELECT relation, relation AS ancestor, 0 AS height FROM below
         UNION SELECT relation, inhparent, height + 1 FROM above JOIN pg_inherits ON inhrelid = ancestor
     )
-    SELECT relation, relname, height FROM above JOIN pg_class ON pg_class.oid = ancestor
+    SELECT relation, relname, qualified, height
+    FROM above JOIN pg_class ON pg_class.oid = ancestor, {schema}.lab_drill_qualify(relnamespace, relname) AS qualified
     WHERE relnamespace <> '{schema}'::regnamespace AND NOT EXISTS (
         SELECT FROM {schema}.lab_drill_names AS known
-        WHERE known.relation = above.relation AND (name, known.height) = (relname, above.height)
+        WHERE known.relation = above.relation AND (qualified_name, known.height) = (qualified, above.height)
     );
 END $$;
 
@@ -145,7 +152,7 @@ SET search_path = pg_catalog SET lock_timeout = '1s' AS $$
 DECLARE watched regclass;
 BEGIN
     IF session_user <> 'aurora_lab_drill' THEN RETURN; END IF;  -- a REVOKE would show in pg_dump
-    FOR watched IN SELECT DISTINCT oid FROM {schema}.lab_drill_names JOIN pg_class ON oid = relation WHERE name = place LOOP
+    FOR watched IN SELECT DISTINCT oid FROM {schema}.lab_drill_names JOIN pg_class ON oid = relation WHERE qualified_name = place LOOP
         EXECUTE format('LOCK TABLE %s IN SHARE MODE', watched);
     END LOOP;
 END $$;

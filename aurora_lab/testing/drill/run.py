@@ -96,6 +96,7 @@ def _merge_outcomes(outcomes: Sequence[Outcome]) -> Outcome:
     worst.is_retry_untested = all(outcome.is_retry_untested for outcome in outcomes)
     worst.unchecked = sorted({table for outcome in outcomes for table in outcome.unchecked})
     worst.out_of_step = sorted({table for outcome in outcomes for table in outcome.out_of_step})
+    worst.other_schema = sorted({table for outcome in outcomes for table in outcome.other_schema})
     worst.unconfirmed = sum(outcome.unconfirmed for outcome in outcomes)
     worst.confirmed = max(outcome.confirmed for outcome in outcomes)
     # The limits may have tolerated these in another injection.
@@ -384,6 +385,10 @@ class Drill:
         outcome.confirmed, outcome.unanswered = len(confirmed_writes), len(context.unacknowledged)
         outcome.lost, outcome.unchecked = self._lost_write_detector.find_lost_rows(confirmed_writes)
         outcome.lost += context.lost_rows
+        outcome.other_schema = lost_writes.find_tables_in_other_schema(
+            {row.table for row in recorder.row_changes(self._started_at, begin, last=True)},
+            recorder.active_tables(begin, begin),
+        )
         self._find_repeated_work(outcome, context, baseline_start, confirmed_writes)
         if not self._history_table:
             self._lost_write_detector.records_pruned = recorder.prune_records()

@@ -88,15 +88,15 @@ SELECT extract(epoch FROM max(gap))::float FROM (
     ) AS moments
 ) AS gaps"""
 STEADY_TABLES_SQL = """
-SELECT place FROM (
-    SELECT place, count(DISTINCT transaction) AS times, min(at) AS first, max(at) AS last FROM aurora_lab_drill.writes
-    WHERE at BETWEEN to_timestamp(%s) AND to_timestamp(%s) GROUP BY place
+SELECT qualified_name FROM (
+    SELECT qualified_name, count(DISTINCT transaction) AS times, min(at) AS first, max(at) AS last
+    FROM aurora_lab_drill.writes WHERE at BETWEEN to_timestamp(%s) AND to_timestamp(%s) GROUP BY qualified_name
 ) AS tables, to_timestamp(%s) AS now
-WHERE times >= 4 AND now - last <= greatest(3 * (last - first) / times, '0.3 s') ORDER BY place"""
+WHERE times >= 4 AND now - last <= greatest(3 * (last - first) / times, '0.3 s')"""
 """Selects the tables that the program was still writing to regularly when the incident began."""
 ACTIVE_TABLES_SQL = """
-SELECT DISTINCT place FROM aurora_lab_drill.writes WHERE at > to_timestamp(%s)
-UNION SELECT place FROM aurora_lab_drill.writes JOIN pg_stat_activity ON pid = session AND backend_start < at
+SELECT DISTINCT qualified_name FROM aurora_lab_drill.writes WHERE at > to_timestamp(%s)
+UNION SELECT qualified_name FROM aurora_lab_drill.writes JOIN pg_stat_activity ON pid = session AND backend_start < at
 WHERE at > to_timestamp(%s)"""
 """Selects the tables written after the first timestamp, or after the second by a session that is still open.
 
@@ -109,7 +109,7 @@ SESSION_COUNTS_SQL = """
 SELECT count(DISTINCT transaction) FROM aurora_lab_drill.writes
 WHERE at BETWEEN to_timestamp(%s) AND to_timestamp(%s) GROUP BY session"""
 ROWS_SQL = f"""
-SELECT transaction::text, session, extract(epoch FROM at)::float, place, operation, before, after
+SELECT transaction::text, session, extract(epoch FROM at)::float, qualified_name, operation, before, after
 FROM aurora_lab_drill.writes WHERE at > to_timestamp(%s) AND at <= to_timestamp(%s::float)
 ORDER BY at {{order}} LIMIT {MAX_COMPARED_ROWS}"""
 PRUNE_SQL = f"""
@@ -122,16 +122,18 @@ SELECT backend_xid::text FROM pg_stat_activity
 WHERE wait_event = 'SyncRep' AND usename <> 'aurora_lab_drill' AND backend_xid IS NOT NULL"""
 LOCK_WAITERS_SQL = "SELECT FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY (pg_blocking_pids(pid))"
 VOLATILE_COLUMNS_SQL = """
-SELECT relname::text, attname::text FROM pg_attribute JOIN pg_class ON pg_class.oid = attrelid
-WHERE relkind IN ('r', 'p') AND attnum > 0 AND NOT attisdropped AND relname = ANY(%s) AND (
+SELECT name, attname::text
+FROM pg_class JOIN pg_attribute ON pg_class.oid = attrelid, aurora_lab_drill.qualify(relnamespace, relname) AS name
+WHERE relkind IN ('r', 'p') AND attnum > 0 AND NOT attisdropped AND name = ANY(%s) AND (
     attidentity <> '' OR atttypid IN ('timestamptz'::regtype, 'timestamp'::regtype, 'time'::regtype)
     OR EXISTS (SELECT FROM pg_attrdef WHERE adrelid = attrelid AND adnum = attnum AND adbin::text !~ '^.CONST ')
     OR EXISTS (SELECT FROM pg_index WHERE indrelid = attrelid AND indisunique AND attnum = ANY(indkey)))"""
 """Selects the columns that differ between retries of a write: keys, computed defaults and times."""
 UNIQUE_INDEXES_SQL = """
-SELECT relname::text, array_agg(attname::text) FROM pg_index JOIN pg_class ON pg_class.oid = indrelid
-JOIN pg_attribute ON attrelid = indrelid AND attnum = ANY(indkey)
-WHERE relname = ANY(%s) AND indisunique AND indpred IS NULL AND indexprs IS NULL GROUP BY relname, indexrelid"""
+SELECT name, array_agg(attname::text) FROM pg_index JOIN pg_class ON pg_class.oid = indrelid
+JOIN pg_attribute ON attrelid = indrelid AND attnum = ANY(indkey), aurora_lab_drill.qualify(relnamespace, relname) AS name
+WHERE name = ANY(%s) AND indisunique AND indpred IS NULL AND indexprs IS NULL
+GROUP BY name, indexrelid, indisprimary ORDER BY indisprimary DESC"""
 KEY_COLUMNS_SQL = """
 SELECT DISTINCT attname::text FROM aurora_lab_drill.names JOIN pg_index ON indrelid = relation AND indisunique
 JOIN pg_attribute ON attrelid = relation AND attnum = ANY (indkey) WHERE lower(name) = lower(%s) ORDER BY 1"""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from aurora_lab.testing.drill.findings import MISTAKES, Limits, Outcome, last_new_error, record_mistakes
+from aurora_lab.testing.drill.lost_writes import find_tables_in_other_schema
 
 
 def evaluated_outcome(**observations: object) -> Outcome:
@@ -69,3 +70,19 @@ def test_every_mistake_has_description_and_advice() -> None:
         description, advice = mistake.describe(worst).split("\n")
         assert min(len(description), len(advice)) > 20
         assert "exercise" not in advice  # the drill is also used outside the course
+
+
+@pytest.mark.parametrize(
+    ("after", "silent", "mistakes", "not_checked"),
+    [
+        (["orders"], ["tenant.orders"], ["stopped in part"], []),
+        (["orders", "tenant.orders"], [], [], ["lost rows"]),
+        (["tenant.orders", "tenant.refunds"], [], [], []),
+    ],
+    ids=["all connections", "some connections", "another table"],
+)
+def test_writes_that_move_to_another_schema_get_no_clean_pass(after, silent, mistakes, not_checked) -> None:
+    moved = find_tables_in_other_schema(["tenant.orders"], after)
+    outcome = evaluated_outcome(confirmed=5, silent=silent, other_schema=moved)
+    assert (outcome.mistakes, list(outcome.not_checked)) == (mistakes, not_checked)
+    assert ("search_path" in outcome.summary) == ("orders" in after)

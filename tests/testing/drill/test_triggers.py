@@ -479,3 +479,14 @@ def test_recorder_is_not_installed_where_it_would_break_a_subscriber() -> None:
     with pytest.raises(RegionError, match=r"publication everything .* slot warehouse"):
         triggers.install_recorder(cluster)
     assert not any("CREATE" in each.args[1] for each in cluster.execute_as_admin.mock_calls)
+
+
+def test_tables_of_one_name_are_told_apart_by_schema(cluster: ProgramCluster, program: Session) -> None:
+    program.execute("CREATE SCHEMA tenant CREATE TABLE orders (id int, item text UNIQUE)")
+    for statement in (CREATE_ORDERS, INSERT_ORDERS, "INSERT INTO tenant.orders VALUES (1)"):
+        program.execute(statement.encode())
+    recorder = TriggerRecorder(cluster)
+    assert [row.table for row in recorder.row_changes(0)] == [*["orders"] * 3, "tenant.orders"]
+    assert recorder.active_tables(0, 0) == {"orders", "tenant.orders"}
+    assert recorder.unique_indexes(["tenant.orders"]) == [("tenant.orders", ["item"])]
+    assert recorder.volatile_columns(["orders"]) == {("orders", "id")}
