@@ -15,7 +15,8 @@ import os
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator, Mapping, Sequence
+import time
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -36,6 +37,25 @@ class ResolutionStrategy:
     name: str
     command_prefix: tuple[str, ...] = ()
     variables: Mapping[str, str] = field(default_factory=dict)
+    private_file: Path | None = None
+    """The hosts file, if only the program reads it, and does so in the first lookup after each change."""
+
+    def watch_lookups(self) -> Callable[[], bool] | None:
+        """Return a function that says whether the program has resolved any name since now, or None if that's unknown.
+
+        The evidence is the file's access time, which some file systems don't record.
+        """
+        if (file := self.private_file) is None:
+            return None
+
+        def was_read() -> bool:
+            return file.stat().st_atime > 0
+
+        os.utime(file, (0, time.time()))
+        file.read_bytes()
+        records_access = was_read()
+        os.utime(file, (0, time.time()))
+        return was_read if records_access else None
 
 
 @contextmanager
@@ -79,13 +99,13 @@ def private_hosts_strategy(file: Path) -> ResolutionStrategy | None:
     if sys.platform != "linux" or not hosts_file.HOSTS_PATH.exists():
         return None
     return ResolutionStrategy(
-        "hosts file", (sys.executable, "-I", "-S", str(PRIVATE_HOSTS_SCRIPT), str(file))
+        "hosts file", (sys.executable, "-I", "-S", str(PRIVATE_HOSTS_SCRIPT), str(file)), private_file=file
     )
 
 
 def nss_wrapper_strategy(file: Path, environment: Mapping[str, str]) -> ResolutionStrategy:
     preload = " ".join(filter(None, [environment.get("LD_PRELOAD"), "libnss_wrapper.so"]))
-    return ResolutionStrategy("preload", (), {"LD_PRELOAD": preload, "NSS_WRAPPER_HOSTS": str(file)})
+    return ResolutionStrategy("preload", (), {"LD_PRELOAD": preload, "NSS_WRAPPER_HOSTS": str(file)}, file)
 
 
 def can_resolve(

@@ -89,6 +89,18 @@ def test_private_hosts_strategy_keeps_user_group_and_working_directory(tmp_path:
     assert "No such file" in run_with_strategy(strategy, ["/no/such/program"])
 
 
+def test_lookup_is_seen_only_once_the_program_has_resolved_a_name() -> None:
+    with resolvable_endpoints({NAME: ADDRESS}, os.environ) as strategy:
+        if (has_resolved := strategy.watch_lookups()) is None:
+            pytest.skip("this system has no private hosts file with access times")
+        run_with_strategy(
+            strategy, [sys.executable, "-c", f"import socket; socket.getaddrinfo('{ADDRESS}', 1)"]
+        )
+        assert not has_resolved()
+        run_with_strategy(strategy, GETADDRINFO)
+        assert has_resolved()
+
+
 def test_per_driver_strategy_covers_python_node_and_java(tmp_path: Path) -> None:
     file = tmp_path / "hosts"
     file.write_text(f"# ours\n{ADDRESS} {NAME} other\n", encoding="utf-8")

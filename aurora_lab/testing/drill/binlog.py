@@ -184,6 +184,8 @@ class BinlogRecorder(Recorder):
 
     def stop(self, history_table: str = "") -> None:
         assert not history_table
+        if self._query_writer("SELECT @@binlog_group_commit_sync_delay") == [[MAX_SYNC_DELAY_MICROSECONDS]]:
+            self._query_writer(SET_SYNC_DELAY_SQL, 0)  # a killed drill has left it set
         self._query_writer(f"DROP USER IF EXISTS {RECORDER_USER}")
 
     def start_probe(self) -> DrillProbe:
@@ -384,7 +386,7 @@ class BinlogRecorder(Recorder):
 
     @contextmanager
     def withhold_commit_acks(
-        self, unacknowledged: set[str], seconds: float, table: str = ""
+        self, unacknowledged: set[str], seconds: float, table: str = "", skip: int = 0
     ) -> Iterator[None]:
         """Delay the binlog's group commit by a second.
 
@@ -399,7 +401,7 @@ class BinlogRecorder(Recorder):
             return waiting
 
         try:
-            with self._stop_before_write(table, seconds) if table else nullcontext():
+            with self._stop_before_write(table, skip, seconds) if table else nullcontext():
                 cluster.execute_as_admin(writer, SET_SYNC_DELAY_SQL, MAX_SYNC_DELAY_MICROSECONDS)
             wait_until(find_waiting_sessions, seconds)
             yield
@@ -410,16 +412,19 @@ class BinlogRecorder(Recorder):
         unacknowledged.update(last_by_session[session] for session in waiting & last_by_session.keys())
 
     @contextmanager
-    def _stop_before_write(self, table: str, seconds: float) -> Iterator[None]:
-        """Lock a table, and wait until the program wants to write to it."""
+    def _stop_before_write(self, table: str, skip: int, seconds: float) -> Iterator[None]:
+        """Lock a table, and wait until the program wants to write to it. Let `skip` transactions pass first."""
         schema, _, table = table.rpartition(".")
         schema = schema or self._cluster.login.database
+        relock = f"LOCK TABLES {_quote_identifier(schema)}.{_quote_identifier(table)} READ"
+        waiters = (self._cluster.login.user, "Waiting for % lock")
         with closing(self._connect()) as connection, connection.cursor() as cursor:
             with suppress(pymysql.OperationalError, pymysql.ProgrammingError):  # it is in use, or was dropped
                 cursor.execute("SET lock_wait_timeout = 1")
-                cursor.execute(f"LOCK TABLES {_quote_identifier(schema)}.{_quote_identifier(table)} READ", ())
-                login = self._cluster.login
-                wait_until(lambda: cursor.execute(SESSIONS_SQL, (login.user, "Waiting for % lock")), seconds)
+                for _ in range(skip + 1):
+                    cursor.execute(relock, ())  # this first releases the previous lock
+                    if not wait_until(lambda: cursor.execute(SESSIONS_SQL, waiters), seconds):
+                        break
             yield
 
     def interrupt_transaction(self) -> bool:

@@ -24,6 +24,8 @@ OUTAGE_SLACK_SECONDS = 3.0
 """How much longer than requested a held outage may be before the report says so. DNS and detection add to it."""
 LOST_ROWS = "lost rows"
 DUPLICATES = "duplicates"
+UNFINISHED_WORK = "unfinished work"
+DNS_CACHING = "DNS caching"
 FINAL_BUCKETS = 6
 """The number of buckets at the end of `Outcome.transactions` that cover about a second."""
 
@@ -151,12 +153,25 @@ class Outcome:
     drops_packets: bool = True
     """Whether a vanished host drops packets, so that TCP timeouts and keepalives can detect it."""
     other_schema: list[str] = field(default_factory=list)
-    """Tables that the program began to write in the incident, with the name of a usual one in another schema."""
+    """Tables in the default schema that the program began to write, after writing namesakes in another one."""
+    stuck: list[str] = field(default_factory=list)
+    """Rows that stayed halfway through the program's usual sequence of transactions."""
+    untested_steps: list[str] = field(default_factory=list)
+    """Updates in the middle of that sequence of which no commit was left unacknowledged."""
+    has_cached_address: bool = False
+    """Whether the program reached a new writer without resolving a host name."""
+    sees_lookups: bool = True
+    """Whether the drill can tell on this machine if the program resolves a host name."""
 
     @property
     def not_checked(self) -> dict[str, str]:
-        """The reason for each column of the report that the drill couldn't check."""
-        reasons = {LOST_ROWS: _explain_unchecked_rows(self), DUPLICATES: _explain_unchecked_duplicates(self)}
+        """The reason for each subject that the drill couldn't check."""
+        reasons = {
+            LOST_ROWS: _explain_unchecked_rows(self),
+            DUPLICATES: _explain_unchecked_duplicates(self),
+            UNFINISHED_WORK: _explain_unfinished_work(self),
+            DNS_CACHING: _explain_cached_address(self),
+        }
         return {} if self.skipped else {subject: reason for subject, reason in reasons.items() if reason}
 
     @property
@@ -330,6 +345,28 @@ def _explain_unchecked_duplicates(outcome: Outcome) -> str:
         )
     return (
         "No commit was left unacknowledged, so there was none to retry." if outcome.is_retry_untested else ""
+    )
+
+
+def _explain_unfinished_work(outcome: Outcome) -> str:
+    if outcome.stuck:
+        return (
+            f"It left {_pluralize(len(outcome.stuck), 'row')} halfway, while later ones went on, such as "
+            f"{outcome.stuck[0]}. Does anything pick up that work later? A retry has to find what an unacknowledged "
+            "attempt has claimed."
+        )
+    if outcome.untested_steps:
+        return f"No commit of `{outcome.untested_steps[0]}` was left unacknowledged. Try more --strikes."
+    return ""
+
+
+def _explain_cached_address(outcome: Outcome) -> str:
+    if not outcome.has_cached_address:
+        return ""
+    return (
+        "It reached the new writer without resolving the endpoint again, which works only in the lab. On AWS, the "
+        "old IP address stays with the old writer. Resolve the name for each connection, or cache it for a few "
+        "seconds at most (Java: networkaddress.cache.ttl)."
     )
 
 

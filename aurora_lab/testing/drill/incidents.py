@@ -21,6 +21,7 @@ VANISH_DOWNTIME_SECONDS = 6.0
 EVERY_INJECTION = range(sys.maxsize)
 EVEN_INJECTIONS = EVERY_INJECTION[0::2]
 ODD_INJECTIONS = EVERY_INJECTION[1::2]
+SECOND_INJECTION = EVERY_INJECTION[1:2]
 UPGRADE_TIMEOUT_SECONDS = 180.0
 REPLICA_LAG_MS = 5000
 UNSUPPORTED_INCIDENTS = {
@@ -51,6 +52,10 @@ class IncidentContext:
     """The table that this commit should have written, if it matters."""
     write_interval: float = 0.0
     """The longest time between two of the program's writes, in seconds."""
+    skip: int = 0
+    """The number of transactions on `table` to let pass before that commit."""
+    loses_commit: bool = False
+    """Whether the fault should strike between a write and its COMMIT, which is then never stored."""
     unacknowledged: set[str] = field(default_factory=set)
     """Transactions that were stored but not acknowledged to the program."""
     lost_rows: list[str] = field(default_factory=list)
@@ -66,11 +71,13 @@ class IncidentContext:
         self.started_at = time.time()
 
     def during_commit(self) -> AbstractContextManager[None]:
-        """Return the context in which to inject the fault. It has no effect without `loses_acks`."""
+        """Return the context in which to inject the fault. It needs `loses_acks` or `loses_commit` to act."""
+        if self.loses_commit:
+            self.recorder.interrupt_transaction()
         if not self.loses_acks:
             return nullcontext()
         seconds = TRANSACTION_WAIT_SECONDS + self.write_interval
-        return self.recorder.withhold_commit_acks(self.unacknowledged, seconds, self.table)
+        return self.recorder.withhold_commit_acks(self.unacknowledged, seconds, self.table, self.skip)
 
     def has_reader_session(self) -> bool:
         """Return whether the program has a session on a reader."""
@@ -105,7 +112,9 @@ class Incident:
     hangs_connections: bool = False
     """Whether connections stay open but unresponsive. Other incidents close them."""
     lost_ack_injections: range = range(0)
-    """The injections, counted from 0, that strike during a commit. The others strike at any moment."""
+    """The injections, counted from 0, that strike while a commit is stored, but not yet acknowledged."""
+    lost_commit_injections: range = range(0)
+    """Those that strike just before a COMMIT instead. The rest strike at any moment."""
     default_downtime: float | None = None
     """How long the outage is held without `--downtime`, or None if that option doesn't apply to this incident."""
 
@@ -306,6 +315,7 @@ INCIDENTS = (
         "the writer failed over",
         _fail_over_writer,
         lost_ack_injections=EVEN_INJECTIONS,
+        lost_commit_injections=ODD_INJECTIONS,
         default_downtime=0.0,
     ),
     Incident(
@@ -313,6 +323,7 @@ INCIDENTS = (
         "the writer crashed while commits were in flight",
         _crash_writer,
         lost_ack_injections=EVERY_INJECTION,
+        lost_commit_injections=SECOND_INJECTION,
         default_downtime=CRASH_DOWNTIME_SECONDS,
     ),
     Incident(
@@ -341,6 +352,7 @@ INCIDENTS = (
         _kill_writer_az,
         is_region_wide=True,
         lost_ack_injections=EVEN_INJECTIONS,
+        lost_commit_injections=ODD_INJECTIONS,
         default_downtime=0.0,
     ),
     Incident("reader", "the readers crashed", _kill_readers),

@@ -101,9 +101,8 @@ def is_unconfirmed(rows: Sequence[RowChange], confirmed_writes: Sequence[Confirm
 
 
 def find_tables_in_other_schema(before: Collection[str], after: Collection[str]) -> list[str]:
-    """Return the tables that were written only `after` a fault, and have the name of one that was written `before`."""
-    names = set(map(unqualified, before))
-    return sorted(table for table in after if table not in before and unqualified(table) in names)
+    """Return the default schema's tables that were written `after` a fault, and `before` it only in another schema."""
+    return sorted(set(map(unqualified, before)).intersection(after).difference(before))
 
 
 def _key_spellings(key: str) -> list[str]:

@@ -51,6 +51,7 @@ class ProgramUnderTest:
         self._command = [*strategy.command_prefix, *command]
         self._environment = {**environment, **strategy.variables}
         self._log = log
+        self.resolution = strategy
         self._lines: deque[tuple[float, str]] = deque(maxlen=MAX_OUTPUT_LINES)
         self._reader: threading.Thread | None = None
         self.start_count = 0

@@ -133,12 +133,12 @@ class Recorder(ABC):
 
     @abstractmethod
     def withhold_commit_acks(
-        self, unacknowledged: set[str], seconds: float, table: str = ""
+        self, unacknowledged: set[str], seconds: float, table: str = "", skip: int = 0
     ) -> AbstractContextManager[None]:
         """Return a context in which commits are stored but not acknowledged.
 
         It begins once a commit is waiting, or after `seconds`. With `table`, it aims at a transaction that writes to
-        that table. When it exits, `unacknowledged` contains the waiting transactions.
+        that table, after letting `skip` of them pass. When it exits, `unacknowledged` contains the waiting ones.
         """
 
     @abstractmethod

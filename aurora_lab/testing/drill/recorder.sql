@@ -116,16 +116,26 @@ BEGIN
 END $$;
 
 -- Ends a session of the program between a write and its commit. Returns whether there was one within `seconds`.
+-- The COMMIT can beat the signal. Then it tries again, as long as there is time.
 CREATE FUNCTION {schema}.lab_drill_cut(program name, seconds float) RETURNS boolean LANGUAGE plpgsql SET search_path = pg_catalog AS $$
-DECLARE until timestamptz := clock_timestamp() + make_interval(secs => seconds);
+DECLARE
+    until timestamptz := clock_timestamp() + make_interval(secs => seconds);
+    hit text[];
+    has_hit boolean := false;
 BEGIN
     WHILE clock_timestamp() < until LOOP
         PERFORM pg_stat_clear_snapshot();
-        PERFORM pg_terminate_backend(pid) FROM pg_stat_activity
+        SELECT array_agg(backend_xid::text) FILTER (WHERE pg_terminate_backend(pid)) INTO hit FROM pg_stat_activity
         WHERE usename = program AND state = 'idle in transaction' AND backend_xid IS NOT NULL;
-        IF FOUND THEN RETURN true; END IF;
+        CONTINUE WHEN hit IS NULL;
+        IF NOT has_hit THEN until := clock_timestamp() + make_interval(secs => seconds); END IF;
+        has_hit := true;
+        WHILE pg_xact_status(hit[1]::xid8) = 'in progress' AND clock_timestamp() < until LOOP
+            PERFORM pg_sleep(0.005);
+        END LOOP;
+        EXIT WHEN pg_xact_status(hit[1]::xid8) IS DISTINCT FROM 'committed';
     END LOOP;
-    RETURN false;
+    RETURN has_hit;
 END $$;
 
 -- The same for a program without such transactions: locks its tables for a moment, and ends who waits to write.

@@ -10,7 +10,7 @@ from xml.etree import ElementTree
 from rich.console import Console
 from rich.table import Table
 
-from aurora_lab.testing.drill.findings import DUPLICATES, LOST_ROWS, Outcome
+from aurora_lab.testing.drill.findings import DNS_CACHING, DUPLICATES, LOST_ROWS, Outcome
 from aurora_lab.testing.drill.run import BUCKET_SECONDS
 
 SPARKLINE_LEVELS = " ▁▂▃▄▅▆▇█"
@@ -54,6 +54,11 @@ def describe_conditions(outcomes: Sequence[Outcome], downtime: float | None) -> 
             "Not checked: refused connections. On this machine, an instance that is down answers with SQLSTATE "
             "57P03. On AWS, the program gets a socket error first."
         )
+    if not all(outcome.sees_lookups for outcome in tried):
+        sentences.append(
+            f"Not checked: {DNS_CACHING}. On this machine, the drill can't see whether the program resolves the "
+            "endpoint again. On AWS, its IP address changes in a failover."
+        )
     return sentences
 
 
@@ -95,6 +100,9 @@ def print_table(outcomes: Sequence[Outcome], console: Console) -> None:
             format_sparkline(outcome.transactions),
         )
     console.print(table)
+    for outcome in outcomes:
+        if others := [subject for subject in outcome.not_checked if subject not in (LOST_ROWS, DUPLICATES)]:
+            console.print(f"Not checked in {outcome.incident}: {', '.join(others)}.", markup=False)
 
 
 def build_json_report(

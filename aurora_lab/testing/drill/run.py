@@ -36,6 +36,7 @@ from aurora_lab.testing.drill.output import find_exit_message, lines_before_exit
 from aurora_lab.testing.drill.program import ConfirmedWrite, ProgramUnderTest
 from aurora_lab.testing.drill.reads import ReadMonitor
 from aurora_lab.testing.drill.recorder_factory import create_recorder
+from aurora_lab.testing.drill.unfinished_work import UnfinishedWorkDetector
 from aurora_lab.testing.write_probe import DrillProbe
 
 FIRST_WRITE_TIMEOUT_SECONDS = 60.0
@@ -44,6 +45,8 @@ STEADY_SECONDS = 1.0
 """The time for which the program must write steadily before and after an incident."""
 TOLERATED_PAUSE_SECONDS = 0.5
 """A pause up to this length never counts as an interruption, however fast the program usually writes."""
+QUIET_SECONDS = 2.0
+"""The shortest time for which a shared database is watched for other clients' writes."""
 BUCKET_SECONDS = 0.2
 """The time that one bar of the report's sparkline covers."""
 BASELINE_BUCKETS = round(STEADY_SECONDS / BUCKET_SECONDS)
@@ -97,6 +100,8 @@ def _merge_outcomes(outcomes: Sequence[Outcome]) -> Outcome:
     worst.unchecked = sorted({table for outcome in outcomes for table in outcome.unchecked})
     worst.out_of_step = sorted({table for outcome in outcomes for table in outcome.out_of_step})
     worst.other_schema = sorted({table for outcome in outcomes for table in outcome.other_schema})
+    worst.stuck = [row for outcome in outcomes for row in outcome.stuck]
+    worst.has_cached_address = any(outcome.has_cached_address for outcome in outcomes)
     worst.unconfirmed = sum(outcome.unconfirmed for outcome in outcomes)
     worst.confirmed = max(outcome.confirmed for outcome in outcomes)
     # The limits may have tolerated these in another injection.
@@ -124,6 +129,7 @@ class Drill:
         check_reads: bool = False,
         downtime: float | None = None,
         refuses_connections: bool = True,
+        is_shared: bool = False,
     ) -> None:
         """Start recording the program's writes.
 
@@ -136,6 +142,7 @@ class Drill:
         - `check_reads` requires the program to keep reading, too.
         - `downtime` is the number of seconds for which each outage of the writer is held.
         - `refuses_connections` says whether the program connects to addresses that can give it a socket error.
+        - `is_shared` says whether other clients may be using the database.
         """
         self._cluster = cluster
         self._program = program
@@ -152,13 +159,17 @@ class Drill:
         self._started_at = 0.0
         self._downtime = downtime
         self._refuses_connections = refuses_connections
+        self._is_shared = is_shared
+        self._quiet_seconds = QUIET_SECONDS
+        """How long a shared database must go without a write before the program starts."""
         self._lost_ack_count = 0
-        """The number of injections during a commit. Each aims at another table than the one before."""
+        """The number of injections during a commit. Each aims at another table or step than the one before."""
         self._suspected_duplicates = 0
         """The total of the current incident."""
         self._examined_start_count = 0
         self._recorder = create_recorder(cluster)
         self._duplicate_detector = duplicates.DuplicateDetector(self._recorder)
+        self._unfinished_work_detector = UnfinishedWorkDetector(self._recorder)
         self._lost_write_detector, self._checked_write_count = (
             lost_writes.LostWriteDetector(self._recorder),
             0,
@@ -194,6 +205,8 @@ class Drill:
 
     def _start_program(self, probe: DrillProbe) -> None:
         """Start the program and wait for its first write. May raise DrillError."""
+        if self._is_shared:
+            self._require_no_other_writer(probe)
         self._progress("waiting for the program's first write")
         started_at, timeout = time.time(), StallTimeout(self._first_write_timeout)
         self._started_at = started_at
@@ -215,6 +228,19 @@ class Drill:
                 )
             time.sleep(POLL_SECONDS)
 
+    def _require_no_other_writer(self, probe: DrillProbe) -> None:
+        """Raise DrillError if the database gets a write while the program isn't running."""
+        since = time.time() + TOLERATED_PAUSE_SECONDS  # the stopped program's last commit may still arrive
+        wait_until(
+            lambda: probe.last_success > since + self._quiet_seconds,
+            READY_TIMEOUT_SECONDS + self._quiet_seconds,
+        )
+        if probe.last_program_write > since:
+            raise DrillError(
+                f"Another client is writing to {self._cluster.name}, and the drill can't tell its writes from your "
+                "program's. Stop that client, or leave out --cluster."
+            )
+
     def _describe_output(self) -> str:
         lines = output_excerpt(self._program.recent_output())
         return "\n".join(["It printed:", *lines]) if lines else "It printed nothing."
@@ -225,6 +251,7 @@ class Drill:
             return Outcome(incident.name, incident.description, skipped=reason)
         outcomes: list[Outcome] = []
         self._suspected_duplicates = 0
+        self._unfinished_work_detector.begin_incident()
         try:
             try:
                 while needs_another_injection(outcomes, 1 if incident.is_permanent else self._repeats):
@@ -233,6 +260,8 @@ class Drill:
                 if not outcomes:
                     return Outcome(incident.name, incident.description, skipped=str(error))
             worst = _merge_outcomes(outcomes)
+            if incident.lost_ack_injections:
+                worst.untested_steps = self._unfinished_work_detector.untested_steps
             if self._repeats > 1 and worst.has_fewer_sessions and not worst.mistakes:
                 self._detect_lost_workers(
                     worst, sum(outcomes[0].transactions[:BASELINE_BUCKETS]) / STEADY_SECONDS, probe
@@ -259,7 +288,8 @@ class Drill:
             recorder.start_refusal_counter(),
             program.recent_output(baseline_start),
         )
-        context = self._create_context(number in incident.lost_ack_injections, baseline_start, write_interval)
+        context = self._create_context(incident, number, baseline_start, write_interval)
+        record_lookups = self._watch_lookups(outcome)
         self._progress(incident.description)
         with (
             cluster.hold_outage(outcome.held_downtime) if outcome.held_downtime else nullcontext(),
@@ -301,7 +331,6 @@ class Drill:
                 wait_until(lambda: probe.is_up, outcome.held_downtime)
             undone_at = time.time()
         self._is_program_healthy = outcome.wrote_again and not outcome.silent and not outcome.unread
-        outcome.note = context.note
         outcome.driver = detect_driver([*loaded_files, *output], cluster.engine)
         outcome.last_line = (
             last_new_error(output, baseline_output)
@@ -311,6 +340,7 @@ class Drill:
         outcome.refused_writes, outcome.refused_logins = count_refusals()
         outcome.still_refused = outcome.refused_writes > 0 and count_later_refusals()[0] > 0
         cluster.wait_until_healthy()
+        record_lookups()
         if incident.hangs_connections:
             outcome.reported_closed_connections = wait_until(
                 lambda: last_new_error(program.recent_output(undone_at), baseline_output),
@@ -330,6 +360,23 @@ class Drill:
         record_mistakes(outcome, self._limits)
         return outcome
 
+    def _watch_lookups(self, outcome: Outcome) -> Callable[[], None]:
+        """Return a function that records whether the program has since reached a new writer without a lookup."""
+        has_resolved = self._program.resolution.watch_lookups()
+        old_writer = self._writer_port()
+
+        def record() -> None:
+            outcome.sees_lookups = has_resolved is not None
+            if has_resolved and outcome.wrote_again:
+                outcome.has_cached_address = not has_resolved() and self._writer_port() != old_writer
+
+        return record
+
+    def _writer_port(self) -> int:
+        """Identify the writer's server. Its name wouldn't do, because a switchover gives that to another server."""
+        instances = self._cluster.status()["instances"]
+        return next(int(instance["server_port"]) for instance in instances if instance["role"] == "writer")
+
     def _create_outcome(self, incident: Incident, write_interval: float) -> Outcome:
         downtime = incident.default_downtime
         if downtime is not None and self._downtime is not None:
@@ -347,15 +394,21 @@ class Drill:
         )
 
     def _create_context(
-        self, loses_acks: bool, baseline_start: float, write_interval: float
+        self, incident: Incident, number: int, baseline_start: float, write_interval: float
     ) -> IncidentContext:
-        table = ""
-        if loses_acks:
+        context = IncidentContext(self._cluster, self._recorder, self._rng, write_interval=write_interval)
+        context.loses_commit = number in incident.lost_commit_injections
+        context.loses_acks = number in incident.lost_ack_injections and not context.loses_commit
+        if context.loses_acks:
             # A program spends most of its time between two jobs, so the next commit is nearly always a job's first.
-            tables = sorted(self._recorder.steadily_written_tables(baseline_start, time.time()))
-            table = tables[self._lost_ack_count % len(tables)] if len(tables) > 1 else ""
+            tables = self._recorder.steadily_written_tables(baseline_start, time.time())
+            count_steps = self._unfinished_work_detector.count_steps
+            targets = sorted((skip, table) for table in tables for skip in range(count_steps(table)))
+            if len(targets) > 1:
+                context.skip, context.table = targets[self._lost_ack_count % len(targets)]
             self._lost_ack_count += 1
-        return IncidentContext(self._cluster, self._recorder, self._rng, loses_acks, table, write_interval)
+        context.mark_start()
+        return context
 
     def _analyze_writes(
         self,
@@ -385,13 +438,21 @@ class Drill:
         outcome.confirmed, outcome.unanswered = len(confirmed_writes), len(context.unacknowledged)
         outcome.lost, outcome.unchecked = self._lost_write_detector.find_lost_rows(confirmed_writes)
         outcome.lost += context.lost_rows
-        outcome.other_schema = lost_writes.find_tables_in_other_schema(
-            {row.table for row in recorder.row_changes(self._started_at, begin, last=True)},
-            recorder.active_tables(begin, begin),
-        )
+        outcome.note = context.note
+        self._find_misplaced_and_stuck_rows(outcome, context, baseline_start)
         self._find_repeated_work(outcome, context, baseline_start, confirmed_writes)
         if not self._history_table:
             self._lost_write_detector.records_pruned = recorder.prune_records()
+
+    def _find_misplaced_and_stuck_rows(
+        self, outcome: Outcome, context: IncidentContext, baseline_start: float
+    ) -> None:
+        before = self._recorder.row_changes(baseline_start, context.started_at, last=True)
+        after = self._recorder.row_changes(context.started_at)
+        outcome.other_schema = lost_writes.find_tables_in_other_schema(
+            {row.table for row in before}, {row.table for row in after}
+        )
+        outcome.stuck = self._unfinished_work_detector.find_stuck_rows(before, after, context.unacknowledged)
 
     def _find_repeated_work(
         self,
@@ -428,6 +489,11 @@ class Drill:
         if write_interval is not None and write_interval > STEADY_SECONDS:
             second_interval = self._measure_write_interval(probe)
             write_interval = second_interval and min(write_interval, second_interval)
+        if self._is_shared and write_interval is not None and write_interval > self._quiet_seconds:
+            # Writes this rare may be those of another client, which was pausing when the program started.
+            self._quiet_seconds = 2 * write_interval
+            self._is_program_healthy = False
+            return self._ensure_steady_writes(probe)
         time.sleep(self._rng.random())
         if write_interval is not None and (self._restart_on_exit or self._program.exit_code is None):
             return baseline_start, write_interval

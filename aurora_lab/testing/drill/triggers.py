@@ -23,6 +23,7 @@ from typing import Any, Protocol
 import psycopg
 from psycopg.conninfo import make_conninfo
 from psycopg.errors import InsufficientPrivilege, LockNotAvailable
+from psycopg.sql import SQL
 
 from aurora_lab.common.timeouts import wait_or_raise, wait_until
 from aurora_lab.emulator.client import client
@@ -131,7 +132,8 @@ WHERE relkind IN ('r', 'p') AND attnum > 0 AND NOT attisdropped AND name = ANY(%
 """Selects the columns that differ between retries of a write: keys, computed defaults and times."""
 UNIQUE_INDEXES_SQL = """
 SELECT name, array_agg(attname::text) FROM pg_index JOIN pg_class ON pg_class.oid = indrelid
-JOIN pg_attribute ON attrelid = indrelid AND attnum = ANY(indkey), aurora_lab_drill.qualify(relnamespace, relname) AS name
+JOIN pg_attribute ON attrelid = indrelid AND attnum = ANY(indkey),
+    aurora_lab_drill.qualify(relnamespace, relname) AS name
 WHERE name = ANY(%s) AND indisunique AND indpred IS NULL AND indexprs IS NULL
 GROUP BY name, indexrelid, indisprimary ORDER BY indisprimary DESC"""
 KEY_COLUMNS_SQL = """
@@ -381,7 +383,7 @@ class TriggerRecorder(Recorder):
 
     @contextmanager
     def withhold_commit_acks(
-        self, unacknowledged: set[str], seconds: float, table: str = ""
+        self, unacknowledged: set[str], seconds: float, table: str = "", skip: int = 0
     ) -> Iterator[None]:
         """Pause three storage nodes. Commits then reach only the other three, one short of the write quorum."""
         cluster, writer = self._local_cluster, self._cluster.writer_and_readers()[0]
@@ -390,7 +392,7 @@ class TriggerRecorder(Recorder):
             return [str(row[0]) for row in cluster.execute_as_admin(writer, UNACKNOWLEDGED_COMMITS_SQL)]
 
         try:
-            with self._stop_before_write(table, seconds) if table else nullcontext():
+            with self._stop_before_write(table, skip, seconds) if table else nullcontext():
                 for node in NODES_TO_PAUSE:
                     cluster.inject_fault("storage-node", node, "pause")
             if wait_until(find_waiting_commits, seconds):
@@ -403,12 +405,16 @@ class TriggerRecorder(Recorder):
                     cluster.inject_fault("storage-node", node, "undo")
 
     @contextmanager
-    def _stop_before_write(self, table: str, seconds: float) -> Iterator[None]:
-        """Lock a table, and wait until the program wants to write to it."""
-        with psycopg.connect(self._current_conninfo()) as connection:
+    def _stop_before_write(self, table: str, skip: int, seconds: float) -> Iterator[None]:
+        """Lock a table, and wait until the program wants to write to it. Let `skip` transactions pass first."""
+        # In a single request, so that only the transaction that is already waiting gets in between.
+        relock = SQL("ROLLBACK AND CHAIN; SELECT lab_drill_lock({})").format(table)
+        with psycopg.connect(self._current_conninfo(), prepare_threshold=None) as connection:
             with suppress(LockNotAvailable):
-                connection.execute("SELECT lab_drill_lock(%s)", [table])
-                wait_until(lambda: connection.execute(LOCK_WAITERS_SQL).rowcount, seconds)
+                for _ in range(skip + 1):
+                    connection.execute(relock)
+                    if not wait_until(lambda: connection.execute(LOCK_WAITERS_SQL).rowcount, seconds):
+                        break
             yield
 
     def interrupt_transaction(self) -> bool:

@@ -137,3 +137,15 @@ def test_upgrade_takes_newest_minor_version_and_is_skipped_without_one(cluster: 
     del targets[:2]
     with pytest.raises(UnsupportedIncidentError, match="no newer minor version"):
         inject("upgrade", cluster)
+
+
+@pytest.mark.parametrize("name", [name for name, each in INCIDENTS.items() if each.lost_commit_injections])
+def test_incident_can_strike_just_before_a_commit(cluster: Mock, name: str) -> None:
+    with INCIDENTS[name].inject(
+        IncidentContext(cluster, cluster.recorder, random.Random(0), loses_commit=True)
+    ):
+        steps = [each[0] for each in cluster.mock_calls]
+    assert steps[steps.index("recorder.interrupt_transaction") + 1] in (
+        "inject_fault",
+        "rds.failover_db_cluster",
+    )

@@ -118,6 +118,7 @@ def test_summary_json_and_junit_say_what_a_pass_leaves_unchecked() -> None:
             ["Not checked: an outage", "Not checked: refused connections."],
         ),
         ({"refuses_connections": False, "driver": "psycopg"}, None, ["Not checked: an outage"]),
+        ({"sees_lookups": False}, None, ["Not checked: an outage", "Not checked: DNS caching."]),
         ({"skipped": "no reader"}, 2, []),
     ],
 )
@@ -137,3 +138,10 @@ def test_summary_says_if_outage_lasted_much_longer_than_it_was_held() -> None:
         in Outcome("crash", "…", downtime=20, held_downtime=5).summary
     )
     assert "held" not in Outcome("crash", "…", downtime=6, held_downtime=5).summary
+
+
+def test_table_is_followed_by_unchecked_subjects_that_have_no_column() -> None:
+    output = io.StringIO()
+    outcome = Outcome("failover", "…", has_cached_address=True, stuck=["jobs 7"])
+    report.print_table([outcome], Console(file=output, width=200, color_system=None))
+    assert output.getvalue().splitlines()[-1] == "Not checked in failover: unfinished work, DNS caching."

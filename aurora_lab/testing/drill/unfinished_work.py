@@ -1,0 +1,121 @@
+"""Detects rows that an incident has left halfway through a sequence of transactions, such as a claimed job.
+
+A step is a kind of write to a row, such as `UPDATE jobs SET state = 'running'`. It is intermediate if, without a fault,
+each row passes it once and then gets another. A row that stays there is never a mistake: a lease may expire later.
+"""
+
+from __future__ import annotations
+
+import json
+from collections import Counter, defaultdict
+from collections.abc import Collection, Sequence
+from typing import NamedTuple
+
+from aurora_lab.testing.drill.recorder import Recorder, RowChange
+
+MIN_ROWS = 4
+"""The number of rows that make a step or a value usual, and that must overtake a row before it counts as stuck."""
+
+
+class Step(NamedTuple):
+    table: str
+    operation: str
+    assignments: str
+    """The columns that an update changes, with the values that are usual."""
+
+    def __str__(self) -> str:
+        return " SET ".join(filter(None, [f"{self.operation} {self.table}", self.assignments]))
+
+
+class _Visit(NamedTuple):
+    """The last write of one transaction to one row."""
+
+    row: tuple[str, str]
+    step: Step
+    change: RowChange
+
+
+class UnfinishedWorkDetector:
+    """Examines the rows after each injection, and remembers the steps that are usual for the program."""
+
+    def __init__(self, recorder: Recorder) -> None:
+        self._recorder = recorder
+        self._usual_values: set[tuple[str, str, str]] = set()
+        self._usual: set[Step] = set()
+        self._intermediate: set[Step] = set()
+        self._unacknowledged: set[Step] = set()
+
+    def begin_incident(self) -> None:
+        self._unacknowledged.clear()
+
+    def count_steps(self, table: str) -> int:
+        return max(1, sum(step.table == table for step in self._usual))
+
+    @property
+    def untested_steps(self) -> list[str]:
+        """The intermediate updates of which this incident hasn't left a commit unacknowledged."""
+        untested = self._intermediate - self._unacknowledged
+        return sorted(str(step) for step in untested if step.operation == "UPDATE")
+
+    def find_stuck_rows(
+        self, before: Sequence[RowChange], after: Sequence[RowChange], unacknowledged: Collection[str]
+    ) -> list[str]:
+        """Describe the rows that stayed at an intermediate step, given the changes before and after a fault."""
+        values = Counter(value for change in before for value in _changed_values(change))
+        self._usual_values |= {value for value, count in values.items() if count >= MIN_ROWS}
+        tables = sorted({change.table for change in (*before, *after)})
+        keys = dict(reversed(self._recorder.unique_indexes(tables)))
+        self._learn(self._list_visits(before, keys))
+        visits = self._list_visits([*before, *after], keys)
+        self._unacknowledged |= {visit.step for visit in visits if visit.change.transaction in unacknowledged}
+        return [
+            f"{' '.join(visit.row)} after `{visit.step}`"
+            for visit in _find_overtaken(visits)
+            if visit.step in self._intermediate
+        ]
+
+    def _learn(self, visits: Sequence[_Visit]) -> None:
+        counts = Counter(visit.step for visit in visits)
+        self._usual |= {step for step, count in counts.items() if count >= MIN_ROWS}
+        passed = counts - Counter({visit.row: visit.step for visit in visits}.values())
+        self._intermediate |= {step for step, count in passed.items() if count >= MIN_ROWS}
+        self._intermediate -= {visit.step for visit in _find_overtaken(visits)}
+        per_row = Counter((visit.row, visit.step) for visit in visits)
+        self._intermediate -= {step for (_, step), count in per_row.items() if count > 1}
+
+    def _list_visits(self, changes: Sequence[RowChange], keys: dict[str, list[str]]) -> list[_Visit]:
+        visits: dict[tuple[str, tuple[str, str]], _Visit] = {}
+        for change in changes:
+            if columns := keys.get(change.table):
+                key = ", ".join(str((change.after or change.before).get(name)) for name in columns)
+                assignments = ", ".join(
+                    f"{name} = {value if (table, name, value) in self._usual_values else '…'}"
+                    for table, name, value in _changed_values(change)
+                )
+                row = (change.table, key)
+                step = Step(change.table, change.operation, assignments)
+                visits[change.transaction, row] = _Visit(row, step, change)
+        return list(visits.values())
+
+
+def _changed_values(change: RowChange) -> list[tuple[str, str, str]]:
+    """Return the table, the column and the new value for each column that an update has changed."""
+    return [
+        (change.table, name, json.dumps(value))
+        for name, value in change.after.items()
+        if change.before and value != change.before.get(name)
+    ]
+
+
+def _find_overtaken(visits: Sequence[_Visit]) -> list[_Visit]:
+    """Return the last visit of each row that stayed at a step, while `MIN_ROWS` later rows passed it."""
+    seen: set[tuple[str, str]] = set()
+    passed: defaultdict[Step, int] = defaultdict(int)
+    overtaken = []
+    for visit in reversed(visits):
+        if visit.row in seen:
+            passed[visit.step] += 1
+        elif passed[visit.step] >= MIN_ROWS:
+            overtaken.append(visit)
+        seen.add(visit.row)
+    return overtaken[::-1]

@@ -1,0 +1,92 @@
+"""Tests which rows the drill reports as left halfway, on recorded rows."""
+
+from __future__ import annotations
+
+import itertools
+import random
+from unittest.mock import Mock
+
+import pytest
+
+from aurora_lab.testing.drill.findings import Outcome
+from aurora_lab.testing.drill.recorder import RowChange
+from aurora_lab.testing.drill.unfinished_work import UnfinishedWorkDetector
+
+TRANSACTIONS = itertools.count()
+CLAIM = 'UPDATE jobs SET state = "running"'
+
+
+def changes(key, *versions):
+    """Return one transaction for each version of a row. None stands for no row."""
+    rows = [{} if version is None else {"id": key, **version} for version in versions]
+    return [
+        RowChange(
+            str(next(TRANSACTIONS)),
+            1,
+            0.0,
+            "jobs",
+            "UPDATE" if before and after else "INSERT" if after else "DELETE",
+            before,
+            after,
+        )
+        for before, after in itertools.pairwise(rows)
+    ]
+
+
+def with_state(key):
+    return changes(key, None, {"state": "queued"}, {"state": "running"}, {"state": "done"})
+
+
+def with_token(key):
+    return changes(key, None, {"token": None}, {"token": f"token-{key}"}, None)
+
+
+def jobs(job, keys):
+    return [change for key in keys for change in job(key)]
+
+
+@pytest.fixture
+def detector():
+    return UnfinishedWorkDetector(Mock(unique_indexes=lambda _tables: [("jobs", ["id"])]))
+
+
+@pytest.mark.parametrize(
+    ("job", "steps", "stuck"),
+    [
+        (with_state, 3, []),
+        (with_state, 2, [f"jobs 10 after `{CLAIM}`"]),
+        (with_state, 1, ["jobs 10 after `INSERT jobs`"]),
+        (with_token, 3, []),
+        (with_token, 2, ["jobs 10 after `UPDATE jobs SET token = …`"]),
+    ],
+)
+def test_row_is_stuck_if_later_rows_overtake_it(detector, job, steps, stuck):
+    after = [*job(10)[:steps], *jobs(job, range(11, 20)), *job(20)[:2]]
+    assert detector.find_stuck_rows(jobs(job, range(10)), after, ()) == stuck
+    outcome = Outcome("crash", "…", confirmed=1, stuck=stuck)
+    assert list(outcome.not_checked) == ["unfinished work"] * len(stuck)
+
+
+def test_step_at_which_rows_stay_without_a_fault_is_not_intermediate(detector):
+    def job(key):
+        return with_state(key)[: 3 if key % 5 else 2]
+
+    assert detector.find_stuck_rows(jobs(job, range(20)), jobs(job, range(20, 40)), ()) == []
+
+
+@pytest.mark.parametrize("accounts", [1, 20, 1000])
+def test_counters_have_no_intermediate_step(detector, accounts):
+    rng = random.Random(accounts)
+    rows = jobs(lambda _: changes(rng.randrange(accounts), {"sum": 0}, {"sum": rng.random()}), range(100))
+    assert (detector.find_stuck_rows(rows[:50], rows[50:], ()), detector.untested_steps) == ([], [])
+
+
+def test_claim_is_untested_until_one_is_unacknowledged_in_this_incident(detector):
+    before = jobs(with_state, range(10))
+    insert, claim, _ = after = with_state(10)
+    detector.find_stuck_rows(before, after, {insert.transaction})
+    assert (detector.untested_steps, detector.count_steps("jobs")) == ([CLAIM], 3)
+    detector.find_stuck_rows(before, after, {claim.transaction})
+    assert detector.untested_steps == []
+    detector.begin_incident()
+    assert CLAIM in Outcome("crash", "…", untested_steps=detector.untested_steps).summary
