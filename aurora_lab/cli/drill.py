@@ -37,6 +37,7 @@ from aurora_lab.testing.drill.findings import Limits, Outcome
 from aurora_lab.testing.drill.incidents import INCIDENTS
 from aurora_lab.testing.drill.program import ProgramUnderTest
 from aurora_lab.testing.drill.run import Drill, DrillError
+from aurora_lab.testing.drill.watchdog import restore_if_killed
 from aurora_lab.testing.name_resolution import resolvable_endpoints
 
 INCIDENT_NAMES = tuple(incident.name for incident in INCIDENTS)
@@ -249,6 +250,7 @@ def drill_command(
                         check_reads=True,
                         downtime=downtime,
                         refuses_connections=target.has_dedicated_address,
+                        is_shared=bool(cluster),
                     ).run(incidents, on_outcome=record_outcome)
     except DrillError as error:
         raise CommandError(str(error)) from error
@@ -297,7 +299,9 @@ def _temporary_cluster(
 def _existing_cluster(name: str, environ: Mapping[str, str]) -> Iterator[ProgramCluster]:
     home = context.get_home()
     context.require_running_region(home)
-    yield open_existing_cluster(home, name, environ)
+    cluster = open_existing_cluster(home, name, environ)
+    with restore_if_killed(cluster):
+        yield cluster
 
 
 def _incidents_to_skip(cluster: ProgramCluster, only: Sequence[str]) -> dict[str, str]:
