@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import logging
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -10,6 +11,7 @@ from mkdocs.config.defaults import MkDocsConfig
 from mkdocs.structure.files import File, Files
 from mkdocs.structure.pages import Page
 
+from aurora_lab.cli.authoring.animation import RECORDING_FILE
 from aurora_lab.cli.authoring.site.lessons import (
     FACTS_PAGE,
     build_lesson_files,
@@ -19,16 +21,20 @@ from aurora_lab.cli.authoring.site.lessons import (
 from aurora_lab.cli.authoring.site.links import find_link_problems
 from aurora_lab.cli.authoring.site.markdown import to_python_markdown
 from aurora_lab.cli.authoring.site.navigation import build_navigation, search_boost
+from aurora_lab.course.views.failover_player import PLAYER_CSS_FILE, render_player
 
 LESSONS = Path(__file__).resolve().parents[1] / "lessons"
+RECORDING = LESSONS.with_name("solutions") / RECORDING_FILE
+PLAYER_MARKER = "<!-- failover -->"
 
 # docs/index.md is also read on GitHub, where these targets don't exist.
-FRONT_PAGE_INSERT = """\
-[Get started](learners/getting-started.md){ .md-button .md-button--primary }
-[Read the lessons](lessons/index.md){ .md-button }
+FRONT_PAGE_INSERT = f"""\
+[Get started](learners/getting-started.md){{ .md-button .md-button--primary }}
+[Read the lessons](lessons/index.md){{ .md-button }}
 
-![The live map of a cluster: an availability zone fails, and the reader in another one becomes the
-writer](lessons/pictures/failover.svg)"""
+Step through a failover, as the lab recorded it:
+
+{PLAYER_MARKER}"""
 
 log = logging.getLogger("mkdocs.hooks")  # a warning fails the strict build
 
@@ -52,6 +58,15 @@ def on_page_markdown(markdown: str, page: Page, **_: object) -> str:
         page.meta["hide"] = ["navigation", "toc"]
     page.meta["search"] = {"boost": search_boost(page.file.src_uri)}
     return to_python_markdown(link_exercises(markdown))
+
+
+def on_page_content(html: str, page: Page, **_: object) -> str:
+    if page.file.src_uri != "index.md":
+        return html
+    player = render_player(json.loads(RECORDING.read_text(encoding="utf-8")))
+    return html.replace(
+        PLAYER_MARKER, f"<style>{PLAYER_CSS_FILE.read_text(encoding='utf-8')}</style>{player}"
+    )
 
 
 def on_post_build(config: MkDocsConfig) -> None:

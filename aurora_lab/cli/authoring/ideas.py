@@ -1,18 +1,22 @@
 """Reads the slides that explain a lesson's ideas, from `solutions/slides/NN.md`.
 
 Each has a heading that says when to show it, such as `## Start: TITLE` or `## After 05.4: TITLE`. Its picture is a
-file, or `plot:05.4` for the solved notebook's last plot before that exercise's check.
+PNG file, a recorded failover's JSON file, or `plot:05.4` for the solved notebook's last plot before that
+exercise's check.
 """
 
 from __future__ import annotations
 
 import base64
+import json
 import re
 from dataclasses import dataclass
+from html import escape
 from pathlib import Path
 
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.lesson_source import LessonSource, SourceError
+from aurora_lab.course.views.failover_player import render_player
 
 HEADING = re.compile(r"(?:Start|After (\d\d\.\d+)): (.+)")
 PICTURE = re.compile(r"!\[([^]]*)\]\(([^)]*)\)")
@@ -27,8 +31,7 @@ class Idea:
     text: str
     """Markdown."""
     picture: str = ""
-    """A PNG, in Base64."""
-    picture_description: str = ""
+    """HTML."""
 
 
 def read_ideas(source: LessonSource) -> list[Idea]:
@@ -56,13 +59,23 @@ def _parse_idea(source: LessonSource, path: Path, section: str) -> Idea:
     after, title, pictures = match[1] or "", match[2], PICTURE.findall(body)
     if not pictures:
         return Idea(after, title, body.strip())
-    description, target = pictures[0]
-    data = _read_plot(source, target) if target.startswith(PLOT_SCHEME) else _read_png(path.parent / target)
-    if not data or len(pictures) > 1:
+    picture = _render_picture(source, path.parent, *pictures[0])
+    if not picture or len(pictures) > 1:
         raise SourceError(
-            f"{path}: the slide “{title}” can have one picture: an existing PNG file, or a plot."
+            f"{path}: the slide “{title}” can have one picture: an existing PNG file, a recorded failover or a plot."
         )
-    return Idea(after, title, PICTURE.sub("", body).strip(), data, description)
+    return Idea(after, title, PICTURE.sub("", body).strip(), picture)
+
+
+def _render_picture(source: LessonSource, folder: Path, description: str, target: str) -> str:
+    """Return a picture as HTML, or "" if there is no such picture."""
+    if target.endswith(".json"):
+        try:
+            return render_player(json.loads((folder / target).read_bytes()))
+        except (OSError, ValueError, LookupError, TypeError):
+            return ""
+    data = _read_plot(source, target) if target.startswith(PLOT_SCHEME) else _read_png(folder / target)
+    return data and f'<img alt="{escape(description)}" src="data:image/png;base64,{data}">'
 
 
 def _read_png(path: Path) -> str:

@@ -25,6 +25,7 @@ from aurora_lab.course.formats.lesson_source import LessonSource, read_source
 from aurora_lab.course.learner_files import is_lab_file
 from aurora_lab.course.learning_paths import FIRST_PATH, LearningPath
 from aurora_lab.course.places import CourseError, CoursePaths
+from aurora_lab.course.views.failover_player import PLAYER_CSS_FILE
 
 CITATION = re.compile(r"\s*\[\d+\.\d+\]")
 """Citations can't be followed from a slide."""
@@ -125,8 +126,7 @@ def _slides(source: LessonSource, lesson: Lesson, skipped: Collection[str]) -> I
 
 
 def _idea_slide(idea: Idea) -> str:
-    picture = f'<img alt="{escape(idea.picture_description)}" src="data:image/png;base64,{idea.picture}">'
-    return f"<h2>{escape(idea.title)}</h2>{picture if idea.picture else ''}{_render_markdown(idea.text)}"
+    return f"<h2>{escape(idea.title)}</h2>{idea.picture}{_render_markdown(idea.text)}"
 
 
 def _task_slide(step: Step, is_extra: bool) -> str:
@@ -170,4 +170,5 @@ def _is_kit_page(content: bytes) -> bool:
 
 def _render_page(template: str, title: str, body: str) -> str:
     page = files("aurora_lab.cli.authoring").joinpath("templates", template).read_text(encoding="utf-8")
+    page = page.replace("/* failover player */", PLAYER_CSS_FILE.read_text(encoding="utf-8"))
     return page.replace("<!-- title -->", escape(title)).replace("<!-- body -->", body)

@@ -7,6 +7,12 @@ from html import escape
 
 from aurora_lab.course.views import text_map
 from aurora_lab.course.views.drawing import html_image
+from aurora_lab.course.views.failover_steps import (
+    Recording,
+    describe_steps,
+    format_failover_title,
+    latest_failover,
+)
 from aurora_lab.course.views.svg_map import WIDTH, render_svg_map
 from aurora_lab.course.views.text_map import LiveState
 
@@ -19,6 +25,8 @@ class ClusterMap:
     text: str
     recent_activity: tuple[tuple[str, str], ...] = ()
     """(heading, text) sections that a notebook collapses below the picture."""
+    failover: Recording | None = None
+    """The failover that has just happened. The widget steps through it, and a static map lists its sentences."""
 
     def __repr__(self) -> str:
         return self.text
@@ -28,6 +36,10 @@ class ClusterMap:
         html = html_image(self.svg, WIDTH, f"cluster map: {self.text}")
         for title, lines in self.recent_activity:
             html += f"<details><summary>{title}</summary><pre>{escape(lines)}</pre></details>"
+        if self.failover:
+            title = escape(format_failover_title(self.failover))
+            steps = "".join(f"<li>{escape(step.sentence)}</li>" for step in describe_steps(self.failover))
+            html += f"<details><summary>Steps of the {title}</summary><ol>{steps}</ol></details>"
         return {"text/plain": self.text, "text/html": html}
 
     def _repr_mimebundle_(self, **_: object) -> dict[str, str]:
@@ -48,4 +60,5 @@ def render_map(state: LiveState, cluster: str | None = None, width: int = WIDTH)
         render_svg_map(state, clusters, rds_instances, empty_message, width),
         text_map.render_text_map(state, clusters, rds_instances, empty_message),
         tuple((title, "\n".join(lines)) for title, lines in text_map.recent_activity(state)),
+        latest_failover(state, cluster),
     )

@@ -6,10 +6,11 @@ const container = document.getElementById("live-map");
 const errorLine = document.getElementById("live-map-error");
 let frame;
 let onChange;
-const model = { get: (name) => (name === "shown" ? frame : undefined), on: (_, callback) => (onChange = callback) };
+const model = { get: (name) => (name === "shown" ? frame : frame[name]), on: (_, callback) => (onChange = callback) };
 
 async function fetchFrame() {
-  const response = await fetch(`${container.dataset.frameUrl}?width=${container.clientWidth}`).catch(() => null);
+  const query = new URLSearchParams({ width: container.clientWidth, failover: frame?.failover.version ?? "" });
+  const response = await fetch(`${container.dataset.frameUrl}?${query}`).catch(() => null);
   const body = await response?.json().catch(() => null);
   if (response?.ok && body) return body;
   throw new Error(body?.message ?? "The map isn't being updated, because the console or the region doesn't answer.");

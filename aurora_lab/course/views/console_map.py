@@ -13,6 +13,7 @@ import flask
 from aurora_lab.common.home import Home
 from aurora_lab.console.host import NavEntry
 from aurora_lab.course.views.cluster_map import render_map
+from aurora_lab.course.views.failover_player import player_state
 from aurora_lab.course.views.live_map import FETCH_TIMEOUT_SECONDS
 from aurora_lab.course.views.log_positions import knows_log_positions, without_log_positions
 from aurora_lab.course.views.map_frames import Frame, FrameSequence
@@ -26,10 +27,11 @@ MIN_WIDE_PIXELS = 740
 """In less room, the wide map would be scaled down so far that its text is hard to read."""
 MAX_POLL_GAP_SECONDS = 10.0
 """After a longer gap, the list of changes starts over, because nobody saw when they happened."""
-STATIC_FILES = ("console_map.css", "console_map.js", "live_map.css", "live_map.js")
+STATIC_FILES = ("console_map.css", "console_map.js", "failover_player.css", "live_map.css", "live_map.js")
 PAGE = """{% extends "layout.html" %}
 {% block content %}
 <link rel="stylesheet" href="{{ url_for('map_file', name='live_map.css') }}">
+<link rel="stylesheet" href="{{ url_for('map_file', name='failover_player.css') }}">
 <link rel="stylesheet" href="{{ url_for('map_file', name='console_map.css') }}">
 <div class="page-head"><h1>Live map</h1></div>
 <p class="lead">The lab's own view of endpoints, instances and storage. AWS's console has no such page.</p>
@@ -94,7 +96,9 @@ def add_map_page(app: flask.Flask, home: Home) -> None:
         rendered = render_map(frame.region_state, width=NARROW_WIDTH) if is_narrow else frame.rendered
         # The console's content security policy forbids style attributes. console_map.css has the colors.
         rendered = replace(rendered, svg=rendered.svg.replace(STYLE_ATTRIBUTE, "", 1))
-        return flask.jsonify(replace(frame, rendered=rendered).to_widget_state()), 200
+        known_version = flask.request.args.get("failover", "")
+        player = player_state(rendered.failover, known_version, NARROW_WIDTH if is_narrow else WIDTH)
+        return flask.jsonify(**replace(frame, rendered=rendered).to_widget_state(), failover=player), 200
 
     def send_file(name: str) -> flask.Response:
         if name not in STATIC_FILES:

@@ -32,9 +32,33 @@ function redraw(picture, before, after) {
   });
 }
 
+// Offers the failover that has just happened, and returns the function that updates it. See failover_player.py.
+function addFailover(parent) {
+  const details = make("details", "failover", parent);
+  const summary = make("summary", "summary", details);
+  const player = make("div", "player", details);
+  // JupyterLab would use these keys to move between cells.
+  player.addEventListener("keydown", (event) => event.key.startsWith("Arrow") && event.stopPropagation());
+  let shown = {};
+  return (next = {}) => {
+    // A failover that is no longer recent stays while the learner is looking at it.
+    details.hidden = !next.key && !details.open;
+    if (!next.html || next.version === shown.version) return;
+    const steps = () => Array.from(player.querySelectorAll("input"));
+    const at = next.key === shown.key ? steps().findIndex((step) => step.checked) : 0;
+    const hadFocus = player.matches(":focus-within");
+    summary.textContent = next.title;
+    player.innerHTML = next.html;
+    steps()[at].checked = true;
+    if (hadFocus) steps()[at].focus({ preventScroll: true });
+    shown = next;
+  };
+}
+
 function render({ model, el }) {
   const root = make("section", "all", el);
   root.setAttribute("aria-label", "Live map of the region");
+  const showFailover = addFailover(root);
   const note = make("p", "note", root);
   const toggle = make("button", "toggle", root);
   let isFollowing = false;
@@ -79,6 +103,7 @@ function render({ model, el }) {
       picture.setAttribute("aria-label", shown.words);
     }
     set(note, shown.note);
+    showFailover(model.get("failover"));
     appendChanges(shown.changes);
     for (const [title, lines] of shown.activity) {
       if (!folds.has(title)) folds.set(title, fold(title, activity));
@@ -90,7 +115,7 @@ function render({ model, el }) {
     isFollowing = !isFollowing;
     update();
   });
-  const events = ["change:shown", "change:kept"];
+  const events = ["change:shown", "change:kept", "change:failover"];
   for (const event of events) model.on(event, update);
   update();
   return () => events.forEach((event) => model.off(event, update));

@@ -17,6 +17,7 @@ from datetime import datetime
 from typing import Any
 
 from aurora_lab.course.views.cluster_map import ClusterMap, render_map, select_resources
+from aurora_lab.course.views.failover_player import player_state
 from aurora_lab.course.views.map_frames import STOPPED, Frame, FrameSequence
 from aurora_lab.course.views.text_map import LiveState
 from aurora_lab.emulator.client.client import RegionError
@@ -152,12 +153,15 @@ class LiveMapManager:
         from aurora_lab.course.views.map_widget import MapWidget  # noqa: PLC0415 - slow to import
 
         frames = FrameSequence(state, cluster, rendered)
-        widget = MapWidget(shown=frames.last.to_widget_state())
+        widget = MapWidget(shown=frames.last.to_widget_state(), failover=player_state(rendered.failover))
 
         def show(frame: Frame) -> None:
             data = frame.to_widget_state()
             if data != widget.shown:
                 widget.shown = data
+            player = player_state(frame.rendered.failover, widget.failover.get("version", ""))
+            if player.get("version") != widget.failover.get("version"):
+                widget.failover = player
 
         previous, self._updater = self._updater, MapUpdater(self._fetch_state, frames, show)
         if previous is not None:

@@ -38,6 +38,8 @@ NODE_HEIGHT = 42
 ROLE_COLORS = {WRITER: "#d4682a", READER: "#4a84d8", CUSTOM: "#9a72d8"}
 DASHES = {WRITER: "", READER: " stroke-dasharray='7 4'", CUSTOM: " stroke-dasharray='2 3'"}
 ERROR_COLOR, NEUTRAL_COLOR = "#d64560", "#8a919c"
+HIGHLIGHT = "fill='none' stroke='#e6b800' stroke-opacity='0.55' stroke-width='11'"
+"""A halo around what a failover's step is about."""
 STANDBY = "standby"
 """An RDS Multi-AZ instance's standby serves no clients, so it must not look like a reader."""
 Rect = tuple[float, float, float, float]
@@ -169,7 +171,8 @@ def _draw_cluster(cluster: LiveState, zones: Sequence[str], map_width: int) -> t
         markup += svg_text(map_width / 2, layout.top + 70, "no instance", 13, DIM_TEXT_COLOR, anchor="middle")
     # Draw endpoints last, on top, because the map is mainly about what they resolve to.
     for number, endpoint in enumerate(layout.endpoints):
-        markup += _draw_endpoint(layout, number, endpoint)
+        is_highlighted = endpoint.kind == cluster.get("highlighted_endpoint")
+        markup += _draw_endpoint(layout, number, endpoint, is_highlighted)
     volume, height = _draw_volume(cluster, layout)
     return markup + volume, layout.bottom + 8 + height + 14
 
@@ -182,7 +185,7 @@ def _draw_zone(left: float, top: float, width: float, bottom: float, zone: str) 
     )
 
 
-def _draw_endpoint(layout: _ClusterLayout, number: int, endpoint: EndpointRoute) -> str:
+def _draw_endpoint(layout: _ClusterLayout, number: int, endpoint: EndpointRoute, is_highlighted: bool) -> str:
     """Draw an endpoint's label, and a line from it to each instance that it resolves to.
 
     The line runs down the left edge of the instance's AZ, where each endpoint has its own lane, and ends in an arrow.
@@ -205,8 +208,11 @@ def _draw_endpoint(layout: _ClusterLayout, number: int, endpoint: EndpointRoute)
                 f"<path d='M {left - 7:g} {arrow_y - 4:g} l 7 4 l -7 4 z' fill='{color}'/>"
             )
     for lane, trunk_bottom in trunks.items():
-        markup += f"<path d='M {middle:g} {PILL_TOP + PILL_HEIGHT} V {bus:g} H {lane:g} V {trunk_bottom:g}' {line}/>"
+        trunk = f"<path d='M {middle:g} {PILL_TOP + PILL_HEIGHT} V {bus:g} H {lane:g} V {trunk_bottom:g}'"
+        markup += (f"{trunk} {HIGHLIGHT}/>" if is_highlighted else "") + f"{trunk} {line}/>"
     left = middle - width / 2
+    if is_highlighted:
+        markup += _draw_highlight((left, PILL_TOP, width, PILL_HEIGHT), 12)
     label, target = endpoint.label, endpoint.target_text
     if len(label) > chars_that_fit(width - 12, 13, bold=True):
         label = label.removesuffix(" endpoint").removeprefix("custom: ")
@@ -226,13 +232,19 @@ def _draw_endpoint(layout: _ClusterLayout, number: int, endpoint: EndpointRoute)
     )
 
 
+def _draw_highlight(rect: Rect, radius: int) -> str:
+    left, top, width, height = rect
+    return f"<rect x='{left:g}' y='{top:g}' width='{width:g}' height='{height:g}' rx='{radius}' {HIGHLIGHT}/>"
+
+
 def _instance_text(item: LiveState, box_width: float, map_width: int) -> _BoxText:
+    """Return a box's text. In a failover's step, a "note" replaces the connections, which weren't recorded."""
     lines = [
         f"{item['role']}, {text_map.instance_status(item)}",
         text_map.format_tier_and_class(item),
-        text_map.format_connections_and_lag(item),
+        item["note"] if "note" in item else text_map.format_connections_and_lag(item),
     ]
-    if map_width >= WIDTH and len(lines[2]) > chars_that_fit(box_width - 20, 12):
+    if "note" not in item and map_width >= WIDTH and len(lines[2]) > chars_that_fit(box_width - 20, 12):
         lines[2] = text_map.format_connections_and_lag(item, short=True)
     return _fit_box_text(str(item["id"]), lines, box_width, map_width)
 
@@ -273,7 +285,8 @@ def _draw_instance(item: LiveState, layout: _ClusterLayout, max_connections: int
     box = _draw_box(
         (left, top, width, height), layout.texts[item["id"]], role, is_healthy=text_map.is_serving(item)
     )
-    return box + (bar if share else "")
+    highlight = _draw_highlight((left, top, width, height), 6) if item.get("note") else ""
+    return highlight + box + (bar if share else "")
 
 
 def _draw_box(rect: Rect, text: _BoxText, role: str, *, is_healthy: bool) -> str:

@@ -76,6 +76,11 @@ class Zone:
         """Return the record for a name, ignoring case, or None."""
         return self._records.get(normalize_host(name))
 
+    def instances(self, name: str) -> list[str]:
+        """Return the instances that a name currently resolves to."""
+        record = self.find_record(name)
+        return [target.instance for target in record.targets] if record is not None else []
+
     def names(self) -> tuple[str, ...]:
         return tuple(sorted(self._records))
 

@@ -1,9 +1,8 @@
-"""Tests the README's animated SVG of a failover."""
+"""Tests the recorded failover, and the README's animated SVG of it."""
 
 from __future__ import annotations
 
-import re
-from pathlib import Path
+import json
 from xml.etree import ElementTree
 
 import pytest
@@ -15,29 +14,22 @@ PLACES = find_places()
 MAX_BYTES = 80_000
 
 
-def frame_texts(svg: str) -> list[str]:
-    root = ElementTree.fromstring(svg)
-    frames = [element for element in root if "f" in element.get("class", "").split()]
-    return [" ".join(filter(None, (text.strip() for text in frame.itertext()))) for frame in frames]
-
-
 @pytest.mark.slow(ci=True)
-def test_animation_shows_writer_change_and_ends_with_card() -> None:
-    first, *_, last = frame_texts(animation.render_animation(PLACES))
-    writer = re.search(r"cluster endpoint → (\S+)", first)
-    new_writer = re.search(r"cluster endpoint → (\S+)", last)
-    assert writer is not None
-    assert new_writer is not None
-    assert writer[1] != new_writer[1]
-    assert "passed" not in first
-    assert f"{animation.EXERCISE} " in last
-    assert f"{new_writer[1]} " in last.partition("took over")[0]
+def test_real_failover_is_recorded_from_the_crash_to_the_reconnection() -> None:
+    steps = [(step["kind"], step["instance"]) for step in animation.record_failover()["steps"]]
+    assert steps[:4] == [
+        ("crashed", "bakery-1"),
+        *((kind, "bakery-2") for kind in ("chosen", "promoted", "repointed")),
+    ]
+    assert {("completed", "bakery-2"), ("connected", "bakery-2"), ("rejoined", "bakery-1")} <= set(steps[4:])
 
 
-def test_readme_embeds_animation_under_80_kb() -> None:
+def test_readme_embeds_animation_of_the_recording_under_80_kb() -> None:
     file = PLACES.lessons / animation.OUTPUT_FILE
-    assert f"({file.relative_to(PLACES.lessons.parent)})" in Path(
-        PLACES.lessons.parent, "README.md"
-    ).read_text(encoding="utf-8")
-    assert len(frame_texts(file.read_text(encoding="utf-8"))) > 2
+    assert f"({file.relative_to(PLACES.root)})" in (PLACES.root / "README.md").read_text(encoding="utf-8")
+    recording = json.loads((PLACES.solutions / animation.RECORDING_FILE).read_text(encoding="utf-8"))
+    svg = file.read_text(encoding="utf-8")
+    assert svg == animation.render_animation(recording), "Run `aurora-lab build --film`."
+    frames = [element for element in ElementTree.fromstring(svg) if "f" in element.get("class", "").split()]
+    assert len(frames) == len(recording["steps"])
     assert file.stat().st_size < MAX_BYTES

@@ -43,7 +43,7 @@ def test_slides_ask_each_prediction_before_they_answer_it(number: str) -> None:
 def test_slides_explain_the_ideas_and_show_every_task(number):
     source, lesson = load_source(number), load_lesson(PLACES.checks_path(number))
     ideas, slides = read_ideas(source), render_slides(source, lesson)
-    assert 2 <= len(ideas) <= 3
+    assert len(ideas) >= 2
     assert ideas[0].picture
     assert all(f"<h2>{escape(idea.title)}</h2>" in slides for idea in ideas)
     assert set(re.findall(r"(\d\d\.\d+) · (?:Your turn|If you have time)", slides)) == set(lesson.exercises)
@@ -136,6 +136,14 @@ def test_no_slide_is_cut_off_and_arrow_keys_turn_the_page(tmp_path: Path) -> Non
             ), slides
         page.keyboard.press("ArrowRight")
         page.wait_for_function("scrollY === innerHeight")
+        page.goto((tmp_path / "01_slides.html").as_uri())
+        failover = page.locator("section:has(.aurora-lab-failover)")
+        failover.evaluate("slide => slide.scrollIntoView()")
+        top = page.evaluate("scrollY")
+        for radio in failover.get_by_role("radio").all():
+            assert (radio.is_checked(), page.evaluate("scrollY")) == (True, top)
+            page.keyboard.press("PageDown")
+        page.wait_for_function(f"scrollY === {top} + innerHeight")
         browser.close()
 
 

@@ -60,6 +60,14 @@ def test_map_follows_failover_while_cell_runs_and_is_saved_as_picture(lesson_pag
     expect(picture).to_have_attribute("aria-label", re.compile("the cluster endpoint points to shop-2"))
     expect(scratch.locator(".jp-InputPrompt")).to_have_text("[*]:")
 
+    live.get_by_text("Step through the failover of shop").focus()
+    for key in ("Enter", "Tab", "ArrowRight", "ArrowRight", "ArrowDown", "ArrowLeft"):
+        lesson_page.keyboard.press(key)
+    step = live.locator(".aurora-lab-failover p:visible")
+    expect(step).to_contain_text("shop-2 is promoted to writer")
+    expect(live.get_by_role("radio", checked=True)).to_be_focused()
+    expect(picture).to_be_hidden()
+
     # Only the picture is saved, because the widget ends with its kernel. The file is fetched as text: if
     # jupyter_server reads a notebook while it is being saved, it considers it corrupt and moves it away.
     lesson_page.keyboard.press("Control+s")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -9,7 +10,10 @@ from typing import Any
 import pytest
 from playwright.sync_api import Page, sync_playwright
 
+from aurora_lab.cli.authoring.animation import RECORDING_FILE
+from aurora_lab.course.places import find_places
 from aurora_lab.course.views import live_map
+from aurora_lab.course.views.failover_player import PLAYER_CSS_FILE, player_state
 from support.course.browser import CHROMIUM_ARGUMENTS, require_chromium
 
 pytestmark = [pytest.mark.browser]
@@ -76,3 +80,19 @@ def test_kept_frame_stays_until_learner_asks_for_live_one(page: Page) -> None:
     assert text.text_content() == "<2> ms"
     page.evaluate("last => show(last)", frame(3) | {"state": "still"})
     assert (text.text_content(), button.count()) == ("<1> ms", 0)
+
+
+@pytest.mark.slow
+def test_learner_keeps_their_step_when_the_failover_gains_one_or_gets_old(page: Page) -> None:
+    recording = json.loads((find_places().solutions / RECORDING_FILE).read_text(encoding="utf-8"))
+    page.add_style_tag(path=PLAYER_CSS_FILE)
+    page.evaluate(RENDER_WIDGET, [SCRIPT.read_text(encoding="utf-8"), frame(1)])
+    offer, show = page.locator(".aurora-lab-map-failover > summary"), "state => show(state, 'failover')"
+    assert not offer.is_visible()
+    page.evaluate(show, player_state({**recording, "steps": recording["steps"][:2]}))
+    for key in ("Tab", "Enter", "Tab", "ArrowRight"):
+        page.keyboard.press(key)
+    page.evaluate(show, player_state(recording))
+    page.keyboard.press("ArrowRight")
+    page.evaluate(show, {})
+    assert "bakery-2 is promoted" in page.locator(".aurora-lab-failover p:visible").inner_text()

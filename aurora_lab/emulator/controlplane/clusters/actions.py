@@ -310,7 +310,8 @@ class ClusterActions(Actions):
                 cluster,
                 old_writer,
                 _get_failover_target(region, cluster, old_writer, name),
-                planned=True,
+                "requested",
+                is_named=TargetDBInstanceIdentifier is not None,
             )
             cluster = get_cluster(region, cluster["DBClusterIdentifier"])
         return {"DBCluster": format_cluster(region, cluster)}

@@ -38,6 +38,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from time import monotonic
 
+from aurora_lab.emulator.controlplane.clusters.failover_recorder import FailoverRecorder
 from aurora_lab.emulator.controlplane.clusters.volume_maintenance import VolumeMaintenance
 from aurora_lab.emulator.controlplane.controllers.capacity import IdleTimeTracker, ServerlessScaler
 from aurora_lab.emulator.controlplane.controllers.controller import (
@@ -87,6 +88,7 @@ class ClusterController(Controller[Cluster]):
         self.scaling = ServerlessScaler(region, resource_id)
         self.idle_times = IdleTimeTracker(region)
         self.volume_maintenance = VolumeMaintenance(self)
+        self.failover_recorder = FailoverRecorder(region, resource_id, self.serving_servers)
         from aurora_lab.emulator.controlplane.clusters.injections import FaultInjector  # noqa: PLC0415 - speeds up startup
 
         self.injections = FaultInjector(self)
@@ -341,4 +343,5 @@ def start_aurora_instance(
         for event in events:
             emit_rds_event(controller.region, event, instance["DBInstanceIdentifier"])
     controller.set_serving(instance["DbiResourceId"], True)
+    controller.failover_recorder.record_start(instance["DBInstanceIdentifier"])
     controller.publish_topology(controller.load_cluster() or cluster)

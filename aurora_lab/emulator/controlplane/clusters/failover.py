@@ -15,7 +15,8 @@ from __future__ import annotations
 import logging
 from functools import partial
 
-from aurora_lab.emulator.controlplane.clusters.controller import ClusterController
+from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, get_cluster_controller
+from aurora_lab.emulator.controlplane.clusters.failover_recorder import PLANNED_CAUSES, Cause
 from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE, Cluster, Instance
 from aurora_lab.emulator.controlplane.simple_resources.instance_classes import vcpus_and_memory
@@ -84,9 +85,19 @@ def choose_failover_target(
 
 
 def begin_failover(
-    region: RegionState, cluster: Cluster, old_writer: Instance, target: Instance, *, planned: bool
+    region: RegionState,
+    cluster: Cluster,
+    old_writer: Instance,
+    target: Instance,
+    cause: Cause,
+    *,
+    is_named: bool = False,
 ) -> None:
-    """Store a failover record, and wake the controller to carry it out."""
+    """Store a failover record, and wake the controller to carry it out.
+
+    `is_named` says that a request has named the target.
+    """
+    recorder = get_cluster_controller(region, cluster).failover_recorder
     same_zone = old_writer["AvailabilityZone"] == target["AvailabilityZone"]
 
     def mark_failing_over(item: Cluster) -> None:
@@ -94,13 +105,15 @@ def begin_failover(
         item["_lab"]["failover"] = {
             "old": old_writer["DBInstanceIdentifier"],
             "target": target["DBInstanceIdentifier"],
-            "planned": planned,
+            "planned": cause in PLANNED_CAUSES,
             "failed": [],
             "promoted": False,
         }
 
     with region.store.transaction():
+        recorder.begin(cause, old_writer["DBInstanceIdentifier"])
         region.update_document(CLUSTER, cluster["DBClusterIdentifier"], mark_failing_over)
+        recorder.record("named" if is_named else "chosen", target["DBInstanceIdentifier"])
         event = "RDS-EVENT-0072" if same_zone else "RDS-EVENT-0073"
         emit_rds_event(region, event, cluster["DBClusterIdentifier"], name=target["DBInstanceIdentifier"])
     region.wake_cluster(cluster["DBClusterIdentifier"])
@@ -134,6 +147,7 @@ def promote_replica(controller: ClusterController, cluster: Cluster) -> bool:
         except (ClusterError, ServerStartError, ToolError):
             log.exception("promoting %s failed", record["target"])
             return _try_next_target(controller, cluster)
+        controller.failover_recorder.record("promoted", record["target"])
         for message in messages:
             controller.emit_event(message, "failure")
         _record_new_writer(controller, target, old_writer)
@@ -147,6 +161,7 @@ def promote_replica(controller: ClusterController, cluster: Cluster) -> bool:
 
     with store.transaction():
         controller.update_cluster(mark_finished)
+        controller.failover_recorder.record("completed", record["target"])
         emit_rds_event(region, "RDS-EVENT-0071", cluster["DBClusterIdentifier"], name=record["target"])
         emit_rds_event(region, "RDS-EVENT-0385", record["target"])
     return True
@@ -190,6 +205,7 @@ def _record_new_writer(controller: ClusterController, target: Instance, old_writ
             region.update_document(INSTANCE, target["DBInstanceIdentifier"], partial(_adopt_boot, old_writer))
     controller.watch_server(target["DbiResourceId"])
     controller.set_serving(target["DbiResourceId"], True)
+    controller.failover_recorder.record("repointed", target["DBInstanceIdentifier"])
     cluster = controller.load_cluster()
     if cluster is not None:
         controller.publish_topology(cluster)
@@ -242,6 +258,7 @@ def _try_next_target(controller: ClusterController, cluster: Cluster) -> bool:
     """Choose the next reader as the target. If none is left, fall back to the old writer (FACTS 7.1)."""
     region, record = controller.region, cluster["_lab"]["failover"]
     failed = [*record["failed"], record["target"]]
+    controller.failover_recorder.record("not-promoted", record["target"])
     target = (
         choose_failover_target(controller, cluster, failed) if len(failed) < MAX_PROMOTION_ATTEMPTS else None
     )
@@ -256,6 +273,7 @@ def _try_next_target(controller: ClusterController, cluster: Cluster) -> bool:
             item["_lab"]["failover"].update(target=name, failed=failed)
 
         controller.update_cluster(set_target)
+        controller.failover_recorder.record("chosen", name)
         return True
 
     def clear_failover(item: Cluster) -> None:
@@ -264,6 +282,7 @@ def _try_next_target(controller: ClusterController, cluster: Cluster) -> bool:
 
     with region.store.transaction():
         controller.update_cluster(clear_failover)
+        controller.failover_recorder.record("abandoned", record["old"])
         emit_rds_event(region, "RDS-EVENT-0069", identifier)
         emit_rds_event(region, "RDS-EVENT-0070", identifier, name=record["old"])
     # Treat the old writer as never started, so that the controller restarts it in place instead of failing over

@@ -77,7 +77,7 @@ def delete_instance(controller: ClusterController, cluster: Cluster, instance: I
                 return False
             start_aurora_instance(controller, cluster, instance)
         else:
-            begin_failover(controller.region, cluster, instance, target, planned=True)
+            begin_failover(controller.region, cluster, instance, target, "deleted")
         return True
     controller.set_serving(resource_id, False)
     # Deleting the last instance removes only compute. The data belongs to the cluster (FACTS 1.1).

@@ -19,6 +19,7 @@ from aurora_lab.emulator.controlplane.clusters.failover import (
     choose_failover_target,
     promote_replica,
 )
+from aurora_lab.emulator.controlplane.clusters.failover_recorder import Cause
 from aurora_lab.emulator.controlplane.clusters.instance_deletion import (
     abort_obsolete_steps,
     delete_instance,
@@ -248,7 +249,8 @@ def _recover_writer(controller: ClusterController, cluster: Cluster) -> bool:
     )
     folder = controller.region.home.data / "clusters" / controller.resource_id.lower()
     if target is not None and (zone_down or not get_engine(cluster).has_injected_crash(folder)):
-        begin_failover(controller.region, cluster, writer, target, planned=False)
+        cause: Cause = "az-outage" if zone_down else "unresponsive" if running else "crashed"
+        begin_failover(controller.region, cluster, writer, target, cause)
         return True
     if zone_down:
         # Nothing happens automatically: the user has to create an instance in another AZ (FACTS 4.12).
@@ -377,7 +379,7 @@ def _modify_instance(controller: ClusterController, cluster: Cluster, instance: 
         and instance["DbiResourceId"] in controller.started_servers
         and (target := choose_failover_target(controller, cluster)) is not None
     ):
-        begin_failover(controller.region, cluster, instance, target, planned=True)
+        begin_failover(controller.region, cluster, instance, target, "resized")
         return True
     return _restart_instance(controller, cluster, instance)
 

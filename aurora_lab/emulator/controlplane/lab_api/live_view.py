@@ -54,7 +54,7 @@ class LiveView:
         self._volumes: dict[str, VolumeStatus | None] = {}
 
     def snapshot(self) -> dict[str, Any]:
-        """Return clusters and RDS instances as `LabApi.status` does, without memory use, plus the latest events."""
+        """Return clusters and RDS instances as `LabApi.status` does, without memory use, plus recent activity."""
         region = self._region
         self._refresh_if_due()
         cached = _CachedMetrics(self._server_measurements, self._volumes, region.router.statistics().open)
@@ -65,6 +65,11 @@ class LiveView:
             "replica_lag_ms": get_replica_lag_ms(region),
             "clusters": summarize_clusters(region, cached),
             "databases": summarize_rds_instances(region, cached),
+            "failovers": [
+                {"region": region.name, "cluster": identifier, "steps": steps}
+                for identifier, cluster in region.store.view(CLUSTER).items()
+                if (steps := get_cluster_controller(region, cluster).failover_recorder.recent_steps(cluster))
+            ],
             "events": region.store.last_events(MAX_EVENTS),
             # Omit connections to deleted clusters, which the map doesn't show.
             "connections": region.connection_log.recent_connections(

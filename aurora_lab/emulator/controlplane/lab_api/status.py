@@ -87,12 +87,6 @@ def format_server_metrics(
     }
 
 
-def resolve_to_instances(region: RegionState, host: str) -> list[str]:
-    """Return the instances that a host name currently resolves to in the authoritative DNS zone."""
-    record = region.dns_zone.find_record(host)
-    return [target.instance for target in record.targets] if record is not None else []
-
-
 def _blocked_proxy_reasons(region: RegionState, target_id: str, instances: list[Instance]) -> list[str]:
     """Return which inbound rules are missing between users' programs, a database's proxies and its instances."""
     reasons = []
@@ -146,8 +140,8 @@ def _summarize_cluster(
         "endpoint": cluster["Endpoint"],
         "reader_endpoint": cluster["ReaderEndpoint"],
         "leads_to": {
-            "writer": resolve_to_instances(region, cluster["Endpoint"]),
-            "reader": resolve_to_instances(region, cluster["ReaderEndpoint"]),
+            "writer": region.dns_zone.instances(cluster["Endpoint"]),
+            "reader": region.dns_zone.instances(cluster["ReaderEndpoint"]),
         },
         "port": cluster["Port"],
         "epoch": cluster["_lab"]["epoch"],
@@ -157,7 +151,7 @@ def _summarize_cluster(
                 "type": item["CustomEndpointType"],
                 "static": item["StaticMembers"],
                 "excluded": item["ExcludedMembers"],
-                "leads_to": resolve_to_instances(region, item["Endpoint"]),
+                "leads_to": region.dns_zone.instances(item["Endpoint"]),
             }
             for item in find_custom_endpoints(region.store, cluster["DBClusterIdentifier"])
         ],
@@ -223,7 +217,7 @@ def _summarize_aurora_instance(
         "tier_changed_at": instance["_lab"].get("tier_changed_at"),
         "class": instance["DBInstanceClass"],
         "endpoint": endpoint,
-        "leads_to": resolve_to_instances(region, endpoint) if endpoint else [],
+        "leads_to": region.dns_zone.instances(endpoint) if endpoint else [],
         "server_port": instance["_lab"]["port"],
         "server": "frozen"
         if is_frozen
@@ -294,7 +288,7 @@ def _summarize_rds_instance(
         "database": instance.get("DBName", "postgres"),
         "endpoint": instance["Endpoint"]["Address"] if instance["DBInstanceStatus"] != "creating" else None,
         "port": instance["Endpoint"]["Port"],
-        "leads_to": resolve_to_instances(region, instance["Endpoint"]["Address"]),
+        "leads_to": region.dns_zone.instances(instance["Endpoint"]["Address"]),
         **_summarize_rds_server(
             region, metrics_source, instance, active_server_id(instance), lab_fields["port"]
         ),

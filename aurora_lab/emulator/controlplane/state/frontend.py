@@ -40,11 +40,23 @@ class ConnectionLog:
     def __init__(self, max_entries: int = MAX_LOGGED_CONNECTIONS) -> None:
         self._lock = threading.Lock()
         self._entries: deque[tuple[str, str, str]] = deque(maxlen=max_entries)
+        self._watches: dict[str, dict[str, str]] = {}
 
     def record(self, host: str, instance: str, requested_at: datetime | None = None) -> None:
         """Record that a connection to `host` was routed to `instance`. `requested_at` defaults to now."""
         with self._lock:
             self._entries.append((iso_timestamp(requested_at), normalize_host(host), instance))
+            if (first_connections := self._watches.get(normalize_host(host))) is not None:
+                first_connections.setdefault(instance, iso_timestamp())
+
+    def watch(self, host: str) -> dict[str, str]:
+        """Return a dict that gets the time of the next connection to each instance through `host`.
+
+        It replaces the host's previous watch. Unlike the log's entries, these times outlast any number of connections.
+        """
+        with self._lock:
+            self._watches[normalize_host(host)] = first_connections = dict[str, str]()
+        return first_connections
 
     def discard(self, since: str, instances: Collection[str]) -> None:
         """Forget the connections to these instances that are later than the ISO 8601 time `since`."""

@@ -1,0 +1,48 @@
+"""Renders a recorded failover as HTML that one steps through: in the live map, on the site, and on a slide.
+
+The steps are a group of radio buttons, and CSS shows the checked one. So the arrow keys and screen readers work without
+a script.
+"""
+
+from __future__ import annotations
+
+from html import escape
+from pathlib import Path
+
+from aurora_lab.course.views.failover_steps import Recording, describe_steps, format_failover_title
+from aurora_lab.course.views.svg_map import WIDTH
+
+PLAYER_CSS_FILE = Path(__file__).with_suffix(".css")
+
+
+def render_player(recording: Recording, width: int = WIDTH) -> str:
+    """Return the HTML on one line. It needs PLAYER_CSS_FILE, and the variables of `drawing.THEME_CSS`."""
+    parts = []
+    for number, step in enumerate(describe_steps(recording), start=1):
+        sentence = escape(step.sentence)
+        parts.append(
+            f'<label><input type="radio" name="step" aria-label="{number} {step.title}: {sentence}"'
+            f"{' checked' if number == 1 else ''}>{number} {step.title}</label>"
+            f"<div><p><span>{step.elapsed}</span> {sentence}</p>"
+            f'<div aria-hidden="true">{step.render_svg(width)}</div></div>'
+        )
+    # The form keeps this group apart from others on the page. With that method, Enter doesn't submit it.
+    return (
+        '<form class="aurora-lab-failover" method="dialog" autocomplete="off">'
+        f'<div role="radiogroup" aria-label="Steps of the failover">{"".join(parts)}</div>'
+        "<small>Click a step, then use ← and →. These are the lab's times: on AWS, a failover usually takes "
+        "up to a minute.</small></form>"  # FACTS 4.8
+    )
+
+
+def player_state(recording: Recording | None, known_version: str = "", width: int = WIDTH) -> dict[str, str]:
+    """Return the player as JSON values for live_map.js. The HTML is left out if the page has this version."""
+    if recording is None:
+        return {}
+    key = f"{recording['cluster']} {recording['steps'][0]['at']}"
+    state = {
+        "key": key,
+        "version": f"{key} {len(recording['steps'])} {width}",
+        "title": f"Step through the {format_failover_title(recording)}",
+    }
+    return state if state["version"] == known_version else {**state, "html": render_player(recording, width)}

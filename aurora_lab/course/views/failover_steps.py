@@ -1,0 +1,142 @@
+"""Turns a failover that the region has recorded into a sentence and a map for each step. It does no I/O."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import datetime
+
+from aurora_lab.course.views.svg_map import STYLE_ATTRIBUTE, WIDTH, render_svg_map
+from aurora_lab.course.views.text_map import WRITER, LiveState, format_local_time
+
+Recording = LiveState
+"""An item of "failovers" in the live state: "region", "cluster", and the "steps" of `failover_recorder.py`."""
+
+STEP_TEXTS = {
+    "requested": ("Request", "asked to step down", "A failover is requested while {name} is the writer."),
+    "deleted": (
+        "Deletion",
+        "to be deleted",
+        "The writer {name} is being deleted, so a reader has to take over.",
+    ),
+    "resized": (
+        "Resize",
+        "to be resized",
+        "The writer {name} gets a new class, so a reader takes over first.",
+    ),
+    "crashed": ("Failure", "failed", "The writer {name} fails, and any connection to it breaks."),
+    "unresponsive": ("Failure", "not responding", "The writer {name} has stopped responding."),
+    "az-outage": ("Failure", "failed", "The Availability Zone {az} fails, and with it the writer {name}."),
+    "named": ("Choice", "chosen", "The request names {name} as the reader to promote."),
+    "chosen": ("Choice", "chosen", "Aurora chooses {name}, a reader in promotion tier {tier}."),
+    "only-reader": ("Choice", "chosen", "Aurora chooses {name}, the only reader."),
+    "best-tier": ("Choice", "chosen", "Aurora chooses {name}, the reader with the lowest promotion tier."),
+    "not-promoted": ("Error", "not promoted", "The promotion of {name} fails."),
+    "promoted": (
+        "Promotion",
+        "promoted",
+        "{name} is promoted to writer, on the volume that it already shares.",
+    ),
+    "switched": (
+        "Promotion",
+        "promoted",
+        "{old} is stopped, which closes any connection to it, and {name} is promoted to writer.",
+    ),
+    "repointed": (
+        "Endpoint",
+        "gets the endpoint",
+        "The cluster endpoint keeps its name, and now points to {name}.",
+    ),
+    "completed": (
+        "Available",
+        "takes writes",
+        "The failover is complete, and the cluster is available again.",
+    ),
+    "abandoned": (
+        "Abandoned",
+        "still the writer",
+        "No reader could be promoted, so {name} stays the writer.",
+    ),
+    "connected": (
+        "Client",
+        "new connection",
+        "A client opens a new connection to the cluster endpoint, and reaches {name}.",
+    ),
+    "misrouted": (
+        "Stale DNS",
+        "new connection",
+        "A client connects to the cluster endpoint, but a cached DNS answer sends it to {name}, now a reader.",
+    ),
+    "rejoined": ("Restart", "restarted", "The old writer {name} comes back as a reader."),
+}
+"""For each kind of step: its title, the note in its instance's box, and its sentence."""
+ENDPOINT_KINDS = frozenset({"repointed", "connected"})
+"""The steps in which the map highlights the cluster endpoint, too."""
+
+
+@dataclass(frozen=True, slots=True)
+class FailoverStep:
+    title: str
+    sentence: str
+    seconds: float
+    """Since the first step, in real time."""
+    region: str
+    cluster: LiveState
+    """The cluster as it was, with the step's highlights."""
+
+    @property
+    def elapsed(self) -> str:
+        return f"{self.seconds:.2f} s"
+
+    def render_svg(self, width: int = WIDTH) -> str:
+        """Return the step's map. It takes its colors from the element around it."""
+        svg = render_svg_map({"region": self.region}, [self.cluster], [], "", width)
+        return svg.replace(STYLE_ATTRIBUTE, "", 1)
+
+
+def latest_failover(state: LiveState, cluster: str | None = None) -> Recording | None:
+    """Return the latest of the recent failovers of `cluster`, or of any cluster."""
+    recordings = [item for item in state.get("failovers", ()) if cluster in (None, item["cluster"])]
+    return max(recordings, key=lambda item: item["steps"][0]["at"], default=None)
+
+
+def format_failover_title(recording: Recording) -> str:
+    return f"failover of {recording['cluster']} at {format_local_time(recording['steps'][0]['at'])}"
+
+
+def describe_steps(recording: Recording) -> list[FailoverStep]:
+    """Return one step for each that was recorded, and no other."""
+    first = recording["steps"][0]
+    steps = []
+    for step in recording["steps"]:
+        cluster = step["cluster"]
+        # The target may have been deleted meanwhile.
+        subject = next((item for item in cluster["instances"] if item["id"] == step["instance"]), {})
+        kind = _refine_kind(step, subject, first)
+        title, note, sentence = STEP_TEXTS[kind]
+        sentence = sentence.format(
+            name=step["instance"], old=first["instance"], az=subject.get("az"), tier=subject.get("tier")
+        )
+        highlighted = {
+            **cluster,
+            "instances": [{**item, "note": note if item is subject else ""} for item in cluster["instances"]],
+            "highlighted_endpoint": WRITER if kind in ENDPOINT_KINDS else None,
+        }
+        elapsed = datetime.fromisoformat(step["at"]) - datetime.fromisoformat(first["at"])
+        steps.append(FailoverStep(title, sentence, elapsed.total_seconds(), recording["region"], highlighted))
+    return steps
+
+
+def _refine_kind(step: LiveState, subject: LiveState, first: LiveState) -> str:
+    """Return a more specific key of STEP_TEXTS, if the recorded state bears it out."""
+    kind: str = step["kind"]
+    if kind == "connected" and subject.get("role") != WRITER:
+        return "misrouted"
+    if kind == "promoted" and first["kind"] in {"requested", "deleted", "resized"}:
+        return "switched"
+    if kind == "chosen" and subject:
+        others = [
+            item for item in step["cluster"]["instances"] if item["role"] != WRITER and item is not subject
+        ]
+        if all(item["tier"] > subject["tier"] for item in others):
+            return "best-tier" if others else "only-reader"
+    return kind

@@ -1,0 +1,58 @@
+"""Tests the failover that one steps through, on the recording that the README shows."""
+
+from __future__ import annotations
+
+import json
+import re
+from typing import get_args
+
+import pytest
+
+from aurora_lab.cli.authoring.animation import RECORDING_FILE
+from aurora_lab.course.places import find_places
+from aurora_lab.course.views.cluster_map import render_map
+from aurora_lab.course.views.failover_player import player_state, render_player
+from aurora_lab.course.views.failover_steps import STEP_TEXTS, describe_steps, latest_failover
+from aurora_lab.emulator.controlplane.clusters.failover_recorder import PLANNED_CAUSES, Cause
+
+
+@pytest.fixture
+def recording():
+    return json.loads((find_places().solutions / RECORDING_FILE).read_text(encoding="utf-8"))
+
+
+def test_player_has_one_radio_button_and_map_for_each_recorded_step(recording):
+    html = render_player(recording)
+    assert html.count('type="radio"') == html.count("<svg") == len(recording["steps"])
+    assert html.count(" checked") == 1
+    assert "style=" not in html, "the console's content security policy forbids it"
+    assert not re.search(r"\d+ conn", html), "connections weren't counted"
+
+
+@pytest.mark.parametrize("cause", get_args(Cause))
+def test_only_a_planned_failover_stops_the_writer(recording, cause):
+    recording["steps"][0]["kind"] = cause
+    first, _, promotion, *_ = describe_steps(recording)
+    assert first.title == STEP_TEXTS[cause][0]
+    assert ("bakery-1 is stopped" in promotion.sentence) == (cause in PLANNED_CAUSES)
+
+
+def test_names_stay_text(recording):
+    hostile = json.loads(json.dumps(recording).replace("bakery", '<b x=\\"'))
+    assert "<b " not in render_player(hostile)
+
+
+def test_map_offers_the_latest_failover_of_what_it_shows(recording):
+    earlier = {**recording, "cluster": "other", "steps": [{"at": "2020-01-01T00:00:00.000Z"}]}
+    state = {"region": "us-west-2", "clusters": [], "failovers": [earlier, recording]}
+    assert latest_failover(state) is recording
+    assert latest_failover(state, "other") is earlier
+    assert latest_failover(state, "third") is None
+    assert "<li>The writer bakery-1 fails" in render_map(state).mime_bundle()["text/html"]
+
+
+def test_html_is_sent_again_only_when_a_step_is_added(recording):
+    first = player_state({**recording, "steps": recording["steps"][:-1]})
+    second = player_state(recording, first["version"])
+    assert (second["key"], "html" in second) == (first["key"], True)
+    assert "html" not in player_state(recording, second["version"])

@@ -1,0 +1,146 @@
+"""Tests what the region records about a failover, with fake servers."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+
+import pytest
+
+from aurora_lab.course.views.failover_steps import describe_steps
+from aurora_lab.emulator.controlplane.clusters import failover_recorder
+from aurora_lab.emulator.controlplane.clusters.controller import get_cluster_controller
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER
+from aurora_lab.emulator.controlplane.state.frontend import MAX_LOGGED_CONNECTIONS
+from aurora_lab.emulator.dataplane.types import ClusterError
+from support.fakes.region import start_fake_region
+from support.waiting import eventually
+
+
+def read_steps(region):
+    cluster = region.store.get(CLUSTER, "shop")
+    return get_cluster_controller(region, cluster).failover_recorder.recent_steps(cluster)
+
+
+def wait_for_step(region, kind):
+    """Return the steps' sentences, once one of this kind is among them."""
+    eventually(lambda: any(step["kind"] == kind for step in read_steps(region)), f"the step {kind}")
+    return [step.sentence for step in describe_steps({"region": region.name, "steps": read_steps(region)})]
+
+
+@pytest.fixture
+def failed_over(fake_region):
+    fake_region.create_cluster("shop", instances=2)
+    assert read_steps(fake_region) == []
+    fake_region.connection_log.record(fake_region.describe_cluster("shop")["Endpoint"], "shop-1")
+    fake_region.rds("FailoverDBCluster", DBClusterIdentifier="shop", TargetDBInstanceIdentifier="shop-2")
+    wait_for_step(fake_region, "rejoined")
+    return fake_region
+
+
+def test_requested_failover_has_no_failure_and_no_client_that_did_not_connect(failed_over):
+    failed_over.connection_log.record(failed_over.describe_cluster("shop")["ReaderEndpoint"], "shop-1")
+    assert wait_for_step(failed_over, "rejoined") == [
+        "A failover is requested while shop-1 is the writer.",
+        "The request names shop-2 as the reader to promote.",
+        "shop-1 is stopped, which closes any connection to it, and shop-2 is promoted to writer.",
+        "The cluster endpoint keeps its name, and now points to shop-2.",
+        "The failover is complete, and the cluster is available again.",
+        "The old writer shop-1 comes back as a reader.",
+    ]
+
+
+def test_each_step_has_the_cluster_as_it_was(failed_over):
+    states = [
+        (
+            cluster["status"],
+            *cluster["leads_to"]["writer"],
+            *(f"{item['role']} {item['server']}" for item in cluster["instances"]),
+        )
+        for cluster in (step["cluster"] for step in read_steps(failed_over))
+    ]
+    assert states == [
+        ("available", "shop-1", "writer running", "reader running"),
+        ("failing-over", "shop-1", "writer running", "reader running"),
+        ("failing-over", "shop-1", "reader down", "writer running"),
+        ("failing-over", "shop-2", "reader down", "writer running"),
+        ("available", "shop-2", "reader down", "writer running"),
+        ("available", "shop-2", "reader running", "writer running"),
+    ]
+
+
+def test_first_connection_to_each_instance_is_a_step_and_outlasts_the_log(failed_over):
+    endpoint = failed_over.describe_cluster("shop")["Endpoint"]
+    for instance in ["shop-1", *["shop-2"] * MAX_LOGGED_CONNECTIONS]:
+        failed_over.connection_log.record(endpoint, instance)
+    stale, fresh = wait_for_step(failed_over, "connected")[6:]
+    assert "a cached DNS answer sends it to shop-1" in stale
+    assert fresh.endswith("and reaches shop-2.")
+
+
+def test_late_connection_is_not_a_step(failed_over, monkeypatch):
+    monkeypatch.setattr(failover_recorder, "RECONNECT_WINDOW", timedelta(seconds=-1))
+    failed_over.connection_log.record(failed_over.describe_cluster("shop")["Endpoint"], "shop-2")
+    assert len(read_steps(failed_over)) == 6
+
+
+def test_old_failover_is_not_reported(failed_over, monkeypatch):
+    monkeypatch.setattr(failover_recorder, "RECENT", timedelta(seconds=-1))
+    assert read_steps(failed_over) == []
+
+
+def test_failover_that_a_rollback_has_undone_is_not_reported(failed_over):
+    epoch = read_steps(failed_over)[0]["cluster"]["epoch"]
+    failed_over.update_document(CLUSTER, "shop", lambda cluster: cluster["_lab"].update(epoch=epoch))
+    assert read_steps(failed_over) == []
+
+
+@pytest.mark.parametrize(
+    ("tier", "reason"),
+    [(0, "shop-3, the reader with the lowest promotion tier."), (1, ", a reader in promotion tier 1.")],
+)
+def test_crash_gives_the_tier_as_the_reason_only_if_it_decides(fake_region, tier, reason):
+    fake_region.create_cluster("shop", instances=2)
+    fake_region.add_instance("shop", "shop-3", PromotionTier=tier)
+    fake_region.wait_for_status("shop")
+    plane = fake_region.cluster_plane("shop")
+    plane.started_servers[plane.writer].kill()
+    failure, choice, *_ = wait_for_step(fake_region, "rejoined")
+    assert failure.startswith("The writer shop-1 fails")
+    assert choice.endswith(reason)
+    assert read_steps(fake_region)[0]["cluster"]["instances"][0]["server"] == "down"
+
+
+def test_deleted_writer_does_not_come_back(fake_region):
+    fake_region.create_cluster("shop", instances=2)
+    fake_region.rds("DeleteDBInstance", DBInstanceIdentifier="shop-1")
+    eventually(lambda: len(fake_region.describe_cluster("shop")["DBClusterMembers"]) == 1, "it is deleted")
+    fake_region.add_instance("shop", "shop-1")
+    fake_region.wait_for_status("shop")
+    sentences = wait_for_step(fake_region, "completed")
+    assert "shop-1 is being deleted" in sentences[0]
+    assert sentences[1] == "Aurora chooses shop-2, the only reader."
+    assert sentences[-1].startswith("The failover is complete")
+
+
+def test_abandoned_failover_has_no_promotion(fake_region, monkeypatch):
+    def refuse(*_, **__):
+        raise ClusterError("no")
+
+    fake_region.create_cluster("shop", instances=2)
+    monkeypatch.setattr(fake_region.cluster_plane("shop"), "promote", refuse)
+    fake_region.rds("FailoverDBCluster", DBClusterIdentifier="shop")
+    assert wait_for_step(fake_region, "abandoned")[-2:] == [
+        "The promotion of shop-2 fails.",
+        "No reader could be promoted, so shop-1 stays the writer.",
+    ]
+    assert "promoted" not in [step["kind"] for step in read_steps(fake_region)]
+
+
+def test_failover_that_a_restarted_region_completes_is_not_told_by_halves(tmp_path):
+    with start_fake_region(tmp_path) as before:
+        before.create_cluster("shop", instances=2)
+        before.stop_reconciling()
+        before.rds("FailoverDBCluster", DBClusterIdentifier="shop")
+    with start_fake_region(tmp_path, before.planes) as after:
+        after.wait_for_status("shop")
+        assert read_steps(after) == []
