@@ -21,6 +21,9 @@ def test_agenda_fits_its_hours_with_breaks_and_time_to_talk(path, hours, pauses)
     titles = [*(slot.title for slot in agenda.slots), *agenda.homework]
     assert re.findall(r"Lesson (\d\d)", " ".join(titles)) == list(LEARNING_PATHS[path].lessons)
     assert path == "day" or not agenda.homework
+    talk = [slot.talk_minutes for slot in agenda.slots if re.match("Lesson 0[123]", slot.title)]
+    assert min(talk) >= 10
+    assert agenda.slots[-1].minutes <= 30, "the closing shouldn't take the time of a lesson"
 
 
 def test_generated_blocks_are_up_to_date():

@@ -2,20 +2,27 @@
 
 from __future__ import annotations
 
+import math
 import re
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 
 from aurora_lab.cli.authoring.outline import read_steps
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats.lesson_source import read_source
-from aurora_lab.course.learning_paths import LearningPath
+from aurora_lab.course.learning_paths import ALTERNATIVE_LESSONS, LEARNING_PATHS, LearningPath
 from aurora_lab.course.places import CoursePaths
 
-START, NOON = 9 * 60, 12 * 60
-"""In minutes since midnight, like all times here."""
-END_BY_PATH = {"half-day": 13 * 60, "day": 17 * 60}
+DEFAULT_START = 9 * 60
+"""In minutes since midnight."""
+MINUTES_BY_PATH = {"half-day": 4 * 60, "day": 8 * 60}
 WELCOME_MINUTES, MIN_CLOSING_MINUTES, BREAK_MINUTES, LUNCH_MINUTES = 10, 10, 10, 45
 BREAK_AFTER_MINUTES = 65
+LUNCH_AFTER_MINUTES = 3 * 60 + 30
+MIN_TALK_MINUTES = 5
+TALK_MINUTES_BY_LESSON = {"01": 10, "02": 10, "03": 10}
+"""These lessons explain the ideas that the others apply."""
+SLOT_UNIT_MINUTES = 5
 MAX_EXERCISE_SHARE = 0.9
 """If a lesson's exercises take more of its time, the agenda skips those that the lesson can do without."""
 
@@ -35,8 +42,8 @@ class Agenda:
     homework: tuple[str, ...]
     """The titles of the path's lessons that don't fit."""
 
-    def to_markdown(self, *, with_talk: bool = True) -> str:
-        rows, start = [["start", "what", "minutes", "of which talking"], ["---", "---", "--:", "--:"]], START
+    def to_markdown(self, start: int = DEFAULT_START, *, with_talk: bool = True) -> str:
+        rows = [["start", "what", "minutes", "of which talking"], ["---", "---", "--:", "--:"]]
         for slot in self.slots:
             note = f" (without {' and '.join(slot.skipped)})" if slot.skipped else ""
             rows.append([_clock(start), slot.title + note, str(slot.minutes), str(slot.talk_minutes or "")])
@@ -47,15 +54,28 @@ class Agenda:
         return "\n".join(f"| {' | '.join(row if with_talk else row[:2])} |" for row in rows)
 
 
+def find_workshop(numbers: Sequence[str], path: LearningPath | None) -> LearningPath | None:
+    """Return the path whose agenda fits a choice of lessons: the given one, or else one that has just these lessons.
+
+    A chosen alternative, such as lesson 19, takes the place of the path's own lesson.
+    """
+    swaps = {usual: other for usual, other in ALTERNATIVE_LESSONS.items() if other in numbers}
+    for candidate in [path] if path else LEARNING_PATHS.values():
+        lessons = tuple(swaps.get(number, number) for number in candidate.lessons)
+        if candidate.id in MINUTES_BY_PATH and (path or set(lessons) == set(numbers)):
+            return replace(candidate, lessons=lessons)
+    return None
+
+
 def plan_agenda(paths: CoursePaths, path: LearningPath) -> Agenda:
-    """Plan one of the paths in `END_BY_PATH`. Raise CourseError or SourceError."""
-    end = END_BY_PATH[path.id]
+    """Plan one of the paths in `MINUTES_BY_PATH`. Raise CourseError or SourceError."""
+    end = MINUTES_BY_PATH[path.id]
     slots = [Slot("Welcome and sign-in", WELCOME_MINUTES, WELCOME_MINUTES)]
-    now, last_pause, has_had_lunch = START + WELCOME_MINUTES, START, False
+    now, last_pause, has_had_lunch = WELCOME_MINUTES, 0, False
     lessons = [plan_lesson(paths, number) for number in path.lessons]
     while lessons:
         pause = []
-        if now >= NOON and not has_had_lunch:
+        if now >= LUNCH_AFTER_MINUTES and not has_had_lunch:
             pause = [Slot("Lunch", LUNCH_MINUTES)]
         elif now - last_pause >= BREAK_AFTER_MINUTES:
             pause = [Slot("Break", BREAK_MINUTES)]
@@ -63,7 +83,7 @@ def plan_agenda(paths: CoursePaths, path: LearningPath) -> Agenda:
         if start + lessons[0].minutes + MIN_CLOSING_MINUTES > end:
             break
         if pause:
-            last_pause, has_had_lunch = start, now >= NOON
+            last_pause, has_had_lunch = start, now >= LUNCH_AFTER_MINUTES
         now = start + lessons[0].minutes
         slots += [*pause, lessons.pop(0)]
     return Agenda((*slots, Slot("Closing", end - now, end - now)), tuple(slot.title for slot in lessons))
@@ -79,8 +99,10 @@ def plan_lesson(paths: CoursePaths, number: str) -> Slot:
         first_sentence = front.when_late.partition(". ")[0]
         skipped = tuple(name for name in re.findall(r"\d\d\.\d+", first_sentence) if name in minutes)
     exercise_minutes = sum(value for name, value in minutes.items() if name not in skipped)
-    return Slot(f"Lesson {number}: {front.title}", front.minutes, front.minutes - exercise_minutes, skipped)
+    needed = exercise_minutes + TALK_MINUTES_BY_LESSON.get(number, MIN_TALK_MINUTES)
+    total = math.ceil(needed / SLOT_UNIT_MINUTES) * SLOT_UNIT_MINUTES
+    return Slot(f"Lesson {number}: {front.title}", total, total - exercise_minutes, skipped)
 
 
 def _clock(minutes: int) -> str:
-    return f"{minutes // 60:02}:{minutes % 60:02}"
+    return f"{minutes // 60 % 24:02}:{minutes % 60:02}"

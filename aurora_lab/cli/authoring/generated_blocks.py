@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from aurora_lab.cli.authoring.agenda import END_BY_PATH, plan_agenda
+from aurora_lab.cli.authoring.agenda import MINUTES_BY_PATH, plan_agenda
 from aurora_lab.cli.authoring.publishing import format_launch_links, read_repository_url
 from aurora_lab.course.learning_paths import LEARNING_PATHS
 from aurora_lab.course.places import CoursePaths
@@ -19,7 +19,7 @@ def update_generated_blocks(paths: CoursePaths, *, check: bool) -> Iterator[str]
 
     def generate(block: re.Match[str]) -> str:
         name = block[1]
-        if name in END_BY_PATH:
+        if name in MINUTES_BY_PATH:
             text = plan_agenda(paths, LEARNING_PATHS[name]).to_markdown()
         else:
             text = format_launch_links(read_repository_url(paths.root))

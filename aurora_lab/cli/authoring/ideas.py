@@ -1,8 +1,11 @@
 """Reads the slides that explain a lesson's ideas, from `solutions/slides/NN.md`.
 
-Each has a heading that says when to show it, such as `## Start: TITLE` or `## After 05.4: TITLE`. Its picture is a
-PNG file, a recorded failover's JSON file, or `plot:05.4` for the solved notebook's last plot before that
+Each has a heading that says when to show it: `## Start: TITLE`, `## After 05.4: TITLE` or `## End: TITLE`. Its picture
+is a PNG file, a recorded failover's JSON file, or `plot:05.4` for the solved notebook's last plot before that
 exercise's check.
+
+Lines that begin with `>` go into the instructor's notes instead. On a slide, they are what to say. Before the first
+slide, they are what to cut when time is short.
 """
 
 from __future__ import annotations
@@ -18,53 +21,76 @@ from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.lesson_source import LessonSource, SourceError
 from aurora_lab.course.views.failover_player import render_player
 
-HEADING = re.compile(r"(?:Start|After (\d\d\.\d+)): (.+)")
+START, END = "Start", "End"
+HEADING = re.compile(rf"(?:({START}|{END})|After (\d\d\.\d+)): (.+)")
+NOTE = re.compile(r"^> ?(.*)\n?", re.MULTILINE)
 PICTURE = re.compile(r"!\[([^]]*)\]\(([^)]*)\)")
 PLOT_SCHEME = "plot:"
 
 
 @dataclass(frozen=True, slots=True)
 class Idea:
-    after: str
-    """The exercise that it follows, or "" at the lesson's start."""
+    position: str
+    """START, END, or the exercise that it follows."""
     title: str
     text: str
     """Markdown."""
+    notes: str
+    """Markdown, for the instructor."""
     picture: str = ""
     """HTML."""
 
 
 def read_ideas(source: LessonSource) -> list[Idea]:
     """Return a lesson's ideas, or none if it has no such file. Raise SourceError."""
-    path = source.path.parent / "slides" / f"{source.front_matter.lesson}.md"
+    _, *sections = _read_sections(source)
+    return [_parse_idea(source, section) for section in sections]
+
+
+def read_late_advice(source: LessonSource) -> str:
+    """Return what an instructor who is late can cut from the lesson's core, or "". Raise SourceError."""
+    return " ".join(NOTE.findall(_read_sections(source)[0]))
+
+
+def _slides_path(source: LessonSource) -> Path:
+    return source.path.parent / "slides" / f"{source.front_matter.lesson}.md"
+
+
+def _read_sections(source: LessonSource) -> list[str]:
+    """Return the text before the first slide, and then each slide's."""
+    path = _slides_path(source)
     try:
         text = path.read_text(encoding="utf-8-sig")
     except FileNotFoundError:
-        return []
+        return [""]
     except UnicodeDecodeError as error:
         raise SourceError(f"{path} isn't UTF-8. Save it with that encoding.") from error
-    preamble, *sections = re.split(r"^## ", text, flags=re.MULTILINE)
-    if preamble.strip():
+    sections = re.split(r"^## ", text, flags=re.MULTILINE)
+    if NOTE.sub("", sections[0]).strip():
         raise SourceError(f"{path} has text before its first slide. Begin with `## Start: TITLE`.")
-    return [_parse_idea(source, path, section) for section in sections]
+    return sections
 
 
-def _parse_idea(source: LessonSource, path: Path, section: str) -> Idea:
+def _parse_idea(source: LessonSource, section: str) -> Idea:
+    path = _slides_path(source)
     heading, _, body = section.partition("\n")
     match = HEADING.fullmatch(heading.strip())
-    if match is None or match[1] not in {None, *(cell.exercise for cell in source.cells)}:
+    if match is None or match[2] not in {None, *(cell.exercise for cell in source.cells)}:
         raise SourceError(
-            f"{path}: `## {heading}` must begin with `Start:`, or with `After`, an exercise of the lesson and a colon."
+            f"{path}: `## {heading}` must begin with `Start:`, with `End:`, or with `After`, an exercise of the "
+            "lesson and a colon."
         )
-    after, title, pictures = match[1] or "", match[2], PICTURE.findall(body)
+    position, title = match[1] or match[2], match[3]
+    notes, body = " ".join(NOTE.findall(body)), NOTE.sub("", body)
+    pictures = PICTURE.findall(body)
     if not pictures:
-        return Idea(after, title, body.strip())
+        return Idea(position, title, body.strip(), notes)
     picture = _render_picture(source, path.parent, *pictures[0])
     if not picture or len(pictures) > 1:
         raise SourceError(
             f"{path}: the slide “{title}” can have one picture: an existing PNG file, a recorded failover or a plot."
         )
-    return Idea(after, title, PICTURE.sub("", body).strip(), picture)
+    return Idea(position, title, PICTURE.sub("", body).strip(), notes, picture)
 
 
 def _render_picture(source: LessonSource, folder: Path, description: str, target: str) -> str:

@@ -11,8 +11,8 @@ from pathlib import Path
 
 from markdown_it import MarkdownIt
 
-from aurora_lab.cli.authoring.agenda import END_BY_PATH, Agenda, plan_agenda
-from aurora_lab.cli.authoring.ideas import Idea, read_ideas
+from aurora_lab.cli.authoring.agenda import DEFAULT_START, Agenda, find_workshop, plan_agenda
+from aurora_lab.cli.authoring.ideas import END, START, Idea, read_ideas
 from aurora_lab.cli.authoring.notes import format_instructor_notes
 from aurora_lab.cli.authoring.outline import (
     SUMMARY_HEADING,
@@ -45,21 +45,62 @@ If it fails, raise your hand.""",
 2. **Try** it on real PostgreSQL servers. Nothing here reaches AWS.
 3. **Check** your answer. The check looks at what the database did.
 
-Stuck? Run `lab.hint("00.2")`, with your exercise's number. Done early? Take the sections "If you have time".""",
+Stuck? Run `lab.hint("00.2")`, with your exercise's number. Done early? Open a section called "Optional".""",
+)
+CLOSING_SLIDES = (
+    """## Five things to remember
+
+1. The data is in the volume, six times, and outlives any instance.
+2. A promoted RDS read replica can lose confirmed orders. A promoted Aurora reader doesn't.
+3. If you need no readers, RDS is often the better choice.
+4. A reader refuses writes, and can return a stale row.
+5. Aurora moves the endpoint. Your program has to reconnect and retry.""",
+    """## What will you check at work?
+
+- Do your programs write through the cluster endpoint?
+- Is there a reader, or a standby, in another AZ?
+- Which pages read from a reader right after a write?
+- What does your program do when its connection breaks?
+
+Choose one, and tell your neighbor how you will find out.""",
+    """## Take it with you
+
+- **Your notebooks.** If you worked on our server, download them now.
+- **The cheat sheet,** with the commands to use at work.
+- **The failover drill,** which tests your own program: `aurora-lab drill`.
+- **The other lessons.** The home page suggests the next one.""",
 )
 
 
 def write_kit(
-    paths: CoursePaths, numbers: Sequence[str], folder: Path, path: LearningPath | None = None
+    paths: CoursePaths,
+    numbers: Sequence[str],
+    folder: Path,
+    path: LearningPath | None = None,
+    start: int | None = None,
 ) -> Path:
-    """Write the kit for these lessons, and return its index page. Raise CourseError, SourceError or OSError."""
+    """Write the kit for these lessons, and return its index page. Raise CourseError, SourceError or OSError.
+
+    `start` is the agenda's start, in minutes since midnight.
+    """
     pages, rows = {}, ["# Workshop kit", ""]
-    agenda = plan_agenda(paths, path) if path and path.id in END_BY_PATH else None
-    if path and agenda:
-        pages["welcome_slides.html"] = _render_page("slides.html", "Welcome", _render_welcome(path, agenda))
-        rows += [agenda.to_markdown(), "", "Begin with the [welcome slides](welcome_slides.html).", ""]
-    skipped = {name for slot in (agenda.slots if agenda else ()) for name in slot.skipped}
-    rows += ["| lesson | minutes | | |", "|---|---|---|---|"]
+    skipped: set[str] = set()
+    if workshop := find_workshop(numbers, path):
+        agenda = plan_agenda(paths, workshop)
+        start = DEFAULT_START if start is None else start
+        skipped = {name for slot in agenda.slots for name in slot.skipped}
+        closing = _join_slides(map(_render_markdown, CLOSING_SLIDES))
+        pages["welcome_slides.html"] = _render_page(
+            "slides.html", "Welcome", _render_welcome(workshop, agenda, start)
+        )
+        pages["closing_slides.html"] = _render_page("slides.html", "Closing", closing)
+        links = "There are slides for the [welcome](welcome_slides.html) and for the [closing](closing_slides.html)."
+        rows += [agenda.to_markdown(start), "", links, ""]
+    elif start is not None:
+        raise CourseError(
+            "A start time needs an agenda. Name the path half-day or day, or leave the time out."
+        )
+    rows += ["| lesson | | |", "|---|---|---|"]
     for number in numbers:
         source, lesson = read_source(paths.source_path(number)), load_lesson(paths.checks_path(number))
         title = f"{number} · {source.front_matter.title}"
@@ -69,8 +110,7 @@ def write_kit(
         )
         pages[f"{number}_notes.html"] = _render_page("notes.html", f"{title}: notes", notes)
         rows.append(
-            f"| {title} | {source.front_matter.minutes} | [slides]({number}_slides.html) "
-            f"| [notes, with the answers]({number}_notes.html) |"
+            f"| {title} | [slides]({number}_slides.html) | [notes, with the answers]({number}_notes.html) |"
         )
     pages["index.html"] = _render_page("notes.html", "Workshop kit", MARKDOWN.render("\n".join(rows)))
     existing = (name for name in pages if os.path.lexists(folder / name))
@@ -85,7 +125,7 @@ def write_kit(
 
 
 def render_slides(source: LessonSource, lesson: Lesson, skipped: Collection[str] = ()) -> str:
-    """Return a lesson's slides. Those of extras and of the `skipped` exercises come after the summary."""
+    """Return a lesson's slides. Those of optional and `skipped` exercises come after the summary."""
     return _join_slides(_slides(source, lesson, skipped))
 
 
@@ -93,11 +133,11 @@ def _join_slides(slides: Iterable[str]) -> str:
     return "\n".join(f"<section><div>{slide}</div></section>" for slide in slides)
 
 
-def _render_welcome(path: LearningPath, agenda: Agenda) -> str:
+def _render_welcome(path: LearningPath, agenda: Agenda, start: int) -> str:
     title = f"<p class=label>{path.title}</p><h1>Learn Amazon Aurora, hands on</h1>"
     outcomes = dict.fromkeys((FIRST_PATH.outcome, path.outcome))
     title += _render_markdown(f"You learn to {', and '.join(outcomes)}.")
-    schedule = f"## Agenda\n\n{agenda.to_markdown(with_talk=False)}"
+    schedule = f"## Agenda\n\n{agenda.to_markdown(start, with_talk=False)}"
     return _join_slides([title, *map(_render_markdown, (schedule, *WELCOME_SLIDES))])
 
 
@@ -105,32 +145,38 @@ def _slides(source: LessonSource, lesson: Lesson, skipped: Collection[str]) -> I
     front_matter, ideas = source.front_matter, read_ideas(source)
     objectives = "\n".join(f"- {objective}" for objective in front_matter.objectives)
     yield (
-        f"<p class=label>Lesson {front_matter.lesson} · {front_matter.minutes} minutes</p>"
+        f"<p class=label>Lesson {front_matter.lesson}</p>"
         f"<h1>{escape(front_matter.title)}</h1><p>After this lesson, you can:</p>{_render_markdown(objectives)}"
     )
-    yield from (_idea_slide(idea) for idea in ideas if not idea.after)
-    extras: list[str] = []
+    yield from (_idea_slide(idea) for idea in ideas if idea.position == START)
+    optional: list[str] = []
     for step in read_steps(source, lesson):
-        is_extra = step.is_optional or step.exercise.id in skipped
+        is_optional = step.is_optional or step.exercise.id in skipped
         # The answer follows the task, whose experiment would otherwise be given away.
         question, *answer = _prediction_slides(step) if step.exercise.prediction else [""]
-        slides = list(filter(None, [question, _task_slide(step, is_extra), *answer]))
-        if is_extra:
-            extras += slides
+        slides = list(filter(None, [question, _task_slide(step, is_optional), *answer]))
+        explanations = [_idea_slide(idea) for idea in ideas if idea.position == step.exercise.id]
+        if is_optional:
+            optional += slides
         else:
             yield from slides
-        yield from (_idea_slide(idea) for idea in ideas if idea.after == step.exercise.id)
+        # An exercise that only the agenda skips belongs to the core, so its idea is still explained.
+        if step.is_optional:
+            optional += explanations
+        else:
+            yield from explanations
+    yield from (_idea_slide(idea) for idea in ideas if idea.position == END)
     if summary := read_section(source, SUMMARY_HEADING):
         yield _render_markdown(f"## {SUMMARY_HEADING}\n\n{summary}")
-    yield from extras
+    yield from optional
 
 
 def _idea_slide(idea: Idea) -> str:
     return f"<h2>{escape(idea.title)}</h2>{idea.picture}{_render_markdown(idea.text)}"
 
 
-def _task_slide(step: Step, is_extra: bool) -> str:
-    labels = [step.exercise.id, "If you have time" if is_extra else "Your turn"]
+def _task_slide(step: Step, is_optional: bool) -> str:
+    labels = [step.exercise.id, "Optional" if is_optional else "Your turn"]
     labels += [f"{step.minutes} minutes"] if step.minutes else []
     return (
         f"<p class=label>{' · '.join(labels)}</p><h2>{escape(step.exercise.title)}</h2>"

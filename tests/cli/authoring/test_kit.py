@@ -11,9 +11,11 @@ import pytest
 from click.testing import CliRunner
 from playwright.sync_api import sync_playwright
 
-from aurora_lab.cli.authoring.ideas import read_ideas
+from aurora_lab.cli.authoring.ideas import read_ideas, read_late_advice
 from aurora_lab.cli.authoring.kit import render_slides, write_kit
 from aurora_lab.cli.authoring.lint import CITATION_PATTERN
+from aurora_lab.cli.authoring.notes import format_instructor_notes
+from aurora_lab.cli.authoring.outline import read_steps
 from aurora_lab.cli.main import main
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats.lesson_source import SourceError
@@ -44,9 +46,9 @@ def test_slides_explain_the_ideas_and_show_every_task(number):
     source, lesson = load_source(number), load_lesson(PLACES.checks_path(number))
     ideas, slides = read_ideas(source), render_slides(source, lesson)
     assert len(ideas) >= 2
-    assert ideas[0].picture
+    assert any(idea.picture for idea in ideas)
     assert all(f"<h2>{escape(idea.title)}</h2>" in slides for idea in ideas)
-    assert set(re.findall(r"(\d\d\.\d+) · (?:Your turn|If you have time)", slides)) == set(lesson.exercises)
+    assert set(re.findall(r"(\d\d\.\d+) · (?:Your turn|Optional)", slides)) == set(lesson.exercises)
 
 
 @pytest.mark.parametrize("number", PLACES.lesson_numbers())
@@ -65,6 +67,7 @@ def test_slides_cite_only_facts_that_their_lesson_teaches(number):
         "## After 05.77: Title\n",
         "Hello\n## Start: Title\n",
         "## Start: Title\n![a](missing.png)\n",
+        "## Start: Title\n![a](missing.json)\n",
     ],
 )
 def test_slide_that_would_be_left_out_is_refused(tmp_path, text):
@@ -78,9 +81,44 @@ def test_kit_for_a_path_has_its_agenda_and_every_lesson_on_it(tmp_path):
     result = CliRunner().invoke(main, ["kit", str(tmp_path), "day", "19"])
     assert result.exit_code == 0, result.output
     names = {path.name.removesuffix("_slides.html") for path in tmp_path.glob("*_slides.html")}
-    assert names == {"welcome", *LEARNING_PATHS["day"].lessons, "19"}
+    assert names == {"welcome", "closing", *LEARNING_PATHS["day"].lessons, "19"}
     assert "17:00" in (tmp_path / "welcome_slides.html").read_text(encoding="utf-8")
-    assert "06.3 · If you have time" in (tmp_path / "06_slides.html").read_text(encoding="utf-8")
+    assert "06.3 · Optional" in (tmp_path / "06_slides.html").read_text(encoding="utf-8")
+
+
+@pytest.mark.parametrize("lessons", [["half-day", "19"], ["0", "1", "2", "3", "19"]])
+def test_afternoon_in_the_console_keeps_its_welcome_and_agenda(tmp_path, lessons):
+    result = CliRunner().invoke(main, ["kit", str(tmp_path), *lessons, "--start", "13:30"])
+    assert result.exit_code == 0, result.output
+    welcome = (tmp_path / "welcome_slides.html").read_text(encoding="utf-8")
+    assert re.findall(r"<td>Lesson (\d\d)", welcome) == ["00", "01", "02", "03", "19"]
+    first, *_, last = re.findall(r"<td>(\d\d:\d\d)", welcome)
+    assert (first, last) == ("13:30", "17:30")
+    assert "Lunch" not in welcome
+    assert "Homework" not in welcome
+
+
+@pytest.mark.parametrize("number", [*LEARNING_PATHS["half-day"].lessons, "19"])
+def test_half_day_has_notes_for_its_talk_and_something_to_cut_and_repeats_no_picture(number):
+    source, lesson = load_source(number), load_lesson(PLACES.checks_path(number))
+    ideas, notes = read_ideas(source), format_instructor_notes(source, lesson)
+    pictures = [idea.picture for idea in ideas if idea.picture]
+    assert len(pictures) == len(set(pictures))
+    assert all(idea.notes in notes and idea.notes not in idea.text for idea in ideas)
+    minutes = sum(int(idea.notes.split()[0]) for idea in ideas)
+    assert minutes == 10 if number in ("01", "02", "03") else minutes <= 5
+    core = {step.exercise.id for step in read_steps(source, lesson) if not step.is_optional}
+    advice = read_late_advice(source)
+    assert advice in notes
+    assert re.findall(r"\d\d\.\d+", advice)[0] in core
+
+
+def test_idea_about_an_optional_exercise_comes_after_the_summary(tmp_path):
+    source, lesson = load_source("01"), load_lesson(PLACES.checks_path("01"))
+    (tmp_path / "slides").mkdir()
+    (tmp_path / "slides" / "01.md").write_text("## After 01.2: Aside\n## End: Last\n## Start: First\n")
+    slides = render_slides(replace(source, path=tmp_path / "01_x.py"), lesson)
+    assert re.findall("<h2>(First|Last|Summary|Aside)<", slides) == ["First", "Last", "Summary", "Aside"]
 
 
 def test_kit_needs_no_network_and_its_links_work(tmp_path: Path) -> None:
@@ -111,6 +149,8 @@ def test_markup_in_a_lesson_stays_text() -> None:
         (["kit", "77"], "no source of lesson 77"),
         (["kit", "week"], "no path week"),
         (["kit", "day", "half-day"], "only one path"),
+        (["kit", "05", "--start", "13:00"], "needs an agenda"),
+        (["kit", "day", "--start", "25:00"], "does not match the format"),
     ],
 )
 def test_wrong_arguments_are_refused_before_anything_is_written(
