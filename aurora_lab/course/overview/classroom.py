@@ -8,12 +8,14 @@ from __future__ import annotations
 import json
 import sys
 import time
+from bisect import bisect
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from datetime import datetime
 from functools import cache
-from itertools import zip_longest
+from itertools import pairwise, zip_longest
 from pathlib import Path
 from typing import Any
 
@@ -33,6 +35,8 @@ TYPED_NAME_FILE = "name.txt"
 """In a learner's folder: the name as typed, which JupyterHub converts to lowercase."""
 STUCK_SECONDS = 600
 """A learner who has made no attempt for this long, since the last one or since signing in, may need help."""
+MOVED_ON_SECONDS = 300
+"""How long others must have worked meanwhile. Otherwise, the class is on a break or listening to a talk."""
 STUCK_FAILURES = 5
 """A learner with this many failed checks and hints for an unsolved exercise may need help."""
 MAX_SHIFT_AGE_SECONDS = 12 * 3600
@@ -77,6 +81,10 @@ class LearnerStatus:
     signed_in_seconds: float | None = None
     """How long the learner's region has been running; None if it isn't."""
     typed_name: str = ""
+    attempt_times: tuple[float, ...] = ()
+    """The recorded attempts in all lessons, in seconds since the epoch, oldest first."""
+    has_class_moved_on: bool = True
+    """Whether the others have kept working while this learner was inactive."""
 
     @property
     def label(self) -> str:
@@ -101,15 +109,25 @@ class LearnerStatus:
         return max(tried, key=lambda name: (tried[name].last_attempt_at, name), default="")
 
     @property
+    def inactive_seconds(self) -> float:
+        return (self.signed_in_seconds or 0) if self.idle_seconds is None else self.idle_seconds
+
+    def working_seconds(self, since: float) -> float:
+        """Return the time between the learner's attempts after `since`. A long gap is a break, and doesn't count."""
+        gaps = (
+            after - before
+            for before, after in pairwise(self.attempt_times[bisect(self.attempt_times, since) :])
+        )
+        return sum(gap for gap in gaps if gap < STUCK_SECONDS)
+
+    @property
     def is_stuck(self) -> bool:
-        """Whether the learner has been inactive for a long time, or has needed many attempts and hints."""
+        """Whether the learner has been inactive while the class worked, or has needed many attempts and hints."""
         if self.is_done:
             return False
-        if self.idle_seconds is None:
-            return (self.signed_in_seconds or 0) > STUCK_SECONDS
         last = self.attempts.get(self.current_exercise)
         struggles = last is not None and not last.passed and last.failures + last.hints >= STUCK_FAILURES
-        return struggles or self.idle_seconds > STUCK_SECONDS
+        return struggles or (self.inactive_seconds > STUCK_SECONDS and self.has_class_moved_on)
 
 
 def learner_homes(folder: Path) -> dict[str, Home]:
@@ -180,7 +198,23 @@ def read_class_status(folder: Path, lesson: str) -> list[LearnerStatus]:
     entry = next(
         (candidate for candidate in read_catalog(find_places().lessons) if candidate.number == lesson), None
     )
-    return [_read_learner_status(name, home, lesson, entry) for name, home in learner_homes(folder).items()]
+    learners = [
+        _read_learner_status(name, home, lesson, entry) for name, home in learner_homes(folder).items()
+    ]
+    return [
+        replace(learner, has_class_moved_on=_has_class_moved_on(learner, learners)) for learner in learners
+    ]
+
+
+def _has_class_moved_on(learner: LearnerStatus, learners: Iterable[LearnerStatus]) -> bool:
+    """Return whether at least half of the others have finished the lesson, or worked since the learner's last attempt.
+
+    It takes half, because somebody always works through a break.
+    """
+    since = time.time() - learner.inactive_seconds
+    others = [other for other in learners if other is not learner and other.idle_seconds is not None]
+    ahead = sum(other.is_done or other.working_seconds(since) >= MOVED_ON_SECONDS for other in others)
+    return 2 * ahead >= len(others)
 
 
 def count_predictions(learners: Iterable[LearnerStatus], exercise: str) -> Counter[str]:
@@ -307,7 +341,21 @@ def _read_learner_status(name: str, home: Home, lesson: str, entry: CatalogEntry
     with suppress(OSError):
         signed_in_seconds = max(0.0, time.time() - home.info_file.stat().st_mtime)
     typed_name = read_typed_name(home.folder.parent)
-    return LearnerStatus(name, attempts, idle_seconds, is_done, shift, signed_in_seconds, typed_name)
+    return LearnerStatus(
+        name, attempts, idle_seconds, is_done, shift, signed_in_seconds, typed_name, _read_attempt_times(home)
+    )
+
+
+def _read_attempt_times(home: Home) -> tuple[float, ...]:
+    """Return the time of each exercise's first pass and last failure. The records keep no others."""
+    times = []
+    for path in _record_paths(home):
+        for entry in LessonRecord(home, path.stem.removeprefix("lesson-")).entries().values():
+            last = entry.get("last")
+            for timestamp in (entry.get("passed"), last.get("at") if isinstance(last, dict) else None):
+                with suppress(ValueError, OverflowError):
+                    times.append(datetime.fromisoformat(str(timestamp)).timestamp())
+    return tuple(sorted(times))
 
 
 def _parse_attempts(entry: dict[str, Any]) -> Attempts:

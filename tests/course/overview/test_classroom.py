@@ -8,6 +8,7 @@ import os
 import re
 import subprocess
 import time
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
@@ -36,6 +37,15 @@ from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.course.shift.record import Outcome, ShiftRecord, save_shift
 
 
+def record_attempts(folder, name, minutes_ago, lesson="03"):
+    """Give a learner a passed exercise at each of these times."""
+    path = LessonRecord(Home(folder / name / "region"), lesson).path
+    path.parent.mkdir(parents=True, exist_ok=True)
+    times = [datetime.now(UTC) - timedelta(minutes=minutes) for minutes in minutes_ago]
+    path.write_text(json.dumps({f"{lesson}.{n}": {"passed": at.isoformat()} for n, at in enumerate(times)}))
+    os.utime(path, (max(times).timestamp(),) * 2)
+
+
 @pytest.fixture
 def learners(tmp_path: Path) -> Path:
     """Ann has solved something, Bo is stuck, and Cy has not begun."""
@@ -53,6 +63,7 @@ def learners(tmp_path: Path) -> Path:
 
 
 def test_class_status_reports_attempts_predictions_and_stuck_learners(learners: Path) -> None:
+    record_attempts(learners, "ann", [8, 4])
     ann, bo, cy = read_class_status(learners, "05")
     assert (ann.attempts["05.1"].passed, ann.is_stuck) == (True, False)
     assert (bo.attempts["05.1"].failures, bo.attempts["05.1"].last_mistake, bo.is_stuck) == (
@@ -62,6 +73,22 @@ def test_class_status_reports_attempts_predictions_and_stuck_learners(learners: 
     )
     assert (cy.attempts, cy.idle_seconds, cy.is_stuck) == ({}, None, False)
     assert count_predictions([ann, bo, cy], "05.1") == {"a": 1, "c": 1}
+
+
+@pytest.mark.parametrize(
+    ("attempts", "stuck"),
+    [
+        pytest.param([[20, 14], [21, 15], [19, 13], [18, 12]], [], id="break"),
+        pytest.param([[20, 14], [21, 15], [19, 13], [12, 8, 4, 0]], [], id="one works through the break"),
+        pytest.param([[20, 16], [21, 15, 1], [19, 13, 0], [18, 14, 1]], [], id="just after the break"),
+        pytest.param([[30, 25], [24, 8, 1], [23, 7, 0], [22, 2]], ["0"], id="the class has moved on"),
+        pytest.param([[11]], ["0"], id="alone"),
+    ],
+)
+def test_inactive_learner_is_stuck_only_if_the_class_kept_working(tmp_path, attempts, stuck):
+    for number, minutes_ago in enumerate(attempts):
+        record_attempts(tmp_path, str(number), minutes_ago)
+    assert [learner.name for learner in read_class_status(tmp_path, "05") if learner.is_stuck] == stuck
 
 
 def test_ten_failures_count_as_stuck_but_idle_after_finishing_does_not(learners: Path) -> None:
@@ -271,6 +298,7 @@ def test_csv_option_rejects_unwritable_path_and_checkpoint_option(learners: Path
 
 @pytest.mark.parametrize(("minutes", "is_stuck"), [(3, False), (55, True)])
 def test_learner_who_signed_in_long_ago_without_a_check_is_stuck(learners, minutes, is_stuck):
+    record_attempts(learners, "ann", [8, 4])
     info_file = Home(learners / "cy" / "region").info_file
     info_file.touch()
     os.utime(info_file, (time.time() - 60 * minutes - 1,) * 2)
