@@ -7,6 +7,7 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from html import escape
 from importlib.resources import files
+from itertools import pairwise
 from pathlib import Path
 
 from markdown_it import MarkdownIt
@@ -21,7 +22,7 @@ from aurora_lab.cli.authoring.outline import (
     read_steps,
 )
 from aurora_lab.course.exercises import Lesson, load_lesson
-from aurora_lab.course.formats.lesson_source import LessonSource, read_source
+from aurora_lab.course.formats.lesson_source import INSTRUCTOR, LessonSource, read_source
 from aurora_lab.course.learner_files import is_lab_file
 from aurora_lab.course.learning_paths import FIRST_PATH, LearningPath
 from aurora_lab.course.places import CourseError, CoursePaths
@@ -29,6 +30,8 @@ from aurora_lab.course.views.failover_player import PLAYER_CSS_FILE
 
 CITATION = re.compile(r"\s*\[\d+\.\d+\]")
 """Citations can't be followed from a slide."""
+PARAGRAPH_BREAK = re.compile(r"\n\n(?![-|]|\d+\. )")
+"""A blank line, unless a list or a table follows it."""
 MARKDOWN = MarkdownIt("commonmark", {"html": False}).enable("table")
 WELCOME_SLIDES = (
     """## Get ready
@@ -153,7 +156,9 @@ def _slides(source: LessonSource, lesson: Lesson, skipped: Collection[str]) -> I
     for step in read_steps(source, lesson):
         is_optional = step.is_optional or step.exercise.id in skipped
         # The answer follows the task, whose experiment would otherwise be given away.
-        question, *answer = _prediction_slides(step) if step.exercise.prediction else [""]
+        question, *answer = (
+            _prediction_slides(source, step, is_optional) if step.exercise.prediction else [""]
+        )
         slides = list(filter(None, [question, _task_slide(step, is_optional), *answer]))
         explanations = [_idea_slide(idea) for idea in ideas if idea.position == step.exercise.id]
         if is_optional:
@@ -184,11 +189,23 @@ def _task_slide(step: Step, is_optional: bool) -> str:
     )
 
 
-def _prediction_slides(step: Step) -> Iterator[str]:
+def _read_context(source: LessonSource, exercise: str) -> str:
+    """Return the paragraph that leads up to a prediction in its cell, with any list that ends it, or ""."""
+    for prose, cell in pairwise(cell for cell in source.cells if cell.role != INSTRUCTOR):
+        if (cell.role, cell.exercise) == ("prediction", exercise):
+            *_, paragraph = PARAGRAPH_BREAK.split(prose.source.rpartition("**Predict")[0].strip())
+            return "" if paragraph.startswith(("#", "![", "(")) or "```" in paragraph else paragraph
+    return ""
+
+
+def _prediction_slides(source: LessonSource, step: Step, is_optional: bool) -> Iterator[str]:
     """Yield the question, and then the same slide with its answer."""
     prediction = step.exercise.prediction
     assert prediction is not None
     question = f"<div class=question>{_render_markdown(step.question)}</div>"
+    # The notebook's question may refer to the text above it, unlike one that was written to stand alone.
+    context = "" if prediction.question else _render_markdown(_read_context(source, step.exercise.id))
+    suffix = " (optional)" if is_optional else ""
     for label, right in (("Predict", ""), ("Answer", prediction.right)):
         options = "".join(
             f'<li class="{"right" if letter == right else "wrong" if right else ""}">'
@@ -196,8 +213,8 @@ def _prediction_slides(step: Step) -> Iterator[str]:
             for letter, option in step.options.items()
         )
         yield (
-            f"<p class=label>{step.exercise.id} · {label}</p>{question}<ul class=options>{options}</ul>"
-            + (_render_markdown(prediction.why) if right else "")
+            f"<p class=label>{step.exercise.id} · {label}{suffix}</p>{'' if right else context}{question}"
+            f"<ul class=options>{options}</ul>" + (_render_markdown(prediction.why) if right else "")
         )
 
 

@@ -11,6 +11,7 @@ import pytest
 from click.testing import CliRunner
 from playwright.sync_api import sync_playwright
 
+from aurora_lab.cli.authoring.agenda import plan_lesson
 from aurora_lab.cli.authoring.ideas import read_ideas, read_late_advice
 from aurora_lab.cli.authoring.kit import render_slides, write_kit
 from aurora_lab.cli.authoring.lint import CITATION_PATTERN
@@ -106,11 +107,17 @@ def test_half_day_has_notes_for_its_talk_and_something_to_cut_and_repeats_no_pic
     assert len(pictures) == len(set(pictures))
     assert all(idea.notes in notes and idea.notes not in idea.text for idea in ideas)
     minutes = sum(int(idea.notes.split()[0]) for idea in ideas)
-    assert minutes == 10 if number in ("01", "02", "03") else minutes <= 5
+    assert (10 if number in ("01", "02", "03") else 1) <= minutes <= plan_lesson(PLACES, number).talk_minutes
     core = {step.exercise.id for step in read_steps(source, lesson) if not step.is_optional}
     advice = read_late_advice(source)
     assert advice in notes
     assert re.findall(r"\d\d\.\d+", advice)[0] in core
+
+
+def test_question_that_refers_to_the_text_above_it_has_that_text():
+    slides = render_slides(load_source("01"), load_lesson(PLACES.checks_path("01"))).split("<section>")
+    slide = next(slide for slide in slides if "01.8 · Predict" in slide)
+    assert "owner" in slide.partition("How many instances")[0]
 
 
 def test_idea_about_an_optional_exercise_comes_after_the_summary(tmp_path):
