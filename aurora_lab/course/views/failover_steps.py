@@ -110,7 +110,9 @@ def describe_steps(recording: Recording) -> list[FailoverStep]:
     for step in recording["steps"]:
         cluster = step["cluster"]
         # The target may have been deleted meanwhile.
-        subject = next((item for item in cluster["instances"] if item["id"] == step["instance"]), {})
+        subject: LiveState = next(
+            (item for item in cluster["instances"] if item["id"] == step["instance"]), {}
+        )
         kind = _refine_kind(step, subject, first)
         title, note, sentence = STEP_TEXTS[kind]
         sentence = sentence.format(
