@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import datetime
 from pathlib import Path
 
 import click
@@ -34,10 +35,8 @@ def build_command(lessons: tuple[str, ...], check: bool, keep_outputs: bool, fil
     if film:
         from aurora_lab.cli.authoring import animation as readme_animation  # noqa: PLC0415 - slow import
 
-        target = paths.lessons / readme_animation.OUTPUT_FILE
-        target.parent.mkdir(exist_ok=True)
-        target.write_text(readme_animation.render_animation(paths), encoding="utf-8")
-        click.echo(f"Wrote {target}.")
+        for target in readme_animation.write_animation(paths):
+            click.echo(f"Wrote {target}.")
         return
     problems = []
     for number in _resolve_lesson_numbers(paths, lessons):
@@ -65,20 +64,28 @@ def notes_command(lesson: str) -> None:
     paths = find_places()
     (number,) = _resolve_lesson_numbers(paths, (lesson,))
     try:
-        source = read_source(paths.source_path(number))
+        notes = format_instructor_notes(
+            read_source(paths.source_path(number)), load_lesson(paths.checks_path(number))
+        )
     except SourceError as error:
         raise CommandError(str(error)) from error
-    click.echo(format_instructor_notes(source, load_lesson(paths.checks_path(number))), nl=False)
+    click.echo(notes, nl=False)
 
 
 @click.command("kit")
 @click.argument("folder", type=click.Path(path_type=Path, file_okay=False))
 @click.argument("lessons", nargs=-1, metavar="[PATH] [LESSON]…")
-def kit_command(folder: Path, lessons: tuple[str, ...]) -> None:
+@click.option(
+    "--start",
+    type=click.DateTime(["%H:%M"]),
+    metavar="HH:MM",
+    help="When the agenda starts (default: 09:00).",
+)
+def kit_command(folder: Path, lessons: tuple[str, ...], start: datetime | None) -> None:
     """Write slides and printable notes to FOLDER. They work offline, in a browser.
 
     PATH is half-day, day or four-weeks, and stands for its lessons. The first two add an agenda and slides for the
-    welcome. LESSON is a number. The default is all lessons.
+    welcome and the closing. LESSON is a number, and 19 takes the place of 05 on the agenda. The default is all lessons.
     """
     from aurora_lab.cli.authoring.kit import write_kit  # noqa: PLC0415 - slow import
     from aurora_lab.course.formats.lesson_source import SourceError  # noqa: PLC0415
@@ -99,7 +106,8 @@ def kit_command(folder: Path, lessons: tuple[str, ...]) -> None:
         names = [*(path.lessons or paths.lesson_numbers()), *names]
     try:
         numbers = list(dict.fromkeys(_resolve_lesson_numbers(paths, tuple(names))))
-        index = write_kit(paths, numbers, folder.expanduser(), path)
+        start_minutes = None if start is None else 60 * start.hour + start.minute
+        index = write_kit(paths, numbers, folder.expanduser(), path, start_minutes)
     except (CourseError, SourceError) as error:
         raise CommandError(str(error)) from error
     except OSError as error:
