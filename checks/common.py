@@ -18,11 +18,12 @@ from contextlib import suppress
 from datetime import datetime, timedelta
 from typing import Any
 
-from aurora_lab.course.exercises import Evidence, Mistake, Passed, need
+from aurora_lab.course.exercises import Evidence, Exercise, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import Document, RegionView, SqlError
 
 DRILL_DATABASE = "drill"
 """The database of the latest `%%drill`."""
+FAILOVER_DRILL_LINE = "%%drill webshop failover"
 IN_FLIGHT_WINDOW = timedelta(seconds=0.5)
 """Missing numbers are ignored for this long before the last write.
 
@@ -237,6 +238,78 @@ def verify_drill(region: RegionView, first_line: str, table: str) -> Passed:
             "After an error, the retry can fail, too. Keep retrying until it succeeds.",
         )
     return Passed(f"{seen} Each number was stored exactly once.")
+
+
+def define_failover_exercise(exercise_id: str) -> Exercise:
+    """Return the last exercise of the first path, which both of its hands-on lessons end with."""
+
+    def program(caught: str = "psycopg.Error", on_error: str = "pass", key: str = "primary key") -> str:
+        return f"""{FAILOVER_DRILL_LINE}
+import time
+
+import psycopg
+
+session = psycopg.connect(autocommit=True)
+session.execute("create table orders (number integer {key})")
+number = 1
+while True:
+    try:
+        if session.closed:
+            session = psycopg.connect(autocommit=True)
+        session.execute("insert into orders values (%s) on conflict do nothing", [number])
+        number += 1
+    except {caught}:
+        session.close()
+        {on_error}
+    time.sleep(0.05)
+"""
+
+    @exercise(
+        exercise_id,
+        "Survive a failover",
+        needs=(),
+        cell_seconds=120,  # a drill is slow on a busy machine
+        hints=[
+            "A broken connection stays broken. The program needs a new one, and connecting can fail, too.",
+            "The first blank is the call that connects, from near the end of the cell. The other two are lines of "
+            "the old loop.",
+            "Fill in the rest:\n"
+            "        try:\n"
+            "            if session.closed:\n"
+            "                session = psycopg.connect(autocommit=True)\n"
+            "            session.execute(INSERT, [number])\n"
+            "            number += ...",
+        ],
+        wrong={
+            "stopped": Wrong(
+                program(caught="ConnectionError"),
+                "The drill's report shows what the program did. To survive, it has to catch `psycopg.Error`, and "
+                "open a new connection inside the `try`, with `autocommit=True`.",
+            ),
+            "missing": Wrong(
+                program(on_error="number += 1"),
+                "The program has to send an order again until it's stored. Increase `number` only after a "
+                "successful insert, inside the `try`.",
+            ),
+            "twice": Wrong(
+                program(key=""),
+                "An order that is sent again must not be stored again. Keep both `primary key` and `on conflict "
+                "do nothing`.",
+            ),
+        },
+        prediction=Prediction(
+            "abc",
+            "b",
+            "A failover breaks every connection to the old writer [3.19]. psycopg raises an error, and doesn't "
+            "reconnect by itself.",
+            tempting="**a**. The endpoint moves by itself, so people expect the driver to follow it.",
+            ask="What does your own application do when its database connection breaks?",
+        ),
+    )
+    def check_program_survived(region: RegionView, _evidence: Evidence) -> Passed:
+        return verify_drill(region, FAILOVER_DRILL_LINE, "orders")
+
+    return check_program_survived
 
 
 def _find_failed_seed(region: RegionView, cluster_name: str) -> int | None:

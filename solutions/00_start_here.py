@@ -10,7 +10,7 @@
 #       - run cells, make predictions, and use checks and hints
 #       - say what a cluster, an instance and an endpoint are
 #       - create your first Aurora cluster, run SQL on it, and delete it
-#     when_late: Skip 00.5. Nothing later depends on it.
+#     when_late: Stop after the summary. The sections below it are for reference.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -178,8 +178,7 @@ lab.reveal("00.3")
 # ### 00.3 Add an instance
 #
 # Add an instance named `first-1` to your cluster. Give it the **instance class** (the server size) `db.t4g.medium`,
-# which is small and cheap. Copy this code into the next cell, above `lab.map()`. Replace each `...` with a name in
-# quotes:
+# which is small and cheap. Copy this code into the next cell. Replace each `...` with a name in quotes:
 #
 # ```python
 # rds.create_db_instance(
@@ -201,7 +200,6 @@ rds.create_db_instance(
 )
 rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier="first-1")
 ### END SOLUTION
-lab.map()
 
 # %% check="00.3"
 lab.check("00.3")
@@ -269,6 +267,12 @@ print(who)
 lab.check("00.5")
 
 # %% [markdown]
+# The map shows it, too: follow the lines from both endpoints.
+
+# %%
+lab.map()
+
+# %% [markdown]
 # ## 6 · Clean up
 #
 # **Predict.** You try to delete the cluster while it still has an instance. What happens?
@@ -323,6 +327,19 @@ lab.check("00.6")
 lab.progress()
 
 # %% [markdown]
+# ## Summary
+#
+# - A **cluster** is a volume that stores the data, plus **instances** that run SQL.
+# - One instance is the **writer**. Any others are **readers**.
+# - You connect to an **endpoint**. The cluster endpoint points to the writer, and the reader endpoint to a reader, if
+#   there is one.
+# - AWS makes changes in the background. A **waiter** returns when a change is complete.
+
+# %% [markdown]
+# **That's the end of this lesson.** Go on with [lesson 01](01_what_aurora_is.ipynb).
+# The rest of this page is for reference.
+
+# %% [markdown]
 # ## If something goes wrong
 #
 # | problem | what to do |
@@ -333,15 +350,6 @@ lab.progress()
 # | You want to start this lesson over | Open a terminal (File > New > Terminal), and run `aurora-lab reset 00` |
 # | You aren't sure that your answers count | Click **Points** in the toolbar |
 # | Nothing works | Run `aurora-lab doctor` in a terminal |
-
-# %% [markdown]
-# ## Summary
-#
-# - A **cluster** is a volume that stores the data, plus **instances** that run SQL.
-# - One instance is the **writer**. Any others are **readers**.
-# - You connect to an **endpoint**. The cluster endpoint points to the writer, and the reader endpoint to a reader, if
-#   there is one.
-# - AWS makes changes in the background. A **waiter** returns when a change is complete.
 
 # %% [markdown]
 # ## Commands to use at work

@@ -11,7 +11,7 @@
 #       - explain how Aurora separates compute from storage, and replace an instance without copying data
 #       - say how many copies of the data there are, and what readers add
 #       - say what Serverless v2, Global Database and DSQL are for
-#     when_late: Skip the sections "If you have time". Nothing else depends on them.
+#     when_late: Skip the optional sections. Nothing else depends on them.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -36,7 +36,7 @@
 # |---|---|---|---|---|---|---|---|---|---|
 # | minutes | 11 | 6 | 8 | 7 | 8 | 9 | 9 | 9 | 6 |
 #
-# The core is 01.1, 01.4 and 01.5. The others are extras, and aren't part of the 30 minutes.
+# The core is 01.1, 01.4 and 01.5. The others are optional, and aren't part of the 30 minutes.
 
 # %% [markdown]
 # The next cell creates a cluster with one instance, in the AZ `us-west-2a`. The helper `add_instance` makes the calls
@@ -134,7 +134,7 @@ lab.check("01.1")
 # restart the instance, either: Aurora is a **managed** service, so AWS does that [4.14].
 
 # %% [markdown]
-# ## If you have time: two engines
+# ## Optional: two engines
 #
 # (Otherwise, skip to part 2, "Delete the only instance".)
 #
@@ -177,7 +177,7 @@ lab.query(cluster_endpoint, script)
 lab.check("01.2")
 
 # %% [markdown]
-# ## If you have time: what AWS does for you
+# ## Optional: what AWS does for you
 #
 # The next cell shows RDS's **events** for the instance that crashed, and three settings that you never chose.
 
@@ -340,7 +340,7 @@ lab.check("01.5")
 # DSQL, where you have to turn it on [10.37].
 
 # %% [markdown]
-# ## If you have time: one writer, many readers
+# ## Optional: one writer, many readers
 #
 # (Otherwise, skip to "Clean up".)
 #
@@ -392,7 +392,7 @@ print("Reads:", Counter(lab.query(to_read, sql)[0][0] for _ in range(30)))
 lab.check("01.6")
 
 # %% [markdown]
-# ## If you have time: crash the writer again
+# ## Optional: crash the writer again
 #
 # Readers learn about changes **asynchronously**: the writer doesn't wait for them [1.3]. So they are slightly behind,
 # usually by much less than 100 ms [1.15]. This delay is called **replica lag**.
@@ -443,7 +443,7 @@ lab.check("01.7")
 # [2.40]. On AWS, a failover usually takes under 60 s, and often under 30 s [4.8].
 
 # %% [markdown]
-# ## If you have time: survive an AZ outage
+# ## Optional: survive an AZ outage
 #
 # On AWS, you pay for each instance [4.17]. The owner wants as few as possible, but the shop has to stay open if a whole
 # AZ fails at night.
@@ -492,7 +492,7 @@ lab.fault("az", zone, "undo")
 lab.check("01.8")
 
 # %% [markdown]
-# ## If you have time: a serverless reader
+# ## Optional: a serverless reader
 #
 # The annual report needs a powerful reader for one night. An instance of the `db.serverless` class scales with its
 # load. Its size is measured in Aurora capacity units (**ACUs**), each with about 2 GiB of memory [5.1]. (By default, a
@@ -550,9 +550,12 @@ lab.progress()
 # - Aurora is cloud-native: it separates compute from storage. With the default settings, you can crash or delete an
 #   instance without losing an acknowledged write [4.22].
 # - The volume has six copies in three AZs, no matter how many instances there are [1.4].
-# - Send writes to the cluster endpoint, and reads to the reader endpoint.
 # - If the writer fails, a reader takes over. Keep one in another AZ [4.16].
 # - AWS restarts crashed instances, and backups are always on [11.1].
+
+# %% [markdown]
+# **That's the end of this lesson.** Go on with [lesson 02](02_aurora_vs_rds.ipynb).
+# The rest of this page is for reference.
 
 # %% [markdown]
 # ## Commands to use at work

@@ -5,12 +5,12 @@
 #   aurora_lab:
 #     lesson: "02"
 #     title: Aurora vs RDS
-#     minutes: 35
+#     minutes: 40
 #     objectives:
 #       - explain the difference between an RDS standby, an RDS read replica and an Aurora reader
-#       - fail over an RDS instance and an Aurora cluster, and measure the downtime
-#       - choose between RDS and Aurora for a given set of requirements
-#     when_late: Skip the sections "If you have time". Nothing else depends on them.
+#       - show that a promoted RDS replica can lose confirmed orders, and that Aurora doesn't
+#       - compare their prices, and say when RDS is the better choice
+#     when_late: Skip the optional sections. Nothing else depends on them.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -32,9 +32,9 @@
 # %% [markdown] tags=["instructor"]
 # | exercise | 02.1 | 02.2 | 02.3 | 02.4 | 02.5 | 02.6 |
 # |---|---|---|---|---|---|---|
-# | minutes | 10 | 10 | 9 | 12 | 8 | 11 |
+# | minutes | 9 | 9 | 9 | 12 | 8 | 11 |
 #
-# 02.4 to 02.6 are extras, and aren't part of the 35 minutes.
+# The core is 02.1, 02.2 and 02.4. The others are optional, and aren't part of the 40 minutes.
 #
 # Keep the picture on the screen, and fill in its question marks as you go: the standby takes over, the read replica
 # serves reads, and Aurora's readers do both.
@@ -211,7 +211,9 @@ aurora.add_instance("aurora-3", "us-west-2c", size="db.r6g.large")
 lab.map()
 
 # %% [markdown]
-# ## 3 · Fail over
+# ## Optional: fail over both shops
+#
+# (Otherwise, skip to part 3, "Which promotion loses orders?")
 #
 # **Predict.** The RDS shop has a standby that serves no queries, and a read replica that serves reads. The primary
 # fails. Which server takes over?
@@ -288,11 +290,10 @@ print("rds-shop is now in", describe_instance("rds-shop")["AvailabilityZone"])
 # name moves to another server, and in Aurora, the writer role moves to another instance.
 
 # %% [markdown]
-# ## If you have time: which promotion loses rows?
+# ## 3 · Which promotion loses orders?
 #
-# (Otherwise, skip to part 4, "Which to choose". The three optional exercises build on each other.)
-#
-# The owner sees that the read replica is also a copy in another AZ. To save money, she turns off the standby.
+# If the primary fails, RDS fails over to the standby [4.1]. But the owner sees that the read replica is also a copy in
+# another AZ. To save money, she turns off the standby.
 #
 # `shops.set_up()` then puts both shops' writers in the same AZ.
 
@@ -363,14 +364,17 @@ lab.check("02.4")
 #
 # With its synchronous standby, RDS wouldn't have lost anything either [4.1]. **A read replica is no substitute for a
 # standby.**
-#
-# ## If you have time: repair the damage
-#
-# By morning, the shop has taken ten new orders on `rds-copy`, and the failed AZ is about to come back.
 
 # %% [markdown] tags=["instructor"]
-# **02.4.** If there's time for one extra, choose this. Be fair to RDS: the rows were lost because the standby was
-# turned off. Ask what 100 confirmed orders are worth, compared with the cost of a standby.
+# **02.4.** This is the main point of the lesson, so don't skip it. Be fair to RDS: the rows were lost because the
+# standby was turned off. Ask what 100 confirmed orders are worth, compared with the cost of a standby.
+
+# %% [markdown]
+# ## Optional: repair the damage
+#
+# (Otherwise, skip to part 4, "Which to choose". The two optional exercises build on each other.)
+#
+# By morning, the shop has taken ten new orders on `rds-copy`, and the failed AZ is about to come back.
 
 # %%
 zone = describe_instance("rds-shop")["AvailabilityZone"]  # still down
@@ -423,7 +427,7 @@ lab.wait_until_available("aurora-1", "aurora-2", "aurora-3")
 lab.map("aurora-shop")
 
 # %% [markdown]
-# ## If you have time: choose, and prove it
+# ## Optional: choose, and prove it
 #
 # The owner has three requirements:
 #
@@ -447,7 +451,7 @@ lab.predict("02.6", choice)
 # %% [markdown]
 # ### 02.6 Test Aurora with one reader
 #
-# You've tested both RDS setups. Now test Aurora. The map above shows each instance's role and AZ.
+# Put Aurora to the test. The map above shows each instance's role and AZ.
 #
 # 1. Delete one reader with `lab.delete_instances(name)`.
 # 2. Run 20 reports on the other: `reports = count_roles(reader_endpoint)`.
@@ -481,10 +485,30 @@ lab.check("02.6")
 # | takes over | automatically | only if you promote it | automatically |
 # | committed rows lost | none | any that it hasn't received | none |
 #
-# So RDS needs three servers for both automatic failover and a second server for reads. Aurora needs two.
+# So RDS needs three servers for both automatic failover and a second server for reads. Aurora needs two. (RDS also has
+# a **Multi-AZ DB cluster**, with two readable standbys [4.3]. Despite its name, it isn't Aurora [4.4].)
+
+# %% [markdown]
+# One `db.r6g.large` server costs \$0.225 an hour on RDS [8.22], and \$0.26 on Aurora [8.16] (us-east-1, 2026-07). You
+# pay for a standby as for any other server [4.17]. Which one is cheaper for the shop?
+
+# %%
+HOURS = 730  # in a month
+for need, rds_servers, aurora_servers in [
+    ("one server", 1, 1),
+    ("automatic failover", 2, 2),
+    ("failover, and a server for reads", 3, 2),
+]:
+    rds_cost = rds_servers * 0.225 * HOURS
+    aurora_cost = aurora_servers * 0.26 * HOURS
+    print(f"{need:34} RDS ${rds_cost:.0f}   Aurora ${aurora_cost:.0f} a month")
+
+# %% [markdown]
+# Storage is extra on both. By default, Aurora also charges for I/O [8.4], and RDS doesn't [8.23].
 #
-# RDS has one more option, which the lab doesn't simulate. A **Multi-AZ DB cluster** has a writer and two readable
-# standbys [4.3]. Despite its name, it isn't Aurora [4.4], and you pay for three copies of the storage [4.17].
+# - **Choose RDS** if one server can handle your load, and a minute or two of downtime in a failover is acceptable
+#   [4.2]. It costs less, and the bill is easier to predict.
+# - **Choose Aurora** if you need readers, or a faster failover: often under 30 s [4.8].
 
 # %% [markdown]
 # ## Clean up
@@ -498,6 +522,18 @@ for item in rds.describe_db_instances()["DBInstances"]:
         lab.delete_instances(item["DBInstanceIdentifier"])
 aurora.delete()
 lab.progress()
+
+# %% [markdown]
+# ## Summary
+#
+# - An RDS standby takes over without losing data, but serves no reads [4.1].
+# - An RDS read replica serves reads, but promoting it is manual and can lose committed rows [4.5] [4.21].
+# - An Aurora reader does both jobs, because it shares the writer's volume [4.7].
+# - RDS costs less per server [8.22]. If you don't need readers, it's often the better choice.
+
+# %% [markdown]
+# **That's the end of this lesson.** Go on with [lesson 03](03_cluster_and_endpoints.ipynb).
+# The rest of this page is optional, or for reference.
 
 # %% [markdown]
 # ## Optional: the same on AWS
@@ -585,15 +621,6 @@ for kind, name in (("db-instance", f"{mine}-rds"), ("db-cluster", mine)):
 # %% tags=["real-aws"]
 # %%real_aws
 lab.aws.remove_everything()
-
-# %% [markdown]
-# ## Summary
-#
-# - An RDS standby takes over without losing data, but serves no reads [4.1].
-# - An RDS read replica serves reads, but promoting it is manual and can lose committed rows [4.5] [4.21].
-# - An Aurora reader does both jobs, because it shares the writer's volume [4.7].
-# - To test a failover, reboot an RDS Multi-AZ instance with `ForceFailover` [7.7], or call `failover_db_cluster` for an
-#   Aurora cluster with a reader [7.6].
 
 # %% [markdown]
 # ## Commands to use at work

@@ -8,9 +8,9 @@
 #     minutes: 30
 #     objectives:
 #       - read an Aurora host name, and say where it points before and after a failover
-#       - spread connections over readers, and explain why queries aren't balanced
+#       - explain why a reader refuses writes, and why it can return a stale row
 #       - choose the endpoint for an application's settings
-#     when_late: Skip the sections "If you have time". Nothing else depends on them.
+#     when_late: Skip the optional sections. Nothing else depends on them.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -37,11 +37,11 @@
 # Region [3.5]. The console calls the cluster endpoint the writer endpoint.
 
 # %% [markdown] tags=["instructor"]
-# | exercise | 03.1 | 03.2 | 03.3 | 03.4 | 03.5 | 03.6 | 03.7 |
-# |---|---|---|---|---|---|---|---|
-# | minutes | 8 | 8 | 8 | 9 | 7 | 8 | 7 |
+# | exercise | 03.1 | 03.2 | 03.3 | 03.4 | 03.5 | 03.6 | 03.7 | 03.8 |
+# |---|---|---|---|---|---|---|---|---|
+# | minutes | 7 | 8 | 8 | 9 | 7 | 8 | 7 | 7 |
 #
-# 03.4 to 03.7 are extras, and aren't part of the 30 minutes.
+# The core is 03.1, 03.2 and 03.8. The others are optional, and aren't part of the 30 minutes.
 
 # %%
 import os
@@ -52,6 +52,7 @@ import boto3
 import psycopg
 
 from aurora_lab import lab
+from aurora_lab.course.scenarios.lesson_03 import BoxOfficeScenario
 
 # The login that all SQL in this notebook uses.
 os.environ.update(PGUSER="clerk", PGPASSWORD="front-row-7", PGDATABASE="tickets")
@@ -60,7 +61,7 @@ tickets = lab.cluster("tickets")
 tickets.create()
 tickets.add_instance("tickets-1", "us-west-2a")
 tickets.add_instance("tickets-2", "us-west-2b")
-tickets.add_instance("tickets-3", "us-west-2c")
+tickets.add_instance("tickets-3", "us-west-2c", tier=0)  # first choice in a failover
 lab.map()
 
 # %%
@@ -192,7 +193,13 @@ lab.check("03.2")
 # ticket 3 can reach the old writer through a cached DNS answer. Applications on AWS see both errors, and have to retry.
 
 # %% [markdown]
-# ## 3 · Connections, not queries
+# A reader refuses every write [7.12]. If you see "read-only transaction" in an error, check which instance you're
+# connected to.
+
+# %% [markdown]
+# ## Optional: connections, not queries
+#
+# (Otherwise, skip to part 3, "Read what you just wrote". The optional exercises build on each other.)
 #
 # Endpoints work through **DNS**, the system that translates host names to IP addresses. A DNS answer may be cached for
 # its time to live (**TTL**). For Aurora, that's 5 seconds [3.16]. The lab's TTL is shorter: `lab.dns_ttl()` returns it.
@@ -266,9 +273,7 @@ lab.check("03.3")
 # over all readers, including new ones.
 
 # %% [markdown]
-# ## If you have time: custom endpoints
-#
-# (Otherwise, skip to "Clean up". The optional exercises build on each other.)
+# ## Optional: custom endpoints
 #
 # The monthly report slows down every other client on its reader, so it should have `tickets-3` to itself. The website
 # should use all the other readers, **including any that you add later**.
@@ -348,7 +353,7 @@ sample_endpoint("website")
 lab.check("03.4")
 
 # %% [markdown]
-# ## If you have time: the report's reader is promoted
+# ## Optional: the report's reader is promoted
 #
 # **Predict.** The report's `READER` endpoint has one member, `tickets-3`. A failover makes `tickets-3` the
 # writer. What happens when the report connects?
@@ -395,9 +400,11 @@ lab.query(report_endpoint, WHICH_INSTANCE, retry=False)
 lab.check("03.5")
 
 # %% [markdown]
-# Changing a list affects only new connections. Open ones stay where they are [3.15].
-#
-# ## If you have time: is the reader endpoint read-only?
+# Changing a list affects only new connections. Open ones stay where they are [3.15]. The console creates only endpoints
+# of the type `ANY`, which keep a promoted member [3.14].
+
+# %% [markdown]
+# ## Optional: is the reader endpoint read-only?
 #
 # The theater closes for the summer, and the owner deletes all readers. A forgotten job still runs every night, and
 # tries to empty the table `kept`, an archive of sales. It uses the reader endpoint, so it has always failed.
@@ -454,9 +461,10 @@ lab.check("03.6")
 
 # %% [markdown]
 # This setting prevents accidents, but a session can turn it off. To enforce read-only access, use a database user that
-# has only the `select` privilege.
-#
-# ## If you have time: rename the cluster
+# has only the `select` privilege. The reader endpoint may also point to the writer briefly after a failover [3.12].
+
+# %% [markdown]
+# ## Optional: rename the cluster
 #
 # **Predict.** You rename the cluster to `boxoffice`. What happens to its cluster and reader endpoints?
 #
@@ -497,19 +505,101 @@ sell(100, new_endpoint)
 # %% check="03.7"
 lab.check("03.7")
 
+# %% [markdown]
+# On AWS, you then have to stop and start the cluster for TLS to work with the new names [3.22]. The next part gives the
+# cluster its old name back, and adds a reader.
+
+# %% [markdown]
+# ## 3 · Read what you just wrote
+#
+# The box office sells seats through the cluster endpoint. After each sale, its web page reads the number of free seats
+# through the reader endpoint. `set_up()` creates the table `seats`, with 500 free ones.
+
+
+# %%
+BoxOfficeScenario(tickets).set_up()
+
+
+def sell_seats(write_host, read_host):
+    with (
+        psycopg.connect(host=write_host, autocommit=True) as office,
+        psycopg.connect(host=read_host, autocommit=True) as page,
+    ):
+        for _ in range(10):
+            sale = office.execute("update seats set free = free - 1 returning free")
+            free = sale.fetchone()[0]
+            shown = page.execute("select free from seats").fetchone()[0]
+            print(f"{free} seats are free. The page shows {shown}.")
+
+
+# %% [markdown]
+# **Predict.** The writer and the readers share one volume. What does the page show right after a sale is committed?
+#
+# - **a** always the new number
+# - **b** often an older number
+# - **c** an error, because the row is locked
+
+# %% predict="03.8"
+choice = "?"
+### BEGIN SOLUTION
+choice = "b"
+### END SOLUTION
+lab.predict("03.8", choice)
+
+# %%
+sell_seats(cluster_endpoint, reader_endpoint)
+lab.reveal("03.8")
+
+# %% [markdown]
+# That's a **stale read**. The delay is called **replica lag**. It's too short for a person to notice, but not for a
+# program. (If all ten numbers match, your computer was busy. Run the cell again.)
+#
+# ### 03.8 Fix the stale page
+#
+# A colleague's fix is to write and read through the same endpoint. Run her cell, and read the error. Then correct it,
+# so that the page always shows the right number, even after a failover.
+
+# %% exercise="03.8"
+write_host = reader_endpoint
+read_host = reader_endpoint
+### BEGIN SOLUTION
+write_host = cluster_endpoint
+read_host = cluster_endpoint
+### END SOLUTION
+sell_seats(write_host, read_host)
+
+# %% check="03.8"
+lab.check("03.8")
+
+# %% [markdown]
+# Use the reader endpoint for reads that can be a moment behind, such as reports. Lesson 17 has more ways to avoid stale
+# reads.
+
 # %% [markdown] tags=["instructor"]
-# **After 03.7.** Ask which endpoints belong in an application's configuration. Usually it's the cluster endpoint and
+# **After 03.8.** Ask which endpoints belong in an application's configuration. Usually it's the cluster endpoint and
 # the reader endpoint. Use custom endpoints to isolate workloads, and instance endpoints only for troubleshooting.
 
 # %% [markdown]
 # ## Clean up
 #
-# This cell deletes the cluster under either name. It skips the final snapshot, which you shouldn't do in production.
+# This cell deletes the cluster. It skips the final snapshot, which you shouldn't do in production.
 
 # %%
-for name in ("tickets", "boxoffice"):
-    lab.cluster(name).delete()
+tickets.delete()
 lab.progress()
+
+# %% [markdown]
+# ## Summary
+#
+# - Send writes to the cluster endpoint. An instance endpoint doesn't follow a failover [3.3].
+# - A reader refuses writes [7.12], and lags slightly behind the writer [1.15].
+# - To read what you just wrote, use the cluster endpoint. Send other reads to the reader endpoint, which spreads
+#   connections, not queries, over the readers [3.9].
+
+# %% [markdown]
+# **That's the end of this lesson.** Next, build a cluster with the AWS CLI and psql in
+# [lesson 05](05_hands_on_psql.ipynb), or in the web console in [lesson 19](19_hands_on_console.ipynb).
+# The rest of this page is optional, or for reference.
 
 # %% [markdown]
 # ## Optional: the same on AWS
@@ -595,16 +685,6 @@ print(f"{before} → {address(cluster['Endpoint'])} after {took:.0f} s")
 lab.aws.remove_everything()
 
 # %% [markdown]
-# ## Summary
-#
-# - Send writes to the cluster endpoint. An instance endpoint doesn't follow a failover [3.3].
-# - The reader endpoint balances connections, not queries, and only when the DNS answer changes [3.9].
-# - Custom endpoints isolate workloads. Give each at least two instances, because the `READER` type drops a promoted one
-#   [3.15]. The console creates only the `ANY` type, which keeps it [3.14].
-# - The reader endpoint accepts writes if there are no readers [3.11], and may do so briefly after a failover [3.12].
-# - Renaming a cluster changes its cluster and reader endpoints. For TLS, you then have to stop and start it [3.22].
-
-# %% [markdown]
 # ## Commands to use at work
 #
 # These commands assume a cluster `tickets` with the writer `tickets-1`, the readers `tickets-2` to `tickets-5`, and a
@@ -649,6 +729,8 @@ lab.aws.remove_everything()
 # <!-- held by test_answer_is_cached_until_ttl_expires | test_to_real_seconds_divides_by_scale -->
 # | custom endpoints, their types and lists | they're available immediately | more than 5 per cluster, on request [3.15] |
 # <!-- held by test_custom_endpoints_follow_member_lists_failover_and_deletion | test_custom_endpoints_follow_member_lists_failover_and_deletion -->
+# | a reader that returns stale rows | the replica lag: a set delay of 20 ms | a lag that varies with the load [1.15] |
+# <!-- held by test_aurora_replica_lag_is_what_a_reader_sees | test_replica_lag_setting_delays_commits_on_readers_but_not_promotion -->
 # | encrypted connections to each endpoint | the certificate authority | AWS's certificates [3.23] |
 # <!-- held by test_server_certificate_matches_every_endpoint_kind_but_no_other_domain | test_ca_name_constraints_permit_only_aws_and_loopback -->
 

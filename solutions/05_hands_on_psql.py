@@ -5,13 +5,13 @@
 #   aurora_lab:
 #     lesson: "05"
 #     title: Hands-on with psql
-#     minutes: 50
+#     minutes: 55
 #     objectives:
 #       - create and delete an Aurora PostgreSQL cluster with the AWS CLI
 #       - connect with psql over an encrypted connection
 #       - add readers, and find out which instance each endpoint points to
-#       - fail over, and see what changes for a client
-#     when_late: Skip the sections "If you have time". Nothing else depends on them.
+#       - fail over, and make a program survive it
+#     when_late: Skip the optional sections. Nothing else depends on them.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -33,11 +33,11 @@
 # Run the next cell. It sets the login, which psql reads from these variables.
 
 # %% [markdown] tags=["instructor"]
-# | exercise | 05.1 | 05.2 | 05.3 | 05.4 | 05.5 | 05.6 | 05.7 | 05.8 | 05.9 | 05.10 |
-# |---|---|---|---|---|---|---|---|---|---|---|
-# | minutes | 8 | 6 | 9 | 5 | 5 | 7 | 5 | 7 | 6 | 5 |
+# | exercise | 05.1 | 05.2 | 05.3 | 05.4 | 05.5 | 05.6 | 05.7 | 05.8 | 05.9 | 05.10 | 05.11 |
+# |---|---|---|---|---|---|---|---|---|---|---|---|
+# | minutes | 7 | 5 | 8 | 5 | 5 | 7 | 5 | 6 | 6 | 4 | 10 |
 #
-# 05.5 to 05.7 and 05.9 are extras, and aren't part of the 50 minutes.
+# 05.5 to 05.7 and 05.9 are optional, and aren't part of the 55 minutes.
 #
 # The most common mistake is a missing backslash at the end of a line, or a space after it.
 
@@ -104,9 +104,6 @@ lab.check("05.1")
 #   --query "DBClusters[0].[Endpoint, ReaderEndpoint, DBClusterMembers]"
 
 # %% [markdown]
-# The first name is the cluster endpoint [3.1], and the one with `-ro` is the reader endpoint [3.2]. The list of
-# instances is still empty [1.26].
-#
 # **Predict.** You add the first instance. Which role does it get?
 #
 # - **a** reader, until you make it the writer
@@ -240,9 +237,7 @@ lab.predict("05.4", choice)
 # %% [markdown]
 # ### 05.4 Add two readers
 #
-# Use the commands from 05.2 to add `library-2` in `us-west-2b`, and `library-3` in `us-west-2c`. Wait for both. AWS
-# recommends at least one reader of the same class in another AZ, so that it can take over if the writer's AZ fails
-# [4.16].
+# Use the commands from 05.2 to add `library-2` in `us-west-2b`, and `library-3` in `us-west-2c`. Wait for both.
 
 # %% exercise="05.4" language="bash"
 # ### BEGIN SOLUTION
@@ -261,9 +256,6 @@ lab.predict("05.4", choice)
 # %% check="05.4"
 lab.check("05.4")
 
-# %%
-lab.map()
-
 # %% [markdown]
 # Which instance answers on the reader endpoint? This command runs two queries on one connection, so both go to the same
 # reader. The `-At` option prints only the values.
@@ -273,7 +265,7 @@ lab.map()
 #   -c "select aurora_db_instance_identifier()"
 
 # %% [markdown]
-# ## If you have time: write to a reader
+# ## Optional: write to a reader
 #
 # (Otherwise, skip to part 4, "Fail over".)
 #
@@ -315,7 +307,7 @@ lab.check("05.5")
 # connected to a reader.
 
 # %% [markdown]
-# ## If you have time: many connections
+# ## Optional: many connections
 #
 # **Predict.** You open many connections to the reader endpoint, one right after the other. Which reader answers?
 #
@@ -367,7 +359,7 @@ lab.check("05.6")
 # its **TTL** (time to live) [3.16]. The lab's clock runs faster, so `$DNS_TTL` is shorter.
 
 # %% [markdown]
-# ## If you have time: a custom endpoint
+# ## Optional: a custom endpoint
 #
 # A monthly report shouldn't slow down every reader. A **custom endpoint** points to instances that you choose. You list
 # either its members (`--static-members`) or the exceptions (`--excluded-members`) [3.15].
@@ -395,6 +387,19 @@ lab.check("05.7")
 # %% [markdown]
 # ## 4 · Fail over
 #
+# If you don't name a target, Aurora promotes the reader with the lowest **tier** [4.9]. The next cell makes that
+# `library-3`.
+
+# %%
+rds.modify_db_instance(
+    DBInstanceIdentifier="library-3",
+    PromotionTier=0,
+    ApplyImmediately=True,
+)
+lab.wait_until_available("library-3")
+lab.map()
+
+# %% [markdown]
 # **Predict.** A program writes through the cluster endpoint. What does it have to change after a failover?
 #
 # - **a** the host name
@@ -411,8 +416,8 @@ lab.predict("05.8", choice)
 # %% [markdown]
 # ### 05.8 Fail over, and write again
 #
-# Make `library-2` the writer, and insert the book `After the failover` (2026) through the cluster endpoint. The `sleep`
-# waits for the cached address to expire. The SQL is in double quotes, so put the title in single quotes.
+# Make `library-2` the writer instead, and insert the book `After the failover` (2026) through the cluster endpoint. The
+# `sleep` waits for the cached address to expire. The SQL is in double quotes, so put the title in single quotes.
 #
 # ```sh
 # aws rds failover-db-cluster --db-cluster-identifier library \
@@ -442,9 +447,9 @@ lab.check("05.8")
 # reader [3.13].
 
 # %% [markdown]
-# ## If you have time: no readers left
+# ## Optional: no readers left
 #
-# (Otherwise, skip to part 5, "Clean up".)
+# (Otherwise, skip to part 5, "Delete the cluster".)
 #
 # **Predict.** You delete both readers. Then you insert a row through the **reader** endpoint. What happens?
 #
@@ -495,11 +500,8 @@ lab.check("05.9")
 # write privileges.
 
 # %% [markdown]
-# ## 5 · Clean up
+# ## 5 · Delete the cluster
 #
-# On AWS, a `db.r6g.large` instance costs $0.26 an hour, even when it's idle (us-east-1, 2026-03 price) [8.16].
-
-# %% [markdown]
 # ### 05.10 Delete everything
 #
 # These commands delete any readers, then the writer, and then the cluster. Fill in the names of the writer and the
@@ -518,8 +520,7 @@ lab.check("05.9")
 # aws rds wait db-cluster-deleted --db-cluster-identifier library
 # ```
 #
-# **Don't use `--skip-final-snapshot` in production.** It skips the final backup, so the data may be gone for good. Use
-# `--final-db-snapshot-identifier NAME` instead.
+# **Don't use `--skip-final-snapshot` in production.** Use `--final-db-snapshot-identifier NAME` instead.
 
 # %% exercise="05.10" language="bash"
 # ### BEGIN SOLUTION
@@ -537,6 +538,122 @@ lab.check("05.9")
 
 # %% check="05.10"
 lab.check("05.10")
+
+# %% [markdown]
+# ## 6 · Your program meets a failover
+#
+# One test is left, on a new cluster with a writer and a reader. Until now, the lab's helpers and psql have opened new
+# connections for you. A real program keeps its connection open.
+
+# %%
+webshop = lab.cluster("webshop")
+webshop.create()
+webshop.add_instance("webshop-1", "us-west-2a")
+webshop.add_instance("webshop-2", "us-west-2b")
+
+# %% [markdown]
+# **Predict.** A program connects to the cluster endpoint with psycopg, and stores one order after another. What does it
+# do when the cluster fails over?
+#
+# - **a** it pauses, and then continues on the new writer
+# - **b** it exits with an error
+# - **c** it keeps running, but loses a few orders
+
+# %% predict="05.11"
+choice = "?"
+### BEGIN SOLUTION
+choice = "b"
+### END SOLUTION
+lab.predict("05.11", choice)
+
+# %% [markdown]
+# ### 05.11 Survive a failover
+#
+# The line `%%drill` runs the program below it, fails the cluster over, and reports what happened. (Ignore "not
+# checked": the check looks at every order.)
+#
+# 1. Run the cell as it is, and read how the program ends.
+# 2. Make it reconnect and retry. Replace the `while` loop with this one, fill in the blanks from the original program,
+#    and run it again.
+#
+# ```python
+#     while True:
+#         try:
+#             if session.closed:
+#                 session = ...
+#             ...  # store the order
+#             ...  # only then go on to the next number
+#         except psycopg.Error:
+#             session.close()
+#         time.sleep(0.05)
+# ```
+
+# %% exercise="05.11"
+# %%drill webshop failover
+import time
+
+import psycopg
+
+INSERT = "insert into orders values (%s) on conflict do nothing"
+
+
+def take_orders(session):
+    number = 1
+    while True:
+        session.execute(INSERT, [number])
+        number += 1
+        time.sleep(0.05)
+
+
+### BEGIN SOLUTION
+def take_orders(session):
+    number = 1
+    while True:
+        try:
+            if session.closed:
+                session = psycopg.connect(autocommit=True)
+            session.execute(INSERT, [number])
+            number += 1
+        except psycopg.Error:
+            session.close()
+        time.sleep(0.05)
+
+
+### END SOLUTION
+session = psycopg.connect(autocommit=True)  # the drill sets the host: the cluster endpoint
+session.execute("create table orders (number integer primary key)")
+take_orders(session)
+
+# %% check="05.11"
+lab.check("05.11")
+
+# %% [markdown] tags=["instructor"]
+# **05.11.** Have everyone run the unchanged program first. Afterward, ask why it closes the connection after any error:
+# a cached DNS answer can send it to the old writer, which is now a reader and refuses the insert.
+
+# %% [markdown]
+# Aurora moves the endpoint, but reconnecting is your program's job. After an error, it can't tell whether the order was
+# stored. The primary key and `on conflict do nothing` make it safe to send that order again.
+
+# %%
+webshop.delete()
+lab.progress()
+
+# %% [markdown]
+# ## You can stop here
+#
+# That's the end of the first path. You built a cluster, failed it over, and made a program survive that.
+#
+# **[Open the home page](Home.md)** to see what you did, and what to take next. The rest of this page is
+# optional, or for reference.
+
+# %% [markdown]
+# ## Summary
+#
+# - You create the cluster first, and then its instances. The first instance is the writer.
+# - The cluster endpoint points to the writer. After a failover, your program has to reconnect and retry.
+# - The reader endpoint spreads connections, not queries, over the readers.
+# - Delete the instances before the cluster. In production, keep a final snapshot.
 
 # %% [markdown]
 # ## Optional: the same on AWS
@@ -585,14 +702,6 @@ print(found["DBClusters"][0]["Endpoint"])
 # %% tags=["real-aws"]
 # %%real_aws
 lab.aws.remove_everything()
-
-# %% [markdown]
-# ## Summary
-#
-# - You create the cluster first, and then its instances. The first instance is the writer.
-# - The cluster endpoint points to the writer. After a failover, clients reconnect to the same name.
-# - The reader endpoint spreads connections, not queries, over the readers. Without readers, it points to the writer.
-# - Delete the instances before the cluster. In production, keep a final snapshot.
 
 # %% [markdown]
 # ## Commands to use at work
@@ -657,10 +766,7 @@ lab.aws.remove_everything()
 # <!-- held by test_sslmode_disable_is_refused_but_allow_and_prefer_connect | test_sslmode_disable_is_refused_but_allow_and_prefer_connect, test_force_ssl_off_allows_unencrypted_connections -->
 
 # %% [markdown]
-# ## You can stop here
-#
-# That's the end of the first path. You know what Aurora is, how it differs from RDS, and how to build a cluster,
-# connect to it and fail it over.
+# ## What next?
 #
 # Will you use Aurora at work? Then these four lessons are worth your time:
 #

@@ -5,12 +5,13 @@
 #   aurora_lab:
 #     lesson: "19"
 #     title: Hands-on in the console
-#     minutes: 50
+#     minutes: 55
 #     objectives:
 #       - create a cluster, add a reader, fail over and delete in the console
 #       - find a cluster's endpoints, and connect to them with psql
 #       - turn each click into AWS CLI commands, and know where the console's defaults differ
-#     when_late: Skip the section "If you have time". Nothing else depends on it.
+#       - make a program survive a failover
+#     when_late: Skip the optional section. Nothing else depends on it.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -31,11 +32,11 @@
 # beside this notebook. If you close the console, the **Console** button in the toolbar brings it back.
 
 # %% [markdown] tags=["instructor"]
-# | exercise | 19.1 | 19.2 | 19.3 | 19.4 | 19.5 | 19.6 | 19.7 |
-# |---|---|---|---|---|---|---|---|
-# | minutes | 8 | 7 | 4 | 4 | 5 | 5 | 7 |
+# | exercise | 19.1 | 19.2 | 19.3 | 19.4 | 19.5 | 19.6 | 19.7 | 19.8 |
+# |---|---|---|---|---|---|---|---|---|
+# | minutes | 8 | 7 | 4 | 4 | 5 | 5 | 7 | 10 |
 #
-# 19.6 is an extra, and isn't part of the 50 minutes. Demo **Insert into notebook** on the projector: points come only
+# 19.6 is optional, and isn't part of the 55 minutes. Demo **Insert into notebook** on the projector: points come only
 # from what is in the notebook.
 
 # %%
@@ -178,9 +179,6 @@ lab.check("19.2")
 # %% [markdown]
 # ## 3 · Add a reader
 #
-# A **reader** is an instance that answers queries but accepts no writes. It takes load off the writer, and can replace
-# it after a failure [4.7].
-#
 # **Predict.** The console has an action named **Add reader**. Which CLI command is behind it?
 #
 # - **a** `add-db-reader`
@@ -215,14 +213,7 @@ lab.check("19.3")
 # %% [markdown]
 # ## 4 · Look at the endpoints
 #
-# Open **Live map** in the console, and follow the lines from the cluster and reader endpoints. Each instance also has
-# its own endpoint, which the map doesn't show. Ignore the storage nodes; lesson 04 explains them.
-#
-# | endpoint | connects you to | use it for |
-# |---|---|---|
-# | cluster endpoint | the current writer [3.1] | all writes |
-# | reader endpoint | a reader, or the writer if there is none [3.11] | read-only queries |
-# | instance endpoint | always the same instance [3.3] | troubleshooting |
+# Open **Live map** in the console, and follow the lines from the cluster endpoint [3.1] and the reader endpoint [3.2].
 #
 # **Predict.** You sold the tickets before the reader existed. How many of them does it see?
 #
@@ -257,9 +248,6 @@ lab.check("19.4")
 
 # %% [markdown]
 # ## 5 · Fail over
-#
-# In a **failover**, a reader becomes the writer. Aurora does that by itself when the writer fails. You can also trigger
-# one manually to test your application.
 #
 # **Predict.** The CLI command is `failover-db-cluster`. Which row do you select in the console to find **Failover**
 # under **Actions**?
@@ -300,11 +288,7 @@ lab.check("19.5")
 # psql -h "$WRITER" -c "select aurora_db_instance_identifier(), count(*) from tickets"
 
 # %% [markdown]
-# The cluster endpoint followed the writer, so the application's configuration doesn't change. It does have to
-# reconnect: a failover closes the connections to the old writer [3.19].
-
-# %% [markdown]
-# ## If you have time: modify an instance
+# ## Optional: modify an instance
 #
 # (Otherwise, skip to part 6, "Delete the cluster".)
 #
@@ -352,8 +336,6 @@ lab.check("19.6")
 # %% [markdown]
 # ## 6 · Delete the cluster
 #
-# On AWS, you pay for instances even while nobody uses them, so clean up.
-#
 # **Predict.** You delete the cluster in the console, and accept the defaults. What's left of the ticket data?
 #
 # - **a** a snapshot, which is a backup that you can restore
@@ -400,7 +382,117 @@ lab.check("19.7")
 # record that.
 #
 # Did you record everything else? Click **Points** in the toolbar to find out.
+
+# %% [markdown]
+# ## 7 · Your program meets a failover
 #
+# One test is left, on a new cluster with a writer and a reader. Until now, the lab's helpers and psql have opened new
+# connections for you. A real program keeps its connection open.
+
+# %%
+os.environ.update(PGPORT="5432")  # in case you chose another port for `museum`
+webshop = lab.cluster("webshop")
+webshop.create()
+webshop.add_instance("webshop-1", "us-west-2a")
+webshop.add_instance("webshop-2", "us-west-2b")
+
+# %% [markdown]
+# **Predict.** A program connects to the cluster endpoint with psycopg, and stores one order after another. What does it
+# do when the cluster fails over?
+#
+# - **a** it pauses, and then continues on the new writer
+# - **b** it exits with an error
+# - **c** it keeps running, but loses a few orders
+
+# %% predict="19.8"
+choice = "?"
+### BEGIN SOLUTION
+choice = "b"
+### END SOLUTION
+lab.predict("19.8", choice)
+
+# %% [markdown]
+# ### 19.8 Survive a failover
+#
+# The line `%%drill` runs the program below it, fails the cluster over, and reports what happened. (Ignore "not
+# checked": the check looks at every order.)
+#
+# 1. Run the cell as it is, and read how the program ends.
+# 2. Make it reconnect and retry. Replace the `while` loop with this one, fill in the blanks from the original program,
+#    and run it again.
+#
+# ```python
+#     while True:
+#         try:
+#             if session.closed:
+#                 session = ...
+#             ...  # store the order
+#             ...  # only then go on to the next number
+#         except psycopg.Error:
+#             session.close()
+#         time.sleep(0.05)
+# ```
+
+# %% exercise="19.8"
+# %%drill webshop failover
+import time
+
+import psycopg
+
+INSERT = "insert into orders values (%s) on conflict do nothing"
+
+
+def take_orders(session):
+    number = 1
+    while True:
+        session.execute(INSERT, [number])
+        number += 1
+        time.sleep(0.05)
+
+
+### BEGIN SOLUTION
+def take_orders(session):
+    number = 1
+    while True:
+        try:
+            if session.closed:
+                session = psycopg.connect(autocommit=True)
+            session.execute(INSERT, [number])
+            number += 1
+        except psycopg.Error:
+            session.close()
+        time.sleep(0.05)
+
+
+### END SOLUTION
+session = psycopg.connect(autocommit=True)  # the drill sets the host: the cluster endpoint
+session.execute("create table orders (number integer primary key)")
+take_orders(session)
+
+# %% check="19.8"
+lab.check("19.8")
+
+# %% [markdown] tags=["instructor"]
+# **19.8.** Have everyone run the unchanged program first. Afterward, ask why it closes the connection after any error:
+# a cached DNS answer can send it to the old writer, which is now a reader and refuses the insert.
+
+# %% [markdown]
+# Aurora moves the endpoint, but reconnecting is your program's job. After an error, it can't tell whether the order was
+# stored. The primary key and `on conflict do nothing` make it safe to send that order again.
+
+# %%
+webshop.delete()
+lab.progress()
+
+# %% [markdown]
+# ## You can stop here
+#
+# That's the end of the first path. You built a cluster, failed it over, and made a program survive that.
+#
+# **[Open the home page](Home.md)** to see what you did, and what to take next. The rest of this page is
+# for reference.
+
+# %% [markdown]
 # ## Summary
 #
 # | | console | CLI |
@@ -487,10 +579,7 @@ lab.check("19.7")
 # <!-- held by test_reconnecting_client_loses_no_acknowledged_write_when_writer_is_killed | test_instance_class_changes_neither_cpu_affinity_nor_priority -->
 
 # %% [markdown]
-# ## You can stop here
-#
-# That's the end of the first path. You know what Aurora is, how it differs from RDS, and how to build a cluster,
-# connect to it and fail it over.
+# ## What next?
 #
 # Will you use Aurora at work? Then these four lessons are worth your time:
 #

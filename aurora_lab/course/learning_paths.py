@@ -45,7 +45,7 @@ class LearningPath:
 FIRST_PATH = LearningPath(
     "half-day",
     "Half a day",
-    "explain how Aurora differs from RDS, and build and query a cluster",
+    "choose between Aurora and RDS, build a cluster, and make a program survive a failover",
     ("00", "01", "02", "03", "05"),
     continues_with="day",
 )
@@ -56,7 +56,7 @@ LEARNING_PATHS = {
         LearningPath(
             "day",
             "A day",
-            "also use Serverless v2 and auto scaling, survive a failover, and estimate the bill",
+            "also use Serverless v2 and auto scaling, shorten a failover, and estimate the bill",
             (*FIRST_PATH.lessons, "06", "07", "08", "09"),
             continues_with="four-weeks",
         ),

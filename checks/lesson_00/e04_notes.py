@@ -47,7 +47,7 @@ _DROP_NOTES = _query_code("drop table notes")
         ),
         "other-type": Wrong(
             _query_code("create table notes (note integer); insert into notes values (1), (2), (3)"),
-            "Change the column's type to `text`, put each note in single quotes.",
+            "Change the column's type to `text`, and put each note in single quotes.",
             _DROP_NOTES,
         ),
         "empty": Wrong(
@@ -97,5 +97,6 @@ def check_notes(region: RegionView, _evidence: Evidence) -> Passed:
     if not notes:
         raise Mistake("empty", "The table `notes` exists, but it's empty.", f"At least {MIN_NOTES} notes.")
     if len(notes) < MIN_NOTES:
-        raise Mistake("too-few", f"Notes in `notes`: {len(notes)}.", f"At least {MIN_NOTES} notes.")
+        seen = f"The table `notes` has only {'one note' if len(notes) == 1 else 'two notes'}."
+        raise Mistake("too-few", seen, f"At least {MIN_NOTES} notes.")
     return Passed(f"A new connection to the cluster endpoint reads {len(notes)} notes.")

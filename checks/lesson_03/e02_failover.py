@@ -11,6 +11,10 @@ time.sleep(2 * lab.dns_ttl())
 """
 _DELETE_SALES = 'lab.query(cluster_endpoint, "delete from sold where id > 1")\n'
 _SELL_THROUGH_WRITER = "sell(3, cluster_endpoint)\n"
+_FAIL_OVER_WITHOUT_TARGET = """
+rds.failover_db_cluster(DBClusterIdentifier="tickets")
+rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="tickets")
+"""
 
 
 _SELL_AGAIN_ADVICE = "Sell ticket 3 only after the wait, through the cluster endpoint."
@@ -47,7 +51,7 @@ _FAIL_BACK = _WAIT_FOR_INSTANCES + _failover_code("tickets-1") + _WAIT_FOR_INSTA
             _DELETE_SALES,
         ),
         "other-target": Wrong(
-            _failover_code("tickets-3") + _WAIT_FOR_INSTANCES + "sell(2, host)\n" + _SELL_THROUGH_WRITER,
+            _FAIL_OVER_WITHOUT_TARGET + _WAIT_FOR_INSTANCES + "sell(2, host)\n" + _SELL_THROUGH_WRITER,
             "If you don't name a target, Aurora picks the reader itself. Use "
             '`TargetDBInstanceIdentifier="tickets-2"`.',
             _FAIL_BACK,

@@ -42,7 +42,7 @@ for connection in pool:
     cell_seconds=120,  # a learner who pauses for AWS's DNS TTL of 5 s needs 100 s
     hints=[
         "When does a DNS lookup return a different answer?",
-        "Once the old answer has expired. The start of part 3 names the function that returns the lab's TTL.",
+        "Once the old answer has expired. The start of this section names the function that returns the lab's TTL.",
         "Almost the whole answer: `pause = lab....`",
     ],
     wrong={

@@ -20,7 +20,7 @@ _RESET_ENDPOINTS = _modify_endpoint_code(
 
 @exercise(
     "03.5",
-    "Repair the report",
+    "Fix the report's endpoint",
     hints=[
         "Only one instance can be the writer, so a group of two always has a reader. tickets-2 is a reader now.",
         "Give the report a second member, and put the same two on the website's exclusion list.",

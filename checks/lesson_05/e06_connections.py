@@ -31,7 +31,8 @@ def _loop(variable: str) -> str:
     wrong={
         "too-few": Wrong(
             bash_cell(f'yes "{INSTANCE_QUERY};" | head -20 | psql -h "$READER" -At\n'),
-            "The check counts connections, not queries. Run psql in a loop, so that each query has a new connection.",
+            "If your cell printed an error, start there. The check counts connections, not queries: each psql "
+            "command opens one, however many queries it runs.",
         ),
         "not-the-reader-endpoint": Wrong(
             bash_cell(_loop("WRITER")),

@@ -12,8 +12,9 @@ lab.cluster("library").query("delete from books where title = 'After the failove
 
 
 def _fail_over(target: str) -> str:
+    option = f" --target-db-instance-identifier {target}" if target else ""
     return (
-        f"aws rds failover-db-cluster --db-cluster-identifier library --target-db-instance-identifier {target}\n"
+        f"aws rds failover-db-cluster --db-cluster-identifier library{option}\n"
         f"aws rds wait db-cluster-available --db-cluster-identifier library\n{SLEEP_TTL}"
     )
 
@@ -37,7 +38,7 @@ lab.cluster("library").fail_over("library-2")
             _RESET,
         ),
         "other-target": Wrong(
-            bash_cell(_fail_over("library-3"), _INSERT_BOOK),
+            bash_cell(_fail_over(""), _INSERT_BOOK),
             "Name library-2 with `--target-db-instance-identifier`. Without that option, Aurora chooses a reader "
             "itself.",
             _RESET,

@@ -1,13 +1,17 @@
-"""Tests that the first path fits into half a day, and that its core needs none of the extras."""
+"""Tests what the first path's core has, that it fits into half a day, and that it needs nothing optional."""
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
 
+from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats import notebooks
-from aurora_lab.course.places import find_places, read_catalog
+from aurora_lab.course.formats.lesson_source import SourceCell, strip_solution
+from aurora_lab.course.places import HOME_PAGE, find_places, read_catalog
+from support.course.learner_kernel import start_learner_kernel
 from support.course.lesson_runs import grade_lesson
 from support.course.lesson_sources import GRADING_TEST_TIMEOUT_SECONDS, load_source
 
@@ -15,6 +19,60 @@ PLACES = find_places()
 CATALOG = {entry.number: entry for entry in read_catalog(PLACES.lessons)}
 BASICS, HANDS_ON = ("00", "01", "02", "03"), ("05", "19")
 MAX_MINUTES = 200
+
+
+def read_core(number: str) -> list[SourceCell]:
+    """Return the cells that learners get, except those of optional sections."""
+    core, is_optional = [], False
+    for cell in load_source(number).cells:
+        if cell.kind == "markdown" and cell.source.startswith("## "):
+            is_optional = cell.source.startswith("## Optional: ")
+        if not is_optional and cell.role != "instructor":
+            core.append(cell)
+    return core
+
+
+@pytest.mark.parametrize("number", [*BASICS, *HANDS_ON])
+def test_optional_sections_start_a_cell_and_hold_exactly_the_optional_exercises(number: str) -> None:
+    assert not [cell.id for cell in load_source(number).cells if "\n## Optional" in cell.source]
+    checks = [cell.exercise for cell in read_core(number) if cell.role == "check"]
+    assert checks == CATALOG[number].unsolved_required(())
+
+
+@pytest.mark.parametrize("exercise", ["02.4", "03.2", "03.8", "05.11", "19.8"])
+def test_core_has_lost_orders_a_refused_write_a_stale_read_and_a_program(exercise: str) -> None:
+    assert exercise in CATALOG[exercise[:2]].unsolved_required(())
+
+
+def test_core_compares_prices_and_says_when_to_choose_rds() -> None:
+    text = "\n".join(cell.source for cell in read_core("02"))
+    assert [words for words in ("[8.22]", "[8.16]", "Choose RDS") if words not in text] == []
+
+
+@pytest.mark.parametrize("number", [*BASICS, *HANDS_ON])
+def test_headings_match_the_cards_and_no_core_exercise_is_offered_for_skipping(number: str) -> None:
+    source, exercises = load_source(number), load_lesson(PLACES.checks_path(number)).exercises
+    text = "\n".join(cell.source for cell in source.cells)
+    headings = dict(re.findall(r"^### (\d\d\.\d+) (.+)", text, re.MULTILINE))
+    assert headings == {name: exercise.title for name, exercise in exercises.items()}
+    skipped = set(re.findall(r"\d\d\.\d+", source.front_matter.when_late))
+    assert skipped <= CATALOG[number].optional_exercises
+
+
+def test_no_map_shows_the_first_instance_before_the_prediction_about_the_reader_endpoint() -> None:
+    cells = read_core("00")
+    ids = [cell.id for cell in cells]
+    between = cells[ids.index("answer-00-3") : ids.index("prediction-00-5")]
+    assert not [cell.id for cell in between if "lab.map()" in cell.source]
+
+
+@pytest.mark.parametrize("number", HANDS_ON)
+def test_ending_follows_the_last_code_cell_of_the_core_and_links_to_the_home_page(number: str) -> None:
+    cells = list(load_source(number).cells)
+    last_code = [cell for cell in read_core(number) if cell.kind == "code"][-1]
+    ending = cells[cells.index(last_code) + 1].source
+    assert ending.startswith("## You can stop here")
+    assert f"]({HOME_PAGE})" in ending
 
 
 @pytest.mark.parametrize("hands_on", HANDS_ON)
@@ -35,7 +93,30 @@ def test_core_fits_into_half_a_day(hands_on: str) -> None:
 def test_last_cell_links_to_what_comes_next(number: str, following: list[str]) -> None:
     text = load_source(number).cells[-1].source
     assert [each for each in following if f"]({CATALOG[each].path.name})" not in text] == []
-    assert ("You can stop here" in text) is (number in HANDS_ON)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(GRADING_TEST_TIMEOUT_SECONDS)
+@pytest.mark.parametrize("number", ["02", "03", *HANDS_ON])
+def test_core_runs_without_optional_cells_and_its_experiments_show_their_point(number: str) -> None:
+    """Unlike a grader, a learner skips the given cells of optional sections, too."""
+    unanswered_outputs = {
+        "answer-03-8": "read-only transaction",
+        "answer-05-11": "It ended with exit code 1",
+        "answer-19-8": "It ended with exit code 1",
+    }
+    with start_learner_kernel(number) as kernel:
+        for cell in read_core(number):
+            if cell.id in unanswered_outputs:
+                output = kernel.run(strip_solution(cell.source), cell.id)
+                print(output.text, kernel.check(cell.exercise))
+                assert unanswered_outputs[cell.id] in output.text
+            if cell.id in kernel.solutions:
+                output = kernel.run(kernel.solutions[cell.id], cell.id)
+                print(output.text)
+                assert not output.error
+            elif cell.role == "check":
+                assert ": passed" in kernel.check(cell.exercise)
 
 
 @pytest.mark.slow

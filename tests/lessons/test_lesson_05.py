@@ -9,6 +9,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from aurora_lab.course.checking.verdicts import run_check
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.region_view import SqlError
@@ -74,6 +75,12 @@ def test_connection_count_passes_at_any_speed_and_with_any_dns_answers(
 ) -> None:
     region = fake_region(pause=pause, writer=["library-1"] * 10, reader=readers)
     assert f"{readers.count('library-2')} × library-2" in CONNECTIONS.check(region, {}).seen
+
+
+def test_card_without_any_connection_does_not_guess_that_the_loop_is_missing() -> None:
+    explanation = run_check(CONNECTIONS, fake_region(), {}).explanation
+    assert "printed an error" in explanation
+    assert "loop" not in explanation
 
 
 def test_failed_login_is_quoted_and_not_blamed_on_password() -> None:

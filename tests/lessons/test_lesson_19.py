@@ -13,10 +13,12 @@ from aurora_lab.course.checking.verdicts import run_check
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.answer_insertion import BASH_MAGIC, BOTO3, CLI, insert_calls
+from aurora_lab.course.formats.lesson_source import find_solution
 from aurora_lab.course.places import find_places
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.grader.grade import GradeOptions, grade_notebook
 from support.console_client import CONFIRMED, ConsoleClient, Page, open_app, text_of
+from support.course.lesson_sources import load_source
 from support.course.replay import replay_edited
 from support.live.region import LocalRegion, eventually, start_local_region
 
@@ -106,6 +108,7 @@ def take_lesson(learner: Learner, choices: dict[str, Any]) -> None:
         learner.click("19.7", f"delete?instance={name}", CONFIRMED)
     learner.click("19.7", "delete?cluster=museum", CONFIRMED)
     learner.assert_passes("19.7")
+    learner.commands["19.8"] = find_solution(load_source("19"), "19.8")
 
 
 @uses_console

@@ -119,7 +119,7 @@ def test_watch_handles_hints_interrupt_reset_and_all_solutions_of_lesson(learner
     for exercise in LESSON.exercises.values():
         learner.save_answer(exercise.id, find_solution(load_source("05"), exercise.id))
         learner.expect(f"Checking {exercise.id}", f"{exercise.id} {exercise.title}: passed")
-        if exercise.id != "05.10":
+        if exercise.id != "05.11":
             learner.expect("[n] moves to")
             learner.press("n")
             learner.expect("Now 05.")

@@ -1,0 +1,33 @@
+"""Lesson 03's scenario: a box office that sells seats."""
+
+from __future__ import annotations
+
+import time
+
+from aurora_lab.course.scenarios.base import Scenario
+from aurora_lab.course.scenarios.cluster import LabCluster
+
+RENAMED_CLUSTER, SPARE_READER = "boxoffice", "tickets-5"
+CREATE_SEATS_SQL = "drop table if exists seats; create table seats as select 500 as free"
+
+
+class BoxOfficeScenario(Scenario):
+    """The cluster `tickets`, which the lesson's optional exercises rename and leave without readers."""
+
+    def set_up(self) -> None:
+        """Create the table `seats`. If needed, give the cluster its name back, and add a reader."""
+        cluster = self.cluster
+        renamed = LabCluster(RENAMED_CLUSTER, cluster.region, cluster.dns_ttl)
+        if cluster.rds.describe_db_clusters(Filters=renamed.filters)["DBClusters"]:
+            renamed.wait_until_available()
+            cluster.rds.modify_db_cluster(
+                DBClusterIdentifier=RENAMED_CLUSTER,
+                NewDBClusterIdentifier=cluster.name,
+                ApplyImmediately=True,
+            )
+        cluster.wait_until_available()
+        cluster.query(CREATE_SEATS_SQL)
+        if not cluster.readers():
+            cluster.add_instance(SPARE_READER, "us-west-2a")
+        # A cached DNS answer for the reader endpoint may still name the writer.
+        time.sleep(cluster.dns_ttl())

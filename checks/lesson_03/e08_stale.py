@@ -1,0 +1,89 @@
+from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
+from aurora_lab.course.region_view import RegionView
+
+from ..common import describe_variable, query_instance, read_string, require_cluster, require_writer
+from .common import CLUSTER, DATABASE, instance_endpoint
+
+FREE_AFTER_TWO_RUNS = 480
+"""Of 500 seats, the experiment sells ten, and so does the answer."""
+
+_RESET_SEATS = 'lab.query(cluster_endpoint, "update seats set free = 490")\n'
+
+
+def _sell_code(write_host: str, read_host: str) -> str:
+    return f"write_host = {write_host}\nread_host = {read_host}\nsell_seats(write_host, read_host)\n"
+
+
+@exercise(
+    "03.8",
+    "Fix the stale page",
+    needs=(),
+    hints=[
+        "Which instance accepts writes? And which instance is never behind?",
+        "It's the writer in both cases. One endpoint points to it, even after a failover.",
+        "Almost the whole answer:\nwrite_host = cluster_endpoint\nread_host = ...",
+    ],
+    wrong={
+        "refused": Wrong(
+            _sell_code("reader_endpoint", "reader_endpoint"),
+            "A reader refuses every write [7.12], so the sales have to go to the writer.",
+        ),
+        "stale": Wrong(
+            _sell_code("cluster_endpoint", "reader_endpoint"),
+            "Every reader lags behind the writer [1.15]. A read that must see the latest sale has to go to the "
+            "writer, too.",
+            _RESET_SEATS,
+        ),
+        "instance-endpoint": Wrong(
+            _sell_code("cluster_endpoint", "instance_endpoint(tickets.writer())"),
+            "An instance endpoint stays with its instance, which may be a reader after the next failover [3.3].",
+            _RESET_SEATS,
+        ),
+        "not-sold": Wrong(
+            "write_host = read_host = cluster_endpoint\n",
+            "Both hosts are right. Keep the cell's last line, `sell_seats(write_host, read_host)`, and read what it "
+            "prints.",
+        ),
+    },
+    variables=("write_host", "read_host"),
+    prediction=Prediction(
+        "abc",
+        "b",
+        "The volume has the sale, but each reader has its own cache, which lags behind the writer: usually by much "
+        "less than 100 ms [1.15].",
+        tempting="**a**. There's only one volume, so there seems to be nothing that could lag.",
+        ask="Which page of your application shows people what they have just saved?",
+        question="A program commits an update through the cluster endpoint, and immediately reads that row through "
+        "the reader endpoint. What does it get?",
+    ),
+)
+def check_fresh_reads(region: RegionView, evidence: Evidence) -> Passed:
+    """Check that both hosts are the cluster endpoint, and that seats were sold.
+
+    What the page showed doesn't affect the verdict: on a busy machine, a reader may catch up in time.
+    """
+    cluster = require_cluster(region, CLUSTER)
+    writer = require_writer(cluster)
+    instances = {instance_endpoint(region, name): name for name in region.instances(CLUSTER)}
+    expected = "An endpoint that always points to the writer."
+    for variable, mistake in (("write_host", "refused"), ("read_host", "stale")):
+        host = read_string(evidence, variable).lower()
+        if host == cluster["ReaderEndpoint"]:
+            raise Mistake(mistake, f"`{variable}` is the reader endpoint.", expected)
+        if host in instances:
+            raise Mistake(
+                "instance-endpoint", f"`{variable}` is the instance endpoint of {instances[host]}.", expected
+            )
+        if host != cluster["Endpoint"]:
+            raise Mistake(
+                "other-host",
+                describe_variable(variable, host),
+                expected,
+                "The host names are in variables, so write a variable's name without quotes.",
+            )
+    ((free,),) = query_instance(region, writer, DATABASE, "select min(free) from seats")
+    if free is None or free > FREE_AFTER_TWO_RUNS:
+        raise Mistake(
+            "not-sold", f"{free} seats are free.", "Ten sales from the experiment, and ten from your answer."
+        )
+    return Passed(f"The page reads from {writer}, the writer, so it sees each sale at once.")

@@ -1,0 +1,3 @@
+from ..common import define_failover_exercise
+
+check_program_survived = define_failover_exercise("19.8")
