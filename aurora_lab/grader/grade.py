@@ -32,6 +32,7 @@ from aurora_lab.grader.forked import (
     fork_program,
 )
 from aurora_lab.grader.fresh_region import GRADING_SCALE
+from aurora_lab.grader.lesson_info import extra_exercise_ids
 
 NOTEBOOK_TIMEOUT_SECONDS = 900.0
 REPORT_FILE = "report.json"
@@ -84,6 +85,14 @@ class Result:
     """Why the grader could not judge the answer. If set, `points` is not a grade."""
     answered: bool = True
     """False if the exercise is unsolved and the learner wrote nothing for it."""
+    core: tuple[str, ...] = ()
+    """The core of the notebook's edition. Empty if today's applies."""
+
+    @property
+    def is_extra(self) -> bool:
+        return (
+            self.exercise not in self.core if self.core else self.exercise in extra_exercise_ids(self.lesson)
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -181,7 +190,10 @@ def grade_batch(notebooks: Sequence[Path], options: GradeOptions) -> BatchResult
         except (OSError, ValueError) as error:
             names = ", ".join(notebook.name for notebook in notebooks)
             raise GradeError(f"{names} could not be graded:\n{output[-4000:]}") from error
-    all_results = [Result(**{**item, "cells": tuple(item["cells"])}) for item in report_data["results"]]
+    all_results = [
+        Result(**{**item, "cells": tuple(item["cells"]), "core": tuple(item["core"])})
+        for item in report_data["results"]
+    ]
     results = ([item for item in all_results if item.notebook == str(copy)] for copy in copies)
     complete_results = tuple(
         graded if len(graded) == report_data["planned"].get(str(copy)) else []

@@ -14,6 +14,11 @@ from aurora_lab.course.shift.record import SHIFT_LESSON_NUMBER, SHIFT_TITLE
 
 LESSON_NUMBER_PATTERN = re.compile(r"(?<![a-z])(?:lesson|lektion)[ _-]*(\d\d?)(?!\d)")
 """Matches `lesson 5` and the like, but no bare number: `05.ipynb` or `05_ann.ipynb` may be the fifth learner's."""
+EARLIER_CORES = {
+    **dict.fromkeys([("02", "1"), ("02", "2")], ("02.1", "02.2", "02.3")),
+    **dict.fromkeys([("03", "1"), ("03", "2")], ("03.1", "03.2", "03.3")),
+}
+"""The core by lesson and archived edition, where exercises have moved into or out of it since."""
 
 
 def extra_exercise_ids(lesson: str) -> frozenset[str]:

@@ -51,6 +51,7 @@ from aurora_lab.grader.items import (
     WrongAnswerItem,
 )
 from aurora_lab.grader.kernel import GradingKernel, KernelDiedError, OutputLimitError, sanitize_line
+from aurora_lab.grader.lesson_info import EARLIER_CORES
 from aurora_lab.grader.missing_definitions import add_missing_definitions
 from aurora_lab.grader.sandbox.base import MEBIBYTE, ResourceLimits
 from aurora_lab.grader.sandbox.factory import create_sandbox
@@ -97,6 +98,8 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
     """Returns the solved lesson, or raises CourseError if there is none."""
     _default_cell_timeout = 0.0
     """The timeout for a cell, unless its exercise sets a longer one."""
+    core: tuple[str, ...] = ()
+    """See `Result.core`."""
     first_unsolved = ""
     """The first exercise that failed since the region last matched the solved lesson."""
     in_doubt = False
@@ -119,6 +122,7 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
         lesson_number = self._lesson_number()
         try:
             edition = select_edition(find_places(), lesson_number, self.nb)
+            self.core = EARLIER_CORES.get((lesson_number, edition.edition), ())
             course = self._find_course(edition, lesson_number)
             self.lesson = load_lesson(course.checks_path(lesson_number))
             original_notebook = notebooks.read(course.notebook_path(lesson_number))
@@ -478,7 +482,13 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
             else {}
         )
         report["results"].append(
-            {"notebook": str(self.path), "lesson": self._lesson_number(), **result, **transcript}
+            {
+                "notebook": str(self.path),
+                "lesson": self._lesson_number(),
+                "core": self.core,
+                **result,
+                **transcript,
+            }
         )
 
 

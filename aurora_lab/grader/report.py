@@ -15,7 +15,7 @@ from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.course.checking.verdicts import CHECK_CRASHED, REGION_GONE, TOO_SLOW
 from aurora_lab.grader.counting import format_breakdown, is_counted
 from aurora_lab.grader.grade import Result
-from aurora_lab.grader.lesson_info import describe_name_mismatch, extra_exercise_ids
+from aurora_lab.grader.lesson_info import EARLIER_CORES, describe_name_mismatch
 
 JUNIT_SUITES_NAME = "aurora-lab grade"
 OPTIONAL_FIELDS = (
@@ -60,6 +60,8 @@ class Attempt:
     submitted: str = ""
     sequence: int = 0
     upload: str = ""
+    core: Sequence[str] = ()
+    """See `Result.core`."""
 
     @property
     def points(self) -> int:
@@ -134,6 +136,11 @@ class Submission:
         return self.results[0].lesson if self.results else ""
 
     @property
+    def core(self) -> Sequence[str]:
+        """See `Result.core`."""
+        return self.results[0].core if self.results else ()
+
+    @property
     def expected_lesson(self) -> str:
         """The lesson that it was submitted for, graded or not, or "" if that is unknown."""
         return self.assignment or self.lesson
@@ -154,13 +161,13 @@ class Submission:
         return replace(self, results=[result for result in self.results if self.counts(result)])
 
     def counts(self, result: Result) -> bool:
-        return not self.is_stray and is_counted(result.exercise, self.counted)
+        return not self.is_stray and is_counted(result.exercise, self.counted or self.core)
 
     def format_score(self, unit: str = " points") -> str:
         """Return the points that count, and the others beside them."""
         counted = self.only_counted
         max_points = {result.exercise: result.of for result in self.results}
-        breakdown = format_breakdown(self.as_attempt().exercises, max_points, self.counted)
+        breakdown = format_breakdown(self.as_attempt().exercises, max_points, self.counted or self.core)
         return f"{counted.points} of {counted.max_points}{unit}{breakdown}"
 
     @property
@@ -207,11 +214,11 @@ class Submission:
             submitted=self.submitted,
             sequence=self.sequence,
             upload=self.upload,
+            core=list(self.core),
         )
 
     def as_dict(self) -> dict[str, Any]:
-        extras = extra_exercise_ids(self.lesson)
-        core = replace(self, results=[result for result in self.results if result.exercise not in extras])
+        core = replace(self, results=[result for result in self.results if not result.is_extra])
         counted = self.only_counted
         return {
             "notebook": self.name,
@@ -234,9 +241,9 @@ class Submission:
                 {
                     name: value
                     for name, value in asdict(result).items()
-                    if name not in ("notebook", "lesson", "kind")
+                    if name not in ("notebook", "lesson", "kind", "core")
                 }
-                | {"extra": result.exercise in extras, "counted": self.counts(result)}
+                | {"extra": result.is_extra, "counted": self.counts(result)}
                 for result in self.results
             ],
         }
@@ -244,14 +251,15 @@ class Submission:
 
 def exercise_title(result: Result) -> str:
     """Return the exercise's id and title, with "(extra)" appended for an extra."""
-    return f"{result.item} (extra)" if result.exercise in extra_exercise_ids(result.lesson) else result.item
+    return f"{result.item} (extra)" if result.is_extra else result.item
 
 
 def submission_from_dict(stored: dict[str, Any]) -> Submission:
     """Parse the output of `as_dict`, also from earlier releases. Raise KeyError, TypeError or ValueError."""
+    core = _read_core(stored["exercises"])
     results = [
         Result(
-            **_upgrade_result_fields(item),
+            **_upgrade_result_fields(item) | {"core": core},
             notebook=stored["notebook"],
             lesson=stored["lesson"],
             kind="exercise",
@@ -269,17 +277,23 @@ def submission_from_dict(stored: dict[str, Any]) -> Submission:
         student_id=stored.get("student_id", ""),
         handed_in=stored.get("handed_in", ""),
         digest=stored.get("digest", ""),
-        earlier=[Attempt(**attempt) for attempt in stored.get("earlier", ())],
+        earlier=[Attempt(**{"core": core, **attempt}) for attempt in stored.get("earlier", ())],
         **{name: stored[name] for name in OPTIONAL_FIELDS if name in stored},
     )
     return submission.as_ungraded() if any(result.error for result in results) else submission
+
+
+def _read_core(exercises: Sequence[dict[str, Any]]) -> tuple[str, ...]:
+    """Return the `Result.core` of stored results, from the extras that were marked when they were graded."""
+    core = tuple(item["exercise"] for item in exercises if item.get("extra") is False)
+    return core if core in EARLIER_CORES.values() else ()
 
 
 def _upgrade_result_fields(stored: dict[str, Any]) -> dict[str, Any]:
     """Return the fields of a stored result, adding those that its release didn't write."""
     # Earlier releases stopped a check after one second, however busy the machine was.
     fields = {"in_doubt": stored["name"] == TOO_SLOW, **stored, "cells": tuple(stored["cells"])}
-    fields.pop("extra", None)  # derived from the lesson
+    fields.pop("extra", None)  # derived from the core
     fields.pop("counted", None)  # derived from the assignment
     if "error" not in stored:  # earlier releases also stored a crashed check as 0 points
         fields["error"] = stored["seen"] if stored["name"] == CHECK_CRASHED else ""
@@ -331,7 +345,7 @@ def format_junit(submissions: Sequence[Submission]) -> str:
             elif not result.passed:
                 failure = ElementTree.SubElement(case, "failure", type=result.name, message=result.seen)
                 failure.text = "\n".join(filter(None, [result.expected, result.explanation, *result.cells]))
-            if result.exercise in extra_exercise_ids(result.lesson):
+            if result.is_extra:
                 properties = ElementTree.SubElement(case, "properties")
                 ElementTree.SubElement(properties, "property", name="extra", value="true")
     ElementTree.indent(root)

@@ -296,10 +296,11 @@ def _total_card(
 ) -> Card:
     earned = {result.exercise: result.points for result in results}
     max_points = max_points or {result.exercise: result.of for result in results}
+    core = results[0].core if results else ()
     failed = [
         result.exercise
         for result in results
-        if not result.passed and (result.exercise in answered or is_counted(result.exercise, ()))
+        if not result.passed and (result.exercise in answered or is_counted(result.exercise, core))
     ]
     rows = (
         [("", FIRST_FAILURE_MESSAGE.format(failed[0]))]
@@ -308,9 +309,9 @@ def _total_card(
     )
     if mismatch := describe_name_mismatch(path.name, lesson):
         rows.append(("", f"Is this the right file? {mismatch}"))
-    points = int(sum_counted(earned, ()))
-    maximum = int(sum_counted(max_points, ()))
-    total = f"{_format_points(points, maximum)}{format_breakdown(earned, max_points, ())}"
+    points = int(sum_counted(earned, core))
+    maximum = int(sum_counted(max_points, core))
+    total = f"{_format_points(points, maximum)}{format_breakdown(earned, max_points, core)}"
     title = f"{escape_controls(path.name)} would get {total}."
     is_done = points == maximum
     return Card(Status.PASS if is_done and not mismatch else Status.INFO, title, tuple(rows))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from datetime import datetime
 from pathlib import Path
@@ -59,6 +59,13 @@ class Assignment:
     def set_count(self, count: str) -> None:
         self.count = count
         self.counted = resolve_count(ALL if count == INHERITED else count or CORE, self.lesson)
+
+    def counted_in(self, core: Sequence[str]) -> list[str]:
+        """Return the exercises that count in a notebook with this `Result.core`."""
+        words = (self.count or CORE).split(",")
+        if not core or CORE not in words:
+            return self.counted
+        return resolve_count(",".join([*core, *(word for word in words if word != CORE)]), self.lesson)
 
     def scale(self, points: float, max_points: float) -> float:
         return round(points * self.maximum / max_points if self.maximum and max_points else points, 2)

@@ -200,12 +200,12 @@ def apply_assignments(
         assignment = by_lesson[submission.expected_lesson]
         if assignment.lesson in run.lessons:  # the roster may be an export of this assignment alone
             submission = update_lateness(submission, find_cell(submission), assignment.due)
-        return replace(submission, counted=assignment.counted)
+        return replace(submission, counted=assignment.counted_in(submission.core))
 
     store.update_all(update)
     for item in run.files:
         assignment = by_lesson[item.submission.assignment]
-        submission = replace(item.submission, counted=assignment.counted)
+        submission = replace(item.submission, counted=assignment.counted_in(item.submission.core))
         if roster is not None:
             row = roster.find_row(item.submitter)
             submission = replace(submission, roster_id="" if row is None else roster.lasting_id(row))

@@ -77,7 +77,9 @@ def compute_final_grades(
     for (key, lesson), attempts in attempts_by_key.items():
         assignment = assignments.get(lesson)
         rescored = [
-            _apply_current_points(attempt, max_points_by_exercise(lesson), assignment.counted)
+            _apply_current_points(
+                attempt, max_points_by_exercise(lesson), assignment.counted_in(attempt.core)
+            )
             for attempt in _distinct_attempts(attempts) or [Attempt(lesson, "", 0, {})]
         ]
         applicable = adjustments.applying_to(learners_by_key[key], lesson)
@@ -110,7 +112,9 @@ def _to_seconds(time: str) -> float:
 def _select_grade(
     learner: Learner, attempts: Sequence[Attempt], adjustments: Sequence[Adjustment], assignment: Assignment
 ) -> FinalGrade:
-    attempt_points = [sum_counted(attempt.exercises, assignment.counted) for attempt in attempts]
+    attempt_points = [
+        sum_counted(attempt.exercises, assignment.counted_in(attempt.core)) for attempt in attempts
+    ]
     attempt_count = sum(bool(attempt.handed_in or attempt.exercises) for attempt in attempts)
     if assignment.attempt == LAST_ATTEMPT:
         # One submission may hold several files, such as a backup. Of those, the best counts.
@@ -122,10 +126,10 @@ def _select_grade(
             attempt,
             attempt_count,
             learner.row,
-            _compute_changes(attempt, adjustments, assignment.counted),
+            _compute_changes(attempt, adjustments, assignment.counted_in(attempt.core)),
             learner.key,
             attempt_points,
-            assignment.counted,
+            assignment.counted_in(attempt.core),
         )
         for attempt in attempts
     ]

@@ -17,7 +17,7 @@ from textwrap import indent
 from typing import Any
 
 from aurora_lab.cli.authoring.site.markdown import CODE_SPAN, mark_fenced_lines
-from aurora_lab.course.places import CatalogEntry, read_catalog
+from aurora_lab.course.places import HOME_PAGE, CatalogEntry, read_catalog
 
 FACTS_PAGE = "reference/facts.md"
 FACT_ANCHOR = re.compile(r'id="fact-(\d+)-(\d+)"')
@@ -213,7 +213,7 @@ def _link_references(text: str, lesson: str, pages: Mapping[str, str], fact_ids:
         if match["link"]:
             target = match["target"].replace("attachment:", f"pictures/{lesson}/")
             target = re.sub(r"^(\d\d)_\w+\.ipynb", lambda name: pages.get(name[1], name[0]), target)
-            return f"{match['link']}{target})"
+            return f"{match['link']}{'index.md' if target == HOME_PAGE else target})"
         if match["fact"] in fact_ids:
             return rf"[\[{match['fact']}\]](../{FACTS_PAGE}#fact-{match['fact'].replace('.', '-')}){{ .citation }}"
         if match["lessons"]:
