@@ -36,7 +36,7 @@ from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE,
 from aurora_lab.emulator.controlplane.state.authors import AUTHOR
 from aurora_lab.emulator.controlplane.state.billing_ledger import LEDGER_ENTRY
 from aurora_lab.emulator.controlplane.state.global_databases import secondary_storage_server
-from aurora_lab.emulator.controlplane.state.outages import failed_regions
+from aurora_lab.emulator.controlplane.state.outages import failed_regions, zone_outages
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind
 from aurora_lab.emulator.dataplane.table_statistics import install_statistics
@@ -176,10 +176,12 @@ class Rollback:
         for name, servers in self._copy.serving.items():
             if (controller := region.component(ControllerRegistry).find(name)) is not None:
                 # A server may pause or be deleted right after it has started.
-                expected = {item["DbiResourceId"] for item in _awake_servers(controller)}.intersection(
-                    servers
-                )
-                if not expected <= controller.serving_servers():
+                expected = {
+                    item["DbiResourceId"]
+                    for item in _awake_servers(controller)
+                    if not _may_be_down(region, item)
+                }
+                if not expected.intersection(servers) <= controller.serving_servers():
                     return False
         return all(self._is_available_again(region, item) for item in _in(region, self._copy.resources))
 
@@ -188,7 +190,9 @@ class Rollback:
         if item.kind in (CLUSTER, INSTANCE):
             status = "Status" if item.kind == CLUSTER else "DBInstanceStatus"
             now = region.store.view(Kind[Document](item.kind)).get(item.key)
-            return before[status] != "available" or now is None or now[status] == "available"
+            if before[status] != "available" or now is None or _may_be_down(region, now):
+                return True
+            return bool(now[status] == "available")
         if item.kind == DSQL_CLUSTER and before["status"] == "ACTIVE" and owns_server(before):
             try:
                 plane = find_plane(self._first, item)
@@ -239,6 +243,13 @@ def _ignore_metrics_for(region: RegionState, saved: Sequence[Resource], seconds:
     for item in saved:
         if item.kind == POLICY:
             region.update_document(POLICY, item.key, lambda policy: policy["_lab"].update({"seen": seen}))
+
+
+def _may_be_down(region: RegionState, document: Document) -> bool:
+    """Return whether an outage may affect it. A savepoint can be made before the region has noticed the outage."""
+    zones = zone_outages(region)
+    # A cluster and an RDS standby have no zone in their documents.
+    return document["AvailabilityZone"] in zones if "AvailabilityZone" in document else bool(zones)
 
 
 def _awake_servers(controller: Any) -> list[Any]:

@@ -9,8 +9,10 @@ import pytest
 
 from aurora_lab.course.records.run_journal import journal_path
 from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.lab_api.faults import apply_fault
 from aurora_lab.emulator.controlplane.savepoints import storage
 from support.fakes.lesson_region import Kernel, start_lesson_region, write_lesson
+from support.waiting import eventually
 
 CREATE = "lab.create_cluster('shop')"
 
@@ -300,3 +302,27 @@ def test_cluster_that_outlived_an_undo_is_not_removed_unasked(lab, kernel, monke
         "1", "lab.create_group('g')"
     )
     assert lab.rows("shop") == ["mine"]
+
+
+def test_rollback_does_not_wait_for_an_instance_whose_zone_had_just_failed(lab, kernel, monkeypatch):
+    kernel.run("1", CREATE)
+    instance = lab.rds.create_db_instance(
+        DBInstanceIdentifier="shop-1",
+        DBClusterIdentifier="shop",
+        DBInstanceClass="db.r6g.large",
+        Engine="aurora-postgresql",
+    )["DBInstance"]
+    eventually(lambda: lab.region.store.view("DBInstance")["shop-1"]["DBInstanceStatus"] == "available", "up")
+    write_copy = storage.LessonStorage.write_copy
+
+    def fail_zone_after_copy(self, identifier, copy):
+        write_copy(self, identifier, copy)
+        apply_fault(lab.region, {"kind": "az", "name": instance["AvailabilityZone"], "action": "kill"})
+
+    with monkeypatch.context() as patch:
+        patch.setattr(storage.LessonStorage, "write_copy", fail_zone_after_copy)
+        patch.setattr("aurora_lab.emulator.controlplane.savepoints.settings.read_settings", lambda _: {})
+        kernel.run("2", "lab.insert('shop', 'a')")
+    monkeypatch.setattr("aurora_lab.emulator.controlplane.savepoints.rollback.START_TIMEOUT_SECONDS", 5)
+    assert "Back at the start" in kernel.run("2", "lab.insert('shop', 'b')")
+    assert lab.rows("shop") == ["b"]
