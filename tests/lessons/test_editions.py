@@ -9,7 +9,7 @@ import pytest
 
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.editions import archive_edition, list_editions, read_solution, select_edition
-from aurora_lab.course.places import CoursePaths, find_places
+from aurora_lab.course.places import CourseError, CoursePaths, find_places
 from aurora_lab.grader.grade import GradeOptions, grade_notebook
 from support.course.lesson_sources import skip_without_mysql
 
@@ -51,6 +51,25 @@ def test_cells_pasted_into_a_new_notebook_are_recognized_by_their_text(rewritten
         if cell.cell_type == "code"
     ]
     assert select_edition(rewritten_course, "00", pasted).edition == "old"
+
+
+def test_exercise_that_came_without_a_given_cell_tells_editions_apart(rewritten_course):
+    archive_edition(rewritten_course, "without", ["00"])
+    old, new = (notebooks.read(rewritten_course.notebook_path("00")) for _ in range(2))
+    for role, source in (("answer", "# Your answer goes here."), ("check", 'lab.check("00.99")')):
+        new.cells.append(cell := notebooks.new_code_cell(source, f"{role}-00-99"))
+        cell.metadata["aurora_lab"] = {"role": role, "id": cell.id, "exercise": "00.99"}
+    rewritten_course.notebook_path("00").write_text(notebooks.dumps(new), encoding="utf-8")
+    assert select_edition(rewritten_course, "00", old).edition == "without"
+    assert select_edition(rewritten_course, "00", new).edition == ""
+
+
+def test_archived_edition_is_never_overwritten(rewritten_course):
+    archived = CoursePaths(rewritten_course.root, "old").notebook_path("00")
+    before = archived.read_bytes()
+    with pytest.raises(CourseError, match="Choose a new name"):
+        archive_edition(rewritten_course, "old", ["00"])
+    assert archived.read_bytes() == before
 
 
 def test_notebook_without_given_cells_gets_the_current_edition(rewritten_course: CoursePaths) -> None:

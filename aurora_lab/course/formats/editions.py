@@ -19,7 +19,7 @@ from aurora_lab.course.formats.cell_matching import code_and_headings, normalize
 from aurora_lab.course.formats.lesson_source import strip_solution_markers
 from aurora_lab.course.formats.notebooks import Notebook, NotebookError
 from aurora_lab.course.formats.plaintext import read_lesson_file
-from aurora_lab.course.places import EDITIONS_FOLDER, CoursePaths, find_places
+from aurora_lab.course.places import EDITIONS_FOLDER, CourseError, CoursePaths, find_places
 
 
 def list_editions(paths: CoursePaths, lesson: str) -> list[CoursePaths]:
@@ -31,7 +31,8 @@ def list_editions(paths: CoursePaths, lesson: str) -> list[CoursePaths]:
 def select_edition(paths: CoursePaths, lesson: str, notebook: Notebook) -> CoursePaths:
     """Return the edition that has most of the notebook's given cells.
 
-    In a tie, prefer one that has no others, as a later edition may only have added exercises, and then the current one.
+    In a tie, prefer one that has no others, as a later edition may only have added cells. Then compare the exercises in
+    the same way, and then prefer the current edition.
     Raise CourseError or NotebookError if the course's notebooks can't be read.
     """
     editions = list_editions(paths, lesson)
@@ -41,15 +42,19 @@ def select_edition(paths: CoursePaths, lesson: str, notebook: Notebook) -> Cours
     submitted = {str(notebooks.cell_mark(cell).get("id") or cell.get("id")) for cell in cells}
     submitted |= {normalize_source(cell.source) for cell in cells}
 
-    def match_given_cells(edition: CoursePaths) -> tuple[int, bool]:
-        is_submitted = {
-            normalize_source(cell.source): bool(submitted & {mark["id"], normalize_source(cell.source)})
-            for mark, cell in code_and_headings(notebooks.read(edition.notebook_path(lesson)))
-            if mark["role"] == "given"
-        }
-        return sum(is_submitted.values()), all(is_submitted.values())
+    def match_cells(edition: CoursePaths) -> tuple[int, bool, int, bool]:
+        given: dict[str, bool] = {}
+        exercises: dict[str, bool] = {}
+        for mark, cell in code_and_headings(notebooks.read(edition.notebook_path(lesson))):
+            source = normalize_source(cell.source)
+            is_submitted = mark["id"] in submitted or (mark["role"] != "answer" and source in submitted)
+            if mark["role"] == "given":
+                given[source] = is_submitted
+            elif exercise := mark.get("exercise"):
+                exercises[exercise] = exercises.get(exercise, False) or is_submitted
+        return sum(given.values()), all(given.values()), sum(exercises.values()), all(exercises.values())
 
-    return max(editions, key=match_given_cells)
+    return max(editions, key=match_cells)
 
 
 def select_edition_of_file(paths: CoursePaths, lesson: str, path: Path) -> CoursePaths:
@@ -69,7 +74,11 @@ def read_solution(edition: CoursePaths, exercise: str) -> str:
 
 
 def archive_edition(paths: CoursePaths, name: str, lessons: Sequence[str]) -> None:
-    """Archive the current notebooks of these lessons, without outputs and pictures."""
+    """Archive the current notebooks of these lessons, without outputs and pictures.
+
+    Raise CourseError, and write nothing, if the edition already has another version of one of them.
+    """
+    archived = {}
     for lesson in lessons:
         for path in (paths.notebook_path(lesson), paths.solved_notebook_path(lesson)):
             notebook = notebooks.read(path)
@@ -79,9 +88,26 @@ def archive_edition(paths: CoursePaths, name: str, lessons: Sequence[str]) -> No
                 if cell.cell_type == "code":
                     cell.outputs, cell.execution_count = [], None
             target = path.parent / EDITIONS_FOLDER / name / path.name
-            target.parent.mkdir(parents=True, exist_ok=True)
-            target.write_text(notebooks.dumps(notebook), encoding="utf-8")
+            archived[target] = notebooks.dumps(notebook)
+            for existing in target.parent.glob(f"{lesson}_*.ipynb"):
+                if existing != target or existing.read_text(encoding="utf-8") != archived[target]:
+                    raise CourseError(
+                        f"Edition {name} already has another version of lesson {lesson}, which learners may still "
+                        "hand in. Choose a new name. Nothing was archived."
+                    )
+    for target, text in archived.items():
+        target.parent.mkdir(parents=True, exist_ok=True)
+        target.write_text(text, encoding="utf-8")
+
+
+def main(arguments: Sequence[str]) -> None:
+    if not arguments:
+        sys.exit("Specify the edition's name, and then the lessons' numbers.")
+    try:
+        archive_edition(find_places(), arguments[0], arguments[1:] or find_places().lesson_numbers())
+    except (CourseError, NotebookError) as error:
+        sys.exit(str(error))
 
 
 if __name__ == "__main__":
-    archive_edition(find_places(), sys.argv[1], sys.argv[2:] or find_places().lesson_numbers())
+    main(sys.argv[1:])
