@@ -85,6 +85,18 @@ def test_first_path_ends_and_offers_the_second() -> None:
     assert before.endswith("Next is lesson 05, Hands-on with psql, or lesson 19 instead.")
 
 
+def test_ending_lists_what_was_solved_and_skipped_and_the_lessons_ahead() -> None:
+    done = solved(*HALF_DAY.lessons, "06")
+    del done["00.2"]
+    ending = render_home_page(LESSONS, done, "", path=HALF_DAY).partition("## Your path")[0]
+    did, _, ahead = ending.partition("## What to take next")
+    assert "You skipped 00.2." in did
+    assert "completed" not in did
+    assert did.count(" · ") == len(solved(*HALF_DAY.lessons)) - 1 - len(HALF_DAY.lessons)
+    assert re.findall(r"^- \[(\d\d)", ahead, re.MULTILINE) == ["07", "08", "09"]
+    assert "without 00.2" in format_lesson_progress(LESSONS[5], done, LESSONS, HALF_DAY)
+
+
 def test_progress_card_lists_only_the_path_and_lesson_reopens_at_next_exercise(tmp_path: Path) -> None:
     progress = ProgressLog(Home(tmp_path))
     progress.record_path(HALF_DAY)

@@ -17,7 +17,7 @@ from aurora_lab.course.facts import load_facts
 from aurora_lab.course.glossary import load_terms
 from aurora_lab.course.learning_paths import LEARNING_PATHS
 from aurora_lab.course.places import find_places, read_catalog
-from aurora_lab.course.records.progress import ProgressLog
+from aurora_lab.course.records.progress import ProgressLog, list_upcoming
 
 
 def render_references() -> dict[str, Any]:
@@ -48,9 +48,9 @@ def find_next_exercises(home: Home) -> dict[str, str]:
     """Return the next required exercise of each lesson that is begun but not done, by the lesson's number."""
     solved = ProgressLog(home).solved_exercises()
     return {
-        entry.number: unsolved[0]
+        entry.number: upcoming[0]
         for entry in read_catalog(find_places().lessons)
-        if solved.keys() & set(entry.exercises) and (unsolved := entry.unsolved_required(solved))
+        if solved.keys() & set(entry.exercises) and (upcoming := list_upcoming(entry, solved))
     }
 
 

@@ -33,7 +33,10 @@ from aurora_lab.course.records.progress import (
     ProgressLog,
     alternative_lesson,
     count_required,
+    describe_end,
     format_marks,
+    list_skipped,
+    list_upcoming,
     next_exercise,
 )
 from aurora_lab.course.shift.incidents import REQUIRED_LESSONS
@@ -153,14 +156,9 @@ def _format_next_steps(
             if other.number == alternative_lesson(lesson, path) and not is_started:
                 yield f"If you prefer clicking to typing, take {_lesson_link(other)} instead."
     elif path and path.continues_with:
-        following = LEARNING_PATHS[path.continues_with]
-        yield "**You've completed your path. You can stop here.**"
-        yield f"Will you use Aurora at work? On the next path, you {following.outcome}."
-        upcoming = next_exercise(lessons, solved_at, following)
-        lesson = next((entry for entry in lessons if upcoming in entry.exercises), lessons[0])
-        yield _start_button(f"Go on with lesson {lesson.number}", lesson, following)
+        yield from _format_ending(lessons, solved_at, path)
     else:
-        yield "You've solved everything."
+        yield describe_end(path, list_skipped(lessons, solved_at))
     if due_line:
         yield f"**{due_line[0].upper()}{due_line[1:]}:** [answer here]({QUESTIONS_NOTEBOOK})"
     elif solved_at:
@@ -171,6 +169,32 @@ def _format_next_steps(
         lesson.unsolved_required(solved_at) for lesson in lessons if lesson.number in REQUIRED_LESSONS
     ):
         yield "**You're ready for a night on call:** type `aurora-lab shift` in a terminal."
+
+
+def _format_ending(
+    catalog: Sequence[CatalogEntry], solved_at: Mapping[str, str], path: LearningPath
+) -> Iterator[str]:
+    """Yield what the learner did on a path that has ended, and what to take next."""
+    on_path = path.select(catalog, solved_at)
+    if skipped := list_skipped(on_path, solved_at):
+        yield f"**You've reached the end of your path. You can stop here.** You skipped {', '.join(skipped)}."
+    else:
+        yield "**You've completed your path. You can stop here.**"
+    yield "## What you did"
+    rows = ["| Lesson | Exercises that you solved |", "|:--|:--|"]
+    for lesson in on_path:
+        titles = _read_exercise_titles(lesson)
+        solved = " · ".join(titles.get(name, name) for name in lesson.exercises if name in solved_at)
+        rows.append(f"| {_lesson_link(lesson)} | {solved} |")
+    yield "\n".join(rows)
+
+    following = LEARNING_PATHS[path.continues_with]
+    ahead = [lesson for lesson in following.select(catalog, solved_at) if list_upcoming(lesson, solved_at)]
+    if ahead:
+        yield "## What to take next"
+        yield f"Will you use Aurora at work? On the next path, you {following.outcome}."
+        yield "\n".join(f"- {_lesson_link(lesson)}, {lesson.minutes} minutes" for lesson in ahead)
+        yield _start_button(f"Go on with lesson {ahead[0].number}", ahead[0], following)
 
 
 def _start_button(label: str, lesson: CatalogEntry, path: LearningPath | None = None) -> str:
@@ -237,21 +261,21 @@ def _format_last_shift(shift: ShiftRecord) -> str:
 
 def _exercise_link(lesson: CatalogEntry, exercise: str) -> str:
     """A link to the exercise's notebook, which opens at its next exercise."""
-    titles = dict(EXERCISE_HEADING.findall("\n".join(_read_markdown_cells(lesson.path))))
+    titles = _read_exercise_titles(lesson)
     title = f"{exercise} {titles[exercise]}" if exercise in titles else exercise
     return f"[{title}]({quote(lesson.path.name)}) in *{lesson.title}*"
 
 
-def _read_markdown_cells(notebook: Path) -> list[str]:
+def _read_exercise_titles(lesson: CatalogEntry) -> dict[str, str]:
     with suppress(notebooks.NotebookError):
-        return [str(cell.source) for cell in notebooks.read(notebook).cells if cell.cell_type == "markdown"]
-    return []
+        prose = (cell.source for cell in notebooks.read(lesson.path).cells if cell.cell_type == "markdown")
+        return dict(EXERCISE_HEADING.findall("\n".join(prose)))
+    return {}
 
 
 def _format_time_remaining(lesson: CatalogEntry, solved_at: Mapping[str, str]) -> str:
     """Estimate how long the rest of a lesson takes."""
-    solved, total = count_required([lesson], solved_at)
-    share = (total - solved) / max(1, total)
+    share = len(list_upcoming(lesson, solved_at)) / max(1, len(lesson.unsolved_required(())))
     minutes = max(5, 5 * round(lesson.minutes * share / 5))
     return f"{minutes} minutes" if share == 1 else f"{minutes} minutes to the end of the lesson"
 

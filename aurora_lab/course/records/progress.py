@@ -15,13 +15,14 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from datetime import datetime
+from itertools import takewhile
 
 from aurora_lab.common.home import Home
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.learning_paths import ALTERNATIVE_LESSONS, LEARNING_PATHS, LearningPath
-from aurora_lab.course.places import CatalogEntry
+from aurora_lab.course.places import HOME_PAGE, CatalogEntry
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 
 PROGRESS = "progress.txt"
@@ -123,10 +124,12 @@ def progress_card(entries: Sequence[CatalogEntry], progress: ProgressLog) -> Car
         for entry in (*on_path, *started)
     ]
     upcoming = next_exercise(entries, solved_at, path)
-    rows.append(("", f"Next is {upcoming}." if upcoming else describe_end(path)))
+    rows.append(
+        ("", f"Next is {upcoming}." if upcoming else describe_end(path, list_skipped(on_path, solved_at)))
+    )
     solved, total = count_required(on_path, solved_at)
     title = f"{solved} of {total} exercises solved{f' on your path, {path.title}' if path else ''}"
-    return Card(Status.INFO if upcoming else Status.PASS, title, tuple(rows))
+    return Card(Status.INFO if upcoming or solved < total else Status.PASS, title, tuple(rows))
 
 
 def count_required(entries: Sequence[CatalogEntry], solved_at: Mapping[str, str]) -> tuple[int, int]:
@@ -142,11 +145,27 @@ def format_marks(entry: CatalogEntry, solved_at: Mapping[str, str]) -> str:
     return f"{marks} {marks.count('●')} of {len(marks)}{f', and {extras} optional' if extras else ''}"
 
 
-def describe_end(path: LearningPath | None) -> str:
+def list_upcoming(entry: CatalogEntry, solved: Collection[str]) -> list[str]:
+    """Return the required exercises below the last solved one. The learner has skipped any unsolved ones above it."""
+    below = takewhile(lambda name: name not in solved, reversed(entry.exercises))
+    return [name for name in below if name not in entry.optional_exercises][::-1]
+
+
+def list_skipped(entries: Sequence[CatalogEntry], solved: Collection[str]) -> list[str]:
+    return [
+        name
+        for entry in entries
+        for name in entry.unsolved_required(solved)
+        if name not in list_upcoming(entry, solved)
+    ]
+
+
+def describe_end(path: LearningPath | None, skipped: Sequence[str] = ()) -> str:
+    """course_plugins.js adds a button where a card quotes the home page's name."""
     if not (path and path.continues_with):
-        return "You've solved everything."
-    following = LEARNING_PATHS[path.continues_with]
-    return f"You've completed your path, and can stop here. To go on, choose “{following.title}” on the home page."
+        return f"You've solved everything{' except ' + ', '.join(skipped) if skipped else ''}."
+    end = f"reached the end of your path, without {', '.join(skipped)}" if skipped else "completed your path"
+    return f"You've {end}, and can stop here. `{HOME_PAGE}` shows what you did, and what to take next."
 
 
 def alternative_lesson(lesson: CatalogEntry, path: LearningPath | None) -> str:
@@ -163,15 +182,17 @@ def format_lesson_progress(
     """Describe how much of a lesson is done, and what is next in it or on the path."""
     solved, total = count_required([entry], solved_at)
     count = f"{solved} of {total} exercises solved."
-    if required := entry.unsolved_required(solved_at):
-        return f"{count} Next is {required[0]}."
-    done = f"{count} The lesson is done."
+    if ahead := list_upcoming(entry, solved_at):
+        return f"{count} Next is {ahead[0]}."
+    skipped = list_skipped([entry], solved_at)
+    done = f"{count} You skipped {', '.join(skipped)}." if skipped else f"{count} The lesson is done."
     if path is None:
         return done
     upcoming = next_exercise(catalog, solved_at, path)
     lesson = next((other for other in catalog if upcoming in other.exercises), None)
     if lesson is None:
-        return f"{done} {describe_end(path)}"
+        end = describe_end(path, list_skipped(path.select(catalog, solved_at), solved_at))
+        return f"{count if skipped else done} {end}"
     choice = f", or lesson {other} instead" if (other := alternative_lesson(lesson, path)) else ""
     return f"{done} Next is lesson {lesson.number}, {lesson.title}{choice}."
 
@@ -181,7 +202,7 @@ def next_exercise(
 ) -> str | None:
     """Return the next exercise to do. Search the most recent lesson, then later ones, then earlier ones.
 
-    On a short `path`, only its required exercises count, so the result is None at its end.
+    A skipped exercise is never next. On a short `path`, neither is an optional one, so the result is None at its end.
     """
     is_short_path = path is not None and not path.has_all_lessons
     if path:
@@ -190,6 +211,12 @@ def next_exercise(
     start = next((index for index, entry in enumerate(entries) if entry.number == last), 0)
     rotated = (*entries[start:], *entries[:start])
     # Optional exercises come after all others.
-    required = (name for entry in rotated for name in entry.unsolved_required(solved_at))
-    optional = (name for entry in rotated for name in entry.unsolved(solved_at) if not is_short_path)
-    return next(required, None) or next(optional, None)
+    candidates = [name for entry in rotated for name in list_upcoming(entry, solved_at)]
+    if not is_short_path:
+        candidates += [
+            name
+            for entry in rotated
+            for name in entry.unsolved(solved_at)
+            if name in entry.optional_exercises
+        ]
+    return next(iter(candidates), None)

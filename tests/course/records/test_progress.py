@@ -85,10 +85,10 @@ def test_progress_card_shows_counts_per_lesson_and_next_exercise(
     card = repr(progress_card(entries, progress))
     assert "1 of 3 exercises solved" in card
     assert "05 Lesson 05: ○● 1 of 2" in card
-    assert "Next is 05.1." in card
-    progress.record_pass("05.1")
-    assert "Next is 06.1." in repr(progress_card(entries, progress))
+    assert "Next is 06.1." in card
     progress.record_pass("06.1")
+    assert "You've solved everything except 05.1." in repr(progress_card(entries, progress))
+    progress.record_pass("05.1")
     assert "You've solved everything." in repr(progress_card(entries, progress))
 
 
@@ -100,6 +100,15 @@ def test_next_exercise_follows_last_solved_lesson_and_wraps_around(
     assert "Next is 06.1." in repr(progress_card(entries, progress))
     progress.record_pass("06.1")
     assert "Next is 00.1." in repr(progress_card(entries, progress))
+
+
+def test_skipped_exercise_is_never_next(tmp_path: Path) -> None:
+    (entry,) = read_catalog(write_lessons(tmp_path, _06_two=4))
+    solved = dict.fromkeys(("06.1", "06.3"), "")
+    assert format_lesson_progress(entry, solved) == "2 of 4 exercises solved. Next is 06.4."
+    assert (
+        format_lesson_progress(entry, solved | {"06.4": ""}) == "3 of 4 exercises solved. You skipped 06.2."
+    )
 
 
 def test_lesson_is_done_without_its_optional_exercises(progress: ProgressLog, tmp_path: Path) -> None:
