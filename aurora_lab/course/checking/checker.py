@@ -23,6 +23,7 @@ import subprocess
 import sys
 import threading
 from collections.abc import Mapping
+from dataclasses import asdict
 from pathlib import Path
 from typing import IO, Any
 
@@ -63,7 +64,7 @@ class CheckerServer:
         if operation == "hint":
             return {"hint": exercise.hints[int(request["number"])], "count": len(exercise.hints)}
         if operation == "check":
-            return self.check(exercise, request.get("evidence") or {}).as_dict()
+            return asdict(self.check(exercise, request.get("evidence") or {}))
         raise CourseError(f"The checker doesn't support the operation {operation!r}.")
 
     def check(self, exercise: Exercise, evidence: dict[str, Any]) -> Verdict:

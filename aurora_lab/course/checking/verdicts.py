@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from time import sleep
 from typing import Any
 
 from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.course.checking.diagnosis import TrackingView
 from aurora_lab.course.exercises import Evidence, Exercise, Mistake, Passed
 from aurora_lab.course.region_view import RegionGoneError, SqlError
 
@@ -41,35 +42,43 @@ class Verdict:
     seen: str
     expected: str = ""
     explanation: str = ""
+    diagnosis: str = field(default="", compare=False)
+    """The part of the explanation that the region has reported, and that holds whatever the answer was."""
+    databases: tuple[str, ...] = field(default=(), compare=False)
+    """The clusters and instances that a failed check has read."""
 
     def as_dict(self) -> dict[str, Any]:
-        return asdict(self)
+        """Return the fields that go into a grader's report."""
+        return {name: value for name, value in asdict(self).items() if name not in ("diagnosis", "databases")}
 
 
 def run_check(exercise: Exercise, region: Any, evidence: Evidence) -> Verdict:
     """Run an exercise's check and return the verdict. Any exception becomes a failing verdict."""
-    try:
-        passed = _check_with_retries(lambda: exercise.check(region, evidence), region)
-    except Mistake as mistake:
-        explanation = exercise.explain_mistake(mistake)
-        if mistake.name == NOT_AVAILABLE:
-            explanation = _read_diagnostics(region, "problems") or explanation
-        explanation = " ".join(
-            filter(None, (explanation, _read_diagnostics(region, "security_group_problems")))
+    view = TrackingView(region)
+
+    def fail(name: str, seen: str, expected: str, explanation: str, diagnosis: str) -> Verdict:
+        return Verdict(
+            exercise.id, False, name, seen, expected, explanation, diagnosis, tuple(view.databases)
         )
-        return Verdict(exercise.id, False, mistake.name, mistake.seen, mistake.expected, explanation)
+
+    try:
+        passed = _check_with_retries(lambda: exercise.check(view, evidence), view)
+    except Mistake as mistake:
+        problems = view.diagnose("problems") if mistake.name == NOT_AVAILABLE else ""
+        diagnosis = f"{problems} {view.diagnose('security_group_problems')}".strip()
+        explanation = diagnosis if problems else f"{exercise.explain_mistake(mistake)} {diagnosis}".strip()
+        return fail(mistake.name, mistake.seen, mistake.expected, explanation, diagnosis)
     except RegionGoneError as error:
         return Verdict(exercise.id, False, REGION_GONE, str(error), "A running region.")
     except SqlError as error:
-        return Verdict(
-            exercise.id,
-            False,
+        diagnosis = view.diagnose("problems") or view.diagnose("security_group_problems")
+        return fail(
             "database-refused",
             f"The database refused the check's query: {error}",
             "Instances that are available and respond to queries.",
-            _read_diagnostics(region, "problems")
-            or _read_diagnostics(region, "security_group_problems")
+            diagnosis
             or "Look at `lab.map()`. An instance may be starting or failing over: try again in a moment.",
+            diagnosis,
         )
     except Exception as error:
         log.exception("the check of %s crashed", exercise.id)
@@ -84,15 +93,7 @@ def run_check(exercise: Exercise, region: Any, evidence: Evidence) -> Verdict:
     return Verdict(exercise.id, True, "", passed.seen)
 
 
-def _read_diagnostics(region: Any, method_name: str) -> str:
-    """Call a diagnostic method of the region view, such as `problems`, and join its messages. Return "" on errors."""
-    try:
-        return " ".join(getattr(region, method_name)())
-    except (AttributeError, RegionGoneError, SqlError):  # a fake in tests, or a region of an older release
-        return ""
-
-
-def _check_with_retries(check: Callable[[], Passed], region: Any) -> Passed:
+def _check_with_retries(check: Callable[[], Passed], view: TrackingView) -> Passed:
     """Run a check, retrying while a server starts or a resource is in transition. Checks only read, so this is safe."""
     startup_timeout, transition_timeout = (
         StallTimeout(STARTUP_TIMEOUT_SECONDS),
@@ -108,10 +109,10 @@ def _check_with_retries(check: Callable[[], Passed], region: Any) -> Passed:
             if mistake.name != NOT_AVAILABLE:
                 raise
             # A transition finishes by itself, unless a problem keeps servers from running.
-            changes = _read_diagnostics(region, "resources_in_transition")
+            changes = view.resources_in_transition()
             if (
                 not changes
-                or _read_diagnostics(region, "problems")
+                or view.diagnose("problems")
                 or transition_timeout.expired((mistake.seen, changes))
             ):
                 raise

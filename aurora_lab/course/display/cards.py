@@ -112,6 +112,18 @@ def with_checkpoint_notice(card: Card) -> Card:
     )
 
 
+def with_outside_work_notice(card: Card, work: str, *, is_needed: bool) -> Card:
+    """Make a passed card lead with work that a grader won't see. `is_needed` says that the check failed without it."""
+    advice = (
+        "Points come only from the notebook, so put those commands into your answer cell, and run it again."
+    )
+    if not is_needed:
+        notice = f"{work}. If the exercise needs that, its point is still missing. {advice}"
+        return replace(card, rows=(("Done outside this notebook", notice), *card.rows))
+    rows = (("Done outside this notebook", f"{work}."), *card.rows[:1], ("To count", advice))
+    return Card(Status.INFO, f"{card.title}, but the point is still missing", rows)
+
+
 def build_unchecked_card(exercise: str, title: str) -> Card:
     """Return the placeholder under a check that hasn't run. It says when to run it and what a pass looks like."""
     goal = (

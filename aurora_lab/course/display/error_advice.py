@@ -6,20 +6,15 @@ It is loaded before `lab` is imported, because a kernel restart loses that too. 
 from __future__ import annotations
 
 import re
+import textwrap
 from collections.abc import Callable, Iterable
 from subprocess import CalledProcessError
 from typing import Any
 
 from aurora_lab.course.display.cards import Card, Status
+from aurora_lab.course.display.error_causes import find_python_cause, find_script_cause
 
-PYTHON_LINE = re.compile(
-    r"^(?:import \w+$|from [\w.]+ import \w|print\(|[a-z_]\w*(?:\.\w+)+\(|[a-z_]\w* = \S)", re.MULTILINE
-)
-SHELL_LINE = re.compile(
-    r"\s*(?:\w+ = )?(aws|psql|pg_dump|pg_restore|mysql|tofu|terraform|aurora-lab) [-a-z\"$]"
-)
-BASH_SYNTAX_EXIT_CODES = (2, 127)
-"""A syntax error, and a command that wasn't found."""
+MAX_MESSAGE_LENGTH = 200
 RESUME_CALL = "`lab.resume()`"
 OUTAGE_ERROR_TYPES = frozenset(
     {
@@ -59,18 +54,43 @@ def _aws_error_code(error: BaseException) -> str:
     return str(response.get("Error", {}).get("Code", "")) if isinstance(response, dict) else ""
 
 
-def describe_error(error: BaseException) -> str:
-    """Return a sentence about how a cell ended, with the cause if it is certain."""
-    if not (isinstance(error, CalledProcessError) and is_script_error(error)):
-        return f"It stopped with `{_aws_error_code(error) or type(error).__name__}`, so the rest of it didn't run."
-    python = PYTHON_LINE.search(script := error.cmd.decode(errors="replace"))
-    if python and error.returncode in BASH_SYNTAX_EXIT_CODES:
-        line = script[python.start() :].partition("\n")[0]
-        return (
-            f"`{line}` is Python, but the cell starts with `%%bash`, so the shell ran it. To use Python, delete the "
-            "line `%%bash` and any shell commands."
-        )
-    return f"Its last command failed, with exit code {error.returncode}. The cell's output has the command's message."
+def describe_error(error: BaseException | None, source: str = "", notebook_cells: Iterable[str] = ()) -> str:
+    """Say how the cell `source` failed, with the cause if it is certain. Return "" if it didn't fail."""
+    if error is None:
+        return _find_unreported_cause(source)
+    if type(error).__name__ == "CellNotRunError":
+        return "It wasn't run. See the card below it."
+    if isinstance(error, KeyboardInterrupt):
+        return "You interrupted it, so the rest of it didn't run."
+    if isinstance(error, CalledProcessError) and is_script_error(error):
+        return _describe_script_error(error)
+    if isinstance(error, NameError) and _is_defined_elsewhere(error.name, source, notebook_cells):
+        cause = f"The cell that defines `{error.name}` hasn't run, or it stopped early."
+    else:
+        cause = find_python_cause(error, source)
+    name = _aws_error_code(error) or type(error).__name__
+    return f"It stopped with `{name}`. {cause or _shorten_message(error)}".strip()
+
+
+def _shorten_message(error: BaseException) -> str:
+    response = getattr(error, "response", None)
+    message = response.get("Error", {}).get("Message") if isinstance(response, dict) else None
+    text = textwrap.shorten(
+        str(message or getattr(error, "msg", error)), MAX_MESSAGE_LENGTH, placeholder=" …"
+    )
+    return text and f"The message is “{text}”"
+
+
+def _describe_script_error(error: CalledProcessError) -> str:
+    return (
+        find_script_cause(error.cmd.decode(errors="replace"), error.returncode)
+        or f"The last command failed with exit code {error.returncode}. Its message is in the cell's output."
+    )
+
+
+def _find_unreported_cause(source: str) -> str:
+    """A script counts as successful if its last command is."""
+    return find_script_cause(source, 0) if source.lstrip().startswith("%%bash") else ""
 
 
 def shorten_script_tracebacks() -> None:
@@ -79,7 +99,7 @@ def shorten_script_tracebacks() -> None:
     def get_renderer(error: CalledProcessError) -> Callable[[], list[str]]:
         if not is_script_error(error):
             raise AttributeError("_render_traceback_")  # IPython then shows the usual traceback
-        return lambda: [f"\x1b[31mThe shell cell failed.\x1b[0m {describe_error(error)}"]
+        return lambda: [f"\x1b[31mError:\x1b[0m {_describe_script_error(error)}"]
 
     CalledProcessError._render_traceback_ = property(get_renderer)  # type: ignore[attr-defined]
 
@@ -91,31 +111,26 @@ def advise(
 
     `has_lab` says whether the kernel has imported `lab`, as the first cell of each lesson does.
     """
-    if isinstance(error, NameError) and error.name:
-        return _advise_on_missing_name(
-            error.name, [cell for cell in notebook_cells if cell != source], has_lab
-        )
-    is_unparsed = isinstance(error, SyntaxError) or type(error).__name__ == "UsageError"
-    if is_unparsed and re.search(r"\S.*\n%%bash\b", source, re.DOTALL):
-        return Card(
-            Status.INFO, "`%%bash` only works as the first line of a cell.", (("", "Move it to the top."),)
-        )
-    if isinstance(error, SyntaxError) and (command := SHELL_LINE.match(error.text or "")):
-        advice = f"Write `!{command[1]}` to run one command, or make `%%bash` the cell's first line."
-        return Card(
-            Status.INFO, f"`{command[1]}` is a shell command, but this cell is Python.", (("", advice),)
-        )
-    return None
+    if isinstance(error, NameError) and _is_defined_elsewhere(error.name, source, notebook_cells):
+        return _advise_on_missing_name(str(error.name), has_lab)
+    if is_script_error(error):
+        return None  # Its traceback has the cause.
+    cause = find_python_cause(error, source) if error else _find_unreported_cause(source)
+    return Card(Status.INFO, "", (("", cause),)) if cause else None
 
 
-def _advise_on_missing_name(name: str, other_cells: list[str], has_lab: bool) -> Card | None:
-    word = re.escape(name)
+def _is_defined_elsewhere(name: str | None, source: str, notebook_cells: Iterable[str]) -> bool:
+    word = re.escape(name or "")
     definition = re.compile(
         rf"^(?:(?:async def|def|class) {word}\b|(?:from \S+ )?import .*\b{word}\b|(?:\w+, )*{word}(?:, \w+)* = )",
         re.MULTILINE,
     )
-    if not any(map(definition.search, other_cells)):
-        return None  # a typo, which Python's own message describes
+    return bool(name) and any(
+        definition.search(cell) for cell in notebook_cells if cell.strip() != source.strip()
+    )
+
+
+def _advise_on_missing_name(name: str, has_lab: bool) -> Card:
     if has_lab:
         advice = (
             f"Run the cell that defines it. If you restarted the kernel, {RESUME_CALL} restores most names."
@@ -138,10 +153,11 @@ def show_advice_after_errors(shell: Any, read_cells: Callable[[], list[str]]) ->
     """Show a card below each error that there is advice for. `read_cells` returns the notebook's code cells."""
 
     def after_cell(result: Any) -> None:
-        error = result and (result.error_before_exec or result.error_in_exec)
-        if error and (
-            card := advise(error, result.info.raw_cell.strip(), read_cells(), "lab" in shell.user_ns)
-        ):
+        if not result:
+            return
+        error = result.error_before_exec or result.error_in_exec
+        cells = read_cells() if error else ()
+        if card := advise(error, result.info.raw_cell.strip(), cells, "lab" in shell.user_ns):
             shell.display_pub.publish(card.mime_bundle())
 
     shell.events.register("post_run_cell", after_cell)

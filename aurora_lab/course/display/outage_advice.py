@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 
 from aurora_lab.common.home import Home
 from aurora_lab.emulator.client import client
@@ -17,15 +17,22 @@ DESCRIPTIONS = {
 }
 
 
-def outage_rows(home: Home) -> list[tuple[str, str]]:
-    """Return a card's row for each outage. Some exercises need theirs, so the rows don't call it a mistake."""
+def outage_rows(home: Home, clusters: Collection[str] | None = None) -> list[tuple[str, str]]:
+    """Return a card's row for each outage. Some exercises need theirs, so the rows don't call it a mistake.
+
+    With `clusters`, the storage nodes of other clusters are left out.
+    """
     try:
         response = client.call_lab_api(home, "outages", seconds=REQUEST_TIMEOUT_SECONDS)
     except RegionError:
         return []
     # A region of an earlier release lists only its AZs.
     faults = response.get("faults", [{"kind": "az", "name": zone} for zone in response["zones"]])
-    return [("Outage", _describe_outage(fault)) for fault in faults]
+    return [
+        ("Outage", _describe_outage(fault))
+        for fault in faults
+        if clusters is None or "cluster" not in fault or fault["cluster"] in clusters
+    ]
 
 
 def _describe_outage(fault: Mapping[str, str]) -> str:

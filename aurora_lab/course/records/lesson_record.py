@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import json
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from decimal import Decimal
 from numbers import Integral, Real
 from pathlib import Path
@@ -14,6 +14,7 @@ from typing import Any
 from filelock import FileLock
 
 from aurora_lab.common.atomic_write import write_atomically
+from aurora_lab.common.changes import Change
 from aurora_lab.common.home import Home
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 
@@ -99,6 +100,10 @@ class LessonRecord:
     def record_pass(self, exercise: str) -> None:
         """Record the time of the first pass."""
         self._update_entry(exercise, lambda entry: entry.setdefault("passed", iso_timestamp()))
+
+    def record_outside_work(self, exercise: str, changes: Sequence[Change]) -> None:
+        """Record what had been done outside the notebook at a pass, so that the next exercise isn't blamed for it."""
+        self._update_entry(exercise, lambda entry: entry.update(outside=list(changes)))
 
     def record_set_up(self, exercise: str) -> None:
         """Record that the region was taken back to the start of this exercise."""

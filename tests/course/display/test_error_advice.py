@@ -57,8 +57,56 @@ def test_bash_magic_below_first_line_is_recognized() -> None:
 
 def test_python_in_script_is_blamed_only_if_shell_could_not_run_it() -> None:
     script = b"python - <<END\nimport boto3\nEND\naws rds describe-db-clusters"
-    assert "exit code 254" in describe_error(CalledProcessError(254, script))
+    for code in (2, 254):
+        assert f"exit code {code}" in describe_error(CalledProcessError(code, script))
     assert "`import boto3` is Python" in describe_error(CalledProcessError(127, b"import boto3"))
+
+
+@pytest.mark.parametrize(
+    ("source", "cause"),
+    [
+        ("dict(DBInstanceIdentifier=first-1)", 'write `"first-1"`'),
+        ("dict(\n    DBInstanceClass=db.t4g.medium,\n)", 'write `"db.t4g.medium"`'),
+        ("dict(AvailabilityZone=us-west-2a)", 'write `"us-west-2a"`'),
+        ("dict(host=remove)", "The cell that defines `remove` hasn't run"),
+        ('# Your answer goes here.\nfor i in $(seq 16); do\n  psql -h "$READER"\ndone', "is a shell command"),
+        ("psql -h \"$WRITER\" <<'SQL'\nselect 'it''s;\nSQL", "is a shell command"),
+        ("export HOST=x", "is a shell command"),
+    ],
+)
+def test_certain_cause_is_below_the_cell_and_on_the_card(source, cause):
+    error = error_of(source)
+    assert cause in describe_error(error, source, CELLS)
+    assert cause in " ".join(repr(advise(error, source, CELLS, has_lab=True)).split())
+
+
+def test_shell_variable_in_python_is_blamed_only_if_the_error_quotes_it(monkeypatch):
+    monkeypatch.setenv("WRITER", "library")
+    source = 'lab.query("$WRITER", "select 1")'
+    error = psycopg.OperationalError('server certificate does not match host name "$WRITER"')
+    assert 'write `os.environ["WRITER"]`' in describe_error(error, source)
+    assert describe_error(ValueError("no"), source) == "It stopped with `ValueError`. The message is “no”"
+
+
+@pytest.mark.parametrize("line", ['HOST = "$READER"', 'HOST= "$READER"', "  HOST =x", "export HOST = x"])
+def test_spaces_in_shell_assignment_are_named_even_if_the_last_command_works(line):
+    script = f'{line}\npsql -h "$HOST"'
+    assert "didn't set `HOST`" in describe_error(CalledProcessError(2, script.encode()))
+    assert "didn't set `HOST`" in describe_error(None, f"%%bash\n{script}")
+    assert "didn't set `HOST`" in repr(advise(None, f"%%bash\n{script}", [], has_lab=True))
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        "psql <<'SQL'\nupdate books set\nyear = 1922;\nSQL",
+        'psql -c "update books set\nyear = 1922"',
+        '# it\'s\nHOST="$READER"\nPGPASSWORD= psql\necho ====',
+        "test \\\n  a = b",
+    ],
+)
+def test_equals_sign_that_is_no_assignment_gets_no_advice(script):
+    assert describe_error(None, f"%%bash\n{script}") == ""
 
 
 def aws_error(code):

@@ -65,9 +65,7 @@ def test_failed_shell_cell_shows_its_own_error_without_traceback() -> None:
         "import subprocess\nsubprocess.run(['false'], check=True)",
     )
     assert failed.splitlines()[0] == "no such cluster"
-    assert failed.splitlines()[1].startswith(
-        "The shell cell failed. Its last command failed, with exit code 254."
-    )
+    assert failed.splitlines()[1].startswith("Error: The last command failed with exit code 254.")
     assert len(failed.splitlines()) == 2
     assert "`rds.create_db_instance(Engine='aurora-postgresql')` is Python" in python
     assert "Traceback" in other

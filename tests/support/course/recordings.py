@@ -131,6 +131,8 @@ class ReplayView(_ViewProxy):
         if key not in self.calls:
             if method in DIAGNOSTICS:
                 return []
+            if method == "status" and any(f"{name}()" in self.calls for name in DIAGNOSTICS):
+                return {"clusters": []}  # `run_check` asks whose problems those are.
             fail_as_outdated(self._lesson, f"The recording has no response to {key}.")
         responses = self.calls[key]
         return decode(responses.pop(0) if len(responses) > 1 else responses[0])

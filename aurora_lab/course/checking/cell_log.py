@@ -1,0 +1,96 @@
+"""Follows what a kernel's cells did, so that a check's card can lead with it: an error, or work done elsewhere."""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from aurora_lab.course.display.error_advice import describe_error
+from aurora_lab.course.kernel.kernel_guard import find_notebook_name
+from aurora_lab.course.kernel.rerun.lesson_cells import LessonCell, LessonCells
+
+ONLY_LOOKS = re.compile(
+    r"(?:\s|#.*|choice *=.*|lab\.(?:check|hint|predict|map|progress|fact|console)\([^()]*\))*+"
+)
+"""Matches a cell that is no attempt at an exercise."""
+
+
+@dataclass(slots=True)
+class Attempt:
+    """The latest run of an answer cell."""
+
+    failure: str
+    has_failed_check: bool = False
+
+
+class CellLog:
+    def __init__(self) -> None:
+        self._lesson_cells: LessonCells | None = None
+        self._attempts: dict[str, Attempt] = {}
+        """By exercise. A cell of the learner's own clears them, because it may be the answer now."""
+        self._last_failure = ""
+        """How the last cell failed, unless that was an answer cell."""
+        self._has_run_own_cell = False
+        """Whether one has run since the last passed check."""
+
+    def after_cell(self, shell: Any, result: Any) -> None:
+        if not result or ONLY_LOOKS.fullmatch(source := result.info.raw_cell):
+            return
+        cell = self._identify(shell, source)
+        others = [other.source for other in self._lesson_cells.cells.values()] if self._lesson_cells else []
+        self.record_run(
+            cell, describe_error(result.error_before_exec or result.error_in_exec, source, others)
+        )
+
+    def record_run(self, cell: LessonCell | None, failure: str) -> None:
+        """Record how a cell failed, or "". `cell` is None for one that isn't known to be the lesson's."""
+        self._last_failure = failure
+        if cell is None:
+            self._attempts.clear()
+            self._has_run_own_cell = True
+        elif cell.role == "answer":
+            self._attempts[cell.exercise] = Attempt(failure)
+            self._last_failure = ""
+        else:
+            # An exercise may need a given cell to run between its answer and its check.
+            for attempt in self._attempts.values():
+                attempt.has_failed_check = False
+
+    def record_check(self, exercise: str, *, passed: bool) -> None:
+        if passed:
+            self._has_run_own_cell = False
+        elif attempt := self._attempts.get(exercise):
+            attempt.has_failed_check = True
+
+    def clear(self) -> None:
+        self._attempts.clear()
+        self._last_failure = ""
+
+    def failure_rows(self, exercise: str) -> list[tuple[str, str]]:
+        """Return a card's row about the error of the exercise's answer, or else of the last cell."""
+        if (attempt := self._attempts.get(exercise)) and attempt.failure:
+            return [("Your answer", attempt.failure)]
+        return [("Your last cell", self._last_failure)] if self._last_failure else []
+
+    def is_answer_only_work(self, exercise: str) -> bool:
+        """Return whether the answer cell has run, and no cell that the learner added. A grader runs those, too."""
+        return exercise in self._attempts and not self._has_run_own_cell
+
+    def was_answer_insufficient(self, exercise: str) -> bool:
+        """Return whether the answer cell ran to its end, and the check then failed."""
+        attempt = self._attempts.get(exercise)
+        return attempt is not None and attempt.has_failed_check and not attempt.failure
+
+    def _identify(self, shell: Any, source: str) -> LessonCell | None:
+        if self._lesson_cells is None:
+            name = find_notebook_name(shell.user_ns)
+            # Older Jupyter servers give the name relative to their root folder.
+            for path in (Path(name), Path(Path(name).name)):
+                with suppress(OSError, ValueError):
+                    self._lesson_cells = self._lesson_cells or LessonCells(path.absolute())
+        if self._lesson_cells is None or not hasattr(shell, "get_parent"):
+            return None
+        return self._lesson_cells.identify(source, shell.get_parent().get("metadata") or {})
