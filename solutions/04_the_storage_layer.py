@@ -10,7 +10,7 @@
 #       - say how many storage nodes can fail before a commit has to wait, and before a read does
 #       - read SCL, PGCL, VCL and VDL, and derive each one from the previous one
 #       - explain why there are six copies, why a commit needs four, and why repairs are quick
-#     when_late: Skip 04.6. Nothing else depends on it. 04.3, 04.8 and 04.9 are extras, beyond the 80 minutes.
+#     when_late: Skip 04.6. Nothing else depends on it. 04.3, 04.8 and 04.9 are optional, beyond the 80 minutes.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -169,9 +169,9 @@ lab.check("04.2")
 lab.restore_storage(WRITER)
 
 # %% [markdown]
-# ## If you have time: a slow node
+# ## Optional: a slow node
 #
-# (Otherwise, skip to part 3.) A node can also be slow without failing. Inside `with lab.slow_storage_node("b1",
+# A node can also be slow without failing. Inside `with lab.slow_storage_node("b1",
 # "weather"):`, the node `b1` keeps pausing for half a second. `storage.time_commits(name)` commits rows for three
 # seconds, and times each commit.
 #
@@ -484,9 +484,9 @@ lab.check("04.7")
 # [2.3].
 
 # %% [markdown]
-# ## If you have time: isn't that six times the work?
+# ## Optional: isn't that six times the work?
 #
-# (Otherwise, skip to "Clean up".) Ordinary MySQL writes its log **and its data pages** to disk. Aurora's writer sends
+# Ordinary MySQL writes its log **and its data pages** to disk. Aurora's writer sends
 # only the log, and the storage nodes build the pages [2.32].
 #
 # **Predict.** How many I/Os (write requests) per transaction does Aurora's writer send, compared with MySQL on mirrored
@@ -555,7 +555,7 @@ lab.check("04.8")
 # fit into one request. A page is always written in full, however little of it has changed.
 
 # %% [markdown]
-# ## If you have time: what you pay for
+# ## Optional: what you pay for
 #
 # **Predict.** You load 20 MB into the volume, which keeps six copies. How many more MB do you pay for?
 #

@@ -11,7 +11,7 @@
 #       - measure a client's downtime, and shorten it with the right settings
 #       - retry a failed commit without creating a duplicate
 #       - recover a cluster that has no reader from an AZ outage
-#     when_late: Skip 08.4. Nothing else depends on it. 08.3, 08.5 and 08.7 are extras, and take 25 more minutes.
+#     when_late: Skip 08.4. Nothing else depends on it. 08.3, 08.5 and 08.7 are optional, and take 25 more minutes.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -175,9 +175,9 @@ lab.check("08.2")
 # breaks, new ones fail for a while, and the downtime ends only when the client retries.
 
 # %% [markdown]
-# ## If you have time: the event log
+# ## Optional: the event log
 #
-# (Otherwise, skip to part 3.) RDS records an **event** for each step of a failover. Alerts refer to an event by its ID,
+# RDS records an **event** for each step of a failover. Alerts refer to an event by its ID,
 # but `describe_events` returns its text without the ID [7.8]. Here are five [7.1] [7.2] [7.3]:
 #
 # | ID | text | source |
@@ -331,9 +331,9 @@ lab.check("08.4")
 # cover a reply that never comes. If your driver lacks these settings, give each request a timeout instead.
 
 # %% [markdown]
-# ## If you have time: the AWS driver
+# ## Optional: the AWS driver
 #
-# (Otherwise, skip to part 4.) A **driver** is the library that connects a program to a database, such as psycopg for
+# A **driver** is the library that connects a program to a database, such as psycopg for
 # Python. AWS's drivers don't wait for DNS: they ask a surviving instance which one is the writer [7.13]. The Python one
 # wraps psycopg.
 
@@ -497,9 +497,9 @@ lab.check("08.6")
 # applications handle this error.
 
 # %% [markdown]
-# ## If you have time: payments without an ID
+# ## Optional: payments without an ID
 #
-# (Otherwise, skip to part 5.) In 08.6, the car's number identified a payment. Here, a payment has only a customer and a
+# In 08.6, the car's number identified a payment. Here, a payment has only a customer and a
 # price, and two customers cross the bridge twice.
 #
 # `bridge.run_day` calls your function `take` for each payment. The reply to payment 6 is lost, and the writer crashes

@@ -486,7 +486,7 @@ plot_break_even(hourly, hourly_optimized, gb, break_even_points[0])
 # Three optional exercises follow. Do them in any order, or skip to **Clean up**.
 
 # %% [markdown]
-# ## 8 · If you have time: a faulty calculator
+# ## Optional: a faulty calculator
 #
 # A cost calculator says that one `db.r6g.large` on Standard, with nothing stored, costs \$246.74 a month (2026-09). It
 # has two bugs, both of which were found in real tools [8.61].
@@ -527,7 +527,7 @@ print(totals)
 lab.check("09.8")
 
 # %% [markdown]
-# ## 9 · If you have time: four unexpected charges
+# ## Optional: four unexpected charges
 #
 # - **Team A** keeps daily 500 GB snapshots for three years, 1,095 in all. Little changes from day to day.
 # - **Team B** still runs PostgreSQL 13, on a writer and a reader with 8 vCPUs each. For versions that old, AWS charges
@@ -587,7 +587,7 @@ lab.check("09.9")
 # In production, C and D would both keep one reader for failovers: of the writer's size, and in another AZ [4.16].
 
 # %% [markdown]
-# ## 10 · If you have time: price a plan
+# ## Optional: price a plan
 #
 # The lab can price a cluster before you build it. You describe it in a **plan**, in the TOML configuration format.
 #

@@ -11,7 +11,7 @@
 #       - switch over to another Region without losing data or reconfiguring clients
 #       - fail over after a Region outage, and find the commits that were lost
 #       - recover the lost rows from a snapshot of the old primary
-#     when_late: Skip 10.2. Nothing else depends on it. 10.7 is extra, beyond the 55 minutes.
+#     when_late: Skip 10.2. Nothing else depends on it. 10.7 is optional, beyond the 55 minutes.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -35,7 +35,7 @@
 # |---|---|---|---|---|---|---|---|
 # | minutes | 12 | 9 | 9 | 8 | 6 | 11 | 7 |
 #
-# 10.4 to 10.6 are one scenario, so don't take a break between them. 10.7 is extra.
+# 10.4 to 10.6 are one scenario, so don't take a break between them. 10.7 is optional.
 
 # %%
 import os
@@ -371,7 +371,7 @@ lab.check("10.4")
 #
 # Here, Oregon was really down. Often it's only hard to reach, and some clients can still write to it. Aurora tries to
 # stop them (**write fencing**), but can't guarantee it. Two Regions then sell the same seats: a **split brain**. So
-# take your applications offline before a failover [9.19]. The last extra shows why.
+# take your applications offline before a failover [9.19]. The last optional section shows why.
 
 # %% [markdown]
 # ## 5 · Find the lost sales
@@ -508,7 +508,7 @@ lab.check("10.6")
 # AWS can't do this merge for you, because it depends on your business rules. Write it before you need it.
 
 # %% [markdown]
-# ## If you have time: a headless secondary
+# ## Optional: a headless secondary
 #
 # Ireland is now the primary. Oregon is only there for disaster recovery, and its idle instance costs money.
 #
@@ -573,7 +573,7 @@ lab.check("10.7")
 # On AWS, creating that instance takes minutes, which adds to your downtime. And during a Region outage, many other
 # customers will want instances, too.
 #
-# ## If you have time: fail over while the shop is open
+# ## Optional: fail over while the shop is open
 #
 # The secondary is a second behind again, but this time both Regions are up. You fail over twice. The first time, a
 # client keeps selling on the old primary. The second time, you take it offline first, and let the secondary catch up.

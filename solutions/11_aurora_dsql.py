@@ -623,7 +623,7 @@ lab.check("11.7")
 # the table is the deciding factor. Failed attempts also consume DPUs, so a hot row costs money on DSQL.
 
 # %% [markdown]
-# ## If you have time: two Regions
+# ## Optional: two Regions
 #
 # Ann gets a cluster in Oregon, and Ben gets one in Virginia. The two become one database once each lists the other as
 # its peer [10.35]. A third Region, the **witness**, stores the transaction log, but has no endpoint [10.32]. The

@@ -11,7 +11,7 @@
 #       - say which backups survive a cluster's deletion, and what they cost
 #       - test a risky change on a clone, and measure the clone's storage
 #       - move a cluster to your own KMS key, and recover after the key is disabled
-#     when_late: Skip 12.4 and 12.5. Nothing else depends on them. 12.8 and 12.9 are extra.
+#     when_late: Skip 12.4 and 12.5. Nothing else depends on them. 12.8 and 12.9 are optional.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -32,7 +32,8 @@
 # |---|---|---|---|---|---|---|---|---|---|
 # | minutes | 14 | 7 | 5 | 6 | 10 | 10 | 8 | 6 | 5 |
 #
-# 12.8 and 12.9 are extra. Anyone who skipped lesson 05's cleanup still has its `library` cluster, and has to delete it.
+# 12.8 and 12.9 are optional. Anyone who skipped lesson 05's cleanup still has its `library` cluster, and has to
+# delete it.
 
 # %%
 import os
@@ -470,7 +471,7 @@ lab.check("12.7")
 # restore from a backup [11.17]. But backups and snapshots are encrypted with the cluster's key [11.15], so if the key
 # is deleted, nobody can read them either.
 #
-# ## If you have time: a branch for each pull request
+# ## Optional: a branch for each pull request
 #
 # In the library's code, pull request 7 adds a table that lists every title once. Its tests pass, but they run on an
 # empty database.

@@ -385,7 +385,7 @@ lab.check("13.5")
 # in the plot. Ask what happens to a new writer if 800 bikes retry at the same moment.
 
 # %% [markdown]
-# ## 6 · If you have time: undo a mistake
+# ## Optional: undo a mistake
 #
 # Bike 5 was stolen. Someone wants to delete its reports, but types `<` instead of `=`. New reports keep arriving.
 
@@ -441,7 +441,7 @@ lab.check("13.6")
 # who would have emptied the table first.
 
 # %% [markdown]
-# ## 7 · If you have time: check the bill
+# ## Optional: check the bill
 #
 # **Predict.** Your plan assumed one log write per report. How many are billed for a 9 KB report?
 #

@@ -11,7 +11,7 @@
 #       - put RDS Proxy in front of a cluster, and find the statement that stops it from sharing connections
 #       - log in with IAM tokens and rotating passwords, without failed connections
 #       - test a program against a failover
-#     when_late: Skip 14.5. Nothing else depends on it. (14.3 and 14.8 are extras, and take 6 minutes each.)
+#     when_late: Skip 14.5. Nothing else depends on it. (14.3 and 14.8 are optional, and take 6 minutes each.)
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -34,7 +34,7 @@
 # |---|---|---|---|---|---|---|---|---|---|
 # | minutes | 12 | 5 | 6 | 12 | 7 | 8 | 8 | 6 | 8 |
 #
-# 14.3 and 14.8 are extras, and don't count toward the 60 minutes.
+# 14.3 and 14.8 are optional, and don't count toward the 60 minutes.
 
 # %%
 import json
@@ -169,9 +169,9 @@ lab.check("14.2")
 pool.close()
 
 # %% [markdown]
-# ## If you have time: the same with SQLAlchemy
+# ## Optional: the same with SQLAlchemy
 #
-# (Otherwise, skip to part 2.) The shop's billing program uses SQLAlchemy, whose **engine** has a built-in pool. With
+# The shop's billing program uses SQLAlchemy, whose **engine** has a built-in pool. With
 # `pool_pre_ping`, the engine tests each connection before using it, and replaces it if it doesn't respond.
 #
 # **Predict.** After the same failover, how many of 42 orders does this engine lose?
@@ -534,9 +534,9 @@ lab.check("14.7")
 # password [7.45].
 
 # %% [markdown]
-# ## If you have time: SQL without a connection
+# ## Optional: SQL without a connection
 #
-# (Otherwise, skip to part 5.) The **Data API** accepts SQL over HTTPS, and logs in with a secret. On AWS, it only uses
+# The **Data API** accepts SQL over HTTPS, and logs in with a secret. On AWS, it only uses
 # the writer, doesn't support T classes, and returns at most 1 MiB [7.46]. It suits short-lived programs that run
 # outside the cluster's network.
 #

@@ -10,7 +10,7 @@
 #       - read a plot of database load, and tell what the sessions are waiting for
 #       - find the session or statement that blocks all the others
 #       - fix the problem while the application keeps running
-#     when_late: Skip 16.4. Nothing else depends on it. (16.6 to 16.9 are extras.)
+#     when_late: Skip 16.4. Nothing else depends on it. (16.6 to 16.9 are optional.)
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -35,7 +35,8 @@
 # |---|---|---|---|---|---|---|---|---|---|
 # | minutes | 14 | 10 | 12 | 8 | 14 | 6 | 8 | 10 | 8 |
 #
-# 16.6 to 16.9 are extras, and don't count toward the 60 minutes. People who run databases shouldn't skip the last three.
+# 16.6 to 16.9 are optional, and don't count toward the 60 minutes. People who run databases shouldn't skip the
+# last three.
 
 # %%
 import json
@@ -422,9 +423,9 @@ lab.check("16.5")
 # whether their migration tool sets a `lock_timeout`.
 
 # %% [markdown]
-# ## If you have time: end idle transactions automatically
+# ## Optional: end idle transactions automatically
 #
-# (Otherwise, skip to "The whole evening".) Tonight, the program from 16.2 will leave its transaction open again, while
+# Tonight, the program from 16.2 will leave its transaction open again, while
 # you're asleep. By default, Aurora only ends it after 24 hours [7.51].
 #
 # ### 16.6 Set a timeout
@@ -443,7 +444,7 @@ pizzeria.start_unattended_incident(seed=16)
 lab.check("16.6")
 
 # %% [markdown]
-# ## If you have time: a plan that flips
+# ## Optional: a plan that flips
 #
 # All three indexes exist, and nobody has deployed anything. Yet one lookup is suddenly a hundred times slower. The
 # extension `pg_stat_statements` has the calls and the time of each statement, and `explain` shows its **query plan**.
@@ -494,7 +495,7 @@ pizza.query("analyze orders")
 lab.check("16.7")
 
 # %% [markdown]
-# ## If you have time: get paged
+# ## Optional: get paged
 #
 # So far, somebody phoned you. The worst incidents have no symptom until it's too late, so AWS has to tell you. An
 # **alarm** watches a metric [19.7], and an **event subscription** reports restarts and failovers [21.4]. Both publish

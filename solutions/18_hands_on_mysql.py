@@ -11,7 +11,7 @@
 #       - add a reader, and explain why it doesn't need the binlog
 #       - make a client with a long-lived connection survive a failover
 #       - rewind a cluster with Backtrack, and say what you lose
-#     when_late: Skip 18.5. Nothing later depends on it. 18.3 and 18.7 are extra, beyond the 60 minutes.
+#     when_late: Skip 18.5. Nothing later depends on it. 18.3 and 18.7 are optional, beyond the 60 minutes.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -36,7 +36,7 @@
 # |---|---|---|---|---|---|---|---|
 # | minutes | 11 | 14 | 11 | 11 | 13 | 11 | 11 |
 #
-# 18.3 and 18.7 are extra, and 18.7 needs 18.3. Each machine downloads MySQL once, so have a large class run the first
+# 18.3 and 18.7 are optional, and 18.7 needs 18.3. Each machine downloads MySQL once, so have a large class run the first
 # cell the day before. On a Mac without Xcode's command line tools, the first cluster also downloads a C compiler.
 
 # %%
@@ -177,9 +177,7 @@ lab.check("18.2")
 # queries the view.
 
 # %% [markdown]
-# ## If you have time: parameter groups
-#
-# (Otherwise, continue with section 3.)
+# ## Optional: parameter groups
 #
 # **Predict.** A new student's name has 21 characters, and the column is a `varchar(12)`. The old server would reject
 # it. What does Aurora do?
@@ -425,7 +423,7 @@ lab.check("18.6")
 # heavy writes, it may not reach as far back as the window that you set [12.11].
 
 # %% [markdown]
-# ## If you have time: the binlog
+# ## Optional: the binlog
 #
 # Readers and backups don't need the binlog [12.3]. You only need it if something **outside** the cluster replicates
 # your changes, such as a data warehouse or a blue/green deployment [12.33]. So what does it cost?

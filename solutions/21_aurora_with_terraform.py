@@ -10,7 +10,7 @@
 #       - create a cluster with Terraform, and change it without downtime
 #       - read a plan, and stop a replacement before it deletes your data
 #       - explain why a destroy fails, and delete a cluster safely
-#     when_late: Skip parts 4 and 5. Nothing later depends on them.
+#     when_late: Skip the optional sections. Nothing later depends on them.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -35,7 +35,7 @@
 # |---|---|---|---|---|---|---|---|---|
 # | minutes | 15 | 10 | 10 | 11 | 8 | 10 | 9 | 8 |
 #
-# 21.4, 21.5 and 21.8 are extras. The first two come before 21.6, because they need the cluster.
+# 21.4, 21.5 and 21.8 are optional. The first two come before 21.6, because they need the cluster.
 #
 # Have everybody run the first cell before class, or run `python -m aurora_lab.course.terraform` as root on the
 # classroom server. On a Mac or on Arm, learners install OpenTofu themselves. Each apply takes 30 to 70 seconds: use
@@ -319,9 +319,9 @@ lab.check("21.3")
 shop.report()
 
 # %% [markdown]
-# ## 4 · If you have time: resize the writer
+# ## Optional: resize the writer
 #
-# Parts 4 and 5 are optional, and take about 20 minutes together. To skip them, go to part 6, "Close the shop".
+# This section and the next take about 20 minutes together.
 #
 # The holiday sale starts in an hour, and the writer needs more memory.
 #
@@ -398,7 +398,7 @@ lab.check("21.4")
 shop.report()
 
 # %% [markdown]
-# ## 5 · If you have time: an automatic upgrade
+# ## Optional: an automatic upgrade
 #
 # By default, AWS installs minor version upgrades during a weekly maintenance window [16.1]. The next cell starts one
 # now. The cluster then no longer matches your files, which is called **drift**.
@@ -467,7 +467,7 @@ lab.check("21.5")
 # `auto_minor_version_upgrade = false` on the instances, and schedule the upgrades yourself.
 
 # %% [markdown]
-# ## 6 · Close the shop
+# ## 4 · Close the shop
 #
 # **Auto scaling** (lesson 07) adds readers when the load is high. In the next cell, it adds one to the shop's cluster,
 # as it would during a sale.
@@ -510,7 +510,7 @@ lab.reveal("21.6")
 # so AWS would reject the request.
 #
 # The answer cell restores `cluster.tf`, without `prevent_destroy`. It ignores `engine_version`, so it works whether or
-# not you did the upgrade in part 5.
+# not you did the upgrade in 21.5.
 #
 # Name the snapshot `toyshop-final`, and turn deletion protection off. Many examples online set
 # `skip_final_snapshot = true` instead. In production, that can leave you without any backup.
@@ -554,7 +554,7 @@ lab.check("21.6")
 # terraform apply tfplan  # the plan from 21.6
 
 # %% [markdown]
-# ## 7 · Destroy
+# ## 5 · Destroy
 #
 # **Predict.** The only instance left is the one that auto scaling added. What does `terraform destroy` do now?
 #
@@ -611,7 +611,7 @@ lab.check("21.7")
 #   --query DBClusterSnapshot.Status --output text
 
 # %% [markdown]
-# ## If you have time: import a cluster
+# ## Optional: import a cluster
 #
 # Most teams start with a cluster that somebody created by hand. The next cell creates one, `catalog`, and prints the
 # settings that can't be changed.
@@ -669,7 +669,7 @@ catalog.delete()
 # - Read every plan. Look for `forces replacement`, and check how many resources it destroys. Then apply the saved plan.
 # - Protect a cluster with `prevent_destroy`, deletion protection and a final snapshot. You need all three.
 # - A successful apply can leave a change pending until the maintenance window, and an in-place update can cause
-#   downtime (part 4).
+#   downtime (21.4).
 # - When AWS changes a setting, such as the AZs or the version, update your file or use `ignore_changes`.
 # - Terraform only deletes what is in its state, and doesn't roll back a destroy that fails.
 

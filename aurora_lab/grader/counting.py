@@ -58,7 +58,7 @@ def sum_counted(points: Mapping[str, float], counted: Collection[str]) -> float:
 def format_breakdown(
     earned: Mapping[str, float], max_points: Mapping[str, int], counted: Collection[str]
 ) -> str:
-    """Return what stands beside a mark, such as ` (extras: 0 of 2)`, or "" if the mark says it all."""
+    """Return what stands beside a mark, such as ` (optional: 0 of 2)`, or "" if the mark says it all."""
 
     def format_part(label: str, exercises: Collection[str]) -> str:
         points = format_points(sum(earned.get(name, 0) for name in exercises))
@@ -66,9 +66,9 @@ def format_breakdown(
 
     extras = {name for name in max_points if not is_counted(name, ())}
     if others := {name for name in max_points if not is_counted(name, counted)}:
-        return f" ({format_part('extras' if others == extras else 'not counted', others)})"
+        return f" ({format_part('optional' if others == extras else 'not counted', others)})"
     if extras:
-        return f" ({format_part('core', max_points.keys() - extras)}, {format_part('extras', extras)})"
+        return f" ({format_part('core', max_points.keys() - extras)}, {format_part('optional', extras)})"
     return ""
 
 

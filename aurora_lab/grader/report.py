@@ -250,8 +250,7 @@ class Submission:
 
 
 def exercise_title(result: Result) -> str:
-    """Return the exercise's id and title, with "(extra)" appended for an extra."""
-    return f"{result.item} (extra)" if result.is_extra else result.item
+    return f"{result.item} (optional)" if result.is_extra else result.item
 
 
 def submission_from_dict(stored: dict[str, Any]) -> Submission:

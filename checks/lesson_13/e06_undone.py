@@ -89,7 +89,7 @@ def check_deleted_rows_recovered(region: RegionView, _evidence: Evidence) -> Pas
             "no-night",
             "The accidental `delete` hasn't been run yet.",
             "Deleted rows to recover.",
-            "Run the first cell of part 6.",
+            "Run the first cell of this section.",
         )
     typo_time, last_before_typo = ride_typos[-1]
     stolen_bike = TYPO_BIKE % 8

@@ -6,7 +6,7 @@ from .common import CLUSTER_TYPE, FINAL_SNAPSHOT, cluster_cell, require_resource
 _LIFECYCLE = "lifecycle {\n    ignore_changes = [availability_zones, engine_version]\n  }"
 _SNAPSHOT = f'final_snapshot_identifier = "{FINAL_SNAPSHOT}"'
 _ADD_READER = (
-    "The reader from the start of part 6 is missing too. To add an instance in its place, run "
+    "The reader from the start of this part is missing too. To add an instance in its place, run "
     '`shop.cluster.add_instance("application-autoscaling-1")`, and then check again.'
 )
 

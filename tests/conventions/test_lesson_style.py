@@ -14,7 +14,7 @@ from aurora_lab.cli.authoring.outline import (
 )
 from aurora_lab.compat.cluster_methods import RENAMED_METHODS
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.formats.lesson_source import OPTIONAL_HEADING, REAL_AWS
+from aurora_lab.course.formats.lesson_source import REAL_AWS, is_optional_heading
 from aurora_lab.course.places import find_places
 from support.course.lesson_sources import load_source
 
@@ -35,7 +35,7 @@ def read_code(number: str, *, with_extras: bool) -> str:
     for cell in load_source(number).cells:
         if cell.kind == "markdown":
             headings = re.findall(r"^## (.*)", cell.source, re.MULTILINE)
-            is_optional = OPTIONAL_HEADING in headings[-1] if headings else is_optional
+            is_optional = is_optional_heading(headings[-1]) if headings else is_optional
         elif cell.role != REAL_AWS and not cell.source.startswith("%%") and (with_extras or not is_optional):
             cells.append(cell.source)
     return "\n".join(cells)

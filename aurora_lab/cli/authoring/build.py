@@ -40,11 +40,11 @@ from aurora_lab.course.formats.lesson_source import (
     GIVEN,
     INSTRUCTOR,
     LEARNER_ROLES,
-    OPTIONAL_HEADING,
     FrontMatter,
     LessonSource,
     SourceCell,
     SourceError,
+    is_optional_heading,
     read_source,
     strip_solution,
 )
@@ -148,7 +148,7 @@ def _build_notebook(source: LessonSource, lesson: Lesson, *, solved: bool) -> An
     is_optional, optional_exercises = False, []
     for cell in source.cells:
         if cell.kind == "markdown" and (headings := re.findall(r"^## (.*)", cell.source, re.MULTILINE)):
-            is_optional = OPTIONAL_HEADING in headings[-1]
+            is_optional = is_optional_heading(headings[-1])
         if cell.role == INSTRUCTOR and not solved:
             continue
         if is_optional and cell.role == "check":

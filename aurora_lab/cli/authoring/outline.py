@@ -11,10 +11,10 @@ from aurora_lab.course.exercises import Exercise, Lesson
 from aurora_lab.course.formats.lesson_source import (
     GIVEN,
     INSTRUCTOR,
-    OPTIONAL_HEADING,
     SOLUTION_BEGIN,
     SOLUTION_END,
     LessonSource,
+    is_optional_heading,
 )
 from aurora_lab.course.overview.review import parse_prediction
 
@@ -51,7 +51,7 @@ def read_steps(source: LessonSource, lesson: Lesson) -> Iterator[Step]:
         if cell.kind == "markdown" and cell.role == GIVEN:
             prose.append(cell.source)
             if headings := re.findall(r"^## (.*)", cell.source, re.MULTILINE):
-                is_optional = OPTIONAL_HEADING in headings[-1]
+                is_optional = is_optional_heading(headings[-1])
         elif cell.role == "prediction" and prose:
             predictions[cell.exercise] = parse_prediction(prose[-1])
         elif cell.role == "answer":

@@ -85,7 +85,7 @@ EXIT_INTERRUPTED = 130
     "--count",
     multiple=True,
     metavar="core|all|EXERCISES",
-    help="What counts: the core (default), all exercises with the extras, or a list such as core,05.5 or 05.1,05.2.",
+    help="What counts: the core (default), all with the optional ones, or a list such as core,05.5 or 05.1,05.2.",
 )
 @click.option(
     "--sandbox",

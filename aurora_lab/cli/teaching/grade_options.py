@@ -35,7 +35,9 @@ class PassMark:
         if counted.points >= needed:
             return ""
         unit = (
-            "points with the extras" if counted.max_points > submission.only_counted.max_points else "points"
+            "points with the optional exercises"
+            if counted.max_points > submission.only_counted.max_points
+            else "points"
         )
         return (
             f"Below the pass mark: {submission.name} has {counted.points} of {counted.max_points} {unit}, and needs "

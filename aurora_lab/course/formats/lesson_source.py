@@ -35,8 +35,10 @@ SOLUTION_BEGIN = "### BEGIN SOLUTION"
 SOLUTION_END = "### END SOLUTION"
 HELD_BY = re.compile(r"\n<!-- held by (.*) -->")
 """Matches the comment that names the tests for a row of the honesty table."""
-OPTIONAL_HEADING = "If you have time"
+OPTIONAL_HEADING = "Optional"
 """Exercises under a heading that contains this text are optional."""
+OLD_OPTIONAL_HEADING = "If you have time"
+"""It means the same, in the sources and notebooks of earlier releases."""
 ROLE_BY_MARKER = {"exercise": "answer", "predict": "prediction", "check": "check"}
 GIVEN, REAL_AWS, INSTRUCTOR = "given", "real-aws", "instructor"
 _TARGET = r"[A-Za-z_][\w.]*(?:\[[^]]*\])?"
@@ -145,6 +147,10 @@ def _parse_cells(path: Path, front_matter: FrontMatter, cells: list[Any]) -> Ite
 def _uncomment_file(source: str) -> str:
     """Uncomment the body of a `%%writefile` cell, which isn't Python. jupytext does so only for languages it knows."""
     return re.sub(r"^# ?", "", source, flags=re.MULTILINE) if source.startswith("%%writefile ") else source
+
+
+def is_optional_heading(heading: str) -> bool:
+    return OPTIONAL_HEADING in heading or OLD_OPTIONAL_HEADING in heading
 
 
 def find_solution(source: LessonSource, exercise: str) -> str:

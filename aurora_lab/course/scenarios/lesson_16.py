@@ -210,7 +210,7 @@ class PizzeriaScenario(Scenario):
             print_line(line[:MAX_TABLE_CHARS].rstrip())
 
     def tear_down(self) -> None:
-        """Stop the programs, and delete the cluster with its instances, and what the extras have created."""
+        """Stop the programs, and delete the cluster with its instances, and what the optional sections have created."""
         self._stop_programs()
         self.cluster.delete()
         rds = self.cluster.rds

@@ -81,13 +81,15 @@ class Assignment:
         exercises = ", ".join(self.counted)
         if self.count == INHERITED:
             notes.append(
-                "Every exercise counts, extras included, because this report folder is from an earlier release. "
+                "Every exercise counts, optional ones included, because this report folder is from an earlier release. "
                 f"To change that, add --count {CORE}."
             )
         elif self.counted == resolve_count(ALL, self.lesson):
             notes += ["Every exercise counts."] if self.count else []
         elif self.counted == resolve_count(CORE, self.lesson):
-            notes.append(f"The core counts: {exercises}. To count the extras too, add --count {ALL}.")
+            notes.append(
+                f"The core counts: {exercises}. To count the optional exercises too, add --count {ALL}."
+            )
         else:
             notes.append(f"These exercises count: {exercises}.")
         if self.attempt == LAST_ATTEMPT:

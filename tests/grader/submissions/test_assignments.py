@@ -38,8 +38,8 @@ def test_default_counts_what_the_lessons_card_requires() -> None:
 @pytest.mark.parametrize(
     ("options", "points", "of", "beside", "mark"),
     [
-        ([], 2, 3, "extras: 2 of 6", "13.33"),
-        (["--count", "all"], 4, 9, "core: 2 of 3, extras: 2 of 6", "8.89"),
+        ([], 2, 3, "optional: 2 of 6", "13.33"),
+        (["--count", "all"], 4, 9, "core: 2 of 3, optional: 2 of 6", "8.89"),
         (["--count", "core,1.2"], 3, 4, "not counted: 1 of 5", "15"),
         (["--count", "01.3", "--count", "01.9"], 1, 2, "not counted: 3 of 7", "10"),
     ],
@@ -201,5 +201,5 @@ def test_run_without_the_roster_says_that_the_gradebook_is_old(graded: GradedCla
 def test_other_number_than_the_marks_is_explained(graded: GradedClass) -> None:
     (graded.folder / "mine.csv").write_text("learner,exercise,points\nann,01.5,1\n")
     output = graded.grade_download(DOWNLOAD, ROSTER, "--adjustments", "mine.csv", "--need", "5").output
-    assert "has 4 of 9 points with the extras, and needs 5." in output
+    assert "has 4 of 9 points with the optional exercises, and needs 5." in output
     assert "use the points before adjustments" in output

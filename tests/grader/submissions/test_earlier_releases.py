@@ -16,7 +16,9 @@ from support.releases.release_homes import missing_commit_reason
 
 pytestmark = pytest.mark.slow
 
-NOTICE = "Every exercise counts, extras included, because this report folder is from an earlier release."
+NOTICE = (
+    "Every exercise counts, optional ones included, because this report folder is from an earlier release."
+)
 
 
 def canvas(ann: str = "", bo: str = "") -> str:

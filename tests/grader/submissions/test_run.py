@@ -42,14 +42,14 @@ def test_reports_show_core_and_extra_points_separately(graded_class: GradedClass
         read_report(graded_class, "grades.md"),
         read_report(graded_class, "feedback/ann.html"),
     ):
-        assert "(core: 3 of 3, extras: 4 of 6)" in text
+        assert "(core: 3 of 3, optional: 4 of 6)" in text
     (stored,) = json.loads(read_report(graded_class, "grades.json"))
     assert (stored["points"], stored["of"], gradebook[1][1]) == (7, 9, "7")
     assert (stored["core"], stored["extras"]) == ({"points": 3, "of": 3}, {"points": 4, "of": 6})
     extras = ["01.2", "01.3", "01.6", "01.7", "01.8", "01.9"]
     assert [each["exercise"] for each in stored["exercises"] if each["extra"]] == extras
     assert [row[2] for row in graded_class.read_csv("grades.csv") if row[5] == "yes"] == extras
-    assert "01.8 A title (extra)" in read_report(graded_class, "feedback/ann.html")
+    assert "01.8 A title (optional)" in read_report(graded_class, "feedback/ann.html")
 
 
 @pytest.mark.parametrize(
