@@ -51,16 +51,14 @@ def test_wrong_answer_shows_mistake_and_right_answer_passes(lesson_page: Page) -
     answer.evaluate("node => node.scrollIntoView()")
     run_cell(lesson_page, answer, WRONG_ANSWER)
     answer = find_code_cell(lesson_page, "create_db_cluster(")
-    run_cell(lesson_page, check)
     expect_output(check, "not yet", "The master user of library is postgres", "Show a hint")
 
     run_cell(lesson_page, answer, RIGHT_ANSWER)
-    run_cell(lesson_page, check)
     expect_output(
         check,
         "passed",
-        "You predicted b: “",
-        "the answer is a: “yes, one for the writer and one for the readers”.",
+        "You chose “",
+        "the answer is “yes, one for the writer and one for the readers” (a).",
     )
     assert Path(lesson_page.url.partition("?")[0]).name == "05_hands_on_psql.ipynb"
 
@@ -110,7 +108,6 @@ def test_failed_check_shows_card_hints_advance_and_pass_updates_progress(lesson_
 
     answer = find_code_cell(lesson_page, "%%bash")
     run_cell(lesson_page, answer, RIGHT_ANSWER)
-    run_cell(lesson_page, check)
     expect_output(check, "passed", "1 of ", "exercises solved. Next is 05.2.")
     run_cell(lesson_page, scratch, "lab.progress()" + CELL_MARKER)
     expect_output(scratch, "1 of ", "●○○", "Next is ")

@@ -9,7 +9,7 @@ from playwright.sync_api import Locator, expect
 
 from aurora_lab.course.formats.lesson_source import LEARNER_ROLES, read_source, strip_solution_markers
 from aurora_lab.course.places import find_places
-from support.course.browser import expect_output, open_browser_page, require_chromium, run_cell, serve_lesson
+from support.course.browser import expect_output, open_browser_page, require_chromium, run_cell, serve_lesson, show_optional_sections
 
 pytestmark = [pytest.mark.slow, pytest.mark.browser, pytest.mark.timeout(600)]
 
@@ -28,6 +28,7 @@ def test_lesson_01_passes_all_checks_and_earlier_map_follows_failover_on_request
     with serve_lesson("01") as url, open_browser_page(url) as page:
         # Fit all cells into the viewport: JupyterLab removes those that are far outside it.
         page.set_viewport_size({"width": 1280, "height": 16_000})
+        show_optional_sections(page)
         code_cells = page.locator(".jp-Notebook .jp-CodeCell")
         expect(page.locator("img[alt^='Left: a primary']")).to_be_visible()
         # This map is displayed two exercises before the writer is killed, and can be switched back to live.
@@ -41,12 +42,17 @@ def test_lesson_01_passes_all_checks_and_earlier_map_follows_failover_on_request
                 answer = answer.replace("lab.map()", "")
                 code_cells.nth(indexes["answer", "01.5"]).get_by_role("button", name="Show it live").click()
                 writers.append(_writer_on_map(earlier_map))
-            run_cell(page, code_cell, answer)
+            if cell.role == "prediction":
+                option = re.findall(r'choice = "(.)"', cell.source)[-1]
+                question = code_cell.locator("xpath=preceding-sibling::*[contains(@class, 'jp-MarkdownCell')][1]")
+                question.locator(".aurora-lab-option").nth(ord(option) - ord("a")).click()
+            elif cell.role != "check":  # It runs by itself.
+                run_cell(page, code_cell, answer)
             expect(code_cell.locator(".jp-InputPrompt")).to_have_text(EXECUTION_COUNT)
             if cell.role == "check":
                 expect_output(code_cell, f"{cell.exercise}", "passed")
             if REVEAL_CALL.search(cell.source) or (cell.role == "check" and cell.exercise not in revealed):
-                expect_output(code_cell, "You predicted that.")
+                expect_output(code_cell, "You were right")
             if number == indexes["answer", "01.7"]:
                 before = re.compile(f"the cluster endpoint points to {writers[0]}\\b")
                 expect(earlier_map).not_to_have_attribute("aria-label", before)

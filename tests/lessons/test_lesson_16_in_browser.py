@@ -6,6 +6,7 @@ import pytest
 
 from aurora_lab.course.formats.lesson_source import read_source, strip_solution_markers
 from aurora_lab.course.places import find_places
+from support.course.browser import show_optional_sections
 from support.course.browser_learner import open_as_learner
 
 pytestmark = [pytest.mark.slow, pytest.mark.browser, pytest.mark.timeout(1800)]
@@ -32,6 +33,7 @@ def test_wrong_answers_get_their_cards_and_corrected_ones_pass():
     first = next(number for number, cell in enumerate(cells) if "create_pager" in cell.source)
     checks = {cell.exercise: cell for cell in cells if cell.role == "check"}
     with open_as_learner("16") as learner:
+        show_optional_sections(learner.page)
         for cell in (cells[0], *cells[first:]):
             if cell.role == "prediction":
                 learner.predict(cell)

@@ -1,12 +1,14 @@
 // Adds links, buttons and labels to the lessons and the home page. page_plugins.js loads this module.
 // It only changes what JupyterLab shows. The files stay plain notebooks, and each button stands for code that one can type.
 
+import { LessonFlow, isCheck, isMarkdown, markOf, sourceOf } from "./lesson_flow.js";
+
 const HOME_PAGE = "Home.md";
+const RUN_AND_ADVANCE = "notebook:run-cell-and-select-next";
 const PATH_CLASS = /\baurora-lab-path-([\w-]+)/;
 const CHOICE = /^(choice\s*=\s*)(["'])(.*?)\2/m;
 const CITATION = /\s?\[(\d+\.\d+)\]/g;
 const NOT_PROSE = "a, button, code, pre, h1, h2, h3, h4, mjx-container, .aurora-lab-option";
-const ONLY_PREDICTION = /^choice\s*=\s*(["']).?\1\s+lab\.predict\([^()]*\)\s*$/;
 // See answer_insertion.py.
 const CONSOLE_BLOCK = /^# From the console: .*\n((?:.*\n)*?)# End of the console's calls[ \t]*\n*/gm;
 const SHOW_ELAPSED_AFTER_SECONDS = 3;
@@ -18,13 +20,11 @@ const ACTIONS = [
   [/^lab\.set_up\("\d\d\.\d+", delete_clusters=True\)$/, "Delete and set up"],
 ];
 
-const markOf = (cell) => cell.model.getMetadata("aurora_lab") ?? {};
-const sourceOf = (cell) => cell.model.sharedModel.getSource();
 const hasCode = (source) => /^\s*(?!#|%%)\S/m.test(source);
 const create = (tag, properties) => Object.assign(document.createElement(tag), properties);
 
 export async function createPlugins(library) {
-  const [{ NotebookActions }, { ServerConnection }, { showErrorMessage }] = await Promise.all(
+  const [{ INotebookCellExecutor, NotebookActions, runCell }, { ServerConnection }, { showErrorMessage }] = await Promise.all(
     ["notebook", "services", "apputils"].map((name) => library(`@jupyterlab/${name}`)),
   );
   document.head.append(create("link", { rel: "stylesheet", href: new URL("course_plugins.css", import.meta.url) }));
@@ -60,14 +60,27 @@ export async function createPlugins(library) {
     document.addEventListener("click", onClick, { capture: true });
   }
 
+  const flows = new WeakMap(); // by the cells' notebook
+
+  function activateCellExecutor() {
+    return { runCell: (options) => flows.get(options.cell.parent)?.run(options, runCell) ?? runCell(options) };
+  }
+
   function activateLessons(app) {
     let references;
+    // The command has started its cells and selected the next one by now.
+    app.commands.commandExecuted.connect((_, { id }) => {
+      const notebook = app.shell.currentWidget?.content;
+      if (id === RUN_AND_ADVANCE) flows.get(notebook)?.advanceFrom(notebook.activeCellIndex);
+    });
+    const openHomePage = () => app.commands.execute("docmanager:open", { path: HOME_PAGE });
     app.docRegistry.addWidgetExtension("Notebook", {
       createNew: (panel, context) => {
         context.ready.then(async () => {
           const number = context.model.getMetadata("aurora_lab")?.lesson;
           if (!number) return;
-          const lesson = new LessonPage(panel, NotebookActions, (route, init) => request(app, route, init));
+          const lesson = new LessonPage(panel, NotebookActions, (route, init) => request(app, route, init), openHomePage);
+          flows.set(panel.content, lesson.flow);
           // Without an answer, the lesson just opens at its top.
           Promise.all([request(app, "next-exercises"), panel.revealed])
             .then(([next]) => lesson.scrollToExercise(next[number]))
@@ -83,6 +96,7 @@ export async function createPlugins(library) {
   return [
     { id: "aurora-lab:home-page", autoStart: true, activate: activateHomePage },
     { id: "aurora-lab:lessons", autoStart: true, activate: activateLessons },
+    { id: "aurora-lab:cell-executor", autoStart: true, provides: INotebookCellExecutor, activate: activateCellExecutor },
   ];
 }
 
@@ -90,6 +104,7 @@ class LessonPage {
   #panel;
   #actions;
   #request;
+  #openHomePage;
   #references;
   #knownActions = new Set(consoleHistory().map(({ cli }) => cli));
   #actionsByExercise = new Map();
@@ -97,7 +112,9 @@ class LessonPage {
   #linked = new WeakSet();
   #isScheduled = false;
 
-  constructor(panel, actions, request) {
+  constructor(panel, actions, request, openHomePage) {
+    this.flow = new LessonFlow(panel.content, createToggle);
+    this.#openHomePage = openHomePage;
     this.#panel = panel;
     this.#request = request;
     const onExecuted = (_, { notebook, cell }) => notebook === panel.content && this.#assignActions(cell);
@@ -108,18 +125,20 @@ class LessonPage {
     const observer = new MutationObserver(() => this.#schedule());
     observer.observe(panel.content.node, { childList: true, subtree: true });
     panel.content.model.contentChanged.connect(() => this.#schedule());
+    panel.content.activeCellChanged.connect(() => this.#schedule());
     panel.disposed.connect(() => observer.disconnect());
     this.#schedule();
   }
 
-  // An exercise begins below the check before it, because its prediction comes before its heading.
+  // An exercise begins below the check before it, because its prediction comes before its heading. That check may be
+  // in a folded section.
   async scrollToExercise(exercise) {
     const { content } = this.#panel;
     const answer = exercise ? content.widgets.findIndex((cell) => markOf(cell).exercise === exercise) : -1;
     if (answer < 0) return;
     const start = content.widgets.slice(0, answer).findLastIndex(isCheck) + 1;
-    content.activeCellIndex = start;
-    await content.scrollToItem(start, "start");
+    this.flow.advanceFrom(start);
+    await content.scrollToItem(content.activeCellIndex, "start");
   }
 
   addReferences(references) {
@@ -142,13 +161,18 @@ class LessonPage {
 
   #decorate() {
     const cells = this.#panel.content.widgets;
+    this.flow.update();
+    this.#addHomeButton(cells.findLast(isMarkdown));
     cells.forEach((cell, index) => {
       const { role, exercise } = markOf(cell);
       if (role === "answer") {
         cell.node.dataset.auroraLabAnswer = exercise;
         cell.node.style.setProperty("--aurora-lab-label", JSON.stringify(`Your answer to ${exercise}`));
       }
-      if (role === "check") this.#showMissingPoint(cell, cells);
+      if (role === "check") {
+        this.#showMissingPoint(cell, cells);
+        this.#addCheckButton(cell);
+      }
       if (role === "prediction") this.#addOptions(cell, cells.slice(0, index).findLast(isMarkdown));
       for (const code of cell.node.querySelectorAll(".jp-OutputArea-output.jp-RenderedHTML code")) {
         this.#addCallButton(cell, code);
@@ -169,6 +193,23 @@ class LessonPage {
         if (this.#isNew(card)) this.#linkCitations(card);
       }
     });
+  }
+
+  #addHomeButton(cell) {
+    const prose = cell?.node.querySelector(".jp-MarkdownOutput");
+    if (!prose?.firstElementChild || prose.querySelector(".aurora-lab-actions")) return;
+    prose.append(createButton(cell, "See your progress", HOME_PAGE, this.#openHomePage));
+  }
+
+  // For work in the console or a terminal, and for a region that needed a moment.
+  #addCheckButton(cell) {
+    if (!cell.node.querySelector(".jp-Cell-outputWrapper")) return; // It isn't rendered yet.
+    let row = cell.node.querySelector(":scope > .aurora-lab-actions");
+    if (!row) cell.node.append((row = createButton(cell, "Check now", sourceOf(cell), () => this.#run(cell))));
+    row.hidden = hasPassed(cell) || cell.model.executionState === "running";
+    // The stored card is worded for editors in which a check is run by hand.
+    const card = cardText(cell).startsWith("○") && cell.node.querySelector(".jp-OutputArea-output.jp-RenderedHTML > div");
+    if (card?.childElementCount > 1) card.lastElementChild.remove();
   }
 
   // What was clicked in the console since the last passed check belongs to the exercise that passes now.
@@ -249,8 +290,6 @@ class LessonPage {
       }
       // Only the first prediction counts.
       Object.assign(item, { ariaPressed: String(letter === chosen), ariaDisabled: String(isRecorded) });
-      // The options stand for the cell's code, unless the learner has added some.
-      cell.node.toggleAttribute("data-aurora-lab-clickable", ONLY_PREDICTION.test(sourceOf(cell)));
     }
   }
 
@@ -259,11 +298,11 @@ class LessonPage {
     await this.#run(cell);
   }
 
+  // Runs a cell as Shift-Enter would, except that a cell with code in sight stays selected.
   async #run(cell) {
     const { content, sessionContext } = this.#panel;
-    content.deselectAll();
-    content.activeCellIndex = content.widgets.indexOf(cell);
     await sessionContext.ready;
+    this.flow.advanceFrom(content.widgets.indexOf(cell));
     await this.#actions.runCells(content, [cell], sessionContext);
   }
 
@@ -271,6 +310,11 @@ class LessonPage {
     if (this.#linked.has(code)) return;
     this.#linked.add(code);
     const call = code.textContent;
+    if (call === HOME_PAGE) {
+      const row = createButton(cell, "See what you did", HOME_PAGE, this.#openHomePage);
+      row.firstElementChild.classList.add("aurora-lab-primary");
+      code.parentElement.append(row);
+    }
     const label = ACTIONS.find(([pattern]) => pattern.test(call))?.[1];
     if (!label) return;
     const button = createButton(cell, label, call, () => this.#runBelow(cell, call));
@@ -330,14 +374,10 @@ class LessonPage {
   }
 }
 
-const isMarkdown = (cell) => cell.model.type === "markdown";
-const isCheck = (cell) => markOf(cell).role === "check";
 const isIn = (source, { cli, boto3 }) => source.includes(cli.trim()) || source.includes(boto3.trim());
 
-function hasPassed(check) {
-  const { outputs } = check.model;
-  return outputs.length > 0 && String(outputs.get(0).data["text/plain"]).startsWith("✓");
-}
+const cardText = ({ model: { outputs } }) => (outputs?.length ? String(outputs.get(0).data["text/plain"]) : "");
+const hasPassed = (check) => cardText(check).startsWith("✓");
 
 // The console's frame has this page's origin, so they share the storage of the browser tab.
 function consoleHistory() {
@@ -402,6 +442,8 @@ function onActivate(element, action) {
   element.addEventListener("click", (event) => {
     event.preventDefault();
     event.stopPropagation();
+    // Otherwise, the next Shift-Enter would press this button again.
+    element.closest(".jp-Cell")?.focus({ preventScroll: true });
     action();
   });
   element.addEventListener("keydown", (event) => {
@@ -428,6 +470,13 @@ function createButton(cell, label, title, action) {
   const row = create("div", { className: "aurora-lab-actions" });
   row.append(button);
   return row;
+}
+
+function createToggle(action) {
+  const button = create("button", { className: "aurora-lab-button" });
+  onActivate(button, action);
+  button.addEventListener("dblclick", (event) => event.stopPropagation());
+  return button;
 }
 
 // A link that shows a card next to itself. The server has escaped all text in the card.

@@ -55,6 +55,8 @@ DISABLED_EXTENSIONS = {
         "@jupyter-notebook/lab-extension",
         # The extension manager queries a package registry, and lessons need no extensions.
         "@jupyterlab/extensionmanager-extension",
+        # course_plugins.js provides its own.
+        "@jupyterlab/notebook-extension:cell-executor",
     ),
 }
 BROWSER_SETTINGS = {

@@ -29,8 +29,27 @@
 
   // Points and the console share one side as tabs. A third column would leave the notebook no room.
   function placeBeside(app, widget) {
-    const side = [...app.shell.widgets("main")].find(({ id }) => /^aurora-lab-(console|points)/.test(id));
-    return side ? { mode: "tab-after", ref: side.id } : { mode: "split-right", ref: widget?.id };
+    const other = [...app.shell.widgets("main")].find(({ id }) => /^aurora-lab-(console|points)/.test(id));
+    return other ? { mode: "tab-after", ref: other.id } : { mode: "split-right", ref: widget?.id };
+  }
+
+  // All notebooks share one Points tab, which shows the latest request.
+  let side = null;
+  let asking = null;
+
+  function openSide(app, panel, Widget) {
+    side = new (class extends Widget {
+      onCloseRequest() {
+        asking?.abort();
+        this.dispose();
+      }
+    })();
+    side.id = "aurora-lab-points";
+    side.addClass("aurora-lab-points");
+    Object.assign(side.title, { label: "Points", closable: true });
+    Object.assign(side.node.style, { overflow: "auto", padding: "8px 12px", background: "var(--jp-layout-color1)" });
+    if (panel.node.clientWidth < MIN_SPLIT_WIDTH) app.shell.collapseLeft?.();
+    app.shell.add(side, "main", placeBeside(app, panel));
   }
 
   async function addButton(app, panel, context) {
@@ -38,22 +57,6 @@
     if (!("lesson" in about || "night" in about)) return;
     const { ToolbarButton } = await library("@jupyterlab/ui-components");
     const { Widget } = await library("@lumino/widgets");
-    let side = null;
-    let asking = null;
-
-    function openSide() {
-      side = new (class extends Widget {
-        onCloseRequest() {
-          asking?.abort();
-          this.dispose();
-        }
-      })();
-      side.id = `aurora-lab-points-${panel.id}`;
-      side.addClass("aurora-lab-points");
-      Object.assign(side.title, { label: "Points", caption: context.path, closable: true });
-      Object.assign(side.node.style, { overflow: "auto", padding: "8px 12px", background: "var(--jp-layout-color1)" });
-      app.shell.add(side, "main", placeBeside(app, panel));
-    }
 
     // Saving during an autosave makes JupyterLab report that the file has changed on disk.
     let saveEnded = Promise.resolve();
@@ -64,20 +67,22 @@
     });
 
     async function onClick() {
-      if (!side || side.isDisposed) openSide();
+      if (!side || side.isDisposed) openSide(app, panel, Widget);
       app.shell.activateById(side.id);
-      if (asking && !asking.signal.aborted) return;
+      if (asking && !asking.signal.aborted && side.title.caption === context.path) return;
+      asking?.abort();
+      side.title.caption = context.path;
       const { node } = side;
       const mine = (asking = new AbortController());
       node.textContent =
-        "Your notebook is running in a new region. That can take a few minutes. " +
+        `${panel.title.label} is running in a new region. That can take a few minutes. ` +
         "You can keep working; to stop it, close this tab.";
       try {
         await saveEnded;
         await context.save();
         node.innerHTML = await ask(app.serviceManager.serverSettings, context.path, mine.signal);
       } catch (error) {
-        node.textContent = `The notebook wasn't graded. ${error.message}`;
+        if (asking === mine) node.textContent = `The notebook wasn't graded. ${error.message}`;
       } finally {
         mine.abort();
       }

@@ -9,7 +9,7 @@ import shutil
 from pathlib import Path
 
 SCRIPT = Path(__file__).with_suffix(".js")
-MODULES = ("course_plugins.js", "course_plugins.css")
+MODULES = ("course_plugins.js", "course_plugins.css", "lesson_flow.js")
 """Files that the script loads from its own folder."""
 PACKAGE_JSON = {
     "name": "aurora-lab",

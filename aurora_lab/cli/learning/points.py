@@ -126,7 +126,7 @@ def _find_notebook(name: str | None, folder: Path, paths: CoursePaths) -> Path:
 
 
 def grade_to_cards(path: Path, paths: CoursePaths, solved: Collection[str]) -> list[Card]:
-    """Grade a notebook, and return a card for each exercise and one for the total.
+    """Grade a notebook, and return the cards of its exercises, with the core first, and one for the total.
 
     `solved` lists the exercises that passed in the learner's region. Raise CommandError, CourseError, NotebookError,
     PartlyGradedError or SandboxError.
@@ -160,20 +160,26 @@ def grade_to_cards(path: Path, paths: CoursePaths, solved: Collection[str]) -> l
         {*solved, *_exercises_with_passed_output(notebook)},
         changed_given_cells(notebook, original),
     )
-    cards, changed_above = [], []
+    optional = original.metadata.get("aurora_lab", {}).get("extras", ())
+    cards, changed_above = {}, []
     for name, exercise in exercises.items():
         changed_above += [source for source, next_exercise in changed_cells.items() if next_exercise == name]
         if name in graded and (name in answered or graded[name].passed or graded[name].error):
-            cards.append(
-                _result_card(graded[name], passed_locally=name in passed_locally, changed_cells=changed_above)
+            cards[name] = _result_card(
+                graded[name], passed_locally=name in passed_locally, changed_cells=changed_above
             )
-        else:
-            cards.append(
-                _unanswered_card(exercise, passed_locally=name in passed_locally, changed_cells=changed_above)
+        elif name not in optional or name in passed_locally:
+            cards[name] = _unanswered_card(
+                exercise, passed_locally=name in passed_locally, changed_cells=changed_above
             )
+    core_first = [cards[name] for name in sorted(cards, key=lambda name: name in optional)]
+    if untried := [name for name in exercises if name not in cards]:
+        core_first.append(
+            Card(Status.PENDING, "", (("", f"Optional, and not answered: {', '.join(untried)}."),))
+        )
     max_points = {name: exercise.points for name, exercise in exercises.items()}
     results = list(graded.values())
-    return _append_total(cards, _total_card(path, results, number, max_points, answered), results)
+    return _append_total(core_first, _total_card(path, results, number, max_points, answered), results)
 
 
 def _append_total(cards: list[Card], total: Card, results: Sequence[Result]) -> list[Card]:
@@ -255,10 +261,15 @@ def _result_card(result: Result, *, passed_locally: bool, changed_cells: Collect
         return Card(Status.PENDING, title, (("", result.seen),))
     if result.passed:
         return Card(Status.PASS, title, passed=True)
-    rows = [("Seen", result.seen), ("Expected", result.expected), ("Why", result.explanation)]
-    rows += [
+    rows = [
         ("Error", f"In {failure}" if failure.startswith("the ") else failure)
         for failure in dict.fromkeys(result.cells)
+    ]
+    # A check's explanation assumes that the cells ran to their ends.
+    rows += [
+        ("Seen", result.seen),
+        ("Expected", result.expected),
+        ("Why", "" if rows else result.explanation),
     ]
     if passed_locally and result.name != BY_CHECKPOINT:
         rows += [("But", PASSED_ONLY_LOCALLY_MESSAGE), *_changed_cell_rows(changed_cells)]
@@ -272,7 +283,7 @@ def _reword_shell_error(text: str) -> str:
 
 
 def _unanswered_card(exercise: Exercise, *, passed_locally: bool, changed_cells: Collection[str]) -> Card:
-    extra = " (extra)" if exercise.id in extra_exercise_ids(exercise.lesson) else ""
+    extra = " (optional)" if exercise.id in extra_exercise_ids(exercise.lesson) else ""
     title = f"{exercise.id} {exercise.title}{extra}: no answer in the notebook"
     if not passed_locally:
         return Card(Status.PENDING, title)

@@ -15,6 +15,7 @@ from support.course.browser import (
     require_chromium,
     run_cell,
     serve_lesson,
+    show_optional_sections,
 )
 
 pytestmark = [pytest.mark.slow, pytest.mark.browser, pytest.mark.timeout(600)]
@@ -93,6 +94,7 @@ def predict_and_skip_to_end(page: Page) -> None:
     expect(lesson.get_by_role("button", name="6, then 6")).to_be_disabled()
 
     # The learner goes on to the lesson's end, which deletes the cluster, and then returns to 01.5.
+    show_optional_sections(page)
     run_cell(page, find_code_cell(page, 'lab.check("01.7")'))
     clean_up = find_code_cell(page, "bakery.delete()")
     run_cell(page, clean_up)
@@ -105,10 +107,9 @@ def predict_and_skip_to_end(page: Page) -> None:
 def return_to_skipped_exercise(page: Page) -> None:
     answer, check = answer_cell(page, "01.5"), find_code_cell(page, 'lab.check("01.5")')
     run_cell(page, answer, '%%bash\necho one\nrds.create_db_instance(Engine="aurora-postgresql")')
-    expect_output(answer, "The shell cell failed.", "is Python, but the cell starts with")
-    run_cell(page, check)
+    expect_output(answer, "is Python, but the cell starts with")
     # Running the earlier answer has undone the cleanup.
-    expect_output(check, "not yet", "is the only instance", "Your last cell:", "is Python")
+    expect_output(check, "not yet", "is the only instance", "Your answer:", "is Python")
     for number in (1, 2):
         check.get_by_role("button", name="Show a hint").click()
         expect_output(check, f"Hint {number} of 3")
@@ -123,8 +124,7 @@ def return_to_skipped_exercise(page: Page) -> None:
     expect(answer).not_to_have_attribute("data-aurora-lab-running", re.compile(r"\d+"))
 
     run_cell(page, answer, ANSWER_01_5)
-    run_cell(page, check)
-    expect_output(check, "passed", "You predicted c: “6, then 18”; the answer is b: “6, then 6”.")
+    expect_output(check, "passed", "You chose “6, then 18” (c), but the answer is “6, then 6” (b).")
     expect(check.get_by_role("button", name="Source 1.2")).to_be_visible()
 
 

@@ -336,7 +336,10 @@ def test_points_button_saves_notebook_shows_cards_and_cancels_on_close(
 
 @pytest.mark.parametrize(
     ("solved", "title", "status"),
-    [(5, "3 of 3 points (extras: 2 of 6)", Status.PASS), (3, "1 of 3 points (extras: 2 of 6)", Status.INFO)],
+    [
+        (5, "3 of 3 points (optional: 2 of 6)", Status.PASS),
+        (3, "1 of 3 points (optional: 2 of 6)", Status.INFO),
+    ],
 )
 def test_total_is_the_core_with_the_extras_beside_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, solved: int, title: str, status: Status

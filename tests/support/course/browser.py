@@ -112,14 +112,28 @@ def find_code_cell(page: Page, text: str) -> Locator:
 def find_scratch_cell(page: Page, exercise: str) -> Locator:
     """Return a prediction's cell, with its hidden code made visible so that a test can type into it."""
     page.add_style_tag(
-        content="[data-aurora-lab-clickable] .jp-Cell-inputWrapper { display: flex !important }"
+        content="[data-aurora-lab-hides-code] .jp-Cell-inputWrapper { display: flex !important }"
     )
     return find_code_cell(page, f'lab.predict("{exercise}"')
 
 
+def show_optional_sections(page: Page) -> None:
+    """Unfold them all. The viewport must have room for the whole lesson."""
+    expect(
+        page.locator(".jp-MarkdownOutput").last.get_by_role("button", name="See your progress")
+    ).to_be_attached()
+    folded = page.get_by_role("button", name="Show this section")
+    while count := folded.count():
+        folded.first.click()
+        expect(folded).to_have_count(count - 1)
+
+
 def run_cell(page: Page, cell: Locator, source: str | None = None) -> None:
     """Run a cell with the keyboard. If `source` is given, type it into the cell first."""
-    cell.locator(".cm-content").click()
+    if cell.get_attribute("data-aurora-lab-hides-code") is None or cell.locator(".cm-content").is_visible():
+        cell.locator(".cm-content").click()
+    else:
+        cell.click(position={"x": 40, "y": 8})
     # JupyterLab drops a request to run a cell while the kernel is starting. The toolbar's indicator says "idle" too
     # early, and a narrow panel hides it.
     expect(page.locator("#jp-main-statusbar")).to_contain_text(re.compile(r"\| (Idle|Busy)"))

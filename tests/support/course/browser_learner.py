@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from playwright.sync_api import Locator, Page, expect
 
 from aurora_lab.course.formats import notebooks
-from aurora_lab.course.formats.lesson_source import SourceCell, read_source
+from aurora_lab.course.formats.lesson_source import SourceCell, is_optional_heading, read_source
 from aurora_lab.course.places import find_places
 from support.course.browser import open_browser_page, require_chromium, run_cell, serve_lesson
 
@@ -28,16 +28,17 @@ class BrowserLearner:
         ]
         self._ids = [cell.id for cell in notebooks.read(places.notebook_path(lesson)).cells]
         self._runs = 0
+        self._ran_by_itself: SourceCell | None = None
         page.set_viewport_size(TALL_WINDOW)
         expect(page.locator(".jp-Notebook .jp-Cell")).to_have_count(len(self._ids), timeout=CELL_TIMEOUT_MS)
 
     def core_cells(self) -> list[SourceCell]:
-        """Return the cells outside the sections "If you have time"."""
-        core, is_extra = [], False
+        """Return the cells outside the optional sections."""
+        core, is_optional = [], False
         for cell in self._cells:
             if cell.kind == "markdown" and (headings := re.findall(r"^## (.*)", cell.source, re.MULTILINE)):
-                is_extra = headings[-1].startswith("If you have time")
-            if not is_extra and cell.role != "real-aws":
+                is_optional = is_optional_heading(headings[-1])
+            if not is_optional and cell.role != "real-aws":
                 core.append(cell)
         return core
 
@@ -45,17 +46,30 @@ class BrowserLearner:
         return self.page.locator(".jp-Notebook .jp-Cell").nth(self._ids.index(cell.id))
 
     def run(self, cell: SourceCell, source: str | None = None) -> str:
-        """Run a cell, and return its output."""
+        """Run a cell, and return its output. A check that has just run by itself isn't run again."""
+        if cell is self._ran_by_itself:
+            self._ran_by_itself = None
+            return self.read_output(cell)
         run_cell(self.page, self.locate(cell), source)
         return self.wait_for_run(cell)
+
+    def read_output(self, cell: SourceCell) -> str:
+        return "\n".join(self.locate(cell).locator(".jp-OutputArea-output").all_inner_texts())
 
     def wait_for_run(self, cell: SourceCell) -> str:
         self._runs, started_at = self._runs + 1, time.monotonic()
         expect(self.locate(cell).locator(".jp-InputPrompt")).to_have_text(
             f"[{self._runs}]:", timeout=CELL_TIMEOUT_MS
         )
-        output = "\n".join(self.locate(cell).locator(".jp-OutputArea-output").all_inner_texts())
+        output = self.read_output(cell)
         print(f"--- {cell.id}, {time.monotonic() - started_at:.1f} s\n{output}")
+        following = next(
+            (other for other in self._cells[self._cells.index(cell) + 1 :] if other.kind == "code"), None
+        )
+        self._ran_by_itself = None
+        if following and following.role == "check" and "This cell wasn't run." not in output:
+            self.wait_for_run(following)
+            self._ran_by_itself = following
         return output
 
     def predict(self, cell: SourceCell) -> None:
