@@ -6,7 +6,7 @@ import pytest
 
 from aurora_lab.common.changes import Change, Preview, Verb
 from aurora_lab.common.home import Home
-from aurora_lab.course.checking.outside_work import SavepointClient, find_outside_work
+from aurora_lab.course.kernel.outside_work import SavepointClient, find_outside_work
 from aurora_lab.course.records.run_journal import CellRun, write_journal
 
 WRITER, READER = (Change(Verb.CREATED, "instance", name) for name in ("library-1", "library-3"))

@@ -6,8 +6,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from aurora_lab.course.checking.cell_log import CellLog
 from aurora_lab.course.formats import notebooks
+from aurora_lab.course.kernel.cell_log import CellLog
 from aurora_lab.course.places import find_places
 
 NOTEBOOK = find_places().notebook_path("04")
