@@ -26,8 +26,9 @@ from aurora_lab.course.display.cards import (
     Status,
     format_passed_title,
     with_checkpoint_notice,
+    with_outside_work_notice,
 )
-from aurora_lab.course.display.error_advice import describe_error, is_already_exists_error, may_be_outage
+from aurora_lab.course.display.error_advice import is_already_exists_error, may_be_outage
 from aurora_lab.course.display.outage_advice import outage_rows
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.display.retry_advice import build_already_exists_card, retry_row
@@ -35,8 +36,11 @@ from aurora_lab.course.facts import UnknownFactError, load_facts
 from aurora_lab.course.formats.editions import select_edition_of_file
 from aurora_lab.course.formats.notebooks import NotebookError
 from aurora_lab.course.formats.notebooks import read as read_notebook
+from aurora_lab.course.kernel.cell_log import CellLog
 from aurora_lab.course.kernel.kernel_connection import connect_to_region, print_to_stderr
 from aurora_lab.course.kernel.kernel_guard import can_undo, find_notebook_name
+from aurora_lab.course.kernel.outside_work import find_outside_work
+from aurora_lab.course.kernel.rerun.messages import list_losses
 from aurora_lab.course.overview.home_page import record_solved
 from aurora_lab.course.overview.review import read_prediction
 from aurora_lab.course.overview.review_prompt import review_in_notebook
@@ -72,7 +76,6 @@ MISTAKES_WITHOUT_RETRY = ("not-available", "database-refused", REGION_GONE, CHEC
 """The check couldn't judge the answer, so there may be nothing to correct in it."""
 MISTAKES_WITHOUT_HINT = ("no-cluster", *MISTAKES_WITHOUT_RETRY)
 """Mistakes that aren't about the exercise itself, so no hint is offered for them."""
-CHECK_OR_HINT_CELL = re.compile(r"\s*lab\.(check|hint)\([^()]*\)\s*")
 IMPORTED_MODULE = re.compile(r"^import (\w+)$", re.MULTILINE)
 LATER_EXERCISE_NOTICE = "It stays solved in your progress. A later exercise may have changed what it checks."
 EARLIER_EDITION_NOTICE = "Your notebook is from an earlier release, so its names may differ from this hint's."
@@ -125,8 +128,7 @@ class Lab(LabHelpers, MySqlHelpers):
         self._namespace = namespace
         self._checker = checker
         self._metadata: dict[str, dict[str, Any]] = {}
-        self._last_error = ""
-        """How the learner's last cell failed, or "" if it didn't."""
+        self._cell_log = CellLog()
         self._maps = LiveMapManager(self._fetch_map_state)
         self._map_has_log_positions = False
         self._map_home = home
@@ -153,9 +155,21 @@ class Lab(LabHelpers, MySqlHelpers):
         if verdict["passed"]:
             if is_answered_by_checkpoint(self._open_notebook(), exercise):
                 return with_checkpoint_notice(self._passed_card(metadata, record, verdict))
-            record.record_pass(exercise)
-            record_solved(self._home, exercise)
-            return self._passed_card(metadata, record, verdict)
+            log = self._cell_log
+            outside = find_outside_work(self._home, exercise) if log.is_answer_only_work(exercise) else []
+            is_missing = bool(outside) and log.was_answer_insufficient(exercise)
+            if not is_missing:
+                record.record_pass(exercise)
+                record_solved(self._home, exercise)
+            log.record_check(exercise, passed=True)
+            card = self._passed_card(metadata, record, verdict)
+            return (
+                with_outside_work_notice(card, list_losses(outside), is_needed=is_missing)
+                if outside
+                else card
+            )
+        if verdict["name"] not in MISTAKES_WITHOUT_RETRY:
+            self._cell_log.record_check(exercise, passed=False)
         record.record_failure(exercise, verdict["name"], verdict["seen"])
         return self._failed_card(metadata, record, verdict)
 
@@ -353,7 +367,7 @@ class Lab(LabHelpers, MySqlHelpers):
         card = set_up_exercise(find_places(), exercise, shell.user_ns, delete_clusters)
         if card.status is Status.PASS:
             self._lesson_record(exercise).record_set_up(exercise)
-            self._last_error = ""
+            self._cell_log.clear()
         return card
 
     def cluster(self, name: str, region: str | None = None) -> LabCluster:
@@ -424,7 +438,7 @@ class Lab(LabHelpers, MySqlHelpers):
         """Register what the lab does before and after each cell."""
         shell.events.register("pre_run_cell", self._maps.keep_newest_map)
         shell.events.register("post_run_cell", self.record_evidence)
-        shell.events.register("post_run_cell", self._remember_error)
+        shell.events.register("post_run_cell", functools.partial(self._cell_log.after_cell, shell))
         shell.events.register("post_run_cell", functools.partial(self._explain_error, shell))
 
     def _explain_error(self, shell: Any, result: Any) -> None:
@@ -436,14 +450,6 @@ class Lab(LabHelpers, MySqlHelpers):
             shell.display_pub.publish(build_already_exists_card(can_undo=can_undo(shell)).mime_bundle())
         elif may_be_outage(error) and (rows := outage_rows(self._home)):
             shell.display_pub.publish(Card(Status.INFO, "", tuple(rows)).mime_bundle())
-
-    def _remember_error(self, result: Any) -> None:
-        if result and not CHECK_OR_HINT_CELL.fullmatch(result.info.raw_cell):
-            error = result.error_before_exec or result.error_in_exec
-            if type(error).__name__ == "CellNotRunError":
-                self._last_error = "It wasn't run. See the card below it."
-            else:
-                self._last_error = describe_error(error) if error else ""
 
     def _fetch_map_state(self) -> LiveState:
         state = client.fetch_live_state(self._map_home, FETCH_TIMEOUT_SECONDS)
@@ -533,20 +539,24 @@ class Lab(LabHelpers, MySqlHelpers):
     def _failed_card(
         self, metadata: Mapping[str, Any], record: LessonRecord, verdict: Mapping[str, Any]
     ) -> Card:
-        rows = [("Seen", verdict["seen"]), ("Expected", verdict["expected"])]
+        failure = self._cell_log.failure_rows(metadata["id"])
+        rows = [*failure, ("Seen", verdict["seen"]), ("Expected", verdict["expected"])]
         exercise, entries = metadata["id"], record.entries()
         order = _exercises_in_order(exercise.partition(".")[0], [exercise, *entries])
         index = order.index(exercise)
         before, after = (
             [entries.get(name, {}) for name in part] for part in (order[:index], order[index + 1 :])
         )
-        if verdict["explanation"]:
-            rows.append(("Why", verdict["explanation"]))
-        rows += outage_rows(self._home)
-        if "passed" in entries.get(exercise, {}) and any("passed" in entry for entry in after):
+        # A check's explanation assumes that the answer ran to its end.
+        if why := verdict.get("diagnosis" if failure else "explanation"):
+            rows.append(("Why", why))
+        rows += outage_rows(self._home, verdict.get("databases"))
+        if (
+            not failure
+            and "passed" in entries.get(exercise, {})
+            and any("passed" in entry for entry in after)
+        ):
             rows.append(("Note", LATER_EXERCISE_NOTICE))
-        if self._last_error:
-            rows.append(("Your last cell", self._last_error))
         if self._namespace() and self._missing_imports(exercise):
             rows.append(("Note", "This kernel lacks the lesson's definitions. `lab.resume()` restores them."))
         if verdict["name"] not in MISTAKES_WITHOUT_RETRY:
@@ -565,7 +575,9 @@ class Lab(LabHelpers, MySqlHelpers):
         if is_out_of_order and self._can_set_up(exercise) and "passed" not in entries.get(exercise, {}):
             offer = f'If other exercises have changed what this one needs, `lab.set_up("{exercise}")` restores it.'
             rows.append(("Out of order?", offer))
-        outcome = "solved before, but not anymore" if "passed" in record.entry(metadata["id"]) else "not yet"
+        outcome = (
+            "fails now, but you solved it earlier" if "passed" in record.entry(metadata["id"]) else "not yet"
+        )
         return Card(Status.FAIL, f"{metadata['id']} {metadata['title']}: {outcome}", tuple(rows))
 
     def _can_set_up(self, exercise: str) -> bool:
@@ -592,13 +604,13 @@ def _prediction_rows(
         question, options = "", {}
 
     def describe(letter: str) -> str:
-        return f"{letter}: “{options[letter]}”" if letter in options else letter
+        return f"“{options[letter]}” ({letter})" if letter in options else letter
 
     answer = describe(metadata["right"])
     if predicted == metadata["right"]:
-        outcome = f"You predicted that. The answer is {answer}."
+        outcome = f"You were right: {answer}."
     elif predicted:
-        outcome = f"You predicted {describe(predicted)}; the answer is {answer}."
+        outcome = f"You chose {describe(predicted)}, but the answer is {answer}."
     else:
         outcome = f"The answer is {answer}."
     return [

@@ -15,10 +15,12 @@ from unittest.mock import Mock
 
 import pytest
 
+from aurora_lab.common.changes import Change, Verb
 from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.course.checking.checker import CheckerUnavailableError, grading_info_path
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.formats import notebooks
+from aurora_lab.course.kernel.rerun.lesson_cells import LessonCell
 from aurora_lab.course.lab import CHECK_MODE_ENV_VAR, CheckFailedError, Lab
 from aurora_lab.course.places import COURSE_ENV_VAR, CourseError, find_places
 from aurora_lab.course.records.lesson_record import LessonRecord
@@ -36,6 +38,7 @@ EXERCISE_INFO = {
     "why": "Because of [1.1].",
 }
 HINTS = ["a nudge", "a pointer", "nearly it:\nline 1\nline 2"]
+ANSWER_CELL = LessonCell("answer-99-1", 0, "answer", "99.1", "")
 
 
 class FakeChecker:
@@ -95,7 +98,7 @@ def test_failed_check_after_pass_says_solved_before(notebook: FakeNotebook) -> N
     notebook.variables["x"] = 3
     assert "99.1 One: passed" in repr(notebook.lab.check("99.1"))
     notebook.variables["x"] = 4
-    assert "99.1 One: solved before, but not anymore" in repr(notebook.lab.check("99.1"))
+    assert "99.1 One: fails now, but you solved it earlier" in repr(notebook.lab.check("99.1"))
 
 
 def test_failed_check_after_later_pass_suggests_later_exercise_as_cause(notebook: FakeNotebook) -> None:
@@ -190,14 +193,14 @@ def test_passed_check_compares_prediction_with_right_answer(notebook: FakeNotebo
     card = notebook.lab.check("99.1")
     assert card.passed
     assert card.rows[1:3] == (
-        ("Prediction", "You predicted a; the answer is b."),
+        ("Prediction", "You chose a, but the answer is b."),
         ("Why", "Because of [1.1]."),
     )
 
 
 def test_reveal_shows_answer_so_that_passed_check_does_not_repeat_it(notebook: FakeNotebook) -> None:
     notebook.lab.predict("99.1", "a")
-    assert dict(notebook.lab.reveal("99.1").rows)["Prediction"] == "You predicted a; the answer is b."
+    assert dict(notebook.lab.reveal("99.1").rows)["Prediction"] == "You chose a, but the answer is b."
     notebook.variables["x"] = 3
     assert "Prediction" not in dict(notebook.lab.check("99.1").rows)
 
@@ -230,7 +233,7 @@ def test_passed_check_quotes_question_and_options(
     card = notebook.lab.check("01.5")
     rows = dict(card.rows)
     assert dict(card.collapsed_rows)["Question"].endswith("before and after?")
-    assert rows["Prediction"] == "You predicted a: “1, then 3”; the answer is b: “6, then 6”."
+    assert rows["Prediction"] == "You chose “1, then 3” (a), but the answer is “6, then 6” (b)."
 
 
 @pytest.mark.parametrize(("tried", "is_offered"), [("08.2", False), ("08.4", True), ("08.5", True)])
@@ -258,18 +261,28 @@ def test_set_up_does_nothing_while_notebook_is_graded(notebook: FakeNotebook, tm
     assert "nothing to set up" in repr(notebook.lab.set_up("99.1", delete_clusters=True))
 
 
-def test_failed_check_mentions_error_until_another_cell_succeeds(notebook: FakeNotebook) -> None:
-    def run(source: str, error: Exception | None = None) -> str:
-        info = SimpleNamespace(raw_cell=source)
-        notebook.lab._remember_error(SimpleNamespace(info=info, error_before_exec=None, error_in_exec=error))
-        return dict(notebook.lab.check("99.1").rows).get("Your last cell", "")
+def test_failed_check_leads_with_the_answers_error_and_guesses_no_cause(notebook):
+    notebook.lab._cell_log.record_run(ANSWER_CELL, "It stopped.")
+    card = notebook.lab.check("99.1")
+    assert card.rows[0] == ("Your answer", "It stopped.")
+    assert "Count again." not in repr(card)
 
-    assert "`KeyError`" in run("x = {}[1]", KeyError(1))
-    assert "`KeyError`" in run('lab.check("99.1")')
-    assert (
-        run("x = 4", type("CellNotRunError", (Exception,), {})()) == "It wasn't run. See the card below it."
-    )
-    assert run("x = 4") == ""
+
+@pytest.mark.parametrize("has_failed", [True, False])
+def test_pass_by_outside_work_counts_unless_the_answer_alone_has_failed(
+    notebook, monkeypatch, tmp_path, has_failed
+):
+    work = [Change(Verb.CREATED, "instance", "library-3")]
+    monkeypatch.setattr("aurora_lab.course.lab.find_outside_work", lambda *_: work)
+    notebook.lab._cell_log.record_run(ANSWER_CELL, "")
+    if has_failed:
+        notebook.lab.check("99.1")
+    notebook.variables["x"] = 3
+    for _ in range(2):
+        card = notebook.lab.check("99.1")
+        assert "library-3" in card.rows[0][1]
+        assert card.title.endswith("the point is still missing") == has_failed
+        assert card.passed == bool(ProgressLog(Home(tmp_path)).solved_exercises()) != has_failed
 
 
 def test_predict_accepts_only_valid_letter_and_keeps_first_prediction(notebook: FakeNotebook) -> None:
@@ -377,7 +390,9 @@ def test_fault_card_is_displayed_once_at_any_position_in_cell(tmp_path: Path) ->
     program = f"""
 from pathlib import Path
 from IPython.core.interactiveshell import InteractiveShell
+from aurora_lab.course.kernel.rerun.lesson_cells import LessonCell
 from aurora_lab.course.lab import Lab
+from aurora_lab.common.changes import Change, Verb
 from aurora_lab.common.home import Home
 lab = Lab(Home(Path({str(tmp_path)!r})), dict, None)
 InteractiveShell.instance(user_ns={{"lab": lab}}).run_cell({cell!r} + "\\nlab.mend()")

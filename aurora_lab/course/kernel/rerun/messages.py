@@ -64,7 +64,7 @@ def undone_card(cell: LessonCell, preview: Preview, *, has_later_runs: bool) -> 
     )
     rows = [("", f"{text} Run the cells below again, too." if has_later_runs else text)]
     if preview.losses:
-        rows.append(("Also undone", f"{_capitalize(_list_losses(preview.losses))}."))
+        rows.append(("Also undone", f"{_capitalize(list_losses(preview.losses))}."))
     rows += [("Kept", _capitalize(_format("{it}, because {other} uses it.", item))) for item in preview.kept]
     return Card(Status.INFO, "", tuple(rows))
 
@@ -84,7 +84,7 @@ def question_card(cell: LessonCell, later: Sequence[str], preview: Preview, *, i
     rows_list = [("That would", f"{undone}{effects}. Your answers and your progress stay.")]
     if preview.losses:
         rows_list.append(
-            ("You would lose", f"{_list_losses(preview.losses)}. No cell of the lesson did that.")
+            ("You would lose", f"{list_losses(preview.losses)}. No cell of the lesson did that.")
         )
     rows_list.append(("To go back", "Run this cell again."))
     rows_list.append(
@@ -138,7 +138,7 @@ def _list_undoing(changes: Sequence[Change], *, past: bool) -> str:
     return "; ".join(phrases)
 
 
-def _list_losses(losses: Sequence[Change]) -> str:
+def list_losses(losses: Sequence[Change]) -> str:
     phrases = []
     for item in losses[:MAX_LISTED_LOSSES]:
         template = _WRITTEN.get(item.other_noun) if item.verb is Verb.WRITTEN else None
