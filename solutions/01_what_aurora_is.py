@@ -136,8 +136,6 @@ lab.check("01.1")
 # %% [markdown]
 # ## Optional: two engines
 #
-# (Otherwise, skip to part 2, "Delete the only instance".)
-#
 # Aurora is advertised as compatible with MySQL and PostgreSQL. A colleague has a MySQL script that creates a table of
 # customers.
 #
@@ -341,8 +339,6 @@ lab.check("01.5")
 
 # %% [markdown]
 # ## Optional: one writer, many readers
-#
-# (Otherwise, skip to "Clean up".)
 #
 # Besides the cluster's two endpoints, each instance has its own **instance endpoint** [3.3]. A colleague wants to use
 # all three instances, so his script sends orders to each of them in turn. It sends all its reads to the cluster

@@ -213,8 +213,6 @@ lab.map()
 # %% [markdown]
 # ## Optional: fail over both shops
 #
-# (Otherwise, skip to part 3, "Which promotion loses orders?")
-#
 # **Predict.** The RDS shop has a standby that serves no queries, and a read replica that serves reads. The primary
 # fails. Which server takes over?
 #
@@ -372,7 +370,7 @@ lab.check("02.4")
 # %% [markdown]
 # ## Optional: repair the damage
 #
-# (Otherwise, skip to part 4, "Which to choose". The two optional exercises build on each other.)
+# The two optional exercises build on each other.
 #
 # By morning, the shop has taken ten new orders on `rds-copy`, and the failed AZ is about to come back.
 

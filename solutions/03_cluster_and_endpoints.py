@@ -199,7 +199,7 @@ lab.check("03.2")
 # %% [markdown]
 # ## Optional: connections, not queries
 #
-# (Otherwise, skip to part 3, "Read what you just wrote". The optional exercises build on each other.)
+# The optional exercises build on each other.
 #
 # Endpoints work through **DNS**, the system that translates host names to IP addresses. A DNS answer may be cached for
 # its time to live (**TTL**). For Aurora, that's 5 seconds [3.16]. The lab's TTL is shorter: `lab.dns_ttl()` returns it.

@@ -267,8 +267,6 @@ lab.check("05.4")
 # %% [markdown]
 # ## Optional: write to a reader
 #
-# (Otherwise, skip to part 4, "Fail over".)
-#
 # **Predict.** You send an `insert` through the reader endpoint. What happens?
 #
 # - **a** the reader forwards it to the writer
@@ -448,8 +446,6 @@ lab.check("05.8")
 
 # %% [markdown]
 # ## Optional: no readers left
-#
-# (Otherwise, skip to part 5, "Delete the cluster".)
 #
 # **Predict.** You delete both readers. Then you insert a row through the **reader** endpoint. What happens?
 #
@@ -634,6 +630,14 @@ lab.check("05.11")
 # %% [markdown]
 # Aurora moves the endpoint, but reconnecting is your program's job. After an error, it can't tell whether the order was
 # stored. The primary key and `on conflict do nothing` make it safe to send that order again.
+#
+# Run the next cell, and press **Step through the failover** to see what your program went through.
+
+# %%
+lab.map("webshop")
+
+# %% [markdown]
+# Then delete this cluster, too.
 
 # %%
 webshop.delete()

@@ -290,8 +290,6 @@ lab.check("19.5")
 # %% [markdown]
 # ## Optional: modify an instance
 #
-# (Otherwise, skip to part 6, "Delete the cluster".)
-#
 # A new exhibition opens, and the reports need a larger reader. Each instance has a weekly **maintenance window**: half
 # an hour in which AWS may restart it [16.17].
 #
@@ -479,6 +477,14 @@ lab.check("19.8")
 # %% [markdown]
 # Aurora moves the endpoint, but reconnecting is your program's job. After an error, it can't tell whether the order was
 # stored. The primary key and `on conflict do nothing` make it safe to send that order again.
+#
+# Run the next cell, and press **Step through the failover** to see what your program went through.
+
+# %%
+lab.map("webshop")
+
+# %% [markdown]
+# Then delete this cluster, too.
 
 # %%
 webshop.delete()

@@ -5,8 +5,8 @@ from __future__ import annotations
 from aurora_lab.course.display.cards import Card, Status
 
 WITH_UNDO = (
-    "After a correction, run the cells from there to this check. The lab first undoes their last run, so keep "
-    "every step in your answer."
+    "After a correction, run your answer and the cells up to this check. The lab first undoes their last run, so "
+    "keep every step in your answer."
 )
 # `lab.set_up` and `aurora-lab checkpoint` wouldn't do: they keep snapshots, RDS instances, groups and outages.
 START_OVER = (
@@ -24,7 +24,10 @@ def retry_row(*, can_undo: bool, is_in_kernel: bool) -> tuple[str, str]:
     else:
         editor = "JupyterLab and VS Code first undo their last run. Anywhere else, if that run changed the region, "
     start_over = START_OVER.format(prompt="!" if is_in_kernel else "")
-    return ("To retry", f"After a correction, run the cells from there to this check. {editor}{start_over}")
+    return (
+        "To retry",
+        f"After a correction, run your answer and the cells up to this check. {editor}{start_over}",
+    )
 
 
 def build_already_exists_card(*, can_undo: bool) -> Card:
