@@ -240,11 +240,8 @@ def verify_drill(region: RegionView, first_line: str, table: str) -> Passed:
     return Passed(f"{seen} Each number was stored exactly once.")
 
 
-def define_failover_exercise(exercise_id: str) -> Exercise:
-    """Return the last exercise of the first path, which both of its hands-on lessons end with."""
-
-    def program(caught: str = "psycopg.Error", on_error: str = "pass", key: str = "primary key") -> str:
-        return f"""{FAILOVER_DRILL_LINE}
+def _failover_program(caught: str = "psycopg.Error", on_error: str = "pass", key: str = "primary key") -> str:
+    return f"""{FAILOVER_DRILL_LINE}
 import time
 
 import psycopg
@@ -264,6 +261,10 @@ while True:
     time.sleep(0.05)
 """
 
+
+def define_failover_exercise(exercise_id: str) -> Exercise:
+    """Return the last exercise of the first path, which both of its hands-on lessons end with."""
+
     @exercise(
         exercise_id,
         "Survive a failover",
@@ -282,17 +283,17 @@ while True:
         ],
         wrong={
             "stopped": Wrong(
-                program(caught="ConnectionError"),
+                _failover_program(caught="ConnectionError"),
                 "The drill's report shows what the program did. To survive, it has to catch `psycopg.Error`, and "
                 "open a new connection inside the `try`, with `autocommit=True`.",
             ),
             "missing": Wrong(
-                program(on_error="number += 1"),
+                _failover_program(on_error="number += 1"),
                 "The program has to send an order again until it's stored. Increase `number` only after a "
                 "successful insert, inside the `try`.",
             ),
             "twice": Wrong(
-                program(key=""),
+                _failover_program(key=""),
                 "An order that is sent again must not be stored again. Keep both `primary key` and `on conflict "
                 "do nothing`.",
             ),

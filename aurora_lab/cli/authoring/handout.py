@@ -70,8 +70,8 @@ def write_handout(paths: CoursePaths, target: Path) -> None:
         readme.write_text(
             INSTRUCTOR_COMMAND_PATTERN.sub("", readme.read_text(encoding="utf-8")), encoding="utf-8"
         )
-    for lesson in paths.lesson_numbers():
-        files = CoursePaths(target).check_files(lesson)
+    copy = CoursePaths(target)
+    for files in (copy.shared_check_files(), *map(copy.check_files, paths.lesson_numbers())):
         texts = _strip_answers(tuple(path.read_text(encoding="utf-8") for path in files))
         for path, text in zip(files, texts, strict=True):
             path.write_text(text, encoding="utf-8")
