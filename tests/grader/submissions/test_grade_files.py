@@ -95,7 +95,7 @@ def test_moodle_roster_gets_new_lesson_column_in_original_encoding(tmp_path: Pat
     grades = compute_final_grades(LearnerIndex([make_submission("1", "ann", 2)], roster), assignments)
     write_gradebook(tmp_path / "back.csv", roster, grades, assignments, ["05"])
     lines = (tmp_path / "back.csv").read_text(encoding=encoding).splitlines()
-    assert [line.rpartition(";")[2] for line in lines] == ["05 Hands-on with psql", "4", ""]
+    assert [line.rpartition(";")[2] for line in lines] == ["05 Hands-on with psql", "4,67", ""]
 
 
 def test_empty_missing_or_xlsx_roster_raises_roster_error(tmp_path: Path) -> None:
