@@ -81,8 +81,8 @@ lab.reveal("00.1")
 # %% [markdown]
 # ### 00.1 Give an answer
 #
-# In the next cell, replace the three dots with one of these versions, in quotes. Run the cell, and then the check below
-# it.
+# In the next cell, replace the three dots with one of these versions, in quotes. Run the cell. The check below it follows
+# by itself; in an editor other than the lab's JupyterLab, run that too.
 
 # %% exercise="00.1"
 version = ...
@@ -146,8 +146,8 @@ lab.check("00.2")
 # A cluster has a **cluster volume**, which stores the data, and **instances**: database servers that run your SQL
 # [1.1]. The API creates a cluster without any instances [1.26].
 #
-# Click a citation, such as [1.1], to see its source, or a word with a dotted underline to see its definition. Outside
-# JupyterLab, use `lab.fact("1.1")`.
+# Click a small link like this one [1.1] to see a claim's source, or a word with a dotted underline to see its
+# definition. Outside JupyterLab, use `lab.fact("1.1")`.
 #
 # You connect to an **endpoint**, which is a host name. `lab.query(host, sql)` connects, runs the SQL, and disconnects.
 #

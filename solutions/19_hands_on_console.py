@@ -86,7 +86,7 @@ lab.predict("19.1", choice)
 # 1. Click the answer cell below.
 # 2. In the console's green banner, click **Show as code**, and then **Insert into notebook**. (If the banner is gone,
 #    open **Code history**, and scroll past **All actions** to that one action.)
-# 3. Run the cell, and then the check. The lab doesn't repeat what the console has already done.
+# 3. Run the cell. The lab doesn't repeat what the console has already done.
 
 # %% exercise="19.1" language="bash"
 # ### BEGIN SOLUTION

@@ -139,6 +139,10 @@ class LessonPage {
     const start = content.widgets.slice(0, answer).findLastIndex(isCheck) + 1;
     this.flow.advanceFrom(start);
     await content.scrollToItem(content.activeCellIndex, "start");
+    // The cells above have been rendered by now, and hiding their code changes their height.
+    await new Promise(requestAnimationFrame);
+    this.flow.update();
+    await content.scrollToItem(content.activeCellIndex, "start");
   }
 
   addReferences(references) {

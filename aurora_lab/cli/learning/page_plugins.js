@@ -90,7 +90,8 @@
 
     const tooltip = "Would this get the points? Saves the notebook, and runs it from the top in a new region.";
     // Further right, it would be folded away as soon as the cards take half of the window.
-    panel.toolbar.insertAfter("save", "aurora-lab-points", new ToolbarButton({ label: "Points", tooltip, onClick }));
+    const button = new ToolbarButton({ label: "Points", tooltip, onClick, noFocusOnClick: true });
+    panel.toolbar.insertAfter("save", "aurora-lab-points", button);
   }
 
   // The cards as HTML, in which the server has escaped all text.

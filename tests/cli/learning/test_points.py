@@ -314,6 +314,7 @@ def test_points_button_saves_notebook_shows_cards_and_cancels_on_close(
         run_cell(page, find_code_cell(page, 'engine = "aurora-postgres"'), 'raise ValueError("<b>bold</b>")')
         button.click()
         expect(panel).to_contain_text("running in a new region")
+        expect(page.locator(".jp-Notebook:focus-within")).to_have_count(1)
         expect(panel).to_contain_text("00_start_here.ipynb would get 1 of 6 points.", timeout=300_000)
         page.screenshot(path=tmp_path / "points.png")
         expect(panel).to_contain_text("00.1 Give an answer: 1 of 1 point")
