@@ -14,8 +14,8 @@ ROWS_PER_BATCH = 12_800
 """100 MB."""
 LARGE_BATCHES = 10
 # Chunks are stored once, so the rows have to differ.
-LOAD_SQL = """INSERT INTO item SELECT (SELECT string_agg(md5(random()::text || n), '') FROM generate_series(1, 250))
-    FROM generate_series(1, %s) n"""
+LOAD_SQL = """INSERT INTO item SELECT string_agg(md5(random()::text), '')
+    FROM generate_series(1, %s) n, generate_series(1, 250) GROUP BY n"""
 IDLE_CELLS = 15
 MAX_IDLE_RATIO = 1.5
 
