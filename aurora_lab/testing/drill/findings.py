@@ -26,6 +26,10 @@ LOST_ROWS = "lost rows"
 DUPLICATES = "duplicates"
 UNFINISHED_WORK = "unfinished work"
 DNS_CACHING = "DNS caching"
+RECOVERY = "recovery"
+OTHER_WRITER_REASON = (
+    "Another client writes to the database, and its writes count as the program's. Stop that client."
+)
 FINAL_BUCKETS = 6
 """The number of buckets at the end of `Outcome.transactions` that cover about a second."""
 
@@ -162,11 +166,14 @@ class Outcome:
     """Whether the program reached a new writer without resolving a host name."""
     sees_lookups: bool = True
     """Whether the drill can tell on this machine if the program resolves a host name."""
+    has_other_writer: bool = False
+    """Whether the database got writes while the program wasn't running."""
 
     @property
     def not_checked(self) -> dict[str, str]:
         """The reason for each subject that the drill couldn't check."""
         reasons = {
+            RECOVERY: OTHER_WRITER_REASON if self.has_other_writer else "",
             LOST_ROWS: _explain_unchecked_rows(self),
             DUPLICATES: _explain_unchecked_duplicates(self),
             UNFINISHED_WORK: _explain_unfinished_work(self),
@@ -221,6 +228,8 @@ class Outcome:
         return "\n".join(lines)
 
     def _describe_recovery(self) -> str:
+        if self.has_other_writer:
+            return "It kept running, but the drill can't tell whether it wrote."
         text = "It kept writing as if nothing had happened."
         if self.gap >= NOTICEABLE_SECONDS + self.pace:
             when = (

@@ -10,7 +10,7 @@ from xml.etree import ElementTree
 from rich.console import Console
 from rich.table import Table
 
-from aurora_lab.testing.drill.findings import DNS_CACHING, DUPLICATES, LOST_ROWS, Outcome
+from aurora_lab.testing.drill.findings import DNS_CACHING, DUPLICATES, LOST_ROWS, RECOVERY, Outcome
 from aurora_lab.testing.drill.run import BUCKET_SECONDS
 
 SPARKLINE_LEVELS = " ▁▂▃▄▅▆▇█"
@@ -94,7 +94,7 @@ def print_table(outcomes: Sequence[Outcome], console: Console) -> None:
             f"[{'red' if outcome.mistakes else 'green'}]{_format_mark(outcome)}[/] {outcome.incident}",
             *([f"{outcome.injections_survived} of {outcome.strikes}"] if has_repeats else []),
             f"{outcome.downtime:.1f} s",
-            recovery_time,
+            NOT_CHECKED if RECOVERY in outcome.not_checked else recovery_time,
             NOT_CHECKED if LOST_ROWS in outcome.not_checked else str(len(outcome.lost)),
             NOT_CHECKED if DUPLICATES in outcome.not_checked else str(outcome.twice),
             format_sparkline(outcome.transactions),

@@ -160,6 +160,7 @@ class Drill:
         self._downtime = downtime
         self._refuses_connections = refuses_connections
         self._is_shared = is_shared
+        self._has_other_writer = False
         self._quiet_seconds = QUIET_SECONDS
         """How long a shared database must go without a write before the program starts."""
         self._lost_ack_count = 0
@@ -205,8 +206,8 @@ class Drill:
 
     def _start_program(self, probe: DrillProbe) -> None:
         """Start the program and wait for its first write. May raise DrillError."""
-        if self._is_shared:
-            self._require_no_other_writer(probe)
+        if self._is_shared and not self._has_other_writer:
+            self._has_other_writer = self._detect_other_writer(probe)
         self._progress("waiting for the program's first write")
         started_at, timeout = time.time(), StallTimeout(self._first_write_timeout)
         self._started_at = started_at
@@ -228,18 +229,14 @@ class Drill:
                 )
             time.sleep(POLL_SECONDS)
 
-    def _require_no_other_writer(self, probe: DrillProbe) -> None:
-        """Raise DrillError if the database gets a write while the program isn't running."""
+    def _detect_other_writer(self, probe: DrillProbe) -> bool:
+        """Return whether the database gets a write while the program isn't running."""
         since = time.time() + TOLERATED_PAUSE_SECONDS  # the stopped program's last commit may still arrive
         wait_until(
             lambda: probe.last_success > since + self._quiet_seconds,
             READY_TIMEOUT_SECONDS + self._quiet_seconds,
         )
-        if probe.last_program_write > since:
-            raise DrillError(
-                f"Another client is writing to {self._cluster.name}, and the drill can't tell its writes from your "
-                "program's. Stop that client, or leave out --cluster."
-            )
+        return probe.last_program_write > since
 
     def _describe_output(self) -> str:
         lines = output_excerpt(self._program.recent_output())
@@ -385,6 +382,7 @@ class Drill:
             incident.name,
             incident.description,
             pace=write_interval,
+            has_other_writer=self._has_other_writer,
             engine=self._cluster.engine,
             hangs_connections=incident.hangs_connections,
             held_downtime=downtime or 0.0,
@@ -489,7 +487,8 @@ class Drill:
         if write_interval is not None and write_interval > STEADY_SECONDS:
             second_interval = self._measure_write_interval(probe)
             write_interval = second_interval and min(write_interval, second_interval)
-        if self._is_shared and write_interval is not None and write_interval > self._quiet_seconds:
+        may_have_other_writer = self._is_shared and not self._has_other_writer
+        if may_have_other_writer and write_interval is not None and write_interval > self._quiet_seconds:
             # Writes this rare may be those of another client, which was pausing when the program started.
             self._quiet_seconds = 2 * write_interval
             self._is_program_healthy = False

@@ -207,9 +207,19 @@ def test_idle_program_is_not_credited_with_another_clients_writes(
         environment["AURORA_LAB_HOME"] = str(cluster.home.folder)
         with closing(WriteProbe(write, pause)):
             result = run_command(
-                [*DRILL, "--cluster", cluster.name, "--only=reader", "--", "sleep", "999"],
+                [
+                    *DRILL,
+                    "--cluster",
+                    cluster.name,
+                    "--only=reader",
+                    "--strikes=1",
+                    "--json",
+                    "--",
+                    "sleep",
+                    "999",
+                ],
                 env=environment,
                 timeout=300,
             )
-    assert (result.returncode, result.stdout) == (1, "")
-    assert "Another client is writing" in result.stderr
+    (incident,) = json.loads(result.stdout)["incidents"]
+    assert "Another client writes" in incident["not_checked"]["recovery"]
