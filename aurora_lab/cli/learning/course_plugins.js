@@ -23,10 +23,31 @@ const ACTIONS = [
 const hasCode = (source) => /^\s*(?!#|%%)\S/m.test(source);
 const create = (tag, properties) => Object.assign(document.createElement(tag), properties);
 
+// If two saves overlap, JupyterLab reports that the file has changed on disk. Both maps are by the document's context.
+const runningSaves = new WeakMap();
+const queuedSaves = new WeakMap();
+
+function trackSaves(context) {
+  let endSave = () => {};
+  context.saveState.connect((_, state) => {
+    endSave();
+    if (state === "started") runningSaves.set(context, new Promise((resolve) => (endSave = resolve)));
+  });
+}
+
+export function save(context) {
+  const saved = Promise.allSettled([queuedSaves.get(context)])
+    .then(() => runningSaves.get(context))
+    .then(() => context.save());
+  queuedSaves.set(context, saved);
+  return saved;
+}
+
 export async function createPlugins(library) {
-  const [{ INotebookCellExecutor, NotebookActions, runCell }, { ServerConnection }, { showErrorMessage }] = await Promise.all(
-    ["notebook", "services", "apputils"].map((name) => library(`@jupyterlab/${name}`)),
-  );
+  const { INotebookCellExecutor, NotebookActions, runCell } = await library("@jupyterlab/notebook");
+  const { ServerConnection } = await library("@jupyterlab/services");
+  const { showErrorMessage } = await library("@jupyterlab/apputils");
+  const { IDocumentManager } = await library("@jupyterlab/docmanager");
   document.head.append(create("link", { rel: "stylesheet", href: new URL("course_plugins.css", import.meta.url) }));
 
   async function request(app, route, init = {}) {
@@ -66,8 +87,15 @@ export async function createPlugins(library) {
     return { runCell: (options) => flows.get(options.cell.parent)?.run(options, runCell) ?? runCell(options) };
   }
 
-  function activateLessons(app) {
+  function activateLessons(app, documents) {
     let references;
+    // Progress has the pass at once, and a grader reads the file. JupyterLab has its own dialog for a save that fails.
+    NotebookActions.executed.connect((_, { notebook, cell }) => {
+      const context = documents.contextForWidget(notebook.parent);
+      if (documents.autosave && context?.contentsModel?.writable && isCheck(cell) && hasPassed(cell)) {
+        save(context).catch(console.warn);
+      }
+    });
     // The command has started its cells and selected the next one by now.
     app.commands.commandExecuted.connect((_, { id }) => {
       const notebook = app.shell.currentWidget?.content;
@@ -76,6 +104,7 @@ export async function createPlugins(library) {
     const openHomePage = () => app.commands.execute("docmanager:open", { path: HOME_PAGE });
     app.docRegistry.addWidgetExtension("Notebook", {
       createNew: (panel, context) => {
+        trackSaves(context);
         context.ready.then(async () => {
           const number = context.model.getMetadata("aurora_lab")?.lesson;
           if (!number) return;
@@ -95,7 +124,7 @@ export async function createPlugins(library) {
 
   return [
     { id: "aurora-lab:home-page", autoStart: true, activate: activateHomePage },
-    { id: "aurora-lab:lessons", autoStart: true, activate: activateLessons },
+    { id: "aurora-lab:lessons", autoStart: true, requires: [IDocumentManager], activate: activateLessons },
     { id: "aurora-lab:cell-executor", autoStart: true, provides: INotebookCellExecutor, activate: activateCellExecutor },
   ];
 }
@@ -139,10 +168,13 @@ class LessonPage {
     const start = content.widgets.slice(0, answer).findLastIndex(isCheck) + 1;
     this.flow.advanceFrom(start);
     await content.scrollToItem(content.activeCellIndex, "start");
-    // The cells above have been rendered by now, and hiding their code changes their height.
-    await new Promise(requestAnimationFrame);
-    this.flow.update();
-    await content.scrollToItem(content.activeCellIndex, "start");
+    // Cells change their height as they are rendered, so scroll again each time, until the learner takes over.
+    const { node } = content.activeCell;
+    const observer = new ResizeObserver(() => node.scrollIntoView());
+    observer.observe(node.parentElement ?? content.node);
+    for (const type of ["wheel", "keydown", "pointerdown"]) {
+      document.addEventListener(type, () => observer.disconnect(), { capture: true, once: true, passive: true });
+    }
   }
 
   addReferences(references) {
@@ -242,8 +274,8 @@ class LessonPage {
     const notice = create("div", {
       className: "aurora-lab-missing-point",
       textContent: actions.length
-        ? "The point is still missing: your answer cell doesn't have all that you did in the console."
-        : "The point is still missing: your answer cell is blank. Put your commands into it.",
+        ? "Points come from the notebook, and your answer cell doesn't have all that you did in the console."
+        : "Points come from the notebook, and your answer cell is blank. Put your commands into it.",
     });
     notice.dataset.state = state;
     notice.append(
@@ -268,7 +300,7 @@ class LessonPage {
     }
     if (sourceOf(answer) !== before) throw new Error("Nothing was inserted, because the cell was being edited. Try again.");
     answer.model.sharedModel.setSource(source);
-    await this.#panel.context.save();
+    await save(this.#panel.context);
   }
 
   // Rendering again keeps the container, and replaces its children.
@@ -302,11 +334,11 @@ class LessonPage {
     await this.#run(cell);
   }
 
-  // Runs a cell as Shift-Enter would, except that a cell with code in sight stays selected.
+  // Runs a cell, and selects the next one, as Shift-Enter would.
   async #run(cell) {
     const { content, sessionContext } = this.#panel;
     await sessionContext.ready;
-    this.flow.advanceFrom(content.widgets.indexOf(cell));
+    this.flow.advanceFrom(content.widgets.indexOf(cell) + 1);
     await this.#actions.runCells(content, [cell], sessionContext);
   }
 
@@ -330,7 +362,7 @@ class LessonPage {
   // Runs a call of `lab`, and adds what it shows to a cell's outputs.
   async #runBelow(cell, call) {
     const { context, sessionContext } = this.#panel;
-    if (call.startsWith("lab.set_up")) await context.save(); // It may need the earlier answers.
+    if (call.startsWith("lab.set_up")) await save(context); // It may need the earlier answers.
     await sessionContext.ready;
     const kernel = sessionContext.session?.kernel;
     if (!kernel) throw new Error("This notebook has no kernel. Choose Kernel > Restart Kernel, and try again.");

@@ -137,6 +137,8 @@ export class LessonFlow {
     const check = this.#checkAfter(cell);
     const isCheckQueued = this.#batch.has(check);
     this.#batch.delete(cell);
+    // Run All has scrolled to the end by the time a cell asks whether to undo.
+    result.catch((error) => error?.errorName === "CellNotRunError" && this.#scrollTo(cell, "end"));
     if (check && !isCheckQueued) this.#runCheck(cell, check, result, () => runCell({ ...options, cell: check }));
     return result;
   }

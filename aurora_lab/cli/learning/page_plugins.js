@@ -58,14 +58,6 @@
     const { ToolbarButton } = await library("@jupyterlab/ui-components");
     const { Widget } = await library("@lumino/widgets");
 
-    // Saving during an autosave makes JupyterLab report that the file has changed on disk.
-    let saveEnded = Promise.resolve();
-    let endSave = () => {};
-    context.saveState.connect((_, state) => {
-      endSave();
-      if (state === "started") saveEnded = new Promise((resolve) => (endSave = resolve));
-    });
-
     async function onClick() {
       if (!side || side.isDisposed) openSide(app, panel, Widget);
       app.shell.activateById(side.id);
@@ -78,8 +70,7 @@
         `${panel.title.label} is running in a new region. That can take a few minutes. ` +
         "You can keep working; to stop it, close this tab.";
       try {
-        await saveEnded;
-        await context.save();
+        await save(context);
         node.innerHTML = await ask(app.serviceManager.serverSettings, context.path, mine.signal);
       } catch (error) {
         if (asking === mine) node.textContent = `The notebook wasn't graded. ${error.message}`;
@@ -232,7 +223,7 @@
     text.setSource(source);
     notebook.scrollToCell(cell);
     // The grader reads the file. JupyterLab has its own dialog for a save that fails.
-    panel.context.save().catch(() => {});
+    save(panel.context).catch(() => {});
     return `Inserted into ${place} as ${language}.`;
   }
 
@@ -244,6 +235,7 @@
   }
 
   const coursePlugins = import(new URL("course_plugins.js", document.currentScript.src));
+  const save = async (context) => (await coursePlugins).save(context);
   window._JUPYTERLAB = window._JUPYTERLAB ?? {};
   window._JUPYTERLAB["aurora-lab"] = {
     init: async (scope) => {

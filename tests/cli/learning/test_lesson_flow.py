@@ -99,8 +99,9 @@ def test_shift_enter_stays_on_the_core_and_the_path_ends_on_its_summary():
                 expect(check).not_to_contain_text("outside this notebook")
                 expect(check.locator(".cm-content")).to_be_hidden()
                 answered.append(source.exercise)
-                if source.exercise == "05.4":
-                    page.keyboard.press("Shift+Enter")
+                expect(page.locator(".lm-TabBar-tab.jp-mod-current")).not_to_have_class(
+                    re.compile("jp-mod-dirty")
+                )
             elif index and CELLS[index].role == "prediction":
                 cell.locator(".aurora-lab-option").first.click()
                 expect_output(check, "Noted: a")
