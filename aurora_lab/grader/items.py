@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Protocol, cast
 
@@ -234,13 +235,18 @@ class ExerciseItem(_GradedItem):
         failures: list[str] = []
         try:
             failures += notebook.prepare_block(block)
-            failures += notebook.run_cells([*block.answer, *block.after_answer])
+            answer_failures = notebook.run_cells(block.answer)
+            failures += answer_failures
+            failures += notebook.run_cells(block.after_answer)
             verdict = notebook.check_exercise(self.exercise, wait=self.answered)
             if verdict.passed:
                 failures += self._run_cells_after_check()
             elif block.retry_cells:
                 failures += notebook.run_cells([*block.retry_cells, *block.after_answer])
                 verdict = notebook.check_exercise(self.exercise, wait=True)
+            if answer_failures:
+                # A check's explanation assumes that the answer ran to its end.
+                verdict = replace(verdict, explanation=verdict.diagnosis)
         except CellAbortedError as error:
             verdict = _aborted_verdict(self.exercise, error)
         if verdict.passed and failures and not self.answered:

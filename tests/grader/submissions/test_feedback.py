@@ -78,6 +78,15 @@ def test_cell_error_in_passed_exercise_is_shown_as_remark(tmp_path: Path) -> Non
     )
 
 
+def test_card_of_failed_exercise_leads_with_the_cells_error(tmp_path: Path) -> None:
+    first, *others = make_results("00", 0)
+    results = [replace(first, seen="No cluster.", cells=("the answer cell: KeyError: 1",)), *others]
+    learners = LearnerIndex([Submission("00.ipynb", student="Ann", results=results)])
+    write_feedback_pages(tmp_path, learners, compute_final_grades(learners, Assignments()), Assignments(), ())
+    page = (tmp_path / "Ann.html").read_text(encoding="utf-8")
+    assert page.index("In the answer cell: KeyError: 1") < page.index("No cluster.")
+
+
 def test_page_under_former_learner_name_is_deleted(tmp_path: Path) -> None:
     graded_class = GradedClass(tmp_path)
     graded_class.submit("smithann_4711_815_00_start_here.ipynb", 2)
