@@ -324,6 +324,7 @@ class Lab(LabHelpers, MySqlHelpers):
     def _inject_fault(
         self, kind: str, name: str, action: str | None = None, cluster: str | None = None
     ) -> Card:
+        self._cell_log.record_fault(kind, name)
         return inject_fault(self._home, kind, name, action, cluster)
 
     @_card_instead_of_error
@@ -448,7 +449,9 @@ class Lab(LabHelpers, MySqlHelpers):
             return
         if is_already_exists_error(error):
             shell.display_pub.publish(build_already_exists_card(can_undo=can_undo(shell)).mime_bundle())
-        elif may_be_outage(error) and (rows := outage_rows(self._home)):
+        elif may_be_outage(error) and (
+            rows := outage_rows(self._home, None, self._cell_log.intended_faults())
+        ):
             shell.display_pub.publish(Card(Status.INFO, "", tuple(rows)).mime_bundle())
 
     def _fetch_map_state(self) -> LiveState:
@@ -550,7 +553,7 @@ class Lab(LabHelpers, MySqlHelpers):
         # A check's explanation assumes that the answer ran to its end.
         if why := verdict.get("diagnosis" if failure else "explanation"):
             rows.append(("Why", why))
-        rows += outage_rows(self._home, verdict.get("databases"))
+        rows += outage_rows(self._home, verdict.get("databases"), self._cell_log.intended_faults())
         if (
             not failure
             and "passed" in entries.get(exercise, {})

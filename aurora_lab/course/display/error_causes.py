@@ -23,6 +23,9 @@ SHELL_TEXT = re.compile(
 SPACED_ASSIGNMENT = re.compile(r"^[ \t]*(?:export +)?([A-Za-z_]\w*)(?: +=(?!=)|= +[\"'$])", re.MULTILINE)
 BARE_WORD = re.compile(r"(?<![=!<>])= ?([A-Za-z][A-Za-z0-9]*(?:[-.][A-Za-z0-9]+)*) *(?:[,)]|$)", re.MULTILINE)
 """A value such as `first-1` or `db.t4g.medium`, after an equals sign and without quotes."""
+NESTED_SINGLE_QUOTES = re.compile(r"\s-c +'[^']*'([A-Za-z][\w ]*)'")
+"""SQL such as `-c 'select 'Ada''`, where the shell takes the text's quotes for its own."""
+QUERY_WITH_ONE_ARGUMENT = re.compile(r"""\blab\.query\(\s*(?:f?"[^"]*"|f?'[^']*'|\w+)\s*\)""")
 BASH_SYNTAX_EXIT_CODES = (2, 127)
 """A syntax error, and a command that wasn't found."""
 
@@ -40,6 +43,11 @@ def find_script_cause(script: str, exit_code: int) -> str:
     if assignment := SPACED_ASSIGNMENT.search(commands):
         name = assignment[1]
         return f"The shell didn't set `{name}`, because it allows no spaces around `=`. Write `{name}=...`."
+    if exit_code and (text := NESTED_SINGLE_QUOTES.search(script)):
+        return (
+            f"The shell removed the quotes around `{text[1]}`, because the whole statement is in single quotes, too. "
+            "Put the statement in double quotes."
+        )
     return ""
 
 
@@ -53,6 +61,12 @@ def find_python_cause(error: BaseException, source: str) -> str:
     if isinstance(error, NameError):
         words = (word for word in BARE_WORD.findall(source) if re.split("[-.]", word)[0] == error.name)
         return _advise_quotes(next(words, ""))
+    return _find_argument_cause(error, source)
+
+
+def _find_argument_cause(error: BaseException, source: str) -> str:
+    if isinstance(error, TypeError) and QUERY_WITH_ONE_ARGUMENT.search(source):
+        return '`lab.query` takes the host first, and then the SQL: `lab.query(host, "select 1")`.'
     for name in re.findall(r"\$\{?(\w+)", str(error)):
         if name in os.environ and re.search(rf"\$\{{?{name}\b", source):
             return f'Only a `%%bash` cell replaces `${name}` with its value. In Python, write `os.environ["{name}"]`.'

@@ -17,10 +17,13 @@ DESCRIPTIONS = {
 }
 
 
-def outage_rows(home: Home, clusters: Collection[str] | None = None) -> list[tuple[str, str]]:
+def outage_rows(
+    home: Home, clusters: Collection[str] | None = None, intended: Collection[tuple[str, str]] = ()
+) -> list[tuple[str, str]]:
     """Return a card's row for each outage. Some exercises need theirs, so the rows don't call it a mistake.
 
-    With `clusters`, the storage nodes of other clusters are left out.
+    With `clusters`, the storage nodes of other clusters are left out. `intended` has the kind and name of each fault
+    that the exercise is known to need.
     """
     try:
         response = client.call_lab_api(home, "outages", seconds=REQUEST_TIMEOUT_SECONDS)
@@ -29,14 +32,16 @@ def outage_rows(home: Home, clusters: Collection[str] | None = None) -> list[tup
     # A region of an earlier release lists only its AZs.
     faults = response.get("faults", [{"kind": "az", "name": zone} for zone in response["zones"]])
     return [
-        ("Outage", _describe_outage(fault))
+        ("Outage", _describe_outage(fault, intended))
         for fault in faults
         if clusters is None or "cluster" not in fault or fault["cluster"] in clusters
     ]
 
 
-def _describe_outage(fault: Mapping[str, str]) -> str:
+def _describe_outage(fault: Mapping[str, str], intended: Collection[tuple[str, str]]) -> str:
     description = DESCRIPTIONS[fault["kind"]].format_map(fault)
+    if (fault["kind"], fault["name"]) in intended:
+        return f"{description} That is part of this experiment."
     return f"{description} Unless this step needs that, end it with {format_undo_command(fault)}."
 
 

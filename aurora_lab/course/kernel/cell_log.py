@@ -16,6 +16,8 @@ ONLY_LOOKS = re.compile(
     r"(?:\s|#.*|choice *=.*|lab\.(?:check|hint|predict|map|progress|fact|console)\([^()]*\))*+"
 )
 """Matches a cell that is no attempt at an exercise."""
+Fault = tuple[str, str]
+"""Its kind and its target's name."""
 
 
 @dataclass(slots=True)
@@ -35,6 +37,11 @@ class CellLog:
         """How the last cell failed, unless that was an answer cell."""
         self._has_run_own_cell = False
         """Whether one has run since the last passed check."""
+        self._new_faults: set[Fault] = set()
+        """Those of the running cell."""
+        self._given_faults: set[Fault] = set()
+        """Those that the lesson's own cells have injected for the current exercise."""
+        self._checked_exercise = ""
 
     def after_cell(self, shell: Any, result: Any) -> None:
         if not result or ONLY_LOOKS.fullmatch(source := result.info.raw_cell):
@@ -48,6 +55,10 @@ class CellLog:
     def record_run(self, cell: LessonCell | None, failure: str) -> None:
         """Record how a cell failed, or "". `cell` is None for one that isn't known to be the lesson's."""
         self._last_failure = failure
+        if cell is not None and cell.role == "given" and self._new_faults:
+            self._given_faults = self._new_faults
+            self._checked_exercise = ""
+        self._new_faults = set()
         if cell is None:
             self._attempts.clear()
             self._has_run_own_cell = True
@@ -59,7 +70,17 @@ class CellLog:
             for attempt in self._attempts.values():
                 attempt.has_failed_check = False
 
+    def record_fault(self, kind: str, name: str) -> None:
+        self._new_faults.add((kind, name))
+
+    def intended_faults(self) -> set[Fault]:
+        """Return the faults that the current exercise needs, and that no card should offer to end."""
+        return self._given_faults
+
     def record_check(self, exercise: str, *, passed: bool) -> None:
+        if passed or self._checked_exercise not in ("", exercise):
+            self._given_faults = set()
+        self._checked_exercise = exercise
         if passed:
             self._has_run_own_cell = False
         elif attempt := self._attempts.get(exercise):

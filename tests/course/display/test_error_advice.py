@@ -80,6 +80,23 @@ def test_certain_cause_is_below_the_cell_and_on_the_card(source, cause):
     assert cause in " ".join(repr(advise(error, source, CELLS, has_lab=True)).split())
 
 
+def test_single_quotes_inside_single_quotes_are_blamed_only_if_the_script_failed():
+    nested = "psql -c 'insert into t values ('Ada')'"
+    assert "removed the quotes around `Ada`" in describe_error(CalledProcessError(1, nested.encode()))
+    assert describe_error(None, f"%%bash\n{nested}") == ""
+    for script in (
+        b"psql -c 'select 1' -c 'select 2'",
+        b"psql -c 'select '$N''",
+        b"psql -c \"select 'Ada'\"",
+    ):
+        assert "exit code 1" in describe_error(CalledProcessError(1, script))
+
+
+def test_query_without_host_is_recognized():
+    assert "takes the host first" in describe_error(TypeError(), 'lab.query("select a, b from t")')
+    assert "takes the host first" not in describe_error(TypeError(), 'lab.query(host, "select 1") + 1')
+
+
 def test_shell_variable_in_python_is_blamed_only_if_the_error_quotes_it(monkeypatch):
     monkeypatch.setenv("WRITER", "library")
     source = 'lab.query("$WRITER", "select 1")'

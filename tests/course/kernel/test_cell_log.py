@@ -55,3 +55,15 @@ def test_only_an_answer_that_ran_to_its_end_is_known_to_be_insufficient(log, err
     assert not log.was_answer_insufficient("04.1")
     log.record_check("04.1", passed=False)
     assert log.was_answer_insufficient("04.1") == is_insufficient
+
+
+@pytest.mark.parametrize(("next_check", "passed"), [("04.1", True), ("04.2", False)])
+def test_fault_of_a_given_cell_is_intended_until_its_exercise_is_over(log, next_check, passed):
+    log.record_fault("az", "us-west-2a")
+    run(log, GIVEN)
+    log.record_fault("az", "us-west-2b")
+    run(log, "added")
+    log.record_check("04.1", passed=False)
+    assert log.intended_faults() == {("az", "us-west-2a")}
+    log.record_check(next_check, passed=passed)
+    assert log.intended_faults() == set()

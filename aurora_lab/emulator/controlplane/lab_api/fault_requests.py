@@ -46,4 +46,6 @@ def build_fault_request(kind: str, name: str, action: str | None, cluster: str |
 
 def format_fault_result(response: Mapping[str, Any]) -> str:
     """Return a sentence that describes the response to a fault request."""
-    return f"{_KIND_LABELS[response['kind']]} {response['name']} {ACTION_DESCRIPTIONS[response['action']]}."
+    is_outage = response["kind"] in ("az", "region") and response["action"] == "kill"
+    state = "is down" if is_outage else ACTION_DESCRIPTIONS[response["action"]]
+    return f"{_KIND_LABELS[response['kind']]} {response['name']} {state}."
