@@ -245,6 +245,9 @@ class PostgreSqlPlane(ClusterPlane):
         if writer := self.running_writer():
             with self.connect(writer) as connection:
                 return str(connection.execute(write_history.NEXT_XID_SQL).fetchall()[0][0])
+        bootstrap = self.layout.bootstrap_record()
+        if bootstrap is not None and bootstrap.master is not None:
+            return ""  # The first writer has yet to create the master user and the database.
         stopped = self.layout.writer_state().writer
         return str(read_final_xid(self.layout.data_dir(stopped)) or "") if stopped else ""
 

@@ -59,6 +59,16 @@ def test_answer_runs_again_after_kernel_restart_and_added_cell_gets_the_apis_err
     assert "DBInstanceAlreadyExists" in kernel.run(kernel.solutions["answer-00-3"]).text
 
 
+def test_master_user_of_an_instance_that_starts_after_its_cell_is_no_loss(kernel):
+    kernel.solve_up_to("00.3")
+    without_waiter = kernel.solutions["answer-00-3"].partition("rds.get_waiter")[0]
+    assert not kernel.answer("00.3", without_waiter).error
+    card = kernel.check("00.3")
+    assert ": passed" in card
+    assert "outside this notebook" not in card
+    assert "Back at the start of 00.3" in kernel.answer("00.3").text
+
+
 def test_table_and_row_from_outside_the_lessons_cells_are_named_before_they_are_lost(kernel):
     kernel.solve_up_to("00.5")
     kernel.run('lab.query(cluster_endpoint, "analyze")')
