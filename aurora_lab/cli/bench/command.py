@@ -13,6 +13,7 @@ from statistics import median
 from typing import Any
 
 import click
+from click.core import ParameterSource
 from rich.console import Console
 
 from aurora_lab.cli.bench import (
@@ -101,6 +102,9 @@ def bench_command(
 
         sys.exit(run_grading_benchmark(count, as_json, sandbox))
 
+    for name in ("count", "sandbox"):
+        if click.get_current_context().get_parameter_source(name) is not ParameterSource.DEFAULT:
+            click.echo(f"--{name} only applies to `bench grade`.", err=True)
     sys.exit(run_benchmarks(as_json, only, large))
 
 
