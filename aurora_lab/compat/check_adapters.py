@@ -22,6 +22,8 @@ ACU_HOURS = {
     "ferry": 26.5,
 }
 """The right value of `hours` in 06.8. The last workload is named after the lesson's cluster."""
+KEPT_WITHOUT_RULE_3 = {(3, 3, 1), (6, 4, 3), (6, 5, 2), (9, 5, 5), (9, 6, 4)}
+CLIENTS_SQL = "select application_name from pg_stat_activity"
 CLASS_CHANGE_EVENT = "Applying modification to database instance class."
 DOWNTIME_TOLERANCE_SECONDS = 0.5
 RENAMED_REQUIREMENTS = {
@@ -115,8 +117,9 @@ def allow_nine_candidates(call: CheckCall) -> Any:
     try:
         return call.run()
     except call.common.Mistake as mistake:
-        if mistake.seen == "Kept: (3, 3, 1), (6, 4, 3), (6, 5, 2), (9, 5, 5), (9, 6, 4).":
-            mistake.name = "no-writes-without-an-az"
+        with suppress(TypeError):  # `kept` is missing, or isn't a list of candidates
+            if set(map(tuple, call.evidence.get("kept") or ())) == KEPT_WITHOUT_RULE_3:
+                mistake.name = "no-writes-without-an-az"
         raise
 
 
@@ -131,7 +134,9 @@ def rename_tills(call: CheckCall) -> Any:
         return call.run()
     except call.common.Mistake as mistake:
         mistake.seen = mistake.seen.replace(f"`culprit` is {culprit[:100]}", f"`culprit` is {answer[:100]}")
-        if mistake.name == "other-connection" and re.search(r"[:,] tills[,.]", mistake.seen):
+        if mistake.name == "other-connection" and ("tills",) in call.region.sql(
+            call.lesson.WRITER, CLIENTS_SQL
+        ):
             mistake.name = "still-open"
         raise
 
