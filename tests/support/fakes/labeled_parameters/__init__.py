@@ -1,0 +1,5 @@
+"""The cases of test_labeled_parameters.py."""
+
+import pytest
+
+pytest.register_assert_rewrite(f"{__name__}.scenarios")
