@@ -58,12 +58,15 @@ class LiveView:
         region = self._region
         self._refresh_if_due()
         cached = _CachedMetrics(self._server_measurements, self._volumes, region.router.statistics().open)
+        # A notebook scrolls to the end of a map, and the newest cluster is the one that its lesson is about.
+        created = {name: cluster["ClusterCreateTime"] for name, cluster in region.store.view(CLUSTER).items()}
+        clusters = sorted(summarize_clusters(region, cached), key=lambda item: created.get(item["id"], ""))
         return {
             "region": region.name,
             "runtime": region.runtime.name,
             "scale": region.clock.scale,
             "replica_lag_ms": get_replica_lag_ms(region),
-            "clusters": summarize_clusters(region, cached),
+            "clusters": clusters,
             "databases": summarize_rds_instances(region, cached),
             "failovers": [
                 {"region": region.name, "cluster": identifier, "steps": steps}
