@@ -55,8 +55,8 @@ lab.map()  # shows your databases: none yet
 # %% [markdown]
 # ## 1 · Predict, try, check
 #
-# Each experiment starts with a prediction, which isn't graded. Click your choice, or put its letter between the quotes
-# and run the cell.
+# Each experiment starts with a prediction, which isn't graded. Click your choice. (Other editors show a cell below
+# the choices: put the letter between its quotes, and run it.)
 #
 # **Predict.** You ask `rds` which versions of Aurora PostgreSQL it offers. Who answers?
 #

@@ -74,8 +74,6 @@ CONSOLE_PAGES = ("databases", "map", "query", "snapshots", "parameter-groups", "
 
 MISTAKES_WITHOUT_RETRY = ("not-available", "database-refused", REGION_GONE, CHECK_CRASHED)
 """The check couldn't judge the answer, so there may be nothing to correct in it."""
-MISTAKES_WITHOUT_HINT = ("no-cluster", *MISTAKES_WITHOUT_RETRY)
-"""Mistakes that aren't about the exercise itself, so no hint is offered for them."""
 IMPORTED_MODULE = re.compile(r"^import (\w+)$", re.MULTILINE)
 LATER_EXERCISE_NOTICE = "It stays solved in your progress. A later exercise may have changed what it checks."
 EARLIER_EDITION_NOTICE = "Your notebook is from an earlier release, so its names may differ from this hint's."
@@ -551,7 +549,11 @@ class Lab(LabHelpers, MySqlHelpers):
             [entries.get(name, {}) for name in part] for part in (order[:index], order[index + 1 :])
         )
         # A check's explanation assumes that the answer ran to its end.
-        if why := verdict.get("diagnosis" if failure else "explanation"):
+        why = verdict.get("diagnosis" if failure else "explanation")
+        blanks = [f"`{name}`" for name in metadata["variables"] if self._namespace().get(name) is ...]
+        if blanks and verdict["name"] == "no-answer" and not failure:
+            why = f"Replace the `...` in {' and '.join(blanks)} with your answer."
+        if why:
             rows.append(("Why", why))
         rows += outage_rows(self._home, verdict.get("databases"), self._cell_log.intended_faults())
         if (
@@ -565,15 +567,21 @@ class Lab(LabHelpers, MySqlHelpers):
         if verdict["name"] not in MISTAKES_WITHOUT_RETRY:
             shell = _ipython_shell()
             rows.append(retry_row(can_undo=bool(shell) and can_undo(shell), is_in_kernel=bool(shell)))
+        # Where creating the cluster is the task, a missing cluster is one of the exercise's own mistakes.
+        is_cluster_gone = (
+            verdict["name"] == "no-cluster"
+            and "no-cluster" not in metadata["mistakes"]
+            and any("passed" in entry for entry in before)
+        )
         # Offer the hint without showing it, so that learners can think first.
-        if verdict["name"] not in MISTAKES_WITHOUT_HINT:
+        if verdict["name"] not in MISTAKES_WITHOUT_RETRY and not is_cluster_gone:
             all_seen = record.entry(metadata["id"]).get("hints", 0) >= metadata["hints"]
             no_more_hints = f"You've seen all the hints. {self._solution_instructions(metadata['id'])}"
             rows.append(("Hint", no_more_hints if all_seen else self._format_hint_offer(metadata["id"])))
         is_out_of_order = (
             any(entry.keys() & {"passed", "tries"} for entry in after)
             or any("set_up" in entry for entry in before)
-            or (verdict["name"] == "no-cluster" and any("passed" in entry for entry in before))
+            or is_cluster_gone
         )
         if is_out_of_order and self._can_set_up(exercise) and "passed" not in entries.get(exercise, {}):
             offer = f'If other exercises have changed what this one needs, `lab.set_up("{exercise}")` restores it.'

@@ -110,6 +110,7 @@ def describe_exercise(exercise: Exercise) -> dict[str, Any]:
         "points": exercise.points,
         "hints": len(exercise.hints),
         "variables": list(exercise.variables),
+        "mistakes": list(exercise.wrong),
         "letters": prediction.letters if prediction else "",
         "right": prediction.right if prediction else "",
         "why": prediction.why if prediction else "",

@@ -69,6 +69,20 @@ def test_master_user_of_an_instance_that_starts_after_its_cell_is_no_loss(kernel
     assert "Back at the start of 00.3" in kernel.answer("00.3").text
 
 
+def test_missing_cluster_is_out_of_order_only_where_creating_it_is_not_the_task(kernel):
+    kernel.solve_up_to("00.2")
+    assert ": passed" in kernel.check("00.1")
+    cards = [kernel.check(exercise) for exercise in ("00.2", "00.3")]
+    assert ["lab.hint" in card for card in cards] == [True, False]
+    assert ["Out of order" in card for card in cards] == [False, True]
+
+
+def test_card_names_a_variable_that_is_still_the_placeholder(kernel):
+    kernel.solve_up_to("00.1")
+    kernel.answer("00.1", "version = ...")
+    assert "Replace the `...` in `version`" in kernel.check("00.1")
+
+
 def test_table_and_row_from_outside_the_lessons_cells_are_named_before_they_are_lost(kernel):
     kernel.solve_up_to("00.5")
     kernel.run('lab.query(cluster_endpoint, "analyze")')
