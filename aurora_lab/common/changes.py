@@ -6,6 +6,9 @@ from collections.abc import Mapping
 from enum import StrEnum
 from typing import Any, NamedTuple
 
+UNREADABLE = "unreadable"
+"""The `other_noun` of writes that are possible, but can't be confirmed because the database is down."""
+
 
 class Verb(StrEnum):
     # What has happened to a resource:

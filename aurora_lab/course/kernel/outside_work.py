@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from aurora_lab.common.changes import Change, read_changes
+from aurora_lab.common.changes import UNREADABLE, Change, read_changes
 from aurora_lab.common.home import Home
 from aurora_lab.course.formats.answer_insertion import BLOCK
 from aurora_lab.course.kernel.rerun.lesson_cells import find_database_names
@@ -36,7 +36,8 @@ def find_outside_work(home: Home, exercise: str) -> list[Change]:
     savepoints.workload_tables = sorted({table for run in runs for table in run.workload_tables})
 
     def find_losses(index: int) -> list[Change]:
-        return list(savepoints.preview([run.start for run in runs[index:]]).losses)
+        preview = savepoints.preview([run.start for run in runs[index:]])
+        return [change for change in preview.losses if change.other_noun != UNREADABLE]
 
     try:
         losses = find_losses(first)

@@ -256,7 +256,7 @@ class PostgreSqlPlane(ClusterPlane):
     ) -> list[write_history.Written]:
         if writer := self.running_writer():
             return write_history.find_writes(partial(self.connect, writer), periods, ignored_tables)
-        return super().find_writes(periods, ignored_tables)
+        return [write_history.UNREADABLE_DATA] if any(start != end for start, end in periods) else []
 
     def export_statistics(self) -> dict[Path, bytes]:
         if (writer := self.running_writer()) is None or self.layout.writer_state().successor:

@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, cast
 
+from aurora_lab.common.changes import UNREADABLE
 from aurora_lab.emulator.runtime.lazy_imports import psycopg, sql
 
 if TYPE_CHECKING:
@@ -18,6 +19,8 @@ Period = tuple[str, str]
 Written = tuple[str, str]
 """What was written, such as "table" or "rows", and the object's name. ANY_DATA stands for what can't be named."""
 ANY_DATA: Written = ("data", "")
+UNREADABLE_DATA: Written = (UNREADABLE, "")
+"""The server's own transactions, such as autovacuum's, also move its write position."""
 
 SCAN_TIMEOUT_SECONDS = 300.0
 NEXT_XID_SQL = "SELECT age('3'::xid)::bigint + 3"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from aurora_lab.common.changes import Change, Preview, Verb
+from aurora_lab.common.changes import UNREADABLE, Change, Preview, Verb
 from aurora_lab.common.home import Home
 from aurora_lab.course.kernel.outside_work import SavepointClient, find_outside_work
 from aurora_lab.course.records.run_journal import CellRun, write_journal
@@ -36,3 +36,8 @@ def test_only_work_since_the_answer_counts_if_the_previous_pass_is_unknown(find)
 
 def test_blank_answer_is_left_to_the_page(find):
     assert find(["%%bash\n# Your answer goes here."], {"1": (WRITER,)}) == []
+
+
+def test_database_that_is_down_is_not_blamed_for_writes_that_it_may_have_had(find):
+    possible = Change(Verb.WRITTEN, "instance", "rds-shop", other_noun=UNREADABLE)
+    assert find(["a"], {"1": (possible, WRITER)}) == [WRITER]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from aurora_lab.common.changes import Change, Preview, Verb
+from aurora_lab.common.changes import UNREADABLE, Change, Preview, Verb
 from aurora_lab.common.home import DEFAULT_REGION
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.kernel.rerun.lesson_cells import LessonCell
@@ -40,7 +40,11 @@ _LOSSES = {
     Verb.DELETED: "the deletion of {it}",
     Verb.WRITTEN: "your work on {other} in {it}",
 }
-_WRITTEN = {"rows": "new or changed rows of `{other_name}` in {it}", "data": "what was written to {it}"}
+_WRITTEN = {
+    "rows": "new or changed rows of `{other_name}` in {it}",
+    "data": "what was written to {it}",
+    UNREADABLE: "anything that you wrote to {it}, which is down and can't be checked",
+}
 _REASONS = {
     Verb.USED_BY: "{other} uses {it}",
     Verb.LINKED_TO: "{it} replicates with {other}, which isn't the lesson's",

@@ -43,7 +43,7 @@ from aurora_lab.emulator.controlplane.savepoints.summary import (
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.types import ClusterError
-from aurora_lab.emulator.dataplane.write_history import ANY_DATA
+from aurora_lab.emulator.dataplane.write_history import ANY_DATA, UNREADABLE_DATA
 from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
 log = logging.getLogger(__name__)
@@ -218,7 +218,7 @@ class LessonSavepoints:
             try:
                 written = plane.find_writes(known, ignored_tables)
             except (ClusterError, psycopg.Error):
-                written = [ANY_DATA]
+                written = [UNREADABLE_DATA]
             for what, name in written:
                 yield Change(Verb.WRITTEN, item.rules.noun, item.name, item.region, what, name)
 
