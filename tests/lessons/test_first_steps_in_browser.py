@@ -84,6 +84,23 @@ def test_prices_on_card_are_not_rendered_as_formula(lesson_page: Page) -> None:
 
 
 @pytest.mark.slow
+def test_prices_in_prose_are_not_rendered_as_formula() -> None:
+    with serve_lesson("02") as url, open_browser_page(url) as page:
+        # MathJax loads late, so wait until it has typeset a real formula.
+        first = page.locator(".jp-MarkdownCell").first
+        expect(page.locator("#jp-main-statusbar")).to_contain_text("| Idle")
+        first.locator("h1").dblclick()
+        first.locator(".cm-content").fill("$x^2$")
+        page.keyboard.press("Shift+Enter")
+        expect(first.locator("mjx-container")).to_be_attached()
+        prices = page.locator(".jp-MarkdownOutput", has_text="Which one is cheaper")
+        page.locator(".jp-WindowedPanel-outer").evaluate("node => node.scrollTo(0, node.scrollHeight)")
+        prices.scroll_into_view_if_needed()
+        expect(prices).to_contain_text("costs $0.225 an hour on RDS")
+        expect(page.locator("mjx-container")).to_have_count(1)
+
+
+@pytest.mark.slow
 def test_failed_check_shows_card_hints_advance_and_pass_updates_progress(lesson_page: Page) -> None:
     check = find_code_cell(lesson_page, 'lab.check("05.1")')
     check.evaluate("node => node.scrollIntoView()")

@@ -171,7 +171,7 @@ def _format_introduction(front_matter: FrontMatter) -> str:
 
 def _build_cell(cell: SourceCell, source: LessonSource, lesson: Lesson, *, solved: bool) -> Any:
     if cell.kind == "markdown":
-        notebook_cell = notebooks.new_markdown_cell(cell.source, id=cell.id)
+        notebook_cell = notebooks.new_markdown_cell(notebooks.protect_dollars(cell.source), id=cell.id)
         if cell.picture:
             notebook_cell["attachments"] = {
                 cell.picture: _read_attachment(source.path.parent / "pictures" / cell.picture)

@@ -21,6 +21,7 @@ Notebook = Any
 """An nbformat 4 notebook or cell. It supports both attribute and item access."""
 MAX_NOTEBOOK_BYTES, MAX_CELLS = 20_000_000, 2_000
 KERNELSPEC = {"display_name": "Python 3 (ipykernel)", "language": "python", "name": "python3"}
+PROTECTED_DOLLAR = r"<span>\$</span>"
 
 _CHECKPOINT_KEY = "aurora_lab_checkpoint"
 
@@ -118,6 +119,11 @@ def dumps(notebook: Notebook) -> str:
 
 def new_notebook() -> Notebook:
     return _nbformat.v4.new_notebook()
+
+
+def protect_dollars(markdown: str) -> str:
+    """Keep the text between two prices from becoming a formula. JupyterLab's MathJax never sees the backslashes."""
+    return markdown.replace(r"\$", PROTECTED_DOLLAR)
 
 
 def new_markdown_cell(source: str, id: str) -> Notebook:

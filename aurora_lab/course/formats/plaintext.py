@@ -30,6 +30,7 @@ def notebook_to_text(notebook: Notebook, lesson: str) -> str:
             prose = re.sub(
                 r"(?:<img [^>]*attachment:[^>]*>|!\[[^]]*\]\(attachment:[^)]*\))\n*", "", cell.source
             )
+            prose = prose.replace(notebooks.PROTECTED_DOLLAR, "$")
             parts.append(
                 "# %% [markdown]\n" + "".join(f"# {line}".rstrip() + "\n" for line in prose.splitlines())
             )

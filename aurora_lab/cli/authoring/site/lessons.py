@@ -31,7 +31,7 @@ REFERENCE = re.compile(
     r"|(?P<link>\[[^\]]*\]\()(?P<target>[^)\s]*)\)"
     r"|\[(?P<fact>\d+\.\d+)\]"
     r"|(?P<lessons>\b[Ll]essons?\s+\d\d(?:(?:,|,?\s+(?:and|or|to))\s+\d\d)*)\b(?!\.\d)"
-    r"|(?P<dollar>\\\$)",  # escaped for Jupyter's formulas
+    r"|(?P<dollar><span>\\\$</span>|\\\$)",  # escaped for Jupyter's formulas
     re.DOTALL,
 )
 CODE_TITLES = {
