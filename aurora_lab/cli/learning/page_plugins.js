@@ -19,6 +19,11 @@
     id: "aurora-lab:points",
     autoStart: true,
     activate: (app) => {
+      // The result of one lesson would only take half of the room from the next.
+      app.shell.currentChanged?.connect((_, { newValue }) => {
+        const path = newValue?.context?.path;
+        if (path?.endsWith(".ipynb") && asking?.signal.aborted && path !== side.title.caption) side.dispose();
+      });
       app.docRegistry.addWidgetExtension("Notebook", {
         createNew: (panel, context) => {
           context.ready.then(() => addButton(app, panel, context));

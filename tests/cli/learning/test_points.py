@@ -320,6 +320,10 @@ def test_points_button_saves_notebook_shows_cards_and_cancels_on_close(
         expect(panel).to_contain_text("00.1 Give an answer: 1 of 1 point")
         expect(panel).to_contain_text("ValueError: <b>bold</b>")
 
+        page.get_by_role("link", name="lesson 01").first.click()
+        expect(panel).to_have_count(0)
+        page.get_by_role("tab", name="01_what_aurora_is").locator(".lm-TabBar-tabCloseIcon").click()
+
         started_file = learner.folder / "begun"
         run_cell(
             page,
