@@ -118,4 +118,4 @@ def check_endpoint_names(region: RegionView, evidence: Evidence) -> Passed:
         f"{key} points to {format_names(count_connections(region, host))}"
         for key, host in expected_hosts.items()
     ]
-    return Passed(f"{', '.join(seen)}.")
+    return Passed(f"{'; '.join(seen)}.")

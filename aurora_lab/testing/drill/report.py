@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import asdict
+from itertools import groupby
 from typing import Any
 from xml.etree import ElementTree
 
@@ -16,6 +17,7 @@ from aurora_lab.testing.drill.run import BUCKET_SECONDS
 SPARKLINE_LEVELS = " ▁▂▃▄▅▆▇█"
 EMPTY_BUCKET = "·"
 MAX_BUCKETS = 60
+MAX_RUN = 12
 NOT_CHECKED = "not checked"
 LIBPQ_DRIVERS = ("psycopg", "libpq")
 """These report a refused connection and SQLSTATE 57P03 with the same kind of error."""
@@ -29,12 +31,19 @@ JSON_NAMES = {
 
 
 def format_sparkline(transactions: Sequence[int]) -> str:
-    """Return one bar for each time bucket, scaled to its number of transactions, or a dot for an empty bucket."""
-    buckets = transactions[:MAX_BUCKETS]
-    peak = max(buckets, default=0)
-    return "".join(
-        SPARKLINE_LEVELS[max(1, round(count / peak * 8))] if count else EMPTY_BUCKET for count in buckets
-    )
+    """Return one bar for each time bucket, scaled to its number of transactions, or a dot for an empty bucket.
+
+    The middle of a long run of bars or of dots is left out, so that the end of an outage still fits on the line.
+    """
+    peak = max(transactions, default=0)
+    line = ""
+    for has_commits, counts in groupby(transactions, bool):
+        run = "".join(
+            SPARKLINE_LEVELS[max(1, round(count / peak * 8))] if has_commits else EMPTY_BUCKET
+            for count in counts
+        )
+        line += run if len(run) <= MAX_RUN else f"{run[:5]}…{run[-5:]}"
+    return line[:MAX_BUCKETS]
 
 
 def describe_conditions(outcomes: Sequence[Outcome], downtime: float | None) -> list[str]:

@@ -37,7 +37,11 @@ def test_sparkline_shows_dots_for_intervals_without_commits() -> None:
 
 def test_sparkline_shows_every_commit_and_is_limited_in_length() -> None:
     assert report.format_sparkline([1, 1000]) == "▁█"
-    assert report.format_sparkline([1] * report.MAX_BUCKETS + [1000]) == "█" * report.MAX_BUCKETS
+    assert len(report.format_sparkline([1, 0] * report.MAX_BUCKETS)) == report.MAX_BUCKETS
+
+
+def test_sparkline_of_a_long_outage_still_shows_its_end() -> None:
+    assert report.format_sparkline([8] * 12 + [0] * 150 + [4, 8]) == "████████████·····…·····▄█"
 
 
 def test_junit_report_counts_incidents_and_not_mistakes() -> None:
