@@ -1,7 +1,7 @@
 """Parses a TOML plan of databases, so that they can be priced before they are built.
 
-`EXAMPLE_PLAN` is a complete plan, which `aurora-lab bill --help` shows. `[cluster]`, `[rds]` and `[dsql]` are each
-optional, and those in one file are compared. Counts (I/Os, requests, transfers) are totals for the whole period.
+`EXAMPLE_PLAN` is a complete plan, which `aurora-lab bill --example` prints. `[cluster]`, `[rds]` and `[dsql]` are each
+optional, and those in one file are compared. Counts are totals for the whole period, except in `requests`.
 """
 
 from __future__ import annotations
@@ -37,6 +37,7 @@ MAX_ACUS = 256
 MAX_HOURS = 100_000
 MAX_INSTANCE_COUNT = 1000
 MAX_CURVE_POINTS = 20_000
+HOURS_PER_DAY = 24
 _VERSION_PATTERN = re.compile(r"(\d{1,2})(\.\d{1,2})?")
 
 
@@ -95,7 +96,7 @@ def _parse_cluster(table: PlanTable, period: _Period, name: str, is_primary: boo
     instances = table.read_tables("instances", '{ class = "db.r6g.large", count = 2 }')
     serverless = table.read_tables("serverless", "{ count = 1, acu = 2.5 }")
     snapshots = table.read_tables("snapshots", "{ gb = 150, count = 10 }")
-    writes = _parse_rate(table, "log_writes", period) if is_primary else ZERO_CURVE
+    reads, writes = _parse_io_rates(table, period, is_primary)
     usage = ClusterUsage(
         name=name,
         instances=tuple(
@@ -106,9 +107,9 @@ def _parse_cluster(table: PlanTable, period: _Period, name: str, is_primary: boo
         ),
         io_optimized=Curve.constant(1) if storage_type == "aurora-iopt1" else ZERO_CURVE,
         volume=_parse_level(table, "storage_gb"),
-        reads=_parse_rate(table, "page_reads", period),
+        reads=reads,
         writes=writes,
-        backups=_parse_level(table, "backup_gb"),
+        backups=_parse_automated_backups(table, retention),
         retention_days=retention,
         snapshots=_parse_snapshots(snapshots),
         support=_parse_support_tiers(table, period),
@@ -125,6 +126,34 @@ def _parse_cluster(table: PlanTable, period: _Period, name: str, is_primary: boo
 
 def _parse_secondary(table: PlanTable, period: _Period, position: int) -> ClusterUsage:
     return _parse_cluster(table, period, table.read_str("name", f"secondary {position}"), is_primary=False)
+
+
+def _parse_io_rates(table: PlanTable, period: _Period, is_primary: bool) -> tuple[Curve, Curve]:
+    """Return the page reads and log writes per hour: the totals, plus those of `requests`. A secondary only reads."""
+    reads = table.read_number("page_reads") / period.hours
+    writes = table.read_number("log_writes") / period.hours if is_primary else Fraction(0)
+    for row in table.read_tables("requests", "{ per_second = 100, page_reads = 2.5, log_writes = 1 }"):
+        if not row.has_key("per_second"):
+            raise PlanError(f"{row.where} has no per_second: write it as per_second = 100.")
+        share_of_day = row.read_number("hours_per_day", HOURS_PER_DAY, HOURS_PER_DAY) / HOURS_PER_DAY
+        per_hour = row.read_number("per_second") * 3600 * share_of_day
+        reads += per_hour * row.read_number("page_reads")
+        if is_primary:
+            writes += per_hour * row.read_number("log_writes")
+        row.reject_unknown_keys()
+    return _constant_or_zero(reads), _constant_or_zero(writes)
+
+
+def _parse_automated_backups(table: PlanTable, retention_days: int) -> Curve:
+    """Return the size of the automated backups: as given, or the volume plus the retained changes (FACTS 8.36)."""
+    if not table.has_key("changed_gb_per_day"):
+        return _parse_level(table, "backup_gb")
+    if table.has_key("backup_gb"):
+        raise PlanError(f"{table.where} has both backup_gb and changed_gb_per_day: remove one of them.")
+    volume = table.read_number("storage_gb")
+    # AWS never bills more than the volume's size for each retained day.
+    daily_gb = min(table.read_number("changed_gb_per_day"), volume)
+    return _constant_or_zero(volume + retention_days * daily_gb)
 
 
 def _parse_instances(table: PlanTable, period: _Period, row_index: int) -> list[InstanceUsage]:
@@ -190,7 +219,7 @@ def _parse_snapshots(tables: list[PlanTable]) -> Curve:
     for table in tables:
         total += table.read_number("gb") * table.read_int("count", 1, 1, 100_000)
         table.reject_unknown_keys()
-    return Curve.constant(total) if total else ZERO_CURVE
+    return _constant_or_zero(total)
 
 
 def _parse_support_tiers(table: PlanTable, period: _Period) -> tuple[tuple[Fraction, SupportTier], ...]:
@@ -209,14 +238,14 @@ def _parse_support_tiers(table: PlanTable, period: _Period) -> tuple[tuple[Fract
                 "the plan begins, at the top of the file."
             )
         return ()
-    days = range(int(period.hours // 24) + 1)
+    days = range(int(period.hours // HOURS_PER_DAY) + 1)
     first_day = period.start_date.toordinal()
     try:
         tiers = [support_tier_on(int(match[1]), date.fromordinal(first_day + day)) for day in days]
     except ValueError as error:
         raise PlanError(f"{table.qualified_key('engine_version')} cannot be priced: {error}.") from error
     changes = [(day, tier) for day, tier in enumerate(tiers) if day == 0 or tier != tiers[day - 1]]
-    return tuple((Fraction(24 * day), tier) for day, tier in changes)
+    return tuple((Fraction(HOURS_PER_DAY * day), tier) for day, tier in changes)
 
 
 def _parse_other_items(table: PlanTable, period: _Period) -> tuple[ItemUsage, ...]:
@@ -277,7 +306,10 @@ def _parse_dsql(table: PlanTable, period: _Period) -> DsqlUsage:
 
 
 def _parse_level(table: PlanTable, key: str) -> Curve:
-    amount = table.read_number(key)
+    return _constant_or_zero(table.read_number(key))
+
+
+def _constant_or_zero(amount: Fraction) -> Curve:
     return Curve.constant(amount) if amount else ZERO_CURVE
 
 

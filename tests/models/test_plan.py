@@ -33,9 +33,9 @@ def test_example_plan_has_expected_cluster_rds_and_dsql_costs() -> None:
     assert by_section == {
         "compute": "959.04",  # 3 × 189.80, and 3,247 ACU-hours
         "storage": "30.00",
-        "I/O": "240.00",
-        "backup": "32.55",
-        "global": "60.00",
+        "I/O": "292.56",  # 1,200 million, and 100 a second from the requests
+        "backup": "32.97",
+        "global": "73.14",
         "other": "0.50",
     }
     assert not cluster_bill.not_measured
@@ -58,6 +58,15 @@ def test_example_plan_has_expected_cluster_rds_and_dsql_costs() -> None:
         ("[cluster]\nserverless = [ { capacity = [[0, 1], [12, 0]] } ]", "1.44"),
         ("hours = 8760\n[cluster]\nsnapshots = [ { gb = 1, count = 100 } ]", "25.20"),
         ("[cluster]\ninternet_gb = 150", "4.50"),
+        ("[cluster]\nrequests = [ { per_second = 100, page_reads = 2.5, log_writes = 1 } ]", "183.96"),
+        ("[cluster]\nrequests = [ { per_second = 300, hours_per_day = 8, log_writes = 1 } ]", "52.56"),
+        (
+            "hours = 1\n[cluster]\npage_reads = 1e6\nrequests = [ { per_second = 1000, page_reads = 1 } ]",
+            "0.92",
+        ),
+        ("[cluster]\nstorage_gb = 100\nchanged_gb_per_day = 10", "10.00"),
+        ("[cluster]\nstorage_gb = 100\nchanged_gb_per_day = 10\nbackup_retention_days = 10", "12.10"),
+        ("[cluster]\nstorage_gb = 100\nchanged_gb_per_day = 900\nbackup_retention_days = 10", "31.00"),
     ],
 )
 def test_cluster_plan_has_expected_total(text: str, cost: str) -> None:
@@ -133,6 +142,14 @@ def test_extended_support_starting_mid_plan_is_billed_from_that_date() -> None:
         (
             f"{CLUSTER}secondaries = [ {{ log_writes = 1 }} ]",
             "cluster.secondaries[1].log_writes is not a known key",
+        ),
+        (f"{CLUSTER}requests = [ {{ page_reads = 1 }} ]", "cluster.requests[1] has no per_second"),
+        (f"{CLUSTER}requests = [ {{ per_second = 1, hours_per_day = 25 }} ]", "from 0 to 24, not 25"),
+        (f"{CLUSTER}requests = [ {{ per_second = 1, reads = 1 }} ]", "Did you mean page_reads?"),
+        (f"{CLUSTER}backup_gb = 1\nchanged_gb_per_day = 1", "has both backup_gb and changed_gb_per_day"),
+        (
+            f"{CLUSTER}secondaries = [ {{ requests = [ {{ per_second = 1, log_writes = 1 }} ] }} ]",
+            "requests[1].log_writes is not a known key",
         ),
         ("[rds]\nstorage_gb = 1", "rds has no class"),
         (
