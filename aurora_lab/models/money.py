@@ -12,7 +12,7 @@ from math import floor
 
 CENT_PLACES = 2
 FINE_PLACES = 6
-"""Decimal places for small amounts, since a minute in the lab costs less than a cent."""
+"""Decimal places for amounts in JSON, since a minute in the lab costs less than a cent."""
 
 
 def round_dollars(amount: Fraction, places: int = CENT_PLACES) -> Decimal:
@@ -25,3 +25,9 @@ def format_money(amount: Fraction, fine: bool = False) -> str:
     """Format an amount as `$1,234.50`, or with six decimal places if `fine` is set."""
     rounded = round_dollars(amount, FINE_PLACES if fine else CENT_PLACES)
     return f"-${-rounded:,}" if rounded < 0 else f"${rounded:,}"
+
+
+def format_price(price: Decimal) -> str:
+    """Format a unit price without rounding it, and with at least the cents: `$0.20`, `$0.021`."""
+    dollars, _, decimals = f"{price.normalize():f}".partition(".")
+    return f"${dollars}.{decimals.ljust(CENT_PLACES, '0')}"

@@ -12,13 +12,11 @@ from rich.text import Text
 from aurora_lab.course.views.bill_picture import format_io_count
 from aurora_lab.models.billing import HOURS_PER_MONTH, SECTIONS, Bill, LineItem
 from aurora_lab.models.break_even import BreakEven
-from aurora_lab.models.money import format_money
+from aurora_lab.models.money import format_money, format_price
 
 BAR_WIDTH = 30
 MIN_WIDTH_FOR_PRICES = 90
 """Narrower terminals don't get the price and fact columns."""
-PRECISE_BELOW_DOLLARS = Fraction(1)
-"""Amounts on a bill below this total are shown with six decimal places."""
 
 
 def print_bill(bill: Bill, console: Console) -> None:
@@ -54,17 +52,16 @@ def print_price_sources(bills: Iterable[Bill], console: Console) -> None:
 
 def print_break_even(comparison: BreakEven, console: Console) -> None:
     console.print(Text("Standard or I/O-Optimized?", "bold"))
-    precise = max(comparison.standard.total, comparison.io_optimized.total) < PRECISE_BELOW_DOLLARS
     rows = Table.grid(padding=(0, 2))
-    rows.add_row("  Standard", format_money(comparison.standard.total, precise))
-    rows.add_row("  I/O-Optimized", format_money(comparison.io_optimized.total, precise))
+    rows.add_row("  Standard", format_money(comparison.standard.total))
+    rows.add_row("  I/O-Optimized", format_money(comparison.io_optimized.total))
     console.print(rows)
     if not comparison.io_spend:
         console.print("  Nothing on this bill is priced differently.")
         return
-    terms = " + ".join(f"{format_money(cost, precise)} {name}" for name, cost in comparison.terms.items())
+    terms = " + ".join(f"{format_money(cost)} {name}" for name, cost in comparison.terms.items())
     console.print(
-        f"  I/O-Optimized costs more by {terms} = {format_money(comparison.io_spend, precise)}, and has no "
+        f"  I/O-Optimized costs more by {terms} = {format_money(comparison.io_spend)}, and has no "
         "charge for I/O."
     )
     console.print(
@@ -80,7 +77,7 @@ def print_break_even(comparison: BreakEven, console: Console) -> None:
         console.print("  Can't tell which is cheaper here, because not everything was measured.")
     elif comparison.savings:
         cheaper = "I/O-Optimized" if comparison.savings > 0 else "Standard"
-        console.print(f"  Here {cheaper} is cheaper, by {format_money(abs(comparison.savings), precise)}.")
+        console.print(f"  Here {cheaper} is cheaper, by {format_money(abs(comparison.savings))}.")
     else:
         console.print("  Here both cost the same.")
 
@@ -105,7 +102,6 @@ def format_bar(share: Fraction) -> str:
 def _lines_table(bill: Bill, wide: bool) -> Table:
     table = Table(box=None, padding=(0, 0, 0, 2), header_style="dim")
     has_several_resources = len({line.resource for line in bill.lines}) > 1
-    precise = bill.total < PRECISE_BELOW_DOLLARS
     headings = ["what", "for", "quantity", "unit", "price", "amount", "fact"]
     columns = [
         name
@@ -116,22 +112,22 @@ def _lines_table(bill: Bill, wide: bool) -> Table:
         is_numeric = name in ("quantity", "price", "amount")
         table.add_column(name, justify="right" if is_numeric else "left", overflow="fold")
     for line in bill.lines:
-        cells = _line_cells(line, precise)
+        cells = _line_cells(line)
         table.add_row(*(cells[name] for name in columns))
-    total = {"what": Text("total", "bold"), "amount": Text(format_money(bill.total, precise), "bold")}
+    total = {"what": Text("total", "bold"), "amount": Text(format_money(bill.total), "bold")}
     table.add_row(*(total.get(name, Text()) for name in columns))
     return table
 
 
-def _line_cells(line: LineItem, precise: bool) -> dict[str, Text]:
+def _line_cells(line: LineItem) -> dict[str, Text]:
     count_suffix = f" ({len(line.instances)} instances)" if len(line.instances) > 1 else ""
     cells = {
         "what": line.what + count_suffix,
         "for": line.resource,
         "quantity": _format_quantity(line.quantity),
         "unit": line.price.unit,
-        "price": f"${line.price.price.normalize():f}",
-        "amount": format_money(line.cost, precise),
+        "price": format_price(line.price.price),
+        "amount": format_money(line.cost),
         "fact": f"[{line.price.fact}]" if line.price.fact else "",
     }
     return {name: Text(text) for name, text in cells.items()}

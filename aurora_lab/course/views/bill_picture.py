@@ -16,7 +16,7 @@ from aurora_lab.course.views.drawing import (
     html_image,
     svg_text,
 )
-from aurora_lab.models.billing import SECTIONS, Bill
+from aurora_lab.models.billing import HOURS_PER_MONTH, SECTIONS, Bill
 from aurora_lab.models.break_even import BreakEven
 from aurora_lab.models.money import format_money
 
@@ -37,7 +37,7 @@ SECTION_COLORS: Final[Mapping[str, str]] = MappingProxyType(
         )
     )
 )
-STANDARD_COLOR, IO_OPTIMIZED_COLOR = "#d4682a", "#4a84d8"
+"""In a bill's pictures, a color always means a section. The storage types are solid and dashed lines instead."""
 
 
 def bill_svg(bills: Sequence[Bill], comparison: BreakEven | None = None) -> str:
@@ -62,9 +62,17 @@ def bill_image(bills: Sequence[Bill], comparison: BreakEven | None = None) -> st
     return html_image(bill_svg(bills, comparison), WIDTH, f"bill of {titles}")
 
 
+def bill_mime_bundle(bills: Sequence[Bill], text: str) -> dict[str, str]:
+    """Return a notebook's output: a bar for each bill, above a text with the amounts."""
+    # JupyterLab would take text between two dollar signs for a formula.
+    html = f'{bill_image(bills)}<pre class="mathjax_ignore">{escape(text)}</pre>'
+    return {"text/plain": text, "text/html": html}
+
+
 def _draw_bars(bills: Sequence[Bill]) -> Iterator[str]:
-    hours = float(bills[0].hours)
-    yield svg_text(LEFT_MARGIN, 26, f"Dollars in {hours:,.4g} h, by category", 14, TEXT_COLOR, bold=True)
+    hours = bills[0].hours
+    period = "one month" if hours == HOURS_PER_MONTH else _format_hours(hours)
+    yield svg_text(LEFT_MARGIN, 26, f"The bill for {period}", 14, TEXT_COLOR, bold=True)
     max_total = max((item.total for item in bills), default=Fraction(0)) or Fraction(1)
     plot_width = WIDTH - LEFT_MARGIN - RIGHT_MARGIN
     top = 44.0
@@ -83,13 +91,13 @@ def _draw_bars(bills: Sequence[Bill]) -> Iterator[str]:
             yield (
                 f"<rect x='{x:.1f}' y='{top:g}' width='{width:.1f}' height='{BAR_HEIGHT}' "
                 f"fill='{SECTION_COLORS[name]}' "
-                f"stroke='{BACKGROUND_COLOR}'><title>{escape(name)} {_format_amount(cost)}</title></rect>"
+                f"stroke='{BACKGROUND_COLOR}'><title>{escape(name)} {format_money(cost)}</title></rect>"
             )
             # Label the segment, for people who can't tell the colors apart.
             if width > CHAR_WIDTH * len(name) + 12:
                 yield svg_text(x + width / 2, top + BAR_HEIGHT * 0.66, name, 12, "#fff", anchor="middle")
             x += width
-        yield svg_text(x + 8, top + BAR_HEIGHT * 0.7, _format_amount(item.total), 13, TEXT_COLOR)
+        yield svg_text(x + 8, top + BAR_HEIGHT * 0.7, format_money(item.total), 13, TEXT_COLOR)
         top += BAR_HEIGHT + BAR_GAP
     x = float(LEFT_MARGIN)
     for name in [name for name in SECTIONS if any(item.section(name) for item in bills)]:
@@ -124,21 +132,21 @@ def _draw_break_even_chart(comparison: BreakEven) -> Iterator[str]:
     # Move overlapping labels apart.
     label_offset = max(0.0, 15 - float((optimized_cost - fixed) / max_cost) * CHART_HEIGHT)
     lines = (
-        (STANDARD_COLOR, "Standard", fixed, fixed + max_spend),
-        (IO_OPTIMIZED_COLOR, "I/O-Optimized", optimized_cost, optimized_cost),
+        ("Standard", fixed, fixed + max_spend),
+        ("I/O-Optimized", optimized_cost, optimized_cost),
     )
-    for color, name, first, last in lines:
+    for name, first, last in lines:
         (x1, y1), (x2, y2) = to_point(Fraction(0), first), to_point(max_spend, last)
         dashes = " stroke-dasharray='7 4'" if name != "Standard" else ""
         yield (
-            f"<line x1='{x1:.1f}' y1='{y1:.1f}' x2='{x2:.1f}' y2='{y2:.1f}' stroke='{color}' stroke-width='2.5'"
+            f"<line x1='{x1:.1f}' y1='{y1:.1f}' x2='{x2:.1f}' y2='{y2:.1f}' stroke='{TEXT_COLOR}' stroke-width='2.5'"
             f"{dashes}/>"
         )
-        yield svg_text(x2 + 6, y2 + 4, name, 12, color)
+        yield svg_text(x2 + 6, y2 + 4, name, 12, TEXT_COLOR)
         yield svg_text(
             LEFT_MARGIN - 10,
             y1 + 4 + label_offset * (name == "Standard"),
-            _format_amount(first),
+            format_money(first),
             12,
             DIM_TEXT_COLOR,
             anchor="end",
@@ -159,15 +167,19 @@ def _draw_break_even_chart(comparison: BreakEven) -> Iterator[str]:
     )
     if spent:
         x, y = to_point(spent, fixed + spent)
-        yield f"<circle cx='{x:.1f}' cy='{y:.1f}' r='5' fill='{STANDARD_COLOR}' stroke='{TEXT_COLOR}'/>"
+        yield f"<circle cx='{x:.1f}' cy='{y:.1f}' r='5' fill='{BACKGROUND_COLOR}' stroke='{TEXT_COLOR}'/>"
         yield svg_text(
             x,
             axis_y + 36,
             f"yours: {format_io_count(spent / comparison.io_price)}",
             12,
-            STANDARD_COLOR,
+            TEXT_COLOR,
             anchor="middle",
         )
+
+
+def _format_hours(hours: Fraction) -> str:
+    return f"{float(hours):,.1f} hours" if hours >= 2 else f"{float(hours) * 60:.1f} minutes"
 
 
 def format_io_count(count: Fraction) -> str:
@@ -176,10 +188,6 @@ def format_io_count(count: Fraction) -> str:
         if count >= size:
             return f"{float(count / size):.3g} {word}"
     return f"{float(count):,.0f}"
-
-
-def _format_amount(amount: Fraction) -> str:
-    return format_money(amount, fine=0 < amount < 1)
 
 
 def _truncate_title(title: str) -> str:

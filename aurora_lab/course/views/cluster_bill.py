@@ -5,11 +5,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 from datetime import datetime
 from fractions import Fraction
-from html import escape
 from typing import TYPE_CHECKING, Any
 
 from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, Home
-from aurora_lab.course.views.bill_picture import bill_image
+from aurora_lab.course.views.bill_picture import bill_mime_bundle
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.metering import (
     CloudWatchMetrics,
@@ -19,7 +18,7 @@ from aurora_lab.emulator.client.metering import (
 )
 from aurora_lab.models.billing import Bill, bill
 from aurora_lab.models.break_even import BreakEven, compute_break_even
-from aurora_lab.models.money import format_money
+from aurora_lab.models.money import format_money, format_price
 from aurora_lab.models.price_book import PriceBook
 
 if TYPE_CHECKING:
@@ -35,23 +34,19 @@ class ClusterBill:
     break_even: BreakEven
 
     def __repr__(self) -> str:
-        fine = self.bill.total < 1
         lines = [
-            f"{self.bill.title}, {float(self.bill.hours):.4g} lab hours: {format_money(self.bill.total, fine)}"
+            f"{self.bill.title}, {float(self.bill.hours):.4g} lab hours: {format_money(self.bill.total)}"
         ]
         lines += [
-            f"  {format_money(line.cost, fine)}  {line.what}: {float(line.quantity):.4g} {line.price.unit}"
-            f" at ${line.price.price:f} [{line.price.fact}]"
+            f"  {format_money(line.cost)}  {line.what}: {float(line.quantity):.4g} {line.price.unit}"
+            f" at {format_price(line.price.price)} [{line.price.fact}]"
             for line in self.bill.lines
         ]
         lines += [f"  not measured: {missing}" for missing in self.bill.not_measured]
         return "\n".join([*lines, *(f"  {assumption}" for assumption in self.metered.assumptions)])
 
     def _repr_mimebundle_(self, **_: object) -> dict[str, str]:
-        chart = bill_image([self.bill], self.break_even)
-        # JupyterLab would take text between two dollar signs for a formula.
-        lines = f'<pre class="mathjax_ignore">{escape(repr(self))}</pre>'
-        return {"text/plain": repr(self), "text/html": chart + lines}
+        return bill_mime_bundle([self.bill], repr(self))
 
 
 def compute_cluster_bill(

@@ -41,7 +41,7 @@ def test_plan_table_shows_lines_total_and_break_even(run_cli: RunCli, plan: Path
     assert re.search(
         r"db\.r6g\.2xlarge \(2 instances\) +1,460\.00 +hour +\$1\.038 +\$1,515\.48 +\[8\.16\]", output
     )
-    assert re.search(r"page reads +1,000\.00 +million I/Os +\$0\.2 +\$200\.00 +\[8\.4\]", output)
+    assert re.search(r"page reads +1,000\.00 +million I/Os +\$0\.20 +\$200\.00 +\[8\.4\]", output)
     assert re.search(r"total +\$1,730\.48", output)
     assert re.search(r"compute +█+\S* +87\.6%", output)
     assert "Both cost the same at 2.36 billion I/Os (900 a second), when I/O is 23.6%" in output
@@ -87,12 +87,12 @@ def test_example_plan_can_be_priced(run_cli: RunCli, tmp_path: Path) -> None:
     assert "note  [8.3] the price list says 0.16, AWS's usual text 0.156" in output
 
 
-def test_tiny_total_is_printed_with_six_decimals(run_cli: RunCli, tmp_path: Path) -> None:
+def test_tiny_total_is_rounded_to_cents(run_cli: RunCli, tmp_path: Path) -> None:
     file = tmp_path / "plan.toml"
     file.write_text("hours = 0.1\n[cluster]\nserverless = [ { acu = 0.5 } ]")
     output = run_cli("bill", "--config", str(file)).stdout
     assert "6.0 min" in output
-    assert re.search(r"total +\$0\.006000", output)
+    assert re.search(r"total +\$0\.01\b", output)
 
 
 def test_prices_option_uses_custom_book_and_reports_missing_price(
