@@ -5,12 +5,12 @@
 #   aurora_lab:
 #     lesson: "09"
 #     title: The cost model
-#     minutes: 90
+#     minutes: 55
 #     objectives:
-#       - name the main items on an Aurora bill, and what drives each
-#       - measure the page reads and log writes of a SQL statement
-#       - calculate when I/O-Optimized is cheaper than Standard
-#     when_late: Skip 09.4. Nothing later depends on it.
+#       - measure the page reads and log writes of a request, and scale them up to a month
+#       - estimate an application's monthly bill, including its backups
+#       - choose between Standard and I/O-Optimized
+#     when_late: Skip the optional sections. Nothing else depends on them.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -23,23 +23,24 @@
 # ![A writer and a reader share one volume. Four things are metered: instance hours, I/Os between the instances and the
 # volume, storage, and backups](attachment:09_four_meters.png)
 #
-# A parcel service gets a higher bill than it expected. Which query, index or setting caused it? Aurora charges for
-# instances, storage, backups and **I/Os**: reads from and writes to the cluster's storage.
+# A parcel service is moving to Aurora, and you're asked what it will cost. Aurora charges for instances ("compute" on
+# the bill), storage, backups and **I/Os**: reads from and writes to the cluster's storage. You'll measure what drives
+# the I/Os, estimate a month's bill, and leave with a file for your own application's numbers.
 #
 # Nothing here costs money. The lab measures what its servers do, and applies Aurora's prices.
 #
 # The first cell sets the database login, and creates a cluster with a writer and a reader.
 
 # %% [markdown] tags=["instructor"]
-# | exercise | 09.1 | 09.2 | 09.3 | 09.4 | 09.5 | 09.6 | 09.7 | 09.8 | 09.9 | 09.10 |
-# |---|---|---|---|---|---|---|---|---|---|---|
-# | minutes | 14 | 13 | 13 | 11 | 11 | 12 | 16 | 8 | 12 | 13 |
+# | exercise | 09.1 | 09.2 | 09.3 | 09.4 | 09.5 | 09.6 | 09.7 | 09.8 | 09.9 | 09.10 | 09.11 | 09.12 | 09.13 |
+# |---|---|---|---|---|---|---|---|---|---|---|---|---|---|
+# | minutes | 6 | 10 | 7 | 7 | 7 | 7 | 10 | 5 | 8 | 7 | 8 | 10 | 13 |
 
 # %%
 import os
 
 from aurora_lab import lab
-from aurora_lab.course.scenarios.lesson_09 import CostScenario, plot_break_even, price_plan
+from aurora_lab.course.scenarios.lesson_09 import CostScenario, print_dollars
 
 os.environ.update(PGUSER="clerk", PGPASSWORD="brown-paper-9", PGDATABASE="parcels")
 parcels = lab.cluster("parcels")
@@ -50,27 +51,33 @@ parcels.add_instance("parcels-1", size="db.r6g.large")
 parcels.add_instance("parcels-2", size="db.r6g.large")
 
 # %% [markdown]
+# Each cluster has one of two **storage types**. On **Standard**, you pay for each I/O. On **I/O-Optimized**, I/Os are
+# free, but instances and storage cost more.
+
+# %% [markdown]
 # These are the on-demand prices in us-east-1, as of 2026-07. Other Regions differ [8.25].
 #
-# | item | dollars | per | source |
+# | dollars per | Standard | I/O-Optimized | source |
 # |---|---|---|---|
-# | `db.r6g.large` | 0.26 | hour | [8.16] |
-# | `db.r6g.xlarge` | 0.519 | hour | [8.16] |
-# | storage, Standard | 0.10 | GB-month | [8.1] |
-# | I/O, Standard | 0.20 | **million** | [8.4] |
-# | storage, I/O-Optimized | 0.225 | GB-month | [8.2] |
+# | hour of `db.r6g.large` (16 GiB) | 0.26 | 0.338 | [8.16] [8.19] |
+# | hour of `db.r6g.xlarge` (32 GiB) | 0.519 | 0.675 | [8.16] [8.19] |
+# | serverless ACU-hour | 0.12 | 0.16 | [8.3] |
+# | GB-month of storage | 0.10 | 0.225 | [8.1] [8.2] |
+# | **million** I/Os | 0.20 | 0 | [8.4] |
+# | GB-month of backups | 0.021 | 0.021 | [8.5] |
 #
-# Standard and I/O-Optimized are the two **storage types**. You'll use Standard until part 7. A GB-month is one GB
-# stored for one month, and a month has 730 hours.
+# A GB-month is one GB stored for one month, and a month has 730 hours.
 
 # %%
 MONTH = 730  # hours
-LARGE, XLARGE = 0.26, 0.519  # dollars per hour
+LARGE, LARGE_OPTIMIZED = 0.26, 0.338  # dollars per hour
+XLARGE = 0.519
 STORAGE, STORAGE_OPTIMIZED = 0.10, 0.225  # dollars per GB-month
+BACKUP = 0.021
 IO = 0.20 / 1_000_000  # dollars per I/O
 
 # %% [markdown]
-# ## 1 · Instance hours
+# ## Optional: a short-lived instance
 #
 # **Predict.** For a quick test, you add an instance, and delete it two minutes later. How many minutes are you billed
 # for?
@@ -108,8 +115,9 @@ lab.check("09.1")
 # %% [markdown]
 # Billing is per second, with a minimum of ten minutes each time you create, start or resize an instance [8.34]. (The
 # lab's bill uses the lab's clock, which runs faster than yours.)
-#
-# ## 2 · Write I/Os
+
+# %% [markdown]
+# ## 1 · Write I/Os
 #
 # An Aurora instance never writes data pages to storage. It sends only its **log**, the record of each change. You pay
 # for these log writes in units of **4 KB** [8.31].
@@ -155,7 +163,8 @@ batch = meter.execute("begin", BATCH, "commit").writes
 seconds = MONTH * 3600
 month = {"single": single * seconds * IO, "batch": batch * seconds * IO}
 ### END SOLUTION
-print("single:", single, "batch:", batch, "dollars per month:", month)
+print("log writes | single:", single, "| batch:", batch)
+print_dollars(month, "per month")
 
 # %% check="09.2"
 lab.check("09.2")
@@ -168,7 +177,7 @@ lab.check("09.2")
 # **09.2.** Ask about the drawback of batching: after a crash, the whole batch has to be retried.
 
 # %% [markdown]
-# ## 3 · Read I/Os
+# ## 2 · Read I/Os
 #
 # PostgreSQL stores tables in **pages** of 8 KB, and keeps recently used pages in memory, in the **page cache**. Reading
 # a cached page is free. Any other page costs one read I/O [8.30].
@@ -219,7 +228,8 @@ meter.execute(LOOKUP)
 after = meter.execute(LOOKUP).reads
 saved = (before - after) * 10 * MONTH * 3600 * IO
 ### END SOLUTION
-print("page reads:", before, "→", after, "dollars saved per month:", saved)
+print("page reads:", before, "→", after)
+print_dollars({"saved per month": saved})
 
 # %% check="09.3"
 lab.check("09.3")
@@ -231,7 +241,7 @@ lab.check("09.3")
 # AWS's monitoring service. Each value is the total for 5 minutes. The instance metric `ReadIOPS` is **not** what you
 # pay for [8.33].
 #
-# ## 4 · An unused index
+# ## 3 · An unused index
 #
 # To be safe, a colleague also indexes the column `note`. The next cell does that, and runs a typical day's queries.
 
@@ -291,7 +301,10 @@ lab.check("09.4")
 # To add an entry to an index, PostgreSQL first has to read the right index page. The notes are random, so almost every
 # row needs a different page, and most of those aren't cached.
 #
-# ## 5 · Storage
+# Six optional sections follow. The lesson continues below them, with part 4.
+
+# %% [markdown]
+# ## Optional: when storage shrinks
 #
 # **Predict.** Nine out of ten parcels have been delivered, so you delete their rows. When does the storage bill go
 # down?
@@ -315,7 +328,6 @@ print(parcels.query(SIZE))
 parcels.query("delete from parcel where delivered")
 meter.vacuum_parcels()  # runs VACUUM, PostgreSQL's cleanup of deleted rows
 print(parcels.query(SIZE))
-lab.reveal("09.5")
 
 # %% [markdown]
 # ### 09.5 Reclaim the space
@@ -344,8 +356,9 @@ lab.check("09.5")
 #
 # Your copy has no indexes, and it would miss any rows written while you copy. In production, rewrite the table with the
 # `pg_repack` extension instead [8.35].
-#
-# ## 6 · Your bill
+
+# %% [markdown]
+# ## Optional: the lab's own bill
 #
 # The next cell shows your cluster's usage so far. Instances are in hours, `volume` is in GB-months, and I/Os are
 # counted individually.
@@ -384,19 +397,19 @@ costs = {
     "I/O": (used["page reads"] + used["log writes"]) * IO,
 }
 ### END SOLUTION
-print(costs)
+print_dollars(costs)
 
 # %% check="09.6"
 lab.check("09.6")
 
 # %% [markdown]
-# Compare that with the lab's bill. It's slightly higher, because the instances have kept running.
+# Compare that with the lab's bill. It may be slightly higher, because the instances have kept running.
 
 # %%
 lab.bill("parcels")
 
 # %% [markdown]
-# ## 7 · Standard or I/O-Optimized?
+# ## Optional: the break-even point
 #
 # With I/O-Optimized, I/Os are free. But instances cost 1.3 times as much [8.19], and storage 2.25 times as much [8.1]
 # [8.2]. At the **break-even point**, both storage types cost the same:
@@ -431,6 +444,8 @@ lab.predict("09.7", choice)
 # 2. `share`: the cost of those I/Os, as a fraction of the **whole** Standard bill (instances + storage + I/O).
 
 # %%
+from aurora_lab.course.scenarios.lesson_09 import plot_break_even
+
 CLUSTERS = {  # dollars per hour on Standard, dollars per hour on I/O-Optimized, GB
     "two r6g.2xlarge, 150 GB": (2 * 1.038, 2 * 1.349, 150),
     "one r6g.large, 10,000 GB": (0.26, 0.338, 10_000),
@@ -469,21 +484,14 @@ for name, (hourly, hourly_optimized, gb) in CLUSTERS.items():
 lab.check("09.7")
 
 # %% [markdown]
-# Here are both bills for the first cluster. They should cross at your result.
+# Here are both bills for the cluster with 10 TB. They should cross at your result.
 
 # %%
-hourly, hourly_optimized, gb = CLUSTERS["two r6g.2xlarge, 150 GB"]
-plot_break_even(hourly, hourly_optimized, gb, break_even_points[0])
+hourly, hourly_optimized, gb = CLUSTERS["one r6g.large, 10,000 GB"]
+plot_break_even(hourly, hourly_optimized, gb, break_even_points[1])
 
 # %% [markdown]
-# With little data, provisioned instances break even at about 23%. That figure rises with storage, up to 56% [8.37]. So
-# calculate before you switch. In one report, 124 of 179 clusters used I/O-Optimized, and only 9 of them needed it
-# [8.53].
-#
-# You can switch to I/O-Optimized once every 30 days, and back to Standard at any time. Switching restarts instances
-# that have local NVMe disks, such as `db.r6gd` [8.39].
-#
-# Three optional exercises follow. Do them in any order, or skip to **Clean up**.
+# With little data, provisioned instances break even at about 23%. That figure rises with storage, up to 56% [8.37].
 
 # %% [markdown]
 # ## Optional: a faulty calculator
@@ -502,7 +510,7 @@ DESIGNS = [  # dollars per instance-hour on Standard, instances, GB, I/Os, I/O-O
 # %% [markdown]
 # ### 09.8 Find the bugs
 #
-# Fix the function, using the rules from part 7.
+# Fix the function, using the table of prices at the top. On I/O-Optimized, an instance costs 1.30 times as much.
 
 
 # %% exercise="09.8"
@@ -521,7 +529,7 @@ def monthly(hourly, count, gb, ios, optimized):
 
 ### END SOLUTION
 totals = [monthly(*design) for design in DESIGNS]
-print(totals)
+print_dollars({f"design {n}": total for n, total in enumerate(totals, 1)})
 
 # %% check="09.8"
 lab.check("09.8")
@@ -574,7 +582,7 @@ savings = {
     "D": (5000 + 5000) * 0.01,
 }
 ### END SOLUTION
-print(savings)
+print_dollars(savings)
 
 # %% check="09.9"
 lab.check("09.9")
@@ -587,7 +595,7 @@ lab.check("09.9")
 # In production, C and D would both keep one reader for failovers: of the writer's size, and in another AZ [4.16].
 
 # %% [markdown]
-# ## Optional: price a plan
+# ## Optional: provisioned or serverless?
 #
 # The lab can price a cluster before you build it. You describe it in a **plan**, in the TOML configuration format.
 #
@@ -595,6 +603,8 @@ lab.check("09.9")
 # `db.r6g.large`, or a serverless instance that scales between 1 and 8 ACUs [5.24].
 
 # %%
+from aurora_lab.course.scenarios.lesson_09 import price_plan
+
 WORKLOAD = """
 [cluster]
 storage_gb = 300
@@ -611,12 +621,12 @@ SERVERLESS = """serverless = [
 STANDARD = 'storage_type = "aurora"\n'
 IO_OPTIMIZED = 'storage_type = "aurora-iopt1"\n'
 
-price_plan(WORKLOAD + SERVERLESS + STANDARD)
+total = price_plan(WORKLOAD + SERVERLESS + STANDARD)
 
 # %% [markdown]
 # ### 09.10 Find the cheapest plan
 #
-# 1. `plan`: the cheapest of the four combinations.
+# 1. `plan`: the cheapest of the four combinations, joined with `+` as above, starting with `WORKLOAD`.
 # 2. `storage_saving`: how many dollars it saves per month, compared with the other storage type.
 # 3. `instance_saving`: how much it saves compared with the other capacity type (provisioned or serverless).
 
@@ -630,7 +640,7 @@ total = price_plan(plan)
 storage_saving = price_plan(WORKLOAD + PROVISIONED + STANDARD) - total
 instance_saving = price_plan(WORKLOAD + SERVERLESS + IO_OPTIMIZED) - total
 ### END SOLUTION
-print(storage_saving, instance_saving)
+print_dollars({"storage type": storage_saving, "capacity type": instance_saving}, "saved")
 
 # %% check="09.10"
 lab.check("09.10")
@@ -639,10 +649,247 @@ lab.check("09.10")
 # Serverless is cheaper only if it averages less than about 27% of the provisioned size [5.24]. This workload averages
 # 49%.
 #
-# Plans don't include discounts. Reserved instances don't cover serverless [8.42]. Database Savings Plans do, but they
-# don't cover r6g instances [8.43].
+# Discounts can change that. Reserved instances don't cover serverless [8.42]. Database Savings Plans do, but they don't
+# cover r6g instances [8.43].
+
+# %% [markdown]
+# ## 4 · From one request to a month
 #
-# To price your own plan in a terminal, start from `aurora-lab bill --example`.
+# The service's busiest feature is its tracking page. Each request reads a parcel's ten events, and records the visit.
+# The table `event` has 6,000 parcels, numbered from 1, and it's larger than the cache.
+
+# %%
+meter.create_tracking_tables()
+
+
+def track(parcel):
+    return f"""select * from event where parcel = {parcel};
+               insert into visit values ({parcel})"""
+
+
+# %% [markdown]
+# **Predict.** A colleague requests parcel 17 five hundred times, and takes the average of the page reads. How does that
+# compare with requests from real customers?
+#
+# - **a** about the same
+# - **b** far too low
+# - **c** far too high
+
+# %% predict="09.11"
+choice = "?"
+### BEGIN SOLUTION
+choice = "b"
+### END SOLUTION
+lab.predict("09.11", choice)
+
+# %%
+same_parcel = meter.execute([track(17) for _ in range(500)])
+print("page reads per request:", same_parcel.reads / 500)
+
+# %% [markdown]
+# ### 09.11 Measure a request, and scale it up
+#
+# The page gets **300 requests a second for 8 hours** a day, and **30 a second** for the other 16.
+#
+# 1. Measure 500 requests in one call of `meter.execute`, each for a different parcel.
+# 2. `reads` and `writes`: the page reads and log writes of **one** request, on average.
+# 3. `ios`: the number of I/Os in a month, reads and writes together.
+
+# %% exercise="09.11"
+reads = ...
+writes = ...
+ios = ...
+### BEGIN SOLUTION
+measured = meter.execute([track(n) for n in range(1, 501)])
+reads = measured.reads / 500
+writes = measured.writes / 500
+per_second = (8 * 300 + 16 * 30) / 24
+ios = (reads + writes) * per_second * MONTH * 3600
+### END SOLUTION
+print("per request | page reads:", reads, "| log writes:", writes)
+
+# %% check="09.11"
+lab.check("09.11")
+
+# %% [markdown]
+# At work, measure with as much data and memory as in production. If you can't measure yet, estimate one request:
+#
+# - **Page reads:** the pages that it needs, times the share that isn't cached. If the data in regular use fits in the
+#   cache, that's close to 0.
+# - **Log writes:** for each commit, its log divided by 4 KB, rounded up. A request that only reads has none.
+#
+# ## 5 · A month's bill
+#
+# | the tracking page in production | |
+# |---|---|
+# | instances | a writer and a reader, both `db.r6g.large` |
+# | data | 800 GB, of which 40 GB change each day |
+# | I/Os | your `ios` |
+# | automated backups | kept for 30 days |
+# | manual snapshots | one a day, each kept for 90 days |
+
+# %% [markdown]
+# **Predict.** What's the largest line on the Standard bill?
+#
+# - **a** compute
+# - **b** I/O
+# - **c** backups
+
+# %% predict="09.12"
+choice = "?"
+### BEGIN SOLUTION
+choice = "c"
+### END SOLUTION
+lab.predict("09.12", choice)
+
+# %% [markdown]
+# Backups are billed in two ways [8.36]:
+#
+# - **Automated backups** hold one copy of the data, which is free, and all changes of the **retention period**. So you
+#   pay for about the daily changes times the days. A period of one day is free.
+# - A **manual snapshot** is free while it's younger than the retention period. After that, you pay for its full size.
+#
+# ### 09.12 Calculate the month's bill
+#
+# Fill in the dollars per month of each line, for both storage types. The prices are `LARGE`, `LARGE_OPTIMIZED`,
+# `STORAGE`, `STORAGE_OPTIMIZED`, `IO` and `BACKUP`. All instances share one volume, so the data counts once.
+
+# %% exercise="09.12"
+standard = {"compute": ..., "storage": ..., "I/O": ..., "backup": ...}
+optimized = {"compute": ..., "storage": ..., "I/O": ..., "backup": ...}
+### BEGIN SOLUTION
+backup = (30 * 40 + (90 - 30) * 800) * BACKUP
+standard = {
+    "compute": 2 * LARGE * MONTH,
+    "storage": 800 * STORAGE,
+    "I/O": ios * IO,
+    "backup": backup,
+}
+optimized = {
+    "compute": 2 * LARGE_OPTIMIZED * MONTH,
+    "storage": 800 * STORAGE_OPTIMIZED,
+    "I/O": 0,
+    "backup": backup,
+}
+### END SOLUTION
+print_dollars(standard, "Standard")
+print_dollars(optimized, "I/O-Optimized")
+
+# %% check="09.12"
+lab.check("09.12")
+
+# %% [markdown]
+# ## 6 · Let the lab calculate
+#
+# A **plan** describes a cluster in TOML, a configuration format. This one is the tracking page, with 4.4 page reads per
+# request. `compare_storage_types` prices it on both storage types, so the totals should be close to yours.
+
+# %%
+from aurora_lab.course.scenarios.lesson_09 import compare_storage_types, save_plan
+
+PLAN = """
+[cluster]
+instances = [ { class = "db.r6g.large", count = 2 } ]  # writer and readers
+# serverless = [ { count = 2, acu = 1.5 } ]  # acu: each one's average over 24 hours
+storage_gb = 800
+requests = [  # a row for each kind of request and rate, with the I/Os of one request
+  { per_second = 300, hours_per_day = 8, page_reads = 4.4, log_writes = 1 },
+  { per_second = 30, hours_per_day = 16, page_reads = 4.4, log_writes = 1 },
+]
+backup_retention_days = 30
+changed_gb_per_day = 40
+snapshots = [ { gb = 800, count = 60 } ]  # only those older than the retention period
+"""
+compare_storage_types(PLAN)
+
+# %% [markdown]
+# I/O-Optimized is cheaper here: it removes the orange I/O, and adds less than that to compute and storage. But the
+# purple backups matter more. Keeping only two monthly snapshots would save almost \$1,000 a month (2026-07) [8.5].
+
+# %% [markdown]
+# The service also plans a **returns portal**, on its own cluster:
+#
+# | the returns portal | |
+# |---|---|
+# | instances | a serverless writer, and a reader that scales with it (the default) [5.9] |
+# | capacity of each | 6 ACUs for 8 hours a day, and otherwise 1 |
+# | data | 200 GB, of which 10 GB change each day |
+# | searches | 200 a second, only in those 8 hours. Each needs 40 pages, and 95% are cached |
+# | returns | 20 a second, all day. Each commits 10 KB of log, and needs only cached pages |
+# | backups | 14 days, and 12 older snapshots |
+
+# %% [markdown]
+# **Predict.** Which storage type is cheaper for the portal?
+#
+# - **a** Standard
+# - **b** I/O-Optimized
+# - **c** neither: they're within 1% of each other
+
+# %% predict="09.13"
+choice = "?"
+### BEGIN SOLUTION
+choice = "a"
+### END SOLUTION
+lab.predict("09.13", choice)
+
+# %% [markdown]
+# ### 09.13 Price another application
+#
+# The answer cell has the tracking page's plan. Change it to describe the portal, with a line `serverless` instead of
+# `instances`. TOML can't calculate, so write each result as a number, with two decimals if it needs them.
+
+# %% exercise="09.13"
+portal = """
+[cluster]
+instances = [ { class = "db.r6g.large", count = 2 } ]
+storage_gb = 800
+requests = [
+  { per_second = 300, hours_per_day = 8, page_reads = 4.4, log_writes = 1 },
+  { per_second = 30, hours_per_day = 16, page_reads = 4.4, log_writes = 1 },
+]
+backup_retention_days = 30
+changed_gb_per_day = 40
+snapshots = [ { gb = 800, count = 60 } ]
+"""
+### BEGIN SOLUTION
+portal = """
+[cluster]
+serverless = [ { count = 2, acu = 2.67 } ]
+storage_gb = 200
+requests = [
+  { per_second = 200, hours_per_day = 8, page_reads = 2, log_writes = 0 },
+  { per_second = 20, hours_per_day = 24, page_reads = 0, log_writes = 3 },
+]
+backup_retention_days = 14
+changed_gb_per_day = 10
+snapshots = [ { gb = 200, count = 12 } ]
+"""
+### END SOLUTION
+compare_storage_types(portal)
+
+# %% check="09.13"
+lab.check("09.13")
+
+# %% [markdown]
+# So price both storage types for each cluster. In one report, 124 of 179 clusters used I/O-Optimized, and only 9 of
+# them needed it [8.53]. You can switch to I/O-Optimized once every 30 days, and back at any time [8.39].
+#
+# ## 7 · Your own application
+#
+# The next cell saves the tracking page's plan next to this notebook. It never overwrites an existing file.
+
+# %%
+save_plan(PLAN, "my-application.toml")
+
+# %% [markdown]
+# Put your own numbers into the file. Then price it in a terminal, in the same folder. You don't need a running cluster.
+#
+# ```sh
+# aurora-lab bill --config my-application.toml
+# ```
+#
+# `aurora-lab bill --example` shows further settings, such as traffic between Availability Zones and the surcharge for
+# old engine versions. Plans don't include tax or discounts, such as reserved instances [8.42].
 
 # %% [markdown]
 # ## Clean up
@@ -656,10 +903,11 @@ lab.progress()
 # %% [markdown]
 # ## Summary
 #
-# - You pay for instances, storage, I/Os and backups. Check the instances first.
+# - You pay for instances, storage, I/Os and backups.
 # - A small commit can cost a whole 4 KB log write, so batch your inserts [8.31].
 # - Each uncached page costs a read. Both missing and unused indexes cause reads [8.30].
-# - Storage shrinks after `DROP` and `TRUNCATE`, but not after `DELETE` [8.35].
+# - A month's I/Os are those of one request, times the **average** rate, times 2,628,000 seconds.
+# - Each snapshot that's older than the retention period is billed in full [8.36].
 # - I/O-Optimized pays off when I/O costs more than its surcharge on instances and storage [8.37].
 
 # %% [markdown]
@@ -696,6 +944,10 @@ lab.progress()
 # ```
 #
 # ```sql
+# -- The page reads per call, for the statements with the most reads
+# create extension if not exists pg_stat_statements;
+# select query, calls, shared_blks_read::float / calls as reads_per_call
+#   from pg_stat_statements where calls > 0 order by shared_blks_read desc limit 10;
 # -- The tables with the most page reads
 # select relname, heap_blks_read, idx_blks_read from pg_statio_user_tables order by 2 desc limit 10;
 # -- Unused indexes. Each instance has its own counts, so check the readers, too.

@@ -19,8 +19,8 @@ DATABASE = "parcels"
 MONTH_HOURS = 730
 MONTH_SECONDS = MONTH_HOURS * 3600
 MILLION = 1_000_000
-RELATIVE_TOLERANCE = 0.01
-"""The relative error that an amount may have, because learners round."""
+RELATIVE_TOLERANCE = 0.02
+"""The relative error that an amount may have, because learners round, or take a month of 30 or 31 days."""
 MAX_DECIMALS = 15
 """The number of decimal digits that a float can represent."""
 CORRECT, OTHER_AMOUNT = "right", "other-amount"
@@ -28,6 +28,12 @@ IO_KIND_COUNT = 2
 """`meter.execute` returns two numbers: page reads and log writes."""
 SMALL_TABLE_BYTES = 8_000_000
 """A table below this size counts as small. The fully loaded table is three times as large."""
+MIN_REQUEST_READS, MAX_REQUEST_READS = 2.5, 11
+"""A tracking request needs ten pages of `event` and one of its index. About 4 are missing from a warm cache."""
+MIN_REQUEST_WRITES, MAX_REQUEST_WRITES = 0.9, 2
+"""A tracking request commits once. The meter also counts the server's background work."""
+REQUESTS_PER_SECOND = (8 * 300 + 16 * 30) / 24
+"""The tracking page's average over a day."""
 
 
 def unit_price(item: str) -> float:
@@ -75,8 +81,8 @@ def classify_amount(value: float, correct: float, known_errors: Mapping[str, flo
 
 
 def format_dollars(amount: float) -> str:
-    """Format an amount as `$1,234.50`, or with six decimals if it is below a dollar."""
-    return format_money(Fraction(amount), fine=abs(amount) < 1)
+    """Format an amount as `$1,234.50`, or with six decimals if it is a fraction of a cent."""
+    return format_money(Fraction(amount), fine=0 < abs(amount) < 0.01)
 
 
 def read_io_count(evidence: Evidence, name: str) -> float:
@@ -127,6 +133,26 @@ def table_too_small_mistake(seen: str) -> Mistake:
         "Measurements on a table that doesn't fit in the cache.",
         "Load it again with `meter.create_parcel_table()`, and run this part from its beginning.",
     )
+
+
+def read_request_ios(evidence: Evidence) -> float:
+    """Return the I/Os of one tracking request, from `reads` and `writes`. Raise Mistake if they can't be that."""
+    reads = read_io_count(evidence, "reads")
+    writes = read_io_count(evidence, "writes")
+    seen = f"`reads` is {reads:g}, and `writes` is {writes:g}."
+    expected = "The average I/Os of one request in 09.11: a few page reads, and about one log write."
+    if reads > MAX_REQUEST_READS * 10 and writes > MAX_REQUEST_WRITES * 10:
+        raise Mistake("not-divided", seen, expected, "Divide the I/Os of all requests by their number.")
+    if not (
+        MIN_REQUEST_READS <= reads <= MAX_REQUEST_READS and MIN_REQUEST_WRITES <= writes <= MAX_REQUEST_WRITES
+    ):
+        raise Mistake(
+            "other-ios",
+            seen,
+            expected,
+            "Measure 500 requests, each for another parcel from 1 to 6,000. Divide `.reads` and `.writes` by 500.",
+        )
+    return reads + writes
 
 
 def parse_cluster_plan(text: str) -> ClusterUsage:

@@ -142,9 +142,9 @@ def check_space_reclaimed(region: RegionView, _evidence: Evidence) -> Passed:
     if parcel_bytes > SMALL_TABLE_BYTES:
         # The initial load runs one VACUUM itself.
         raise Mistake("only-vacuumed" if vacuum_count > 1 else "only-deleted", seen, expected)
-    sizes_query = (
-        "select relname::text, pg_total_relation_size(relid) from pg_stat_user_tables order by 2 desc"
-    )
+    # `event` belongs to 09.11, which a learner may have done first.
+    sizes_query = """select relname::text, pg_total_relation_size(relid) from pg_stat_user_tables
+      where relname <> 'event' order by 2 desc"""
     for name, table_bytes in query_writer(region, sizes_query):
         if table_bytes > SMALL_TABLE_BYTES:
             raise Mistake(

@@ -31,6 +31,14 @@ DAY_HOURS, NIGHT_HOURS = range(8, 18), (*range(8), *range(18, 24))
 _DIFFERENCES = """
 storage_saving, instance_saving = 248.62, 416.6
 """
+_WORKLOAD = """
+storage_gb = 300
+page_reads = 1_500_000_000
+log_writes = 500_000_000
+backup_retention_days = 7
+backup_gb = 300
+snapshots = [ { gb = 300, count = 12 } ]
+"""
 _PROVISIONED_PAIR = 'instances = [ { class = "db.r6g.large", count = 2 } ]'
 _SERVERLESS_PAIR = "serverless = [ { count = 2, capacity = [[0, 1], [8, 8], [18, 1]], repeat_hours = 24 } ]"
 
@@ -101,6 +109,10 @@ def check_cheapest_plan(_region: RegionView, evidence: Evidence) -> Passed:
     try:
         if not isinstance(text, str):
             raise PlanError(f"`plan` holds {str(text)[:100]}, but it has to be text, in TOML.")
+        if (
+            "cluster" not in text and text.strip()
+        ):  # only the two choices, since the workload is the same in all
+            text = f"[cluster]\n{_WORKLOAD}{text}"
         usage = read_plan(text, "`plan`").cluster
         if usage is None:
             raise PlanError("`plan` has no [cluster].")
@@ -152,11 +164,7 @@ def check_cheapest_plan(_region: RegionView, evidence: Evidence) -> Passed:
 
 def _required_usage(serverless: bool = False) -> ClusterUsage:
     """Return the usage that the exercise asks for, with provisioned or serverless instances."""
-    return parse_cluster_plan(
-        f"storage_gb = 300\npage_reads = 1_500_000_000\nlog_writes = 500_000_000\nbackup_retention_days = 7\n"
-        f"backup_gb = 300\nsnapshots = [ {{ gb = 300, count = 12 }} "
-        f"]\n{_SERVERLESS_PAIR if serverless else _PROVISIONED_PAIR}"
-    )
+    return parse_cluster_plan(_WORKLOAD + (_SERVERLESS_PAIR if serverless else _PROVISIONED_PAIR))
 
 
 def _validate_requirements(usage: ClusterUsage) -> None:

@@ -8,10 +8,12 @@ from typing import Any
 import pytest
 
 from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.formats import notebooks
 from aurora_lab.course.places import find_places
 from aurora_lab.course.checking.verdicts import Verdict, run_check
 from aurora_lab.models.plan import read_plan
-from support.course.lesson_sources import load_source
+from support.course.lesson_runs import grade_lesson
+from support.course.lesson_sources import GRADING_TEST_TIMEOUT_SECONDS, load_source
 
 LESSON = load_lesson(find_places().checks_path("09"))
 PARCELS = {
@@ -57,6 +59,8 @@ def test_check_cells_are_in_exercise_order() -> None:
         (EACH, ONE, {"month": {"single": 158, "batch": 3}}, ""),
         (EACH, ONE, {"month": {"single": 157, "batch": 2}}, ""),
         (EACH, ONE, {"month": {"single": "$157.68", "batch": "$2.63"}}, ""),
+        (EACH, ONE, {"month": {"single": 155.52, "batch": 2.592}}, ""),  # 30 days
+        (EACH, ONE, {"month": {"single": 160.704, "batch": 2.6784}}, ""),  # 31 days
         (EACH, ONE, {"month": {"single": 158, "batch": 4}}, "other-amount"),
         (EACH, ONE, {"month": {"single": 0, "batch": 0}}, "other-amount"),
         (EACH, ONE, {"month": {"single": "158 euros", "batch": 3}}, "not-a-number"),
@@ -241,7 +245,8 @@ def test_break_even_check_accepts_rounded_shares() -> None:
         ({}, ""),
         ({"A": "$11,497.50"}, ""),
         ({"A": 11}, "incremental"),
-        ({"B": 1152}, "other-amount"),
+        ({"B": 1152}, ""),
+        ({"B": 1100}, "other-amount"),
         ({"D": "100 euros"}, "not-a-number"),
     ],
 )
@@ -257,3 +262,78 @@ def test_savings_card_mentions_730_hours_only_for_hourly_prices(team: str, hourl
     save = {"A": 11498, "B": 1168, "C": 964, "D": 100}
     verdict = run_exercise_check("09.9", {}, {"save": save | {team: 200}})
     assert (verdict.name, "730" in verdict.explanation) == ("other-amount", hourly)
+
+
+@pytest.mark.parametrize(("storage_type", "mistake"), [("aurora-iopt1", ""), ("aurora", "standard-storage")])
+def test_cheapest_plan_may_name_only_the_two_choices(storage_type, mistake):
+    plan = f'instances = [ {{ class = "db.r6g.large", count = 2 }} ]\nstorage_type = "{storage_type}"\n'
+    evidence = {"plan": plan, "storage_saving": 248.62, "instance_saving": 416.6}
+    assert run_exercise_check("09.10", {}, evidence).name == mistake
+
+
+@pytest.mark.parametrize(
+    ("parcels", "reads", "writes", "ios", "mistake"),
+    [
+        (500, 4.452, 1.0, 5.452 * 120 * 730 * 3600, ""),
+        (480, 4.5, 1, 1.72e9, ""),
+        (500, 5.7, 1.1, 6.8 * 120 * 30 * 86400, ""),
+        (1, 4.5, 1, 1.72e9, "same-parcels"),
+        (500, 0.02, 1, 1.02 * 120 * 730 * 3600, "other-ios"),
+        (500, 1, 4.5, 1.72e9, "other-ios"),
+        (500, 4.5, 1, 1720, "other-amount"),
+    ],
+)
+def test_request_check_accepts_any_plausible_measurement(parcels, reads, writes, ios, mistake):
+    evidence = {"reads": reads, "writes": writes, "ios": ios}
+    assert run_exercise_check("09.11", {"from visit": [(parcels,)]}, evidence).name == mistake
+
+
+@pytest.mark.parametrize(("reads", "writes"), [(2.5, 0.9), (11, 2)])
+def test_backups_are_largest_and_io_optimized_is_cheaper_for_every_accepted_measurement(reads, writes):
+    io_cost = (reads + writes) * 120 * 730 * 3600 * 0.2e-6
+    standard = {"compute": 380, "storage": 80, "I/O": io_cost, "backup": 1033}
+    optimized = {"compute": 493, "storage": 180, "I/O": 0, "backup": 1033}
+    evidence = {"reads": reads, "writes": writes, "standard": standard, "optimized": optimized}
+    assert run_exercise_check("09.12", {}, evidence).passed
+    assert max(standard, key=standard.get) == "backup"
+    assert sum(optimized.values()) < sum(standard.values())
+
+
+PORTAL = """[cluster]
+serverless = [ { count = 2, acu = 2.67 } ]
+storage_gb = 200
+requests = [ { per_second = 200, hours_per_day = 8, page_reads = 2 }, { per_second = 20, log_writes = 3 } ]
+backup_retention_days = 14
+changed_gb_per_day = 10
+snapshots = [ { gb = 200, count = 12 } ]
+"""
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "mistake"),
+    [
+        ("2.67", "2.7", ""),
+        ("acu = 2.67", "capacity = [[0, 1], [9, 6], [17, 1]], repeat_hours = 24", ""),
+        ("200, hours_per_day = 8", "66.7", ""),
+        ("[cluster]", '[cluster]\nstorage_type = "aurora-iopt1"', ""),
+        ("2.67", "3.5", "other-amount"),
+        ("log_writes = 3", "log_writes = 2.5", "other-amount"),
+        ("gb = 200, count", "gb = 800, count", "other-amount"),
+        ("2.67", "64 / 24", "no-plan"),
+    ],
+)
+def test_portal_check_judges_the_bill_and_not_the_wording(old, new, mistake):
+    assert run_exercise_check("09.13", {}, {"portal": PORTAL.replace(old, new)}).name == mistake
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(GRADING_TEST_TIMEOUT_SECONDS)
+def test_core_gets_its_points_without_the_optional_exercises(tmp_path):
+    notebook = notebooks.read(find_places().solved_notebook_path("09"))
+    optional = set(notebook.metadata["aurora_lab"]["extras"])
+    notebook.cells = [
+        cell for cell in notebook.cells if notebooks.cell_mark(cell).get("exercise") not in optional
+    ]
+    path = tmp_path / "09_the_cost_model.ipynb"
+    path.write_text(notebooks.dumps(notebook), encoding="utf-8")
+    assert {result.exercise for result in grade_lesson("09", path) if not result.passed} == optional

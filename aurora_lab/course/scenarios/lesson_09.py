@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
+from fractions import Fraction
+from math import isfinite
+from pathlib import Path
 from typing import NamedTuple
 
 from aurora_lab.common.home import Home, default_home
@@ -11,7 +14,10 @@ from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.waiting import poll_while_pending
 from aurora_lab.course.views import plot_style
 from aurora_lab.course.views.cluster_bill import compute_cluster_bill
+from aurora_lab.course.views.storage_type_bills import StorageTypeBills
 from aurora_lab.models.billing import bill
+from aurora_lab.models.break_even import compute_break_even
+from aurora_lab.models.money import format_money
 from aurora_lab.models.plan import read_plan
 from aurora_lab.models.plan_table import PlanError
 from aurora_lab.models.price_book import price_book
@@ -22,6 +28,7 @@ IO_LINES = ("page reads", "log writes")
 """The bill's lines that are counted in millions."""
 VACUUM_SECONDS, METRIC_SECONDS = 20.0, 150.0
 """Stall timeouts for the reader to release deleted rows, and for CloudWatch to report the first I/Os."""
+NO_CLUSTER_MESSAGE = "The plan has no [cluster] section. Put its settings below that line."
 FLUSH_STATISTICS_SQL = "select pg_stat_force_next_flush()"
 IO_COUNTERS_SQL = """select sum(blks_read)::bigint, max(wal_write), max(wal_bytes)::bigint
   from pg_stat_database, pg_stat_wal where datname = current_database()"""
@@ -34,6 +41,16 @@ CREATE_PARCELS_SQL = (
     """insert into parcel select n, 'Lane ' || n * 7919 % 40000, n % 10 > 0, repeat(md5(n::text), 12)
       from generate_series(1, 50000) n""",
     "vacuum (analyze) parcel",
+)
+# The events are in random order, so that those of one parcel are on different pages, as if they had come over days.
+CREATE_TRACKING_SQL = (
+    "drop table if exists event, visit",
+    "create table event (parcel integer, details text) with (autovacuum_enabled = off)",
+    """insert into event select 1 + n % 6000, repeat(md5(n::text), 12)
+      from generate_series(1, 60000) n order by md5(n::text)""",
+    "create index on event (parcel)",
+    "vacuum (analyze) event",
+    "create table visit (parcel integer) with (autovacuum_enabled = off)",
 )
 UPDATE_MANIFEST_SQL = (
     "create table if not exists manifest (id integer primary key, checksum text)",
@@ -76,6 +93,10 @@ class CostScenario(Scenario):
     def create_parcel_table(self) -> None:
         """Create the table `parcel` with 50,000 rows, of which one in ten is undelivered. Replace an existing one."""
         self.execute(CREATE_PARCELS_SQL)
+
+    def create_tracking_tables(self) -> None:
+        """Create `event`, with ten rows for each of 6,000 parcels, and an empty `visit`. Replace existing ones."""
+        self.execute(CREATE_TRACKING_SQL)
 
     def record_new_parcels(self) -> None:
         """List the undelivered parcels that were added after the initial load in the table `manifest`, for a check."""
@@ -120,12 +141,43 @@ def price_plan(plan: str) -> float:
     """Print the monthly bill of a plan in TOML, and return its total in dollars. Like `aurora-lab bill --config`."""
     usage = read_plan(plan, "the plan").cluster
     if usage is None:
-        raise PlanError("The plan has no [cluster] section. Put its settings below that line.")
+        raise PlanError(NO_CLUSTER_MESSAGE)
     result = bill(price_book(), usage, 0, MONTH_HOURS)
     for line in result.lines:
         print_line(f"{float(line.cost):10,.2f}  {line.section}: {line.what}")
     print_line(f"{float(result.total):10,.2f}  dollars a month\n")
     return float(result.total)
+
+
+def compare_storage_types(plan: str) -> StorageTypeBills:
+    """Price a plan in TOML on Standard and on I/O-Optimized. Raise PlanError or PriceBookError."""
+    parsed = read_plan(plan)
+    if parsed.cluster is None:
+        raise PlanError(NO_CLUSTER_MESSAGE)
+    return StorageTypeBills(compute_break_even(price_book(), parsed.cluster, 0, parsed.hours))
+
+
+def save_plan(plan: str, file: str) -> None:
+    """Write a plan to a new file. Leave an existing file as it is, since it may have the learner's own numbers."""
+    try:
+        with Path(file).open("x", encoding="utf-8") as stream:
+            stream.write(plan.lstrip())
+    except FileExistsError:
+        print_line(f"{file} already exists, so it was left as it is.")
+    else:
+        print_line(f"Saved {file}.")
+
+
+def print_dollars(amounts: Mapping[str, object], title: str = "") -> None:
+    """Print amounts in one line, rounded to cents. Anything that isn't a number yet is printed as it is."""
+
+    def format_amount(amount: object) -> str:
+        if isinstance(amount, int | float) and isfinite(amount):
+            return format_money(Fraction(amount))
+        return "..." if amount is ... else str(amount)
+
+    parts = [f"{name}: {format_amount(amount)}" for name, amount in amounts.items()]
+    print_line(" | ".join([title, *parts] if title else parts))
 
 
 def plot_break_even(hourly: float, hourly_optimized: float, gb: float, answer: object) -> None:
@@ -138,8 +190,9 @@ def plot_break_even(hourly: float, hourly_optimized: float, gb: float, answer: o
     optimized = hourly_optimized * MONTH_HOURS + gb * optimized_storage
     billions = (optimized - standard) / (1000 * million_ios)
     figure, axes = plot_style.subplots()
-    axes.plot([0, 2 * billions], [standard, 2 * optimized - standard], linewidth=2, label="Standard")
-    axes.plot([0, 2 * billions], [optimized, optimized], linewidth=2, label="I/O-Optimized")
+    # No colors: in a bill's pictures, they stand for its sections.
+    axes.plot([0, 2 * billions], [standard, 2 * optimized - standard], "k-", label="Standard")
+    axes.plot([0, 2 * billions], [optimized, optimized], "k--", label="I/O-Optimized")
     if isinstance(answer, int | float):
         axes.axvline(answer / 1e9, color=plot_style.NEUTRAL, linestyle=":", label="your formula")
     axes.set(
@@ -148,5 +201,6 @@ def plot_break_even(hourly: float, hourly_optimized: float, gb: float, answer: o
         ylabel="cost per month (dollars)",
         xlim=(0, 2 * billions),
     )
-    plot_style.annotate(axes, "break-even point", billions, optimized, offset=(-30, 26))
+    label = f"break-even point: I/O is {1 - standard / optimized:.0%} of the bill"
+    plot_style.annotate(axes, label, billions, optimized, offset=(-30, 26))
     plot_style.show(figure)
