@@ -781,7 +781,7 @@ lab.check("09.12")
 # %% [markdown]
 # ## 6 · Let the lab calculate
 #
-# A **plan** describes a cluster in TOML, a configuration format. This one is the tracking page, with 4.4 page reads per
+# A **plan** describes a cluster in TOML, a configuration format. This one is the tracking page, with 5 page reads per
 # request. `compare_storage_types` prices it on both storage types, so the totals should be close to yours.
 
 # %%
@@ -793,8 +793,8 @@ instances = [ { class = "db.r6g.large", count = 2 } ]  # writer and readers
 # serverless = [ { count = 2, acu = 1.5 } ]  # acu: each one's average over 24 hours
 storage_gb = 800
 requests = [  # a row for each kind of request and rate, with the I/Os of one request
-  { per_second = 300, hours_per_day = 8, page_reads = 4.4, log_writes = 1 },
-  { per_second = 30, hours_per_day = 16, page_reads = 4.4, log_writes = 1 },
+  { per_second = 300, hours_per_day = 8, page_reads = 5, log_writes = 1 },
+  { per_second = 30, hours_per_day = 16, page_reads = 5, log_writes = 1 },
 ]
 backup_retention_days = 30
 changed_gb_per_day = 40
@@ -844,8 +844,8 @@ portal = """
 instances = [ { class = "db.r6g.large", count = 2 } ]
 storage_gb = 800
 requests = [
-  { per_second = 300, hours_per_day = 8, page_reads = 4.4, log_writes = 1 },
-  { per_second = 30, hours_per_day = 16, page_reads = 4.4, log_writes = 1 },
+  { per_second = 300, hours_per_day = 8, page_reads = 5, log_writes = 1 },
+  { per_second = 30, hours_per_day = 16, page_reads = 5, log_writes = 1 },
 ]
 backup_retention_days = 30
 changed_gb_per_day = 40

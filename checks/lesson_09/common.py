@@ -29,7 +29,7 @@ IO_KIND_COUNT = 2
 SMALL_TABLE_BYTES = 8_000_000
 """A table below this size counts as small. The fully loaded table is three times as large."""
 MIN_REQUEST_READS, MAX_REQUEST_READS = 2.5, 11
-"""A tracking request needs ten pages of `event` and one of its index. About 4 are missing from a warm cache."""
+"""A tracking request needs ten pages of `event` and one of its index. About half of them are cached."""
 MIN_REQUEST_WRITES, MAX_REQUEST_WRITES = 0.9, 2
 """A tracking request commits once. The meter also counts the server's background work."""
 REQUESTS_PER_SECOND = (8 * 300 + 16 * 30) / 24
@@ -150,7 +150,8 @@ def read_request_ios(evidence: Evidence) -> float:
             "other-ios",
             seen,
             expected,
-            "Measure 500 requests, each for another parcel from 1 to 6,000. Divide `.reads` and `.writes` by 500.",
+            "Measure 500 requests, each for another parcel from 1 to 6,000. Divide `.reads` and `.writes` by 500. "
+            "If you did, measure again, because the meter also counts the server's background work.",
         )
     return reads + writes
 

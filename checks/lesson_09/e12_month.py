@@ -91,7 +91,7 @@ optimized = {{"compute": {count} * {optimized_hourly} * MONTH, "storage": 800 * 
         "Here, that's 60 copies of the database.",
         tempting="**a**. Instances are often the largest line, and backups have the lowest price per GB.",
         ask="Who decided how long your snapshots are kept? Would one a month be enough?",
-        question="An Aurora cluster has two `db.r6g.large`, 800 GB of data, and 1.7 billion I/Os a month. It keeps "
+        question="An Aurora cluster has two `db.r6g.large`, 800 GB of data, and 1.9 billion I/Os a month. It keeps "
         "automated backups for 30 days, and a daily snapshot for 90. What's the largest line on its Standard bill?",
     ),
 )

@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
+from aurora_lab.course.checking.verdicts import Verdict, run_check
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.places import find_places
-from aurora_lab.course.checking.verdicts import Verdict, run_check
 from aurora_lab.models.plan import read_plan
 from support.course.lesson_runs import grade_lesson
 from support.course.lesson_sources import GRADING_TEST_TIMEOUT_SECONDS, load_source

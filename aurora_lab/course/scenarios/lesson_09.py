@@ -6,7 +6,8 @@ from collections.abc import Iterable, Mapping
 from fractions import Fraction
 from math import isfinite
 from pathlib import Path
-from typing import NamedTuple
+from random import Random
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.course.display.output import print_line
@@ -21,6 +22,9 @@ from aurora_lab.models.money import format_money
 from aurora_lab.models.plan import read_plan
 from aurora_lab.models.plan_table import PlanError
 from aurora_lab.models.price_book import price_book
+
+if TYPE_CHECKING:
+    import psycopg
 
 MONTH_HOURS = 730
 LOG_WRITE_BYTES = 4096
@@ -40,18 +44,15 @@ CREATE_PARCELS_SQL = (
       with (autovacuum_enabled = off)""",
     """insert into parcel select n, 'Lane ' || n * 7919 % 40000, n % 10 > 0, repeat(md5(n::text), 12)
       from generate_series(1, 50000) n""",
-    "vacuum (analyze) parcel",
+    "vacuum (freeze, analyze) parcel",
 )
-# The events are in random order, so that those of one parcel are on different pages, as if they had come over days.
-CREATE_TRACKING_SQL = (
-    "drop table if exists event, visit",
-    "create table event (parcel integer, details text) with (autovacuum_enabled = off)",
-    """insert into event select 1 + n % 6000, repeat(md5(n::text), 12)
-      from generate_series(1, 60000) n order by md5(n::text)""",
-    "create index on event (parcel)",
-    "vacuum (analyze) event",
-    "create table visit (parcel integer) with (autovacuum_enabled = off)",
-)
+TRACKED_PARCELS = 6000
+EVENTS_PER_PARCEL = 10
+CREATE_TRACKING_SQL = """drop table if exists event, visit;
+  create table event (parcel integer, details text) with (autovacuum_enabled = off);
+  create table visit (parcel integer) with (autovacuum_enabled = off)"""
+# A sequential scan would bypass most of the cache.
+WARM_CACHE_SQL = "set local enable_seqscan = off; select count(details) from event where parcel > 5700"
 UPDATE_MANIFEST_SQL = (
     "create table if not exists manifest (id integer primary key, checksum text)",
     """insert into manifest select id, md5(address || note) from parcel where not delivered and id > 50000
@@ -77,9 +78,7 @@ class CostScenario(Scenario):
         Outside `begin` and `commit`, each statement is its own transaction. The counts come from PostgreSQL's
         statistics.
         """
-        import psycopg  # noqa: PLC0415
-
-        with psycopg.connect(host=self.cluster.describe()["Endpoint"], autocommit=True) as session:
+        with self._connect() as session:
             session.execute(FLUSH_STATISTICS_SQL)
             (before,) = session.execute(IO_COUNTERS_SQL)
             for item in statements:
@@ -96,7 +95,18 @@ class CostScenario(Scenario):
 
     def create_tracking_tables(self) -> None:
         """Create `event`, with ten rows for each of 6,000 parcels, and an empty `visit`. Replace existing ones."""
-        self.execute(CREATE_TRACKING_SQL)
+        # In random order, so that the events of one parcel are on different pages, as if they had come over days.
+        parcels = list(range(1, TRACKED_PARCELS + 1)) * EVENTS_PER_PARCEL
+        Random(0).shuffle(parcels)
+        with self._connect() as session, session.transaction():
+            session.execute(CREATE_TRACKING_SQL)
+            # Reading a row that isn't frozen may set its hint bits, which writes the whole page to the WAL. The meter
+            # would count that as the request's log writes.
+            with session.cursor().copy("copy event from stdin (freeze)") as copy:
+                copy.write("".join(f"{parcel}\t{'x' * 384}\n" for parcel in parcels))
+            session.execute("create index on event (parcel)")
+            session.execute("analyze event")
+            session.execute(WARM_CACHE_SQL)
 
     def record_new_parcels(self) -> None:
         """List the undelivered parcels that were added after the initial load in the table `manifest`, for a check."""
@@ -129,6 +139,11 @@ class CostScenario(Scenario):
             print_line(f"{reason} To keep waiting, run this cell again.")
         used.setdefault("db.r6g.xlarge", 0.0)
         return used | {name: round(1_000_000 * used.get(name, 0)) for name in IO_LINES}
+
+    def _connect(self) -> psycopg.Connection[Any]:
+        import psycopg  # noqa: PLC0415
+
+        return psycopg.connect(host=self.cluster.describe()["Endpoint"], autocommit=True)
 
     def _billed_quantities(self) -> dict[str, float]:
         quantities: dict[str, float] = {}
