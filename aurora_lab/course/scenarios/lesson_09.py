@@ -10,6 +10,7 @@ from random import Random
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from aurora_lab.common.home import Home, default_home
+from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.waiting import poll_while_pending
@@ -21,7 +22,7 @@ from aurora_lab.models.break_even import compute_break_even
 from aurora_lab.models.money import format_money
 from aurora_lab.models.plan import read_plan
 from aurora_lab.models.plan_table import PlanError
-from aurora_lab.models.price_book import price_book
+from aurora_lab.models.price_book import PriceBookError, price_book
 
 if TYPE_CHECKING:
     import psycopg
@@ -164,12 +165,15 @@ def price_plan(plan: str) -> float:
     return float(result.total)
 
 
-def compare_storage_types(plan: str) -> StorageTypeBills:
-    """Price a plan in TOML on Standard and on I/O-Optimized. Raise PlanError or PriceBookError."""
-    parsed = read_plan(plan)
-    if parsed.cluster is None:
-        raise PlanError(NO_CLUSTER_MESSAGE)
-    return StorageTypeBills(compute_break_even(price_book(), parsed.cluster, 0, parsed.hours))
+def compare_storage_types(plan: str) -> StorageTypeBills | Card:
+    """Price a plan in TOML on Standard and on I/O-Optimized. For an invalid plan, return a card with the error."""
+    try:
+        parsed = read_plan(plan)
+        if parsed.cluster is None:
+            raise PlanError(NO_CLUSTER_MESSAGE)
+        return StorageTypeBills(compute_break_even(price_book(), parsed.cluster, 0, parsed.hours))
+    except (PlanError, PriceBookError) as error:
+        return Card(Status.INFO, str(error))
 
 
 def save_plan(plan: str, file: str) -> None:

@@ -38,6 +38,10 @@ def test_plan_is_shown_as_a_bar_and_a_column_for_each_storage_type():
     assert "same cost" not in picture
 
 
+def test_invalid_plan_gets_a_card_instead_of_a_traceback():
+    assert "not valid TOML" in repr(compare_storage_types(PLAN.replace("100", "10 * 10")))
+
+
 def test_break_even_chart_uses_no_color_of_a_section():
     comparison = compare_storage_types(PLAN).comparison
     _, chart = bill_svg([comparison.standard], comparison).split("cost by number of I/Os")
