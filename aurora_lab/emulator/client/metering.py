@@ -31,6 +31,8 @@ from aurora_lab.models.usage import ClusterUsage, InstanceSpan, InstanceUsage, S
 
 GB: Final = 1 << 30
 SAMPLE_PERIOD_HOURS: Final = Fraction(5, 60)
+MAX_SAMPLE_DELAY: Final = timedelta(seconds=60)
+"""How late a sample may be on a busy machine. It is real time, because a fast lab clock doesn't speed up sampling."""
 SERVERLESS_CLASS = "db.serverless"
 HOURS_PER_DAY: Final = 24
 NEVER_MEASURED = ("data transfer between application and database (GB)",)
@@ -141,6 +143,10 @@ def measure_cluster_usage(
     lab_time = LabTimeConverter(ledger["scales"], begin)
     curves = _MetricCurves(metrics, lab_time, begin, deleted_at or now)
     instance_entries = [item for item in ledger["instances"] if item["cluster"] == entry["id"]]
+    first_instance_at = min(
+        (datetime.fromisoformat(span["start"]) for item in instance_entries for span in item["spans"]),
+        default=begin,
+    )
     volume = curves.size_in_gb("VolumeBytesUsed", entry["cluster"])
     if volume is None and bytes_now is not None:
         volume = Curve.constant(Fraction(bytes_now, GB))
@@ -162,8 +168,8 @@ def measure_cluster_usage(
             for at, kind in entry["storage"]
         ),
         volume=volume,
-        reads=curves.io_rate("VolumeReadIOPs", "page reads", entry["cluster"]),
-        writes=curves.io_rate("VolumeWriteIOPs", "log writes", entry["cluster"]),
+        reads=curves.io_rate("VolumeReadIOPs", "page reads", entry["cluster"], first_instance_at),
+        writes=curves.io_rate("VolumeWriteIOPs", "log writes", entry["cluster"], first_instance_at),
         backups=curves.size_in_gb("BackupRetentionPeriodStorageUsed", entry["cluster"]),
         retention_days=entry["retention_days"],
         snapshots=_billed_snapshot_size(ledger, entry, lab_time, volume),
@@ -214,21 +220,26 @@ class _MetricCurves:
         self._record_assumption(metric, points[0][0])
         return Curve.steps([(Fraction(0), points[0][1]), *points, (self._lab_time.hours_at(self._end), 0)])
 
-    def io_rate(self, metric: str, label: str, cluster: str) -> Curve | None:
-        """Return I/Os per hour, from samples that each count the preceding 5 lab minutes (FACTS 8.33)."""
-        points: dict[Fraction, Fraction] = {}
-        previous, covered = Fraction(0), Fraction(0)
-        for hour, count in self._samples(metric, "DBClusterIdentifier", cluster):
-            start = max(previous, hour - SAMPLE_PERIOD_HOURS)
-            if start < hour:
-                points[start] = count / SAMPLE_PERIOD_HOURS
-                covered += hour - start
-            points[hour] = Fraction(0)
-            previous = hour
-        if not points:
+    def io_rate(self, metric: str, label: str, cluster: str, first_instance_at: datetime) -> Curve | None:
+        """Return I/Os per hour.
+
+        Each sample counts all I/Os since the previous one. That is 5 lab minutes on AWS (FACTS 8.33), but here the
+        interval varies with the machine's load and the clock's scale. Only the time before the first sample can be
+        missing, since a restart of the region discards samples.
+        """
+        samples = self._samples(metric, "DBClusterIdentifier", cluster)
+        if not samples:
             return None
-        self._record_unmeasured(f"{label} of {cluster}", self._lab_time.hours_at(self._end) - covered)
-        return Curve.steps(points.items())
+        previous = max(Fraction(0), samples[0][0] - SAMPLE_PERIOD_HOURS)
+        if previous > self._lab_time.hours_at(first_instance_at + MAX_SAMPLE_DELAY) + SAMPLE_PERIOD_HOURS:
+            missing_hours = previous - self._lab_time.hours_at(first_instance_at)
+            self._record_unmeasured(f"{label} of {cluster}", missing_hours)
+        points = []
+        for hour, count in samples:
+            if previous < hour:
+                points.append((previous, count / (hour - previous)))
+                previous = hour
+        return Curve.steps([*points, (previous, Fraction(0))])
 
     def serverless_capacity(self, entry: Mapping[str, Any]) -> Curve | None:
         """Return an instance's ACUs while serverless. Each span's first sample is assumed to hold from its start."""
@@ -248,7 +259,7 @@ class _MetricCurves:
             if span_samples:
                 self._record_assumption(f"{metric} of {name}", span_samples[0][0] - start)
                 points += [(start, span_samples[0][1]), *span_samples]
-            else:
+            elif end - start > 2 * SAMPLE_PERIOD_HOURS:
                 self._record_unmeasured(f"capacity of {name}", end - start)
             points.append((end, Fraction(0)))
         return Curve.steps(points)
@@ -265,11 +276,9 @@ class _MetricCurves:
             )
 
     def _record_unmeasured(self, label: str, hours: Fraction) -> None:
-        if hours > 2 * SAMPLE_PERIOD_HOURS:
-            self.unmeasured.append(
-                f"{label} during {float(hours) * 60:.0f} lab minutes (no instance was running, or the region "
-                "was stopped)"
-            )
+        self.unmeasured.append(
+            f"{label} during {float(hours) * 60:.0f} lab minutes for which CloudWatch has no data"
+        )
 
 
 def _find_cluster_entry(ledger: Mapping[str, Any], cluster: str) -> Mapping[str, Any]:

@@ -10,6 +10,7 @@ import pytest
 
 from aurora_lab.emulator.client.metering import (
     GB,
+    NEVER_MEASURED,
     LabTimeConverter,
     Series,
     UnknownClusterError,
@@ -115,7 +116,7 @@ def test_metric_series_are_converted_to_volume_io_and_capacity_curves() -> None:
     metrics = FakeMetrics(
         VolumeBytesUsed=[(0.1, 10.0 * GB), (30, 20.0 * GB)],
         VolumeReadIOPs=every_half_minute,
-        VolumeWriteIOPs=every_half_minute[:60],
+        VolumeWriteIOPs=every_half_minute[60:],
         ServerlessDatabaseCapacity=[(0.2, 2.0), (30, 4.0), (50, 8.0)],
     )
     metered = measure_cluster_usage(ledger(("shop-1", [span(0, 48, "db.serverless")])), metrics, "shop")
@@ -129,8 +130,30 @@ def test_metric_series_are_converted_to_volume_io_and_capacity_curves() -> None:
     (serverless,) = usage.serverless
     assert serverless.capacity is not None
     assert serverless.capacity.integral(0, 10) == 5 * 2 + 3 * 4
-    assert usage.not_measured[0].startswith("log writes of shop during 300 lab minutes (no instance")
+    assert (
+        usage.not_measured[0] == "log writes of shop during 300 lab minutes for which CloudWatch has no data"
+    )
     assert not metered.assumptions
+
+
+@pytest.mark.parametrize(
+    ("scales", "seconds_apart"),
+    [
+        ([[at(-60), 50.0]], 7),
+        ([[at(-60), 50.0]], 20),
+        ([[at(-60), 1000.0]], 1),
+        ([[at(-60), 50.0], [at(5), 1.0]], 6),
+    ],
+)
+def test_all_ios_are_billed_however_far_apart_the_samples_are(scales, seconds_apart):
+    samples = [(2 + seconds / 60, 600.0) for seconds in range(seconds_apart, 480, seconds_apart)]
+    metered = measure_cluster_usage(
+        ledger(("shop-1", [span(2, None)]), now=10, scales=scales),
+        FakeMetrics(VolumeReadIOPs=samples, VolumeWriteIOPs=samples),
+        "shop",
+    )
+    assert metered.usage.reads.integral(0, metered.end) == 600 * len(samples)
+    assert metered.usage.not_measured == NEVER_MEASURED
 
 
 def test_stopped_serverless_instance_uses_no_capacity() -> None:

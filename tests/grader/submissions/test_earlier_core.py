@@ -23,7 +23,7 @@ def solved_up_to_02_3(core: tuple[str, ...]) -> Submission:
     )
 
 
-@pytest.mark.parametrize("lesson", ["02", "03"])
+@pytest.mark.parametrize("lesson", ["02", "03", "09"])
 def test_earlier_core_is_that_of_the_archived_notebook(lesson):
     notebook = notebooks.read(CoursePaths(find_places().root, "2").notebook_path(lesson))
     exercises = {notebooks.cell_mark(cell).get("exercise") for cell in notebook.cells} - {None}
