@@ -7,6 +7,7 @@ All of these differ in the grader's region, so they are replaced before the answ
     a value that a cell of the lesson printed    the value in the most similar line of that cell's output here
     a pid or time that no saved output has       the result of the exercise's `copied` function
 
+A value keeps the form in which it was typed, because the shell or the API around it depends on that.
 If the notebook was saved with its outputs, a pid or time that was wrong in the learner's region stays wrong here.
 """
 
@@ -16,7 +17,7 @@ import functools
 import json
 import re
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from difflib import SequenceMatcher
@@ -40,17 +41,23 @@ PID_PATTERN = re.compile(
 The latter counts as a pid only if a table of sessions shows it.
 """
 NUMBER_PATTERN = re.compile(r"\d+")
-TIMESTAMP_PATTERN = re.compile(r"()(\d{4})-(\d\d)-(\d\d)[T ](\d\d):(\d\d)(?::(\d\d)(?:\.(\d{1,6}))?)?")
-DATETIME_CALL_PATTERN = re.compile(
-    r"(\bdatetime\(\s*)(\d{4}),\s*(\d\d?),\s*(\d\d?),\s*(\d\d?),\s*(\d\d?)"
-    r"(?:,\s*(\d\d?)(?:,\s*(\d{1,6}))?)?(?![^)]*second)"
+TIMESTAMP_PATTERN = re.compile(
+    r"(?P<date>\d{4}-\d\d-\d\d)(?P<separator>T|\\? )(?P<time>\d\d:\d\d(?::\d\d(?:\.\d+)?)?)"
 )
+TIME_OF_DAY_PATTERN = re.compile(r"(?<![\d:])(?<!\d[T ])(?<!\d\\ )\d\d:\d\d:\d\d(?:\.\d+)?")
+"""Matches a time without a date, which the AWS CLI and `date` take as today's."""
+UNIX_TIME_PATTERN = re.compile(r"(?<![\w.-])[12]\d{9}(\.\d+)?(?![\w.])")
+DATETIME_CALL_PATTERN = re.compile(r"(\bdatetime\(\s*)(\d{4}(?:,\s*\d{1,6}){4,6})(?![^)]*second)")
 MAX_CELL_CHARACTERS = 10_000
 """Longer answers aren't translated, and longer outputs are truncated. No lesson needs that much."""
 MEAN_TRUNCATION_ERROR = timedelta(seconds=0.5)
 """The average error of a time that was copied without its fractional seconds."""
 MAX_TIME_ZONE_OFFSET = timedelta(days=1)
 """The largest accepted distance between a copied time and a printed one, which may be in another time zone."""
+TIME_ZONE_STEP = timedelta(minutes=15)
+"""All time zones differ by multiples of this."""
+MAX_TIME_OF_DAY_DISTANCE = timedelta(minutes=1)
+"""A time without a date that is further from all printed times is something else, such as an interval."""
 MAX_SUBMISSION_AGE = timedelta(days=366)
 
 
@@ -83,6 +90,20 @@ class PrintedValue(NamedTuple):
         return next(islice(pattern.finditer(best[min(self.line_index, len(best) - 1)]), self.position, None))
 
 
+class TimeAnchor(NamedTuple):
+    """The time of one event in the learner's region and in the grader's. Neither has a time zone."""
+
+    learner: datetime
+    grader: datetime
+
+    def translate(self, time: datetime) -> datetime:
+        return self.grader + (time - self.learner)
+
+    def truncate(self) -> TimeAnchor:
+        """Return the anchor for a time that must remain in whole seconds, and on its side of the event."""
+        return TimeAnchor(self.learner.replace(microsecond=0), self.grader.replace(microsecond=0))
+
+
 class CopiedValueTranslator:
     """Replaces the values that one submission copied with their equivalents in the grader's region."""
 
@@ -109,26 +130,13 @@ class CopiedValueTranslator:
                 return match[1] + counterpart
             return match[1] + (str(number) if isinstance(number := expected_value(), int) else match[2])
 
-        def replace_timestamp(match: re.Match[str]) -> str:
-            timestamp = self._translate_time(match, expected_value)
-            return timestamp.isoformat(sep=" ") if timestamp else match[0]
-
-        def replace_datetime_call(match: re.Match[str]) -> str:
-            timestamp = self._translate_time(match, expected_value)
-            return (
-                match[1] + ", ".join(map(str, (*timestamp.timetuple()[:6], timestamp.microsecond)))
-                if timestamp
-                else match[0]
-            )
-
         source = DNS_LABEL_PATTERN.sub(lambda match: _find_dns_label(region, match[2]) or match[0], source)
+        # Times come first, because a Unix time also looks like an id.
         source = GENERATED_ID_PATTERN.sub(
-            lambda match: self._translate_value(match[0], GENERATED_ID_PATTERN) or match[0], source
+            lambda match: self._translate_value(match[0], GENERATED_ID_PATTERN) or match[0],
+            self._translate_times(source, expected_value),
         )
-        return DATETIME_CALL_PATTERN.sub(
-            replace_datetime_call,
-            TIMESTAMP_PATTERN.sub(replace_timestamp, PID_PATTERN.sub(replace_pid, source)),
-        )
+        return PID_PATTERN.sub(replace_pid, source)
 
     def _is_pid(self, number: str) -> bool:
         """Return whether a session table in the learner's outputs has `number` in its first column."""
@@ -154,33 +162,76 @@ class CopiedValueTranslator:
         counterpart = first.find_counterpart(pattern) if first else None
         return counterpart[0] if counterpart else ""
 
-    def _translate_time(self, match: re.Match[str], expected_value: Callable[[], object]) -> datetime | None:
-        """Translate a time, keeping its offset from the nearest time in the learner's outputs."""
-        copied_time = _parse_time(match)
-        if copied_time is None:
-            return None
-        candidates = [
-            (abs(printed_at - copied_time), printed_at, value)
+    def _translate_times(self, source: str, expected_value: Callable[[], object]) -> str:
+        """Translate each time in `source`, keeping its offset from the nearest time in the learner's outputs."""
+        printed = [
+            (time, value)
             for value in self._printed_values(TIMESTAMP_PATTERN)
-            if (printed_at := _parse_time(value.match))
+            if (time := _parse_timestamp(value.match))
         ]
-        if candidates:
-            distance, printed_at, nearest = min(candidates, key=lambda value: value[0])
-            counterpart = nearest.find_counterpart(TIMESTAMP_PATTERN)
-            grader_time = _parse_time(counterpart) if counterpart else None
-            return (
-                grader_time + (copied_time - printed_at)
-                if grader_time and distance < MAX_TIME_ZONE_OFFSET
-                else None
-            )
-        if not isinstance(time := expected_value(), datetime):
-            return None
-        grader_time = time.astimezone(UTC).replace(tzinfo=None)
-        return (
-            grader_time - MEAN_TRUNCATION_ERROR
-            if timedelta() < grader_time - copied_time < MAX_SUBMISSION_AGE
-            else None
-        )
+
+        def find_anchor(time: datetime) -> TimeAnchor | None:
+            return _find_printed_anchor(time, printed) if printed else _guess_anchor(time, expected_value())
+
+        def replace_timestamp(match: re.Match[str]) -> str:
+            if (time := _parse_timestamp(match)) and (anchor := find_anchor(time)):
+                return anchor.translate(time).isoformat().replace("T", match["separator"])
+            return match[0]
+
+        def replace_time_of_day(match: re.Match[str]) -> str:
+            with suppress(ValueError):
+                for printed_at, _ in printed:
+                    time = datetime.fromisoformat(f"{printed_at.date()} {match[0]}")
+                    if abs(time - printed_at) < MAX_TIME_OF_DAY_DISTANCE and (anchor := find_anchor(time)):
+                        return anchor.translate(time).time().isoformat()
+            return match[0]
+
+        def replace_unix_time(match: re.Match[str]) -> str:
+            time = datetime.fromtimestamp(float(match[0]), UTC).replace(tzinfo=None)
+            if not (anchor := find_anchor(time)):
+                return match[0]
+            # The shell computes only with integers.
+            anchor, digits = (anchor, 6) if match[1] else (anchor.truncate(), 0)
+            return f"{anchor.translate(time).replace(tzinfo=UTC).timestamp():.{digits}f}"
+
+        def replace_datetime_call(match: re.Match[str]) -> str:
+            with suppress(ValueError):
+                time = datetime(*map(int, match[2].split(",")))  # type: ignore[arg-type]  # noqa: DTZ001
+                if anchor := find_anchor(time):
+                    time = anchor.translate(time)
+                    return match[1] + ", ".join(map(str, (*time.timetuple()[:6], time.microsecond)))
+            return match[0]
+
+        source = TIMESTAMP_PATTERN.sub(replace_timestamp, source)
+        source = TIME_OF_DAY_PATTERN.sub(replace_time_of_day, source)
+        source = UNIX_TIME_PATTERN.sub(replace_unix_time, source)
+        return DATETIME_CALL_PATTERN.sub(replace_datetime_call, source)
+
+
+def _find_printed_anchor(
+    time: datetime, printed: Sequence[tuple[datetime, PrintedValue]]
+) -> TimeAnchor | None:
+    """Return the printed time that is nearest to `time`, or else nearest once `time` is in its time zone."""
+
+    def distance(printed_at: datetime) -> tuple[bool, timedelta]:
+        steps = round((time - printed_at) / TIME_ZONE_STEP)
+        return bool(steps), abs(time - printed_at - steps * TIME_ZONE_STEP)
+
+    printed_at, value = min(printed, key=lambda item: distance(item[0]))
+    counterpart = value.find_counterpart(TIMESTAMP_PATTERN)
+    grader_time = _parse_timestamp(counterpart) if counterpart else None
+    if grader_time is None or abs(time - printed_at) >= MAX_TIME_ZONE_OFFSET:
+        return None
+    return TimeAnchor(printed_at, grader_time)
+
+
+def _guess_anchor(time: datetime, expected: object) -> TimeAnchor | None:
+    """Take a recent time for the one that the exercise expects, copied without its fractional seconds."""
+    if not isinstance(expected, datetime):
+        return None
+    grader_time = expected.astimezone(UTC).replace(tzinfo=None)
+    is_recent = timedelta() < grader_time - time < MAX_SUBMISSION_AGE
+    return TimeAnchor(time + MEAN_TRUNCATION_ERROR, grader_time) if is_recent else None
 
 
 def _line_shape(line: str) -> str:
@@ -188,12 +239,10 @@ def _line_shape(line: str) -> str:
     return " ".join(re.sub(r"\w*\d\w*", "#", line).split())
 
 
-def _parse_time(match: re.Match[str]) -> datetime | None:
+def _parse_timestamp(match: re.Match[str]) -> datetime | None:
     """Return the matched time without a time zone, or None if it is invalid."""
-    year, month, day, hour, minute, second = (int(part or 0) for part in match.groups()[1:7])
-    fraction = int((match[8] or "").ljust(6, "0"))
     with suppress(ValueError):
-        return datetime(year, month, day, hour, minute, second, fraction)  # noqa: DTZ001 - the time zone is unknown
+        return datetime.fromisoformat(f"{match['date']} {match['time']}")
     return None
 
 

@@ -17,6 +17,7 @@ EXPECTED_GRADE_IDS = set(range(1, 10))
 GRADE_9_ENTRY = "grade 9 is entered"
 LAST_ENTRY_QUERY = "select at, did from school.diary order by at desc limit 1"
 """A backtrack also rewinds the diary, so its last entry shows how far back the cluster went."""
+DELETE_TIME_QUERY = "select at from school.diary where did = 'delete from grades' order by at desc limit 1"
 
 
 def _backtrack_code(target_time: str) -> str:
@@ -24,6 +25,13 @@ def _backtrack_code(target_time: str) -> str:
         f"aws rds backtrack-db-cluster --db-cluster-identifier school --backtrack-to {target_time}",
         *WAIT_COMMANDS,
     )
+
+
+def _delete_time(region: RegionView) -> datetime:
+    """Return when the grades were last deleted. Raise Mistake, SqlError or ValueError if the diary doesn't say."""
+    _, writer = require_cluster_and_writer(region)
+    ((at,),) = region.mysql(writer, DELETE_TIME_QUERY)
+    return datetime.fromisoformat(at).replace(tzinfo=UTC)
 
 
 @exercise(
@@ -54,6 +62,7 @@ def _backtrack_code(target_time: str) -> str:
             "between grade 9 and the `delete`.",
         ),
     },
+    copied=_delete_time,
     prediction=Prediction(
         "abc",
         "b",

@@ -21,6 +21,7 @@ from aurora_lab.course.places import find_places
 from aurora_lab.grader.batch import grade_notebooks
 from aurora_lab.grader.copied_values import CopiedValueTranslator
 from aurora_lab.grader.grade import GradeOptions
+from support.course.lesson_sources import skip_without_mysql
 
 PLACES = find_places()
 SESSIONS = """pid   program    state                blocked_by  query
@@ -88,8 +89,33 @@ def test_translated_time_keeps_its_offset_from_printed_time() -> None:
         "datetime(2027, 1, 4, 9, 59, 59, 250000, tzinfo=UTC)"
     )
     assert translate("--restore-to-time 2026-12-23T06:41:09Z", printed) == (
-        "--restore-to-time 2027-01-04 10:00:01.250000Z"
+        "--restore-to-time 2027-01-04T10:00:01.250000Z"
     )
+
+
+@pytest.mark.parametrize(
+    ("typed", "translated"),
+    [
+        ("--backtrack-to 2026-12-23T06:41:08Z", "--backtrack-to 2027-01-04T10:00:02.847655Z"),
+        ('"2026-12-23 06:41:08.052345+00:00"', '"2027-01-04 10:00:02.900000+00:00"'),
+        (r"2026-12-23\ 06:41:08", r"2027-01-04\ 10:00:02.847655"),
+        ("2026-12-23T12:11:08+05:30", "2027-01-04T15:30:02.847655+05:30"),
+        ("--backtrack-to 06:41:08", "--backtrack-to 10:00:02.847655"),
+        ("$((1798008068 - 1))", "$((1799056802 - 1))"),
+        ("1798008067.5", "1799056802.347655"),
+        ("datetime(2026, 12, 23, 6, 41, 8, 52345, UTC)", "datetime(2027, 1, 4, 10, 0, 2, 900000, UTC)"),
+        ("too late: 2026-12-23T06:41:09Z", "too late: 2027-01-04T10:00:03.847655Z"),
+        ("interval '00:00:01', 1073741824 bytes", "interval '00:00:01', 1073741824 bytes"),
+    ],
+)
+def test_time_keeps_the_form_in_which_it_was_typed(typed, translated):
+    """The learner's machine was slower, so only the nearest event is a safe anchor."""
+    diary = "{}+00:00  grade 9 is entered\n{}+00:00  delete from grades\n{}+00:00  grade 10 is entered"
+    printed = (
+        diary.format("2026-12-23 06:41:05.5", "2026-12-23 06:41:08.052345", "2026-12-23 06:41:14"),
+        diary.format("2027-01-04 10:00:00.8", "2027-01-04 10:00:02.9", "2027-01-04 10:00:05"),
+    )
+    assert translate(typed, printed) == translated
 
 
 def test_recent_time_without_saved_outputs_moves_just_before_copied_value() -> None:
@@ -183,6 +209,12 @@ def answer_with_time(seconds: int) -> Callable[[str], str]:
     return answer
 
 
+def answer_with_backtrack_time(printed: str) -> str:
+    match = re.search(r"(\S+) (\S+)\.\d+\+00:00  delete from grades", printed)
+    assert match
+    return f"%%bash\naws rds backtrack-db-cluster --db-cluster-identifier school --backtrack-to {match[1]}T{match[2]}Z"
+
+
 @pytest.mark.parametrize(
     ("exercise", "answer", "mistake"),
     [
@@ -198,6 +230,7 @@ def answer_with_time(seconds: int) -> Callable[[str], str]:
             marks=CI_ONLY,
         ),
         pytest.param("16.2", answer_with_pid("refunds"), "still-there", id="another pid", marks=CI_ONLY),
+        pytest.param("18.6", answer_with_backtrack_time, "", id="a time in the shell", marks=CI_ONLY),
     ],
 )
 @pytest.mark.timeout(600)
@@ -205,6 +238,7 @@ def answer_with_time(seconds: int) -> Callable[[str], str]:
 def test_answer_with_copied_value_gets_same_verdict_as_in_learner_region(
     exercise: str, answer: Callable[[str], str], mistake: str, tmp_path: Path
 ) -> None:
+    skip_without_mysql(exercise[:2])
     notebook = write_submission(tmp_path, exercise, answer)
     (graded,) = grade_notebooks(
         [notebook], GradeOptions(until=exercise, runtime="embedded", cell_timeout_seconds=120), 1
