@@ -5,13 +5,13 @@
 #   aurora_lab:
 #     lesson: "07"
 #     title: Auto-scaling readers
-#     minutes: 55
+#     minutes: 50
 #     objectives:
 #       - set up a target tracking policy for a cluster's readers
-#       - predict how many readers it adds, their instance class, and which ones it removes
-#       - read its two alarms, and find out why it isn't scaling
-#       - handle what scale-out and scale-in do to open connections
-#     when_late: Skip 07.4 and 07.6. Nothing later depends on them.
+#       - predict how many readers it adds, and which ones it removes
+#       - get an application's connections onto the new readers
+#       - find out why it isn't scaling
+#     when_late: Skip 07.6. Nothing later depends on it. 07.3 and 07.4 are optional, and take 5 minutes each.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -33,13 +33,14 @@
 # %% [markdown] tags=["instructor"]
 # | exercise | 07.1 | 07.2 | 07.3 | 07.4 | 07.5 | 07.6 | 07.7 | 07.8 |
 # |---|---|---|---|---|---|---|---|---|
-# | minutes | 10 | 5 | 5 | 5 | 6 | 6 | 10 | 8 |
+# | minutes | 10 | 6 | 5 | 5 | 8 | 5 | 10 | 7 |
 
 # %%
 import os
 
 import boto3
 import psycopg
+from IPython.display import display
 
 from aurora_lab import lab
 from aurora_lab.course.scenarios.lesson_07 import AutoScalingScenario
@@ -211,11 +212,14 @@ print(added_count, sorted(rail.readers()))
 lab.check("07.2")
 
 # %% [markdown]
-# The average covers **all** readers, including yours [6.4]. Two readers had 4 connections each, so the desired number
-# was 2 × 4 ÷ 2 = 4. On AWS, a new reader takes minutes to become available [6.11]. Until then, the existing readers
-# carry the whole load.
+# The average covers **all** readers, including yours [6.4]. It was 4, so the desired number was 2 × 4 ÷ 2 = 4.
 #
-# ## 3 · The new readers
+# The **high alarm**, hatched in the plot, fires once the average has been above the target for three minutes [6.10].
+# That count begins with the load, shortly before the plot does. On AWS, a new reader then takes minutes to become
+# available [6.11]. Until then, the existing readers carry the whole load.
+
+# %% [markdown]
+# ## Optional: the new readers' settings
 #
 # **Predict.** The writer is a `db.t4g.large`, and your readers are `db.t4g.medium`. Which instance class do the new
 # readers have?
@@ -267,11 +271,11 @@ print(auto_scaled_names, reader_settings)
 lab.check("07.3")
 
 # %% [markdown]
-# New readers get the writer's instance class, and so they cost as much as the writer. Their promotion tier is 15, which
-# makes them the last choice in a failover [6.7]. For serverless instances, AWS's guide rules auto scaling out: create
-# those readers in advance [6.17].
-#
-# ## 4 · The two alarms
+# New readers get the writer's instance class. Their promotion tier is 15, which makes them the last choice in a
+# failover [6.7]. For serverless instances, AWS's guide rules auto scaling out: create those readers in advance [6.17].
+
+# %% [markdown]
+# ## Optional: the two alarms
 #
 # Each policy creates two CloudWatch alarms. The high alarm triggers a scale-out, and the low alarm a scale-in [6.10].
 #
@@ -327,9 +331,9 @@ lab.check("07.4")
 # 15 minutes, while it collects its data points. If it takes much longer, check that there is a reader.
 
 # %% [markdown]
-# ## 5 · Connections after a scale-out
+# ## 3 · Connections after a scale-out
 #
-# **Predict.** There are four readers, and the average is 2. Where are the app's 8 connections?
+# **Predict.** There are four readers, and the average is 2, right on target. Where are the app's 8 connections?
 #
 # - **a** two on each reader
 # - **b** all on `rail-2` and `rail-3`
@@ -343,9 +347,14 @@ choice = "b"
 lab.predict("07.5", choice)
 
 # %%
-print(app.count_connections())
 renewal = {}  # will hold the result of 07.5
+display(lab.map("rail"))
 lab.reveal("07.5")
+
+# %% [markdown]
+# Find the two readers with generated names on the map. The reader endpoint points to them, but they have
+# **0 connections**, and so no blue bar. They also have the writer's instance class, so each idle reader costs as much
+# as the writer [6.7].
 
 # %% [markdown]
 # ### 07.5 Recycle the connections
@@ -356,7 +365,8 @@ lab.reveal("07.5")
 # 1. Remove the oldest connection from the list with `app.pool.pop(0)`, and close it.
 # 2. Open a new one with `psycopg.connect(host=READER, autocommit=True)`, and append it to `app.pool`.
 #
-# The cell after your answer calls `renew()` until every reader has a connection.
+# The cell after your answer calls `renew()` until the whole pool is new, and every reader has a connection. Then it
+# shows the map again.
 
 
 # %% exercise="07.5"
@@ -374,23 +384,24 @@ def renew():
 
 # %%
 renewal = app.rebalance(renew)
-app.count_connections()
+lab.map("rail")
 
 # %% check="07.5"
 lab.check("07.5")
 
 # %% [markdown]
-# Two readers had all the connections, and the average still looked fine. If your pool never closes a connection, you
-# pay for new readers that get no traffic.
+# Compare the two maps. The average is 2 in both, so neither the alarms nor the policy can tell them apart. Now every
+# reader has connections, though rarely the same number: the reader endpoint doesn't look at their load [3.10].
 #
-# Most pools can do what `renew()` does: set a maximum connection lifetime, such as `max_lifetime` in psycopg's pool.
-# The reader endpoint then spreads the new connections over all readers [3.10].
+# At work, your pool does what `renew()` does, if you set a **maximum connection lifetime**, such as `max_lifetime` in
+# psycopg's pool. Make it much shorter than your peak. With a lifetime of an hour, a new reader may wait that long for
+# its share. With five minutes, the whole pool has reconnected five minutes after the reader arrives.
 
 # %% [markdown] tags=["instructor"]
 # **07.5.** Ask what the connection lifetime is in their own application's pool.
 
 # %% [markdown]
-# ## 6 · Cooldown
+# ## 4 · Cooldown
 #
 # After a scale-out, a policy waits for the new readers to take effect. This **cooldown** is 300 seconds by default
 # [6.9]. The next cell opens two more connections, so auto scaling adds a fifth reader.
@@ -404,7 +415,7 @@ app.watch(5)
 # added?
 #
 # - **a** after ten hours
-# - **b** after a few minutes
+# - **b** about as quickly as the fifth
 # - **c** never
 
 # %% predict="07.6"
@@ -449,13 +460,15 @@ lab.check("07.6")
 # %% [markdown]
 # A cooldown doesn't block a scale-out if the new desired count is **higher** than the last one [6.9]. If the load keeps
 # growing, so does the number of readers.
+
+# %% [markdown]
+# ## 5 · Scale in
 #
-# ## 7 · Scale in
-#
-# At night, only one connection to each reader is left. A colleague has also raised the minimum to 3, to be safe.
+# At night, only one connection to each reader is left. After at least 15 minutes well below the target, the **low alarm**
+# triggers a scale-in [6.10]. A colleague has also raised the minimum to 3, to be safe.
 #
 # Before you run the next two cells, guess: does auto scaling remove a reader that still has an open connection? The
-# first cell takes about 20 seconds.
+# first cell takes 20 seconds or more.
 
 # %%
 scaling.register_scalable_target(
@@ -557,7 +570,7 @@ lab.check("07.7")
 # | an instance isn't `available` [6.6] | `describe_db_instances` |
 
 # %% [markdown]
-# ## 8 · Review a script
+# ## 6 · Review a script
 #
 # A colleague wants a second policy:
 #

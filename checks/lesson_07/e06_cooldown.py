@@ -68,8 +68,8 @@ the cell's time limit.
     prediction=Prediction(
         "abc",
         "b",
-        "A cooldown doesn't block a scale-out to more readers than the previous one [6.9]. The only delay is the "
-        "alarm's evaluation period.",
+        "A cooldown doesn't block a scale-out to more readers than the previous one [6.9]. It only takes the time "
+        "for the alarm to fire, and for the reader to start.",
         tempting="**a**. People assume that the cooldown is a fixed delay.",
         ask="Why should a growing load override the cooldown?",
         question="Auto scaling has just added a reader, and its scale-out cooldown is **ten hours**. The load keeps "

@@ -24,7 +24,7 @@ _LEFT = "left = sorted(rail.readers())\n"
     "Find out why scale-in stopped",
     hints=[
         "The answer cell prints a list with one dictionary. `reason` is the value of its `Code`.",
-        "Copy the `register_scalable_target` call from the start of part 7, and change `MinCapacity`.",
+        "Copy the `register_scalable_target` call from the start of this part, and change `MinCapacity`.",
         "After registering again:\napp.watch(...)\nleft = sorted(rail.readers())",
     ],
     wrong={

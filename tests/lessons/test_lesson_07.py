@@ -13,6 +13,7 @@ import pytest
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.scenarios.lesson_07 import AutoScalingScenario
+from aurora_lab.course.scenarios.reader_limits import CONNECTIONS_METRIC, ScalingState
 from aurora_lab.course.checkpoints.standalone_exercise import build_standalone_exercise
 from aurora_lab.course.checking.verdicts import run_check
 
@@ -69,7 +70,7 @@ def define_renew(source: str, app: AutoScalingScenario) -> Callable[[], object]:
 )
 def test_renewing_oldest_connection_reaches_every_reader(app: AutoScalingScenario, body: str) -> None:
     renewal = app.rebalance(define_renew(f"def renew(): {body}", app))
-    assert set(app.count_connections()) == set(READERS)
+    assert app.count_connections() == dict.fromkeys(READERS, 2)
     assert run_check(LESSON["07.5"], BALANCED_REGION, {"renewal": renewal}).passed
 
 
@@ -83,6 +84,26 @@ def test_wrong_renew_fails_even_if_connections_are_balanced(app: AutoScalingScen
 @pytest.mark.parametrize(("evidence", "mistake"), [({"renewal": {}}, "not-tested"), ({}, "")])
 def test_only_earlier_releases_pass_without_test_of_renew(evidence: dict[str, Any], mistake: str) -> None:
     assert run_check(LESSON["07.5"], BALANCED_REGION, evidence).name == mistake
+
+
+def scaling_state(minimum: int, policies: int = 1) -> ScalingState:
+    target = {"MinCapacity": minimum, "MaxCapacity": 6, "SuspendedState": {}}
+    policy = {"TargetValue": 2, "PredefinedMetricSpecification": {"PredefinedMetricType": CONNECTIONS_METRIC}}
+    return ScalingState(target, [policy] * policies, READERS, {})
+
+
+@pytest.mark.parametrize(
+    ("state", "reason"),
+    [
+        (scaling_state(3, policies=0), "no scaling policy"),
+        (scaling_state(0), "only the readers that it added"),
+    ],
+)
+def test_scale_in_wait_that_cannot_succeed_says_why_without_polling(app, monkeypatch, capsys, state, reason):
+    monkeypatch.setattr(app, "_read_scaling_state", lambda _: state)
+    monkeypatch.setattr(app, "scaling_activities", lambda **_: pytest.fail("It waited."))
+    app.wait_for_blocked_scale_in()
+    assert reason in capsys.readouterr().out
 
 
 def activity(side: str, code: str = "") -> dict[str, Any]:
@@ -102,6 +123,7 @@ def test_scale_in_wait_ignores_earlier_scaling_activities(
 ) -> None:
     responses = [[earlier], [activity("Low", "AlreadyAtMinCapacity"), earlier]]
     monkeypatch.setattr(app, "scaling_activities", lambda **_: responses.pop(0))
+    monkeypatch.setattr(app, "_read_scaling_state", lambda _: scaling_state(3))
     app.wait_for_blocked_scale_in()
     assert responses == []
 

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import math
 import time
 from collections import Counter
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
 from functools import cached_property
-from itertools import cycle, groupby, pairwise
+from itertools import cycle, pairwise
 from typing import Any
 
 from aurora_lab.common.timeouts import StallTimeout
@@ -17,8 +15,9 @@ from aurora_lab.course.display.output import overwrite_line, print_line
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.global_database import Document
+from aurora_lab.course.scenarios.reader_limits import AUTO_SCALED_PREFIX, ScalingState
+from aurora_lab.course.scenarios.readers_plot import ReaderSample, plot_readers
 from aurora_lab.course.scenarios.waiting import poll_while_pending
-from aurora_lab.course.views import plot_style
 
 AUTO_SCALING_SECONDS = 25.0
 """Stall timeout for the number of readers to change."""
@@ -26,18 +25,8 @@ STABLE_POLLS = 4
 POLL_SECONDS = 0.3
 MAX_RENEWALS = 200
 """DNS picks readers at random. This many new connections reach each of them almost certainly."""
-ALARM_HATCHES = {"High": "///", "Low": "..."}
-
-
-@dataclass(frozen=True, slots=True)
-class ReaderSample:
-    """One sample of the readers and their alarms."""
-
-    minute: float
-    readers: int
-    connections_per_reader: float
-    firing_alarms: list[str]
-    """`High`, `Low`, both or neither."""
+UNCHANGED_MINUTES = 6.0
+"""How long to watch readers that can't change: twice what the high alarm needs, so that the plot is evidence."""
 
 
 class AutoScalingScenario(Scenario):
@@ -91,10 +80,11 @@ class AutoScalingScenario(Scenario):
         return dict(sorted(Counter(self._instance_by_connection.values()).items()))
 
     def rebalance(self, renew: Callable[[], object]) -> Document:
-        """Call `renew` until every reader has a connection. Return a record of the last call, for the check.
+        """Call `renew` once for each connection, and then until every reader has one.
 
-        Stop at a call that doesn't replace exactly the oldest connection with one to the reader endpoint. The pool then
-        gets its former size back, so that the mistake doesn't trigger scaling.
+        Return a record of the last call, for the check. Stop at a call that doesn't replace exactly the oldest
+        connection with one to the reader endpoint. The pool then gets its former size back, so that the mistake
+        doesn't trigger scaling.
         """
         readers, size = set(self.cluster.readers()), len(self.pool)
         host = self.cluster.describe()["ReaderEndpoint"]
@@ -119,7 +109,7 @@ class AutoScalingScenario(Scenario):
                     "Stopped: renew() didn't replace just the oldest connection. The check has details."
                 )
                 return record
-            if readers <= set(self.count_connections()):
+            if readers <= set(self.count_connections()) and calls >= size:
                 break
             time.sleep(self.cluster.dns_ttl())
         print_line(f"Connections renewed: {calls}")
@@ -135,12 +125,18 @@ class AutoScalingScenario(Scenario):
     def watch(self, readers: int, minutes: float = 40.0) -> None:
         """Wait until there are this many readers, plot the changes, and print when they happened.
 
-        Give up after `minutes` on the lab clock, or earlier if nothing changes for a long time.
+        Give up after `minutes` on the lab clock, or earlier if nothing changes for a long time. If auto scaling can't
+        get there, say why first, and wait only for as far as it can get.
         """
         self.watch_readers(readers, self.count_connections(), minutes, show_progress=True)
 
     def wait_for_blocked_scale_in(self) -> None:
         """Wait until the newest scaling activity is a scale-in that auto scaling decided against."""
+        limit = self._read_scaling_state(self.count_connections()).find_limit(0)
+        if limit is None or not limit.is_minimum:
+            reason = limit.reason if limit else "no reader has to stay"
+            print_line(f"Scale-in won't stop at the minimum: {reason}. Run the cells above first.")
+            return
 
         def pending_reason() -> str:
             newest = self.scaling_activities(IncludeNotScaledActivities=True)[:1]
@@ -182,6 +178,14 @@ class AutoScalingScenario(Scenario):
         `minutes`, the wait ends as soon as no scaling activity is in progress, because adding a reader takes longer
         on a busy machine.
         """
+        state = self._read_scaling_state(riding)
+        limit = state.find_limit(number)
+        if limit:
+            print_line(f"Auto scaling won't get to {_format_readers(number)}: {limit.reason}.")
+            if limit.readers == len(state.readers):
+                minutes = min(minutes, UNCHANGED_MINUTES)
+            else:
+                number = limit.readers
         samples, stable_polls, minute, alarms = list[ReaderSample](), 0, 0.0, dict[str, Document]()
         self.alarms()  # the first call loads CloudWatch, which mustn't count as lab time
         # Alarms are evaluated at most once a second.
@@ -198,7 +202,8 @@ class AutoScalingScenario(Scenario):
             firing = [side for side, item in alarms.items() if item["StateValue"] == "ALARM"]
             minute = (time.monotonic() - started_at) / minute_seconds
             average = sum(riding.get(name, 0) for name in readers) / len(readers) if readers else float("nan")
-            samples.append(ReaderSample(minute, len(readers), average, firing))
+            manual = sum(not name.startswith(AUTO_SCALED_PREFIX) for name in readers)
+            samples.append(ReaderSample(minute, len(readers), manual, average, firing))
             if show_progress:
                 overwrite_line(f"Minute {minute:.0f}, readers: {len(readers)} ")
             stable_polls = stable_polls + 1 if len(readers) == number and not in_progress else 0
@@ -212,7 +217,7 @@ class AutoScalingScenario(Scenario):
             time.sleep(POLL_SECONDS)
         if show_progress:
             print_line("")
-        _plot_readers(samples, alarms["High"]["Threshold"] if "High" in alarms else None)
+        plot_readers(samples, alarms["High"]["Threshold"] if "High" in alarms else None, state.minimum)
         change_minutes = [
             after.minute for before, after in pairwise(samples) if before.readers != after.readers
         ]
@@ -222,10 +227,28 @@ class AutoScalingScenario(Scenario):
             if change_minutes
             else ""
         )
-        print_line(f"{count} reader{'' if count == 1 else 's'}{times}")
-        if not stable_polls:
+        print_line(f"{_format_readers(count)}{times}")
+        if not stable_polls and not (limit and count == limit.readers):
             print_line(f"After {minute:.0f} minutes, {_explain_unfinished_scaling(count, number)}")
         return round(change_minutes[-1], 1) if change_minutes else 0
+
+    def _read_scaling_state(self, connections: Mapping[str, int]) -> ScalingState:
+        resource_id = f"cluster:{self.cluster.name}"
+        targets = self.autoscaling.describe_scalable_targets(
+            ServiceNamespace="rds", ResourceIds=[resource_id]
+        )
+        policies = self.autoscaling.describe_scaling_policies(ServiceNamespace="rds", ResourceId=resource_id)
+        writer = self.cluster.writer()
+        return ScalingState(
+            next(iter(targets["ScalableTargets"]), None),
+            [policy["TargetTrackingScalingPolicyConfiguration"] for policy in policies["ScalingPolicies"]],
+            [
+                name
+                for name, instance in self.cluster.instances().items()
+                if name != writer and instance["DBInstanceStatus"] != "deleting"
+            ],
+            connections,
+        )
 
     @cached_property
     def autoscaling(self) -> Any:
@@ -233,57 +256,11 @@ class AutoScalingScenario(Scenario):
         return self.cluster.client("application-autoscaling")
 
 
+def _format_readers(count: int) -> str:
+    return f"{count} reader{'' if count == 1 else 's'}"
+
+
 def _explain_unfinished_scaling(count: int, expected: int) -> str:
     if count == expected:  # the last activity ends some time after the last reader was added or removed
         return "auto scaling is still busy. Watch again."
     return f"the number of readers isn't {expected}. It may change later, or not at all."
-
-
-def _plot_readers(samples: list[ReaderSample], target: float | None) -> None:
-    figure, (top, bottom) = plot_style.subplots(rows=2, height=4.0, sharex=True)
-    minutes, counts = [sample.minute for sample in samples], [sample.readers for sample in samples]
-    averages = [sample.connections_per_reader for sample in samples]
-    top.step(minutes, counts, where="post", color=plot_style.GOOD, linewidth=2.5, label="available readers")
-    top.set(title="Readers and their load", ylabel="readers", ylim=(-0.1, max(counts) + 1))
-    top.set_yticks(range(max(counts) + 2))
-    if counts[0] != counts[-1]:
-        direction = "scale-out" if counts[-1] > counts[0] else "scale-in"
-        text = f"{direction}: {counts[0]} to {counts[-1]} readers"
-        changed_at = minutes[counts.index(counts[-1])]
-        offset = (-30 if changed_at > minutes[-1] / 3 else 30, -26)
-        plot_style.annotate(top, text, changed_at, counts[-1], offset=offset)
-    bottom.step(
-        minutes,
-        averages,
-        where="post",
-        color=plot_style.BAD,
-        linestyle="-.",
-        linewidth=2,
-        label="average load",
-    )
-    if target is not None:
-        bottom.axhline(target, color="black", linestyle=":", label=f"target: {target:g}")
-    for side, hatch in ALARM_HATCHES.items():
-        for start, end in _firing_periods(samples, side):
-            bottom.axvspan(
-                start,
-                end,
-                fill=False,
-                hatch=hatch,
-                edgecolor="#aaaaaa",
-                linewidth=0,
-                label=f"{side.lower()} alarm firing",
-            )
-    highest = max([target or 1, *(value for value in averages if not math.isnan(value))])
-    bottom.set(xlabel="time (minutes)", ylabel="connections\nper reader", ylim=(-0.1, 1.3 * highest))
-    bottom.set_xlim(0, max(minutes[-1], 1))
-    if not any(counts):
-        plot_style.annotate(top, "no readers, so the metric has no data", minutes[-1] / 3, 0)
-    plot_style.show(figure)
-
-
-def _firing_periods(samples: list[ReaderSample], side: str) -> list[tuple[float, float]]:
-    """Return the first and last minute of each period in which an alarm was firing."""
-    groups = groupby(pairwise(samples), key=lambda pair: side in pair[0].firing_alarms)
-    runs = [list(pairs) for is_firing, pairs in groups if is_firing]
-    return [(run[0][0].minute, run[-1][1].minute) for run in runs]
