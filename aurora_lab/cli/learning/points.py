@@ -45,8 +45,8 @@ from aurora_lab.grader.sandbox.base import SandboxError
 GRADING_OPTIONS = GradeOptions(sandbox="limits", use_solutions=False)
 """Learners run their own code here, so it needs no isolation and no container image."""
 PASSED_ONLY_LOCALLY_MESSAGE = (
-    "It passed in your own region. Points runs only this notebook, from the top, in an empty region. So the answer "
-    "cells must hold every step."
+    "It passed in your own region. Points runs only this notebook, from the top, in an empty region. Steps that "
+    "you did elsewhere are missing there, and a measurement that you typed in may no longer fit."
 )
 NOT_IN_NOTEBOOK_MESSAGE = (
     "It passed in your own region, but the saved notebook doesn't have the answer. Put its commands into the answer "
@@ -265,11 +265,11 @@ def _result_card(result: Result, *, passed_locally: bool, changed_cells: Collect
         ("Error", f"In {failure}" if failure.startswith("the ") else failure)
         for failure in dict.fromkeys(result.cells)
     ]
-    # A check's explanation assumes that the cells ran to their ends.
+    # A check's explanation assumes that the cells ran to their ends, and that the answer is wrong.
     rows += [
         ("Seen", result.seen),
         ("Expected", result.expected),
-        ("Why", "" if rows else result.explanation),
+        ("Why", "" if rows or passed_locally else result.explanation),
     ]
     if passed_locally and result.name != BY_CHECKPOINT:
         rows += [("But", PASSED_ONLY_LOCALLY_MESSAGE), *_changed_cell_rows(changed_cells)]

@@ -23,11 +23,13 @@ def solved_up_to_02_3(core: tuple[str, ...]) -> Submission:
     )
 
 
-@pytest.mark.parametrize("lesson", ["02", "03", "09"])
+@pytest.mark.parametrize("lesson", sorted({lesson for lesson, edition in EARLIER_CORES if edition == "2"}))
 def test_earlier_core_is_that_of_the_archived_notebook(lesson):
     notebook = notebooks.read(CoursePaths(find_places().root, "2").notebook_path(lesson))
     exercises = {notebooks.cell_mark(cell).get("exercise") for cell in notebook.cells} - {None}
-    assert set(EARLIER_CORES[lesson, "2"]) == exercises - set(notebook.metadata["aurora_lab"]["extras"])
+    assert set(EARLIER_CORES[lesson, "2"]) == exercises - set(
+        notebook.metadata["aurora_lab"].get("extras", ())
+    )
 
 
 @pytest.mark.parametrize(
