@@ -7,7 +7,7 @@ This is the only description of the scaling rule. Where AWS's documentation is s
                        the memory-optimized classes, which have 8 GiB per vCPU (lab)
     demand             enough for a CPU utilization of 70 % (lab), for the memory in use, and for the memory
                        that Aurora assumes per connection (FACTS 1.25), in steps of 0.5 (FACTS 5.1). If the
-                       CPU is throttled, the demand is unknown and counts as twice the current capacity (lab)
+                       CPU is throttled, the demand is at least twice the current capacity (lab)
     bounds             the cluster's range (FACTS 5.1, 5.3), and at least 0.5 while the instance runs
     scaling up         each second, straight to the demand, but limited to an increment that grows with the
                        capacity (FACTS 5.6): half of the current capacity, at least 0.5 (lab). On platform
@@ -45,7 +45,7 @@ class Load:
     """The resources that an instance's server uses."""
 
     vcpus: float = 0.0
-    """CPU usage, as the number of fully busy vCPUs."""
+    """The number of vCPUs that it keeps busy, or would if the machine had them free."""
     memory_bytes: int = 0
     connections: int = 0
     is_throttled: bool = False
@@ -86,7 +86,7 @@ def capacity_bounds(
 
 def required_acus(load: Load, acus: float) -> float:
     """Return the demand of a load on an instance whose capacity is `acus`, in steps of 0.5 and without bounds."""
-    cpu = 2 * acus if load.is_throttled else load.vcpus / VCPUS_PER_ACU / TARGET_CPU_UTILIZATION
+    cpu = max(load.vcpus / VCPUS_PER_ACU / TARGET_CPU_UTILIZATION, 2 * acus if load.is_throttled else 0.0)
     memory = max(load.memory_bytes, load.connections * BYTES_PER_CONNECTION) / BYTES_PER_ACU
     return _ceil_to_step(max(cpu, memory))
 

@@ -62,6 +62,7 @@ class ServerlessScaler:
         self.capacity_log = CapacityLog(region.store, resource_id)
         self._states: dict[str, CapacityState] = {}
         self._loads: dict[str, Load] = {}
+        self._cpu_bound_queries: dict[str, int] = {}
         self._limits: dict[str, tuple[Server, float]] = {}
         self._statistics: dict[str, StatisticSet] = {}
         self._last_tick: float | None = None
@@ -83,7 +84,11 @@ class ServerlessScaler:
             return
         limit = _vcpu_limit(self._limits[resource_id][1]) if resource_id in self._limits else None
         throttled = limit is not None and usage.vcpus >= THROTTLED_FRACTION * limit
-        self._loads[resource_id] = Load(usage.vcpus, measurement.memory, measurement.connections, throttled)
+        # A CPU-bound query needs a whole vCPU, however little of one a busy machine gives it. The previous count
+        # matters too: the load applies to the whole time since then, and those queries ran for part of it.
+        vcpus = max(usage.vcpus, measurement.cpu_bound_queries, self._cpu_bound_queries.get(resource_id, 0))
+        self._cpu_bound_queries[resource_id] = measurement.cpu_bound_queries
+        self._loads[resource_id] = Load(vcpus, measurement.memory, measurement.connections, throttled)
 
     def adjust_capacities(
         self, plane: ClusterPlane, cluster: Cluster, instances: list[Instance], writer: Instance | None
@@ -197,7 +202,13 @@ class ServerlessScaler:
 
     def _remove_instance(self, resource_id: str) -> None:
         self.capacity_log.record_stop(resource_id, time.time())
-        for by_resource in (self._states, self._loads, self._limits, self._statistics):
+        for by_resource in (
+            self._states,
+            self._loads,
+            self._cpu_bound_queries,
+            self._limits,
+            self._statistics,
+        ):
             by_resource.pop(resource_id, None)
 
 
