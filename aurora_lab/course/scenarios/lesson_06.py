@@ -3,40 +3,50 @@
 from __future__ import annotations
 
 import asyncio
+import math
 import time
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from datetime import UTC, datetime, timedelta
 from itertools import pairwise
-from threading import Event, Thread
+from typing import Any
 
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.course.display.output import overwrite_line, print_line
 from aurora_lab.course.scenarios.base import Scenario
-from aurora_lab.course.scenarios.waiting import poll_while_pending
+from aurora_lab.course.scenarios.cluster import SERVERLESS_CLASS, LabCluster
+from aurora_lab.course.scenarios.waiting import LastingCauseError, poll_while_pending
 from aurora_lab.course.views import plot_style
 from aurora_lab.emulator.client import client
+from aurora_lab.models.serverless import MIN_ACUS, TIERS_SCALED_WITH_WRITER
 
-MIN_ACUS = 0.5
-BURN_CPU_SQL = """do $$ declare ends timestamptz := clock_timestamp() + interval '0.4 s';
+BURN_CPU_SQL = """do $$ declare ends timestamptz := clock_timestamp() + interval '{seconds:f} s';
   begin while clock_timestamp() < ends loop perform sqrt(2); end loop; end $$"""
-SCALE_UP_SECONDS, SCALE_DOWN_SECONDS = 30.0, 60.0
-"""Stall timeouts for an instance to scale up and down."""
+CLIENTS_SQL = """select distinct coalesce(nullif(application_name, ''), 'a client without a name') from pg_stat_activity
+  where datname is not null and usename <> 'rdsadmin' and pid <> pg_backend_pid() order by 1"""
+SCALE_UP_SECONDS, SCALE_DOWN_SECONDS, RESUME_SECONDS = 30.0, 60.0, 30.0
+"""Stall timeouts for an instance to scale up, scale down and resume."""
+DISCONNECT_SECONDS = 1.0
+"""The stall timeout for a server to notice that a client has disconnected."""
 LINE_WIDTHS = (5.0, 2.0, 2.0)
 """The first line is wider, so that it stays visible if another instance has the same capacity."""
-LEAD_MINUTES = 3
+LEAD_MINUTES = 0.5
 """A plot starts this long before the load, to show the rise from the idle capacity."""
-PAUSED_EVENT = "Successfully paused"
+MAX_MEASUREMENT_INTERVAL_SECONDS = 5.0
+"""The region measures each server once a second, and less often on a busy machine."""
+POLL_SECONDS = 0.5
+"""Longer than in other waits, because each poll makes several calls to the region."""
 
 
-def _clip_to_lead(steps: Sequence[tuple[float, float]]) -> list[tuple[float, float]]:
+def _clip_to_lead(steps: Sequence[tuple[float, float]], interval_minutes: float) -> list[tuple[float, float]]:
     """Return the steps, as (minutes since the load began, ACUs), from LEAD_MINUTES before the load.
 
-    The region applies a measurement to the whole time since its last one, so it may date the rise before the load.
+    The region applies a measurement to the whole interval since its last one, so it may date the rise before the load.
     """
     before = [step for step in steps if step[0] < 0]
     early_rise: list[tuple[float, float]] = []
-    while len(before) > 1 and before[-1][0] > -LEAD_MINUTES and before[-1][1] > before[-2][1] > 0:
+    while len(before) > 1 and before[-1][0] > -interval_minutes and before[-1][1] > before[-2][1] > 0:
         early_rise.insert(0, (0.0, before.pop()[1]))
     first = [(-LEAD_MINUTES, acus) for at, acus in before if at <= -LEAD_MINUTES][-1:]
     lead = [step for step in before if step[0] > -LEAD_MINUTES]
@@ -45,6 +55,11 @@ def _clip_to_lead(steps: Sequence[tuple[float, float]]) -> list[tuple[float, flo
 
 class ServerlessScenario(Scenario):
     """Puts load on a Serverless v2 cluster, and shows how its capacity responds."""
+
+    def __init__(self, cluster: LabCluster) -> None:
+        super().__init__(cluster)
+        self._load_ends: dict[datetime, datetime] = {}
+        """When each load ended, by its start time."""
 
     def metric_points(
         self,
@@ -68,28 +83,40 @@ class ServerlessScenario(Scenario):
         )
 
     def generate_load(self, host: str = "", seconds: float = 5.0, clients: int = 2) -> datetime:
-        """Run CPU-bound clients on the writer (or on `host`) until an instance scales up. Return the start time."""
-        host, started_at, done = host or self.cluster.describe()["Endpoint"], datetime.now(UTC), Event()
-        threads = [Thread(target=_burn_cpu, args=(host, done)) for _ in range(clients)]
-        for thread in threads:
-            thread.start()
+        """Run CPU-bound queries on the writer (or on `host`), and return the start time.
 
-        def pending_reason() -> str:
-            acus = [
-                value
-                for name in self.cluster.instances()
-                for _, value in self.metric_points(name, started_at)
-            ]
-            return "" if max(acus, default=0) > MIN_ACUS else "No instance has scaled up yet."
+        The queries take `seconds`, and are repeated until an instance has scaled up.
+        """
+        import psycopg  # noqa: PLC0415
 
-        time.sleep(seconds)
-        poll_while_pending(pending_reason, SCALE_UP_SECONDS)
-        done.set()
-        for thread in threads:
-            thread.join()
+        host = host or self.cluster.describe()["Endpoint"]
+        query = BURN_CPU_SQL.format(seconds=seconds).encode()
+        started_at = datetime.now(UTC)
+
+        def run_queries() -> str:
+            list(executor.map(lambda session: session.execute(query), sessions))
+            self._load_ends[started_at] = datetime.now(UTC)
+            minimum, maximum = self._capacity_range()
+            if minimum == maximum:
+                raise LastingCauseError("No instance can scale, because the minimum equals the maximum.")
+            has_scaled = any(points[-1]["acus"] > minimum for points in self._capacity_history().values())
+            return "" if has_scaled else "No instance has scaled up yet."
+
+        try:
+            with ExitStack() as stack:
+                sessions = [
+                    stack.enter_context(psycopg.connect(host=host, autocommit=True)) for _ in range(clients)
+                ]
+                executor = stack.enter_context(ThreadPoolExecutor(clients))
+                started_at = datetime.now(UTC)  # connecting can take seconds, and isn't part of the load
+                reason = poll_while_pending(run_queries, SCALE_UP_SECONDS)
+        except psycopg.Error as error:
+            reason = f"A client got an error: {error}"
+        if reason:
+            print_line(reason)
         return started_at
 
-    def run_load(self, host: str = "", seconds: float = 5.0) -> datetime:
+    def run_load(self, host: str = "", seconds: float = 8.0) -> datetime:
         """Run `generate_load`, and record it in the table `rush` for the checks. Return the start time."""
         host = host or self.cluster.describe()["Endpoint"]
         self.cluster.query(
@@ -130,15 +157,24 @@ class ServerlessScenario(Scenario):
         latest_acus: dict[str, list[float]] = {}
 
         def pending_reason() -> str:
+            self._require_serverless(names)
+            minimum, _ = self._capacity_range()
             latest_acus.update(
                 (name, [acus for _, acus in self.metric_points(name, since)[-1:]]) for name in names
             )
-            current = ", ".join(f"{name} {acus[0]:4.1f}" for name, acus in latest_acus.items() if acus)
-            overwrite_line(f"Waiting for the minimum capacity. ACUs: {current}")
-            above_minimum = [name for name, acus in latest_acus.items() if not acus or acus[0] > MIN_ACUS]
-            return f"Not back to {MIN_ACUS} ACUs yet: {', '.join(above_minimum)}." if above_minimum else ""
+            if current := ", ".join(f"{name} {acus[0]:4.1f}" for name, acus in latest_acus.items() if acus):
+                overwrite_line(f"Waiting for the minimum capacity. ACUs: {current}")
+            above_minimum = [name for name, acus in latest_acus.items() if not acus or acus[0] > minimum]
+            return f"Not back to {minimum:g} ACUs yet: {', '.join(above_minimum)}." if above_minimum else ""
 
-        reason = poll_while_pending(pending_reason, SCALE_DOWN_SECONDS, lambda: str(latest_acus))
+        # The line above shows the progress, so the reason is printed only if the wait fails.
+        reason = poll_while_pending(
+            pending_reason,
+            SCALE_DOWN_SECONDS,
+            lambda: str(latest_acus),
+            report_after=math.inf,
+            interval=POLL_SECONDS,
+        )
         print_line(f"\n{reason}" if reason else "")
 
     def plot_capacity(self, began: datetime, *names: str) -> None:
@@ -147,28 +183,57 @@ class ServerlessScenario(Scenario):
         minute_seconds = self.cluster.lab_minute_seconds
         instances, peaks = self.cluster.instances(), []
         # CloudWatch has one point per lab minute, and fewer on a busy machine. The region has every step.
-        history = client.call_lab_api(Home(default_home()), f"capacity?cluster={self.cluster.name}")
-        curves = {curve["instance"]: curve for curve in history["instances"]}
+        history = self._capacity_history()
         for index, name in enumerate(names or sorted(instances)):
-            if name not in curves:
+            if name not in history:
                 continue
-            points = [(point["at"], point["acus"]) for point in curves[name]["points"]]
+            points = [(point["at"], point["acus"]) for point in history[name]]
             points.append((max(time.time(), points[-1][0]), points[-1][1]))
-            steps = _clip_to_lead([((at - began.timestamp()) / minute_seconds, acus) for at, acus in points])
+            steps = _clip_to_lead(
+                [((at - began.timestamp()) / minute_seconds, acus) for at, acus in points],
+                MAX_MEASUREMENT_INTERVAL_SECONDS / minute_seconds,
+            )
             minutes, acus = zip(*steps, strict=True)
             role = "writer" if name == self.cluster.writer() else f"tier {instances[name]['PromotionTier']}"
             width = LINE_WIDTHS[min(index, len(LINE_WIDTHS) - 1)]
             axes.step(minutes, acus, linewidth=width, where="post", label=f"{name} ({role})")
-            peaks += [(value, at) for value, at in zip(acus, minutes, strict=True) if at >= 0]
-        highest, minute = max(peaks, default=(MIN_ACUS, 0))
+            peaks += [(at, value) for at, value in steps if at >= 0]
+        minute, highest = max(peaks, key=lambda step: step[1], default=(0, MIN_ACUS))
         axes.axvline(0, color=plot_style.NEUTRAL, linestyle=":", label="load begins")
+        if ended := self._load_ends.get(began):
+            end_minute = (ended - began).total_seconds() / minute_seconds
+            axes.axvline(end_minute, color=plot_style.NEUTRAL, linestyle="-.", label="load ends")
+            plot_style.mark_span(axes, 0, end_minute, "load")
         axes.set(
             title="Capacity before, during and after the load",
             xlabel="time since the load began (lab minutes)",
             ylabel="capacity (ACUs)",
-            ylim=(0, 1.35 * highest),
+            ylim=(0, 1.25 * highest),
         )
-        plot_style.annotate(axes, f"peak: {highest:g} ACUs", minute, highest, offset=(24, 20))
+        plot_style.annotate(axes, f"peak: {highest:g} ACUs", minute, highest, offset=(24, -28))
+        plot_style.show(figure)
+
+    def plot_range(self, needed: Sequence[float]) -> None:
+        """Plot the ACUs that a day's load needs in each hour, and what is billed with the cluster's range."""
+        scaling = self.cluster.describe()["ServerlessV2ScalingConfiguration"]
+        minimum, maximum = scaling["MinCapacity"], scaling["MaxCapacity"]
+        billed = [min(max(acus, minimum), maximum) for acus in needed]
+        figure, axes = plot_style.subplots()
+        axes.stairs(billed, fill=True, color=plot_style.GOOD, alpha=0.35, label="billed ACU-hours")
+        axes.stairs(needed, baseline=None, color="black", linewidth=2, label="needed by the load")
+        for name, acus in (("minimum", minimum), ("maximum", maximum)):
+            axes.axhline(acus, color=plot_style.NEUTRAL, linestyle="--")
+            axes.text(
+                24.2, acus, f"{name}: {acus:g}", verticalalignment="center", fontweight="bold", fontsize=9
+            )
+        axes.set(
+            title=f"One instance's day, with a range of {minimum:g} to {maximum:g} ACUs",
+            xlabel="hour of the day",
+            ylabel="capacity (ACUs)",
+            xticks=range(0, 25, 3),
+            xlim=(0, 24),
+            ylim=(0, 1.15 * max(maximum, *needed)),
+        )
         plot_style.show(figure)
 
     def plot_days(self, days: Mapping[str, Sequence[tuple[float, float]]]) -> dict[str, float]:
@@ -182,7 +247,7 @@ class ServerlessScenario(Scenario):
             acu_hours[name] = sum(acus * (end - start) for (start, acus), (end, _) in pairwise(points))
             hours, capacities = zip(*points, strict=True)
             axes.fill_between(
-                hours, capacities, step="post", color=plot_style.GOOD, alpha=0.6, label="billed ACU-hours"
+                hours, capacities, step="post", color=plot_style.GOOD, alpha=0.35, label="billed ACU-hours"
             )
             axes.set(title=f"{name}\n{acu_hours[name]:g} ACU-hours", xticks=range(0, 25, 6), xlim=(0, 24))
             axes.set(xlabel="hour of the day", ylabel="capacity (ACUs)")
@@ -191,39 +256,120 @@ class ServerlessScenario(Scenario):
         return acu_hours
 
     def print_pause_events(self, *names: str) -> None:
-        """Print the pause and resume events of these instances (by default, all), from DescribeEvents."""
+        """Print the pause and resume events of these instances (by default, all), and whether each is paused now.
+
+        If one is resuming, wait for that first.
+        """
         names = names or tuple(self.cluster.instances())
+        states: dict[str, str] = {}
+
+        def pending_reason() -> str:
+            self._require_serverless(names)
+            statuses = self._instance_statuses()
+            states.update((name, statuses[name]["serverless"]["pause"] or "running") for name in names)
+            return "An instance is still resuming." if "resuming" in states.values() else ""
+
+        reason = poll_while_pending(pending_reason, RESUME_SECONDS, interval=POLL_SECONDS)
         events = [(at, name, text) for name in names for at, text in self.cluster.events(name)]
         for at, name, text in sorted(events):
             if "pause" in text.lower() or "resume" in text.lower():
                 print_line(f"{at:%H:%M:%S} {name} {text}")
+        print_line(reason or "Now: " + ", ".join(f"{name} is {state}" for name, state in states.items()))
 
     def wait_until_paused(self, *names: str, seconds: float = 60.0) -> None:
-        """Wait until these instances (by default, all) are paused, or for `seconds` without progress."""
+        """Wait until these instances (by default, all) are paused, or for `seconds` without progress.
+
+        If they can't pause, print the cause and return at once.
+        """
         names = names or tuple(self.cluster.instances())
         print_line("Waiting for the pause ...")
 
         def pending_reason() -> str:
-            last_events = {name: self.cluster.events(name)[-1][1] for name in names}
-            reasons = [
-                f"{name} is still running ({text})"
-                for name, text in last_events.items()
-                if PAUSED_EVENT not in text
-            ]
-            return "; ".join(reasons)
+            self._require_serverless(names)
+            statuses = self._instance_statuses()
+            running = [name for name in names if statuses[name]["serverless"]["pause"] != "paused"]
+            if not running:
+                return ""
+            self._require_able_to_pause(running, statuses, seconds)
+            causes = {
+                cause for name in running for cause in statuses[name]["serverless"]["not_paused_because"]
+            }
+            cause = "; ".join(sorted(causes)) or "each connection restarts the idle time"
+            return f"Still running: {', '.join(running)} ({cause})."
 
-        if reason := poll_while_pending(pending_reason, seconds):
-            print_line(f"{reason}. Pausing requires a minimum of 0 ACUs, and no open connections.")
-        else:
-            print_line(f"Paused: {', '.join(names)}")
+        reason = poll_while_pending(pending_reason, seconds, interval=POLL_SECONDS)
+        print_line(reason or f"Paused: {', '.join(names)}")
 
+    def _require_serverless(self, names: Sequence[str]) -> None:
+        """Raise LastingCauseError unless these are serverless instances that run, or soon will."""
+        instances = self.cluster.instances()
+        if not names:
+            raise LastingCauseError(f"{self.cluster.name} has no instances.")
+        for name in names:
+            if name not in instances:
+                raise LastingCauseError(f"{self.cluster.name} has no instance {name}.")
+            instance = instances[name]
+            if instance["DBInstanceClass"] != SERVERLESS_CLASS:
+                raise LastingCauseError(f"{name} is provisioned, so it neither scales nor pauses.")
+            if instance["DBInstanceStatus"] == "stopped":
+                raise LastingCauseError(f"{name} is stopped. Start it with rds.start_db_cluster(...).")
 
-def _burn_cpu(host: str, done: Event) -> None:
-    import psycopg  # noqa: PLC0415
+    def _require_able_to_pause(
+        self, names: Sequence[str], statuses: Mapping[str, Any], seconds: float
+    ) -> None:
+        """Raise LastingCauseError if one of these instances can't pause within `seconds`."""
+        scaling = self.cluster.describe()["ServerlessV2ScalingConfiguration"]
+        if scaling["MinCapacity"] > 0:
+            raise LastingCauseError(
+                f"It can't pause, because the minimum is {scaling['MinCapacity']:g} ACUs. Set the minimum to 0."
+            )
+        idle_seconds = min(statuses[name]["serverless"]["idle_lab_seconds"] for name in names)
+        remaining = (scaling["SecondsUntilAutoPause"] - idle_seconds) / 60 * self.cluster.lab_minute_seconds
+        instances = self.cluster.instances()
+        writer = self.cluster.writer()
+        # The writer, and the readers that pause with it, wait for all other instances (FACTS 5.18, 5.19).
+        if any(
+            name == writer or instances[name]["PromotionTier"] in TIERS_SCALED_WITH_WRITER for name in names
+        ):
+            names = list(instances)
+            self._require_serverless(names)
+        for name in names:
+            if statuses[name]["connections"] and (clients := self._list_lasting_clients(instances[name])):
+                raise LastingCauseError(
+                    f"It can't pause, because {name} has an open connection from {clients}. Close it, and wait again."
+                )
+        if remaining > seconds:
+            raise LastingCauseError(
+                f"It can't pause for another {remaining:.0f} real seconds, because SecondsUntilAutoPause is "
+                f"{scaling['SecondsUntilAutoPause']}. Lower that, or speed up the clock with lab.clock(50)."
+            )
 
-    try:
-        with psycopg.connect(host=host, autocommit=True) as session:
-            while not done.is_set():
-                session.execute(BURN_CPU_SQL)
-    except psycopg.Error as error:
-        print_line(f"A client got an error: {error}")
+    def _list_lasting_clients(self, instance: Mapping[str, Any]) -> str:
+        """Return the names of the programs that stay connected to an instance, or "" if there are none."""
+        import psycopg  # noqa: PLC0415
+
+        try:
+            with psycopg.connect(host=instance["Endpoint"]["Address"], autocommit=True) as session:
+                return poll_while_pending(
+                    lambda: ", ".join(name for (name,) in session.execute(CLIENTS_SQL)),
+                    DISCONNECT_SECONDS,
+                    report_after=math.inf,
+                )
+        except psycopg.OperationalError:
+            return "an unknown client"
+
+    def _capacity_range(self) -> tuple[float, float]:
+        """Return the lowest and the highest capacity of a running instance."""
+        scaling = self.cluster.describe().get("ServerlessV2ScalingConfiguration")
+        if scaling is None:
+            raise LastingCauseError(f"{self.cluster.name} has no capacity range.")
+        return max(scaling["MinCapacity"], MIN_ACUS), scaling["MaxCapacity"]
+
+    def _capacity_history(self) -> dict[str, list[dict[str, float]]]:
+        history = client.call_lab_api(Home(default_home()), f"capacity?cluster={self.cluster.name}")
+        curves = sorted(history["instances"], key=lambda curve: curve["until"])  # a name may have been reused
+        return {curve["instance"]: curve["points"] for curve in curves}
+
+    def _instance_statuses(self) -> dict[str, Any]:
+        clusters = client.region_status(Home(default_home()))["clusters"]
+        return {instance["id"]: instance for cluster in clusters for instance in cluster["instances"]}

@@ -37,31 +37,41 @@ class StillWaitingError(TimeoutError):
         return [f"\x1b[31mStill waiting\x1b[0m: {self}"]
 
 
+class LastingCauseError(Exception):
+    """Raised by a `pending_reason` function if waiting can't help. The message says why, and what to do."""
+
+
 def poll_while_pending(
     pending_reason: Callable[[], str],
     seconds: float,
     progress: ProgressProbe = lambda: None,
     report_after: float | None = None,
+    *,
+    interval: float = POLL_SECONDS,
 ) -> str:
     """Wait while `pending_reason()` returns a message. A new message or a download also counts as progress.
 
-    Return "" as soon as nothing is pending, or the last message after `seconds` without progress.
+    Return "" as soon as nothing is pending, or the last message after `seconds` without progress. After a
+    LastingCauseError, return its message at once.
     """
     timeout, last_progress, heartbeat, reported = StallTimeout(seconds), None, 0.0, ""
     started_at = probed_at = monotonic()
     silent_seconds = REPORT_AFTER_SECONDS if report_after is None else report_after
     bar = ProgressLine(sys.stderr)
-    while reason := pending_reason():
-        if (now := monotonic()) > probed_at + PROGRESS_POLL_SECONDS:
-            last_progress, heartbeat, probed_at = progress(), download_heartbeat(), now
-            bar.draw(download_progress() if reported else "")
-        if timeout.expired((reason, last_progress, heartbeat)):
-            break
-        if reason != reported and now >= started_at + silent_seconds:
-            reported = reason
-            bar.draw("")
-            print_line(f"Waiting: {reason}")
-        sleep(POLL_SECONDS)
+    try:
+        while reason := pending_reason():
+            if (now := monotonic()) > probed_at + PROGRESS_POLL_SECONDS:
+                last_progress, heartbeat, probed_at = progress(), download_heartbeat(), now
+                bar.draw(download_progress() if reported else "")
+            if timeout.expired((reason, last_progress, heartbeat)):
+                break
+            if reason != reported and now >= started_at + silent_seconds:
+                reported = reason
+                bar.draw("")
+                print_line(f"Waiting: {reason}")
+            sleep(interval)
+    except LastingCauseError as error:
+        reason = str(error)
     bar.draw("")
     return reason
 

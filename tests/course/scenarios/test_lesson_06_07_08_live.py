@@ -129,9 +129,12 @@ def test_serverless_scenario_scales_up_under_load_then_pauses(
     name = f"{ferry.name}-1"
     serverless = ServerlessScenario(ferry)
     began = serverless.generate_load(seconds=1)
-    assert max(acus for _, acus in serverless.metric_points(name, began)) > 0.5
     serverless.wait_for_min_capacity(name)
+    assert max(acus for _, acus in serverless.metric_points(name, began)) > 0.5
     serverless.plot_capacity(began, name)
+    with psycopg.connect(host=ferry.describe()["Endpoint"], application_name="kiosk"):
+        serverless.wait_until_paused(name)
+    assert "has an open connection from kiosk" in capsys.readouterr().out
     serverless.wait_until_paused(name)
     serverless.print_pause_events(name)
     output = capsys.readouterr().out

@@ -9,6 +9,7 @@ import pytest
 
 from aurora_lab.course.scenarios import waiting
 from aurora_lab.course.scenarios.waiting import (
+    LastingCauseError,
     StillWaitingError,
     cluster_progress_probe,
     poll_while_pending,
@@ -42,6 +43,14 @@ def test_stalled_wait_raises_with_status_and_advice(
         wait_while(lambda: "The reader is late.", 30, then="Run this cell again.")
     assert clock.now == 30
     assert capsys.readouterr().out == "Waiting: The reader is late.\n"
+
+
+def test_lasting_cause_ends_wait_at_once(clock: FakeClock) -> None:
+    def pending_reason() -> str:
+        raise LastingCauseError("The cluster is stopped.")
+
+    assert poll_while_pending(pending_reason, 30) == "The cluster is stopped."
+    assert clock.now == 0
 
 
 def test_progress_probe_extends_wait_with_unchanged_status(clock: FakeClock) -> None:
