@@ -5,13 +5,13 @@
 #   aurora_lab:
 #     lesson: "06"
 #     title: Serverless v2
-#     minutes: 80
+#     minutes: 60
 #     objectives:
-#       - choose a capacity range, and read an instance's capacity from CloudWatch
-#       - predict the connection limit, and which readers scale with the writer
-#       - explain when a cluster pauses and resumes, and choose a connection timeout
-#       - calculate when serverless is cheaper than a provisioned instance
-#     when_late: Skip 06.3 and 06.6. Nothing later depends on them.
+#       - read an instance's capacity from CloudWatch, and predict which readers scale with the writer
+#       - explain when a cluster pauses and resumes
+#       - choose a capacity range from a day's load and a working set
+#       - price that range for a month, and compare it with provisioned instances
+#     when_late: Skip the optional sections. Nothing else depends on them.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -33,9 +33,9 @@
 # The first cell sets the database login. `app` simulates the ticket app's load.
 
 # %% [markdown] tags=["instructor"]
-# | exercise | 06.1 | 06.2 | 06.3 | 06.4 | 06.5 | 06.6 | 06.7 | 06.8 |
-# |---|---|---|---|---|---|---|---|---|
-# | minutes | 11 | 12 | 9 | 11 | 12 | 8 | 8 | 9 |
+# | exercise | 06.1 | 06.2 | 06.3 | 06.4 | 06.5 | 06.6 | 06.7 | 06.8 | 06.9 | 06.10 |
+# |---|---|---|---|---|---|---|---|---|---|---|
+# | minutes | 8 | 8 | 6 | 7 | 8 | 6 | 5 | 7 | 10 | 9 |
 
 # %%
 import os
@@ -54,9 +54,7 @@ cloudwatch = boto3.client("cloudwatch")
 ferry = lab.cluster("ferry")
 app = ServerlessScenario(ferry)
 
-lab.clock(50)  # time passes 50 times faster than on AWS
-MINUTE = lab.minute()
-print("One lab minute takes", MINUTE, "seconds.")
+lab.clock(10)  # a lab minute takes 6 seconds
 
 # %% [markdown]
 # ## 1 · The capacity range
@@ -96,7 +94,7 @@ except rds.exceptions.ClientError as error:
 lab.reveal("06.1")
 
 # %% [markdown]
-# ### 06.1 Choose a range
+# ### 06.1 Set a range
 #
 # Only a cluster with a minimum of 0 can pause [5.14]. Older engine versions don't allow that minimum [5.2].
 #
@@ -178,7 +176,7 @@ lab.predict("06.2", choice)
 # %% [markdown]
 # ### 06.2 Measure the peak
 #
-# 1. Run this code. It sends a burst of queries to the writer, and plots the capacity.
+# 1. Run this code. It sends a burst of queries to the writer, and plots the capacity. That takes half a minute.
 #
 #    ```python
 #    began = app.run_load()
@@ -206,14 +204,15 @@ lab.check("06.2")
 
 # %% [markdown]
 # Capacity rises quickly, without a restart, and falls gradually [5.6]. `ACUUtilization` is a percentage of the
-# **maximum** [5.21], so at 100%, the instance can't grow any further. If it then runs out of memory, it restarts [5.25].
+# **maximum** [5.21], so at 100%, the instance can't grow any further. If it then runs out of memory, it restarts
+# [5.25].
 #
 # The speed depends on the cluster's **platform version**, the generation of AWS's infrastructure. New clusters get the
 # newest one [5.4]. Versions 3 and 4 add up to 16 ACUs within a second [5.5]. On older versions, a low minimum makes
 # scaling slower [5.6].
 
 # %% [markdown]
-# ## 3 · The connection limit
+# ## Optional: the connection limit
 #
 # The limit on connections doesn't scale with the load. Its default depends on the **maximum** capacity [5.11]:
 #
@@ -283,7 +282,7 @@ rds.modify_db_cluster(
 ferry.wait_until_available()
 
 # %% [markdown]
-# ## 4 · Serverless readers
+# ## 3 · Serverless readers
 #
 # A reader's **promotion tier** is its priority in a failover: the lowest tier takes over first. The API's default is
 # tier 1 [4.11].
@@ -343,14 +342,14 @@ lab.check("06.4")
 # %% [markdown]
 # A reader in tier 0 or 1 must be ready to take over, so it's always at least as large as the writer [5.8]. With the
 # default tier, an idle reader therefore costs as much as the writer [5.9]. A reader in tiers 2 to 15 scales with its
-# own load. That's cheaper, but it has to scale up after a failover.
+# own load, from the same minimum. That's cheaper, but it has to scale up after a failover.
 
 # %% [markdown] tags=["instructor"]
 # **06.4.** Ask who would put all readers in tier 15. After a failover, the new writer would start small. On platform
 # versions 3 and 4, that matters less [5.5].
 
 # %% [markdown]
-# ## 5 · Pause and resume
+# ## 4 · Pause and resume
 #
 # With a minimum of 0, an instance pauses after 300 seconds without connections, by default [5.14]. While it's paused,
 # you pay only for storage and backups [5.16].
@@ -369,6 +368,8 @@ choice = "b"
 lab.predict("06.5", choice)
 
 # %%
+lab.clock(50)  # so that five minutes take 6 seconds
+MINUTE = lab.minute()
 login_attempts = {}  # the time and result of each attempt, for the check
 
 
@@ -388,7 +389,17 @@ def try_login(password):
 # %% [markdown]
 # ### 06.5 Find out what resumes a cluster
 #
-# 1. Change the range to 0 to 16 ACUs with `modify_db_cluster`, as in part 3. Then run `app.wait_until_paused()`.
+# 1. Change the range to 0 to 16 ACUs, and wait for the pause:
+#
+#    ```python
+#    rds.modify_db_cluster(
+#        DBClusterIdentifier="ferry",
+#        ServerlessV2ScalingConfiguration={"MinCapacity": ..., "MaxCapacity": ...},
+#        ApplyImmediately=True,
+#    )
+#    app.wait_until_paused()
+#    ```
+#
 # 2. Take a snapshot, which is a backup:
 #    `rds.create_db_cluster_snapshot(DBClusterIdentifier="ferry", DBClusterSnapshotIdentifier="night")`.
 # 3. Run `login_result = try_login("wrong")`.
@@ -418,14 +429,17 @@ lab.check("06.5")
 
 # %% [markdown]
 # A snapshot doesn't resume an instance. Any connection attempt does, because only a running instance can check a
-# password [5.17]. So a frequent health check keeps a cluster from pausing.
-#
-# A scheduled job inside the database doesn't: a pause cancels a running `pg_cron` job, and skips later ones [5.17].
+# password [5.17]. So a frequent health check keeps a cluster from pausing, and so does a connection pool with idle
+# connections [5.18]. A scheduled `pg_cron` job doesn't: it's skipped [5.17].
 #
 # The writer and the tier 1 reader pause and resume together. A reader in tiers 2 to 15, like `ferry-3`, can stay paused
 # [5.19].
 #
-# ## 6 · What prevents a pause
+# On AWS, the first client waits about 15 seconds, or 30 or more after a day's pause [5.15]. So a minimum of 0 suits
+# test databases and internal tools, but rarely an app with customers.
+
+# %% [markdown]
+# ## Optional: what prevents a pause
 #
 # Three programs run their last query of the day.
 
@@ -483,11 +497,12 @@ app.wait_until_paused("ferry-1")
 lab.check("06.6")
 
 # %% [markdown]
-# A connection pool that keeps idle connections open prevents pausing. So do RDS Proxy (AWS's managed connection pool),
-# logical replication, and membership in a global database (lesson 10). The writer also keeps running if any instance is
-# provisioned, or any reader is running [5.18].
-#
-# ## 7 · Connection timeouts
+# Any open connection prevents pausing. So do RDS Proxy (AWS's managed connection pool), logical replication, and
+# membership in a global database (lesson 10). The writer also keeps running if any instance is provisioned, or any
+# reader is running [5.18].
+
+# %% [markdown]
+# ## Optional: connection timeouts
 #
 # On AWS, resuming takes about 15 seconds. After a pause of more than 24 hours, it takes 30 seconds or more [5.15].
 #
@@ -504,6 +519,12 @@ choice = "?"
 choice = "b"
 ### END SOLUTION
 lab.predict("06.7", choice)
+
+# %%
+# If the kiosk from 06.6 is still connected, disconnect it, so that the cluster can pause.
+disconnected = ferry.query("""
+    select pg_terminate_backend(pid) from pg_stat_activity
+    where application_name = 'kiosk'""")
 
 # %% [markdown]
 # ### 06.7 Choose a timeout
@@ -536,8 +557,9 @@ lab.check("06.7")
 # %% [markdown]
 # The instance resumes even if the client has given up, so a later attempt succeeds. Give your clients a long timeout
 # and retries [5.15]. In psycopg, that's `psycopg.connect(..., connect_timeout=60)`.
-#
-# ## 8 · The cost
+
+# %% [markdown]
+# ## 5 · The cost
 #
 # You pay for **ACU-hours**: the area under the capacity curve [5.21]. One ACU-hour costs \$0.12 (us-east-1, 2026-07)
 # [8.3]. A provisioned `db.r6g.large` has as much memory as 8 ACUs, and costs \$0.26 an hour [5.24].
@@ -587,11 +609,133 @@ lab.check("06.8")
 # For the same memory, serverless costs 3.7 times as much as a `db.r6g.large`. So it's cheaper only if its **average**
 # capacity is below 27% of that instance's size, or 2.2 of 8 ACUs [5.24]. Even an idle instance at 0.5 ACUs costs
 # \$43.80 a month (2026-07) [8.58].
+
+# %% [markdown]
+# ## 6 · Choose the range for production
 #
-# Here's the bill for your cluster so far, with hours counted on the lab's clock.
+# The `ferry` curve above was a guess. To choose a range, you need a day's load in ACUs, and the working set.
+#
+# **The load.** In a load test, divide the requests per second by the capacity, measured as in 06.2. That's what one ACU
+# can serve. If the database already runs on a provisioned instance, assume roughly 4 ACUs per busy vCPU [5.27].
+#
+# In the ferry company's load test, one ACU served 100 requests per second.
 
 # %%
-lab.bill("ferry")
+REQUESTS = [  # per second, in each hour of an ordinary day
+    50, 50, 50, 50, 50, 50, 300, 1000, 800, 200, 200, 200,
+    200, 200, 200, 200, 300, 900, 800, 200, 200, 200, 50, 50,
+]  # fmt: skip
+needed = [requests / 100 for requests in REQUESTS]  # in ACUs
+app.plot_range(needed)
+
+# %% [markdown]
+# **The working set** is the data that queries read all the time. Estimate it from the size of your busy tables and
+# indexes, or of their recent part. It's usually much smaller than the database.
+#
+# It should fit into the **buffer cache**, which gets about two thirds of the memory: **1.35 GiB per ACU** [5.26]. When
+# an instance scales down, its cache shrinks [5.13]. The next peak then has to read the evicted pages from storage,
+# which is slow, and is billed as I/O [8.30]. (The lab can't show this, because its cache has a fixed size. On AWS,
+# watch for a drop in `BufferCacheHitRatio`.)
+
+# %% [markdown]
+# | | rule | also check |
+# |---|---|---|
+# | **minimum** | the working set in GiB ÷ 1.35 [5.10] | 0 only if clients can wait for a resume, and a cold cache is acceptable |
+# | **maximum** | the peak, or the minimum if that's higher, plus headroom. 30% is our rule of thumb | the budget must cover all instances at the maximum for a month, which is 730 hours [5.27] |
+
+# %% [markdown]
+# Round both up to a step of 0.5. The maximum also limits the connections, to about 200 per ACU and at most 5,000. With
+# a minimum below 1, it's at most 2,000 [5.11]. AWS recommends a minimum of at least 2 with Performance Insights, and 8
+# for a global database's primary cluster [5.10].
+
+# %% [markdown]
+# ### 06.9 Choose the range
+#
+# The ferry company's database has 120 GiB, and a working set of **8 GiB**. Production will have **two instances**: a
+# writer and a tier 1 reader. Even in the worst case, they must not cost more than **\$2,700 a month**, at \$0.12 per
+# ACU-hour (2026-07) [8.3].
+#
+# Set a range with `modify_db_cluster`, as in 06.5, and wait with `ferry.wait_until_available()`:
+#
+# - the smallest minimum that keeps the working set in the cache
+# - a maximum that leaves at least 30% of headroom above the peak of `needed`, within the budget
+
+# %% exercise="06.9"
+### BEGIN SOLUTION
+# 8 GiB / 1.35 = 5.9 ACUs. The peak is 10 ACUs, and the budget allows up to 15.
+rds.modify_db_cluster(
+    DBClusterIdentifier="ferry",
+    ServerlessV2ScalingConfiguration={"MinCapacity": 6, "MaxCapacity": 13},
+    ApplyImmediately=True,
+)
+ferry.wait_until_available()
+### END SOLUTION
+app.plot_range(needed)
+
+# %% check="06.9"
+lab.check("06.9")
+
+# %% [markdown]
+# ## 7 · Serverless or provisioned?
+#
+# In each hour, you pay for what the load needs, but **never for less than the minimum**. The maximum costs nothing
+# until you use it.
+#
+# **A month = average billed ACUs × 730 hours × \$0.12 × instances** (2026-07) [8.3]
+#
+# A provisioned instance can't grow, so compare with the smallest class that covers your maximum (2026-03) [8.16]
+# [5.27]:
+#
+# | class | `db.r6g.large` | `db.r6g.xlarge` | `db.r6g.2xlarge` | `db.r6g.4xlarge` |
+# |---|---|---|---|---|
+# | as much memory as | 8 ACUs | 16 ACUs | 32 ACUs | 64 ACUs |
+# | dollars per hour | 0.26 | 0.519 | 1.038 | 2.076 |
+
+# %% [markdown]
+# **Predict.** The ferry company's load averages 2.7 ACUs, and peaks at 10. With a range of 6 to 13 ACUs, how does
+# serverless compare with provisioned instances?
+#
+# - **a** it costs about 40% less
+# - **b** it costs about the same
+# - **c** it costs about 50% more
+
+# %% predict="06.10"
+choice = "?"
+### BEGIN SOLUTION
+choice = "c"
+### END SOLUTION
+lab.predict("06.10", choice)
+
+# %% [markdown]
+# ### 06.10 Price both options
+#
+# Calculate the dollars per month for the **two instances**, the writer and its tier 1 reader. Every day is like
+# `needed`.
+#
+# 1. `serverless`: with a range of 6 to 13 ACUs.
+# 2. `provisioned`: with the smallest class that covers that maximum.
+
+# %% exercise="06.10"
+serverless = ...
+provisioned = ...
+### BEGIN SOLUTION
+billed = [max(acus, 6) for acus in needed]
+serverless = sum(billed) / 24 * 730 * 0.12 * 2
+provisioned = 0.519 * 730 * 2
+### END SOLUTION
+
+# %% check="06.10"
+lab.check("06.10")
+
+# %% [markdown]
+# By its load alone, this app looked ideal for serverless. Its working set decided otherwise: the minimum is billed all
+# day, for both instances. So choose provisioned instances here. Serverless wins if the working set is small and the
+# peaks are short, or if the database can pause.
+#
+# For your own app, replace `REQUESTS` and the figures. Count a paused hour as 0 ACUs, and a reader in tiers 2 to 15 by
+# its own load, with the same minimum. Add a margin, because capacity falls gradually after each peak.
+#
+# That's only the instances. Lesson 09 adds storage, I/O and backups. Keep your average billed ACUs for it.
 
 # %% [markdown]
 # ## Clean up
@@ -614,10 +758,11 @@ lab.progress()
 # ## Summary
 #
 # - A `db.serverless` instance scales within its cluster's range, without a restart [5.6].
-# - The range determines the connection limit, which changes only at a reboot [5.11].
 # - Readers in tiers 0 and 1 scale with the writer, and cost at least as much [5.8].
 # - With a minimum of 0, an instance without connections pauses. Any connection attempt resumes it [5.17].
-# - Serverless is cheaper only if the average load is far below the peak [5.24].
+# - The minimum holds the working set, at 1.35 GiB per ACU [5.26]. The maximum covers the peak, with headroom [5.27].
+# - You pay for at least the minimum. Serverless is cheaper only if the billed average is below 27% of the provisioned
+#   size [5.24].
 
 # %% [markdown]
 # ## Commands to use at work
@@ -665,7 +810,7 @@ lab.progress()
 # |---|---|---|
 # | which ranges are rejected | the wording of some errors | AWS's exact wording |
 # <!-- held by test_invalid_serverless_capacity_range_is_rejected | test_invalid_serverless_capacity_range_is_rejected -->
-# | measured CPU, memory and connections | the size of each scaling step | unpublished step sizes |
+# | measured CPU, running queries, memory and connections | the size of each scaling step | unpublished step sizes |
 # <!-- held by test_capacity_follows_load_and_tier_1_reader_follows_writer, test_required_acus_is_maximum_of_cpu_memory_and_connection_demand | test_scale_up_step_depends_on_platform_version, test_idle_instance_scales_down_in_half_acu_steps_to_minimum -->
 # | resource limits in containers | without containers, ACU limits aren't enforced | the cache is resized [5.13] |
 # <!-- held by test_resource_limits_apply_only_to_running_containers | test_resource_limits_apply_only_to_running_containers -->
@@ -683,5 +828,5 @@ lab.progress()
 # %% [markdown]
 # ## One more question
 #
-# Provisioned instances can't grow like this. If nearly all of their load is **reads**, more readers would help. Who adds
-# them, how quickly, and what happens to open connections? That's lesson 07.
+# Provisioned instances can't grow like this. If nearly all of their load is **reads**, more readers would help. Who
+# adds them, how quickly, and what happens to open connections? That's lesson 07.

@@ -6,6 +6,8 @@ from typing import Any
 
 from aurora_lab.course.exercises import Mistake
 from aurora_lab.course.region_view import Document, RegionView, SqlError
+from aurora_lab.models.billing import HOURS_PER_MONTH
+from aurora_lab.models.price_book import price_book
 
 CLUSTER = DATABASE = "ferry"
 WRITER, FOLLOWING_READER, INDEPENDENT_READER = "ferry-1", "ferry-2", "ferry-3"
@@ -17,6 +19,11 @@ PAUSING_EVENT, PAUSED_EVENT, RESUMING_EVENT, RESUMED_EVENT = (
 )
 MIN_ACUS, MAX_ACUS = 0.5, 16.0
 """The lesson's capacity range. 16 ACUs are 32 GiB (FACTS 5.1)."""
+PRODUCTION_INSTANCES = 2
+PRODUCTION_MIN_ACUS, PRODUCTION_MAX_ACUS = 6.0, 13.0
+"""The smallest range that fits the ferry company's working set and load."""
+NEEDED_ACUS = (*[0.5] * 6, 3, 10, 8, *[2] * 7, 3, 9, 8, 2, 2, 2, 0.5, 0.5)
+"""The lesson's `needed`: the load in each hour of the day."""
 ABSOLUTE_TOLERANCE = 0.01
 CURVE_POINT_EXPLANATION = (
     "That's more than one value. Use `max(...)` on the ACU values to get the highest one."
@@ -31,6 +38,12 @@ def set_range_code(minimum: float, maximum: float, **settings: int) -> str:
         f'rds.modify_db_cluster(DBClusterIdentifier="ferry", ServerlessV2ScalingConfiguration={scaling}, '
         "ApplyImmediately=True)\nferry.wait_until_available()\n"
     )
+
+
+def monthly_cost(average_acus: float) -> float:
+    """Return the dollars per month for the production instances at this average capacity."""
+    acu_price = float(price_book().get("acu.standard").price)
+    return average_acus * acu_price * float(HOURS_PER_MONTH) * PRODUCTION_INSTANCES
 
 
 def capacity_range(cluster: Document) -> tuple[float, float]:

@@ -22,6 +22,7 @@ _REPEAT_ADVICE = "Use `began` from the latest load, and read the metric after `a
 @exercise(
     "06.2",
     "Measure the peak",
+    cell_seconds=90,  # the load and the scale-down take 30 s on the default clock
     leaves="",
     hints=[
         "Copy the three lines from step 1 into the answer cell, above your own lines.",

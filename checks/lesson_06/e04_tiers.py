@@ -33,6 +33,7 @@ def _set_tier_code(instance: str, tier: int) -> str:
 @exercise(
     "06.4",
     "Compare two tiers",
+    cell_seconds=90,  # the load and the scale-down take 30 s on the default clock
     leaves="""
 ferry.add_instance("ferry-2", size="db.serverless", tier=1)
 ferry.add_instance("ferry-3", size="db.serverless", tier=15)

@@ -29,7 +29,7 @@ _RETRY_ADVICE = 'Run `app.wait_until_paused()`, and then `login_result = try_log
     leaves=set_range_code(0, 16),
     hints=[
         "Follow the steps in order. Any connection before the pause restarts the five-minute timer.",
-        'Copy the `modify_db_cluster` call from part 3, and use `"MinCapacity": 0`.',
+        'Copy the code from step 1, and use `"MinCapacity": 0` and `"MaxCapacity": 16`.',
         "After changing the range:\n"
         "app.wait_until_paused()\n"
         "rds.create_db_cluster_snapshot(...)\n"

@@ -80,8 +80,8 @@ def check_cheaper_days(_region: RegionView, evidence: Evidence) -> Passed:
             f"The workloads that cost less than {provisioned_cost:.2f} dollars a day.",
             "Multiply each workload's ACU-hours by 0.12, and compare the result with 24 times 0.26.",
         )
-    costs = ", ".join(f"{name} {acu_price * area:.2f}" for name, area in areas.items())
-    return Passed(f"Dollars per day: {costs}; a `db.r6g.large`: {provisioned_cost:.2f}.")
+    costs = ", ".join(f"{name} ${acu_price * area:.2f}" for name, area in areas.items())
+    return Passed(f"Per day, a `db.r6g.large` costs ${provisioned_cost:.2f}. On serverless: {costs}.")
 
 
 def _read_chosen_days(evidence: Evidence) -> set[str]:

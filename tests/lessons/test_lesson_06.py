@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
+from aurora_lab.course.checking.verdicts import run_check
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
-from aurora_lab.course.checking.verdicts import run_check
 
 LESSON = load_lesson(find_places().checks_path("06"))
 START = datetime(2026, 12, 1, 12, tzinfo=UTC)
@@ -252,3 +252,38 @@ def test_wrong_capacity_range_card_says_to_correct_it(low: float, high: float) -
     with pytest.raises(Mistake) as raised:
         LESSON["06.1"].check(view, {})
     assert "Correct the range." in LESSON["06.1"].explain_mistake(raised.value)
+
+
+@pytest.mark.parametrize(
+    ("low", "high", "mistake"),
+    [
+        (6, 13, ""),
+        (6, 15, ""),
+        (0, 16, "cache-too-small"),
+        (5.5, 13, "cache-too-small"),
+        (6.5, 13, "minimum-too-large"),
+        (6, 12.5, "no-headroom"),
+        (6, 15.5, "over-budget"),
+    ],
+)
+def test_production_range_may_have_any_maximum_between_headroom_and_budget(low, high, mistake):
+    view = fake_region()
+    view.cluster("ferry")["ServerlessV2ScalingConfiguration"] = {"MinCapacity": low, "MaxCapacity": high}
+    assert run_check(LESSON["06.9"], view, {}).name == mistake
+
+
+@pytest.mark.parametrize(
+    ("serverless", "provisioned", "mistake"),
+    [
+        ("$1,131.50", "$757.74", ""),
+        (155 * 30 * 0.24, 0.519 * 48 * 30, ""),
+        (155 * 31 * 0.24, 0.519 * 48 * 31, ""),
+        (6.5 * 730 * 0.24, 758, ""),
+        (155 * 0.24, 758, "other-serverless"),
+        (1131.5, 0.519 * 730, "half-the-capacity"),
+        (1131.5, 1.038 * 730 * 2, "other-provisioned"),
+    ],
+)
+def test_monthly_prices_may_be_rounded_and_use_any_length_of_month(serverless, provisioned, mistake):
+    evidence = {"serverless": serverless, "provisioned": provisioned}
+    assert run_check(LESSON["06.10"], None, evidence).name == mistake
