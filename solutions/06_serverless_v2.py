@@ -621,10 +621,9 @@ lab.check("06.8")
 # In the ferry company's load test, one ACU served 100 requests per second.
 
 # %%
-REQUESTS = [  # per second, in each hour of an ordinary day
-    50, 50, 50, 50, 50, 50, 300, 1000, 800, 200, 200, 200,
-    200, 200, 200, 200, 300, 900, 800, 200, 200, 200, 50, 50,
-]  # fmt: skip
+# Requests per second, in each hour of an ordinary day.
+REQUESTS = [50, 50, 50, 50, 50, 50, 300, 1000, 800, 200, 200, 200]  # until noon
+REQUESTS += [200, 200, 200, 200, 300, 900, 800, 200, 200, 200, 50, 50]
 needed = [requests / 100 for requests in REQUESTS]  # in ACUs
 app.plot_range(needed)
 
