@@ -19,6 +19,7 @@ EARLIER_CORES = {
     **dict.fromkeys([("03", "1"), ("03", "2")], ("03.1", "03.2", "03.3")),
     **dict.fromkeys([("09", "0"), ("09", "1"), ("09", "2")], tuple(f"09.{number}" for number in range(1, 8))),
     **dict.fromkeys([("07", "0"), ("07", "1"), ("07", "2")], tuple(f"07.{number}" for number in range(1, 9))),
+    **dict.fromkeys([("06", "1"), ("06", "2")], tuple(f"06.{number}" for number in range(1, 9))),
 }
 """The core by lesson and archived edition, where exercises have moved into or out of it since."""
 

@@ -32,6 +32,9 @@ _HEALTH_CHECK_SQL = """
 _METRICS_SQL = """
     SELECT (SELECT count(*) FROM pg_stat_activity
             WHERE backend_type = 'client backend' AND usename <> 'rdsadmin'),
+           (SELECT count(*) FROM pg_stat_activity
+            WHERE backend_type = 'client backend' AND usename <> 'rdsadmin' AND state = 'active'
+              AND wait_event IS NULL AND query_start < clock_timestamp() - interval '0.2 s'),
            (SELECT coalesce(sum(blks_read), 0)::bigint FROM pg_stat_database WHERE datname <> 'rdsadmin'),
            {writes}, wal_bytes::bigint
     FROM pg_stat_wal
@@ -115,7 +118,7 @@ def run_health_check(
     # Read the memory first, because the queries below increase it.
     memory, cpu = server.memory_bytes(), server.cpu_seconds()
     writes_sql = _WAL_WRITES_SQL if servers.template.metadata().major < 18 else _WAL_WRITES_SINCE_18_SQL
-    ((connections, pages, wal_writes, wal_bytes),) = servers.sessions.query(
+    ((connections, cpu_bound_queries, pages, wal_writes, wal_bytes),) = servers.sessions.query(
         name, _METRICS_SQL.format(writes=writes_sql), seconds=HEALTH_CHECK_TIMEOUT_SECONDS
     )
     health = None
@@ -137,6 +140,7 @@ def run_health_check(
         replication_error,
         health,
         delay_ms,
+        cpu_bound_queries,
     )
 
 

@@ -121,6 +121,8 @@ class Measurement:
     """Only a full measurement has them."""
     apply_delay_ms: float = 0.0
     """The time by which a reader delays each commit."""
+    cpu_bound_queries: int = 0
+    """The clients' queries that have run for 0.2 s or more, and wait for nothing but a CPU. Always 0 on MySQL."""
 
     @property
     def replica_lag_ms(self) -> float | None:
