@@ -12,7 +12,7 @@
 #       - find a hot row, and change the design to avoid it
 #       - recognize write skew, and prevent it with `select ... for update`
 #       - decide when DSQL is a better fit than Aurora
-#     when_late: Skip 11.6 and 11.7. Nothing else depends on them.
+#     when_late: Skip the optional sections. Nothing else depends on them.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -34,9 +34,10 @@
 # %% [markdown] tags=["instructor"]
 # | exercise | 11.1 | 11.2 | 11.3 | 11.4 | 11.5 | 11.6 | 11.7 |
 # |---|---|---|---|---|---|---|---|
-# | minutes | 11 | 7 | 11 | 8 | 8 | 6 | 7 |
+# | minutes | 12 | 8 | 13 | 10 | 9 | 6 | 8 |
 #
-# Conflicts are the main topic, so don't rush 11.2 to 11.5. The section on two Regions works well as a demo.
+# Conflicts are the main topic, so don't rush 11.2 to 11.5. 11.6 is optional, and isn't part of the 60 minutes. The
+# section on two Regions works well as a demo.
 
 # %%
 import random
@@ -297,6 +298,7 @@ lab.reveal("11.3")
 #
 # Change `sell` so that it retries until the sale is committed. psycopg raises `OC000` as `SerializationFailure`. Catch
 # only that error, because a retry won't fix a typo. Don't use a Python lock: real clients run on different machines.
+# If you limit the attempts, allow at least six, and raise the error after the last one.
 #
 # The last line tests your function twice. First, it sells to 20 customers one at a time, while another client takes
 # their seat up to five times in a row. Then it runs the eight clients again.
@@ -491,7 +493,7 @@ lab.check("11.5")
 # Look for write skew wherever a rule spans several rows, such as "at least one" or "never below zero across all
 # accounts".
 #
-# ## 6 · Load data
+# ## Optional: load data
 #
 # The shop has 10,000 existing customers to import.
 
@@ -553,13 +555,15 @@ lab.check("11.6")
 # %% [markdown]
 # A batched load can fail halfway. In production, make it idempotent, for example with
 # `insert ... on conflict do nothing`.
+
+# %% [markdown]
+# ## 6 · Does it fit, and what does it cost?
 #
-# Check your schema, too. DSQL lacks parts of PostgreSQL, such as extensions, and the list changes often [10.21]. In
-# 2026, it added foreign keys, sequences, JSONB, PL/pgSQL, savepoints and triggers, so older articles list those as
-# missing [10.20] [10.27]. (The lab's DSQL doesn't run the last three.)
-#
-# ## 7 · What does it cost?
-#
+# A transaction can change at most 3,000 rows [10.11]. DSQL also lacks parts of PostgreSQL, such as extensions, and the
+# list changes often [10.21]. In 2026, it added foreign keys, sequences, JSONB, PL/pgSQL, savepoints and triggers, so
+# older articles list those as missing [10.20] [10.27]. (The lab's DSQL doesn't run the last three.)
+
+# %% [markdown]
 # There's no hourly charge. You pay for storage, and for work, which is measured in **DPUs** (distributed processing
 # units) [10.34]:
 #
@@ -602,7 +606,6 @@ sales = ...
 dpus = 0.005 + 2048 * 0.00000183 + 1024 * 0.0000488
 sales = 0.26 * 730 / (8 / 1_000_000) / dpus
 ### END SOLUTION
-print(dpus, "DPUs per sale;", sales, "sales a month")
 
 # %% check="11.7"
 lab.check("11.7")
@@ -696,8 +699,9 @@ print(virginia.delete_cluster(identifier=east["identifier"])["status"])
 # This deletes the cluster with its data. In production, turn on deletion protection and point-in-time recovery [10.37].
 
 # %%
-if find_cluster():
-    dsql.delete_cluster(identifier=find_cluster()["identifier"])
+cluster = find_cluster()
+if cluster:
+    dsql.delete_cluster(identifier=cluster["identifier"])
 lab.clock(10)
 lab.progress()
 

@@ -43,13 +43,13 @@ def sell(session, sale, customer):
             + _TEST_RETRIES,
             "`sell` must not return until the sale is committed. After `OC000`, the transaction is gone, so a second "
             "`commit` on its own succeeds and stores nothing. Repeat both the sale and `session.commit()`. If you "
-            "limit the attempts, allow plenty, and raise the error after the last one.",
+            "limit the attempts, allow at least six, and raise the error after the last one.",
         ),
         "went-away": Wrong(
             "def sell(session, sale, customer):\n    sale(session, customer)\n    session.commit()\n"
             + _TEST_RETRIES,
             "There were seats for everyone, but some sales ended with `OC000`. With eight clients, a sale can need "
-            "many attempts. Keep retrying until the `commit` succeeds.",
+            "many attempts. Keep retrying until the `commit` succeeds, or at least six times.",
         ),
         "sold-twice": Wrong(
             """

@@ -282,9 +282,12 @@ class TicketSalesScenario:
             results[label].append(len(self._attempts) / CUSTOMERS)
         print_line("")
         figure, axes = plot_style.subplots()
-        for label, attempts in results.items():
-            axes.plot(COMPARED_CLIENTS, attempts, marker="o", label=label)
         worst = max(attempts[-1] for attempts in results.values())
+        for label, attempts in results.items():
+            # As in `plot_attempts`, conflicts are orange.
+            color = plot_style.BAD if attempts[-1] == worst else plot_style.GOOD
+            linestyle = "--" if attempts[-1] == worst else "-"
+            axes.plot(COMPARED_CLIENTS, attempts, marker="o", color=color, linestyle=linestyle, label=label)
         axes.set(title="Attempts per customer, as clients are added", xlabel="clients", ylabel="attempts")
         axes.set(xticks=COMPARED_CLIENTS, ylim=(0, worst * 1.4))
         plot_style.annotate(axes, f"{worst:.1f} attempts per customer", CLIENTS, worst, (-24, 18))
@@ -401,12 +404,21 @@ class TicketSalesScenario:
             times.append(time.monotonic())
             sale(session, customer)
 
-        is_confirmed = True
-        try:
-            sell(session, timed_sale, customer)
-        except SerializationFailure:
-            session.rollback()
-            is_confirmed = False
+        is_confirmed = False
+        for _ in range(CUSTOMERS):
+            try:
+                sell(session, timed_sale, customer)
+            except Exception as error:
+                session.rollback()
+                # A sale can lose to each of the other customers, so any lower limit on attempts is reached by chance.
+                # The trials judge the limit. Here, the customer who gets its error tries again.
+                if MAX_CONFLICTS < len(times) < CUSTOMERS:
+                    continue
+                if not isinstance(error, SerializationFailure):
+                    raise
+            else:
+                is_confirmed = True
+            break
         times.append(time.monotonic())
         self._attempts.extend(
             [

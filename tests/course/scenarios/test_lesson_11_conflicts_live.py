@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 import time
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, nullcontext
 from types import SimpleNamespace
 from typing import Any
 
@@ -37,6 +37,17 @@ def sell(session, sale, customer):
             {then}
         except SerializationFailure:
             session.rollback()
+"""
+LIMITED_RETRIES = """
+def sell(session, sale, customer):
+    for attempt in range(1, {limit} + 1):
+        try:
+            sale(session, customer)
+            return session.commit()
+        except SerializationFailure:
+            session.rollback()
+            if attempt == {limit}:
+                {give_up}
 """
 
 
@@ -124,6 +135,21 @@ def test_endless_retry_loop_raises_error(shop: TicketShop) -> None:
     answer = RETRY_LOOP_TEMPLATE.format(loop="while True", then="session.commit()")
     with shop.trials(answer) as trials, pytest.raises(EndlessRetryError, match="Is a `return` missing"):
         trials.run_trial(1)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("limit", "give_up", "passes"),
+    [(6, "raise", True), (10, "raise RuntimeError('try later')", True), (5, "raise", False)],
+)
+def test_limit_on_attempts_is_judged_by_trials_and_not_by_chance(shop, monkeypatch, limit, give_up, passes):
+    """Without a backoff, some of the eight clients lose more than ten times in a row."""
+    monkeypatch.setattr(TicketSalesScenario, "plot_attempts", lambda *_: None)
+    exec(LIMITED_RETRIES.format(limit=limit, give_up=give_up), shop.namespace)
+    tickets = TicketSalesScenario(shop.connect)
+    trial = tickets.test_retries(shop.namespace["sell"], shop.namespace["first_free_seat"])
+    with nullcontext() if passes else pytest.raises(Mistake, match=r"^(went-away|not-each-time)"):
+        load_lesson(find_places().checks_path("11"))["11.3"].check(shop.view, {"trial": trial})
 
 
 LOBBY_CI = pytest.mark.slow
