@@ -5,13 +5,13 @@
 #   aurora_lab:
 #     lesson: "10"
 #     title: Global Database
-#     minutes: 55
+#     minutes: 65
 #     objectives:
 #       - add a secondary cluster in another Region, and decide which reads it can serve
 #       - switch over to another Region without losing data or reconfiguring clients
 #       - fail over after a Region outage, and find the commits that were lost
 #       - recover the lost rows from a snapshot of the old primary
-#     when_late: Skip 10.2. Nothing else depends on it. 10.7 is optional, beyond the 55 minutes.
+#     when_late: Skip 10.2. Nothing else depends on it. 10.7 is optional, beyond the 65 minutes.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -33,7 +33,7 @@
 # %% [markdown] tags=["instructor"]
 # | exercise | 10.1 | 10.2 | 10.3 | 10.4 | 10.5 | 10.6 | 10.7 |
 # |---|---|---|---|---|---|---|---|
-# | minutes | 12 | 9 | 9 | 8 | 6 | 11 | 7 |
+# | minutes | 14 | 10 | 11 | 9 | 7 | 14 | 7 |
 #
 # 10.4 to 10.6 are one scenario, so don't take a break between them. 10.7 is optional.
 
@@ -564,7 +564,7 @@ rds["ireland"].switchover_global_cluster(
 )
 ### END SOLUTION
 ireland.wait_until_available()
-print("Dollars a month:", full, "or", headless, "headless. The primary is", shop.primary())
+print("The primary is", shop.primary())
 
 # %% check="10.7"
 lab.check("10.7")
