@@ -5,13 +5,12 @@
 #   aurora_lab:
 #     lesson: "14"
 #     title: Connections
-#     minutes: 60
+#     minutes: 55
 #     objectives:
 #       - find pooled connections that look healthy but can't write, and prevent them
 #       - put RDS Proxy in front of a cluster, and find the statement that stops it from sharing connections
 #       - log in with IAM tokens and rotating passwords, without failed connections
-#       - test a program against a failover
-#     when_late: Skip 14.5. Nothing else depends on it. (14.3 and 14.8 are optional, and take 6 minutes each.)
+#     when_late: Skip 14.5. Nothing else depends on it. 14.3, 14.8 and 14.9 are optional, beyond the 55 minutes.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -34,7 +33,7 @@
 # |---|---|---|---|---|---|---|---|---|---|
 # | minutes | 12 | 5 | 6 | 12 | 7 | 8 | 8 | 6 | 8 |
 #
-# 14.3 and 14.8 are optional, and don't count toward the 60 minutes.
+# 14.3, 14.8 and 14.9 are optional, and don't count toward the 55 minutes.
 
 # %%
 import json
@@ -564,7 +563,7 @@ print(response["numberOfRecordsUpdated"])
 lab.check("14.8")
 
 # %% [markdown]
-# ## 5 · Test a whole program
+# ## Optional: test a whole program
 #
 # The accounting program in the answer cell below was written with failovers in mind. It retries after every error. It
 # also uses SQLAlchemy's `pool_pre_ping`, which replaces any unresponsive pooled connection.

@@ -5,12 +5,12 @@
 #   aurora_lab:
 #     lesson: "15"
 #     title: Upgrades
-#     minutes: 60
+#     minutes: 55
 #     objectives:
 #       - measure the downtime of an upgrade, and schedule it for a quiet hour
 #       - rehearse a major upgrade on a clone, and fix what blocks it or slows queries down
 #       - upgrade a busy cluster with a blue/green deployment, and know your options for a rollback
-#     when_late: Skip 15.6. Nothing else depends on it.
+#     when_late: Skip the optional section. Nothing else depends on it.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -34,6 +34,8 @@
 # | exercise | 15.1 | 15.2 | 15.3 | 15.4 | 15.5 | 15.6 |
 # |---|---|---|---|---|---|---|
 # | minutes | 11 | 10 | 8 | 14 | 10 | 7 |
+#
+# 15.6 is optional, and isn't part of the 55 minutes.
 #
 # The lab downloads two more versions of PostgreSQL during this lesson, so it needs a network connection the first time.
 
@@ -543,6 +545,11 @@ for cluster in rds.describe_db_clusters()["DBClusters"]:
 # | in place | as long as `pg_upgrade` runs | a rehearsal |
 # | blue/green | two short outages: the reboot and the switchover | a rehearsal, a second cluster, a schema freeze |
 #
+# If you can schedule the downtime that the rehearsal measured, upgrade in place: it's cheaper and simpler.
+
+# %% [markdown]
+# ## Optional: schedule an upgrade
+#
 # The depot in Tacoma, in the same time zone, needs the same upgrade. It is closed from 6 p.m. on Saturday to 6 a.m. on
 # Monday, and its budget is tight. Its maintenance window is on Wednesday.
 
@@ -582,7 +589,7 @@ lab.check("15.6")
 # in production.
 
 # %%
-tacoma.delete()
+lab.cluster("tacoma").delete()
 ParcelDepotScenario(rehearsal).tear_down()
 scanners.tear_down()
 lab.progress()

@@ -5,13 +5,13 @@
 #   aurora_lab:
 #     lesson: "20"
 #     title: Moving to Aurora
-#     minutes: 60
+#     minutes: 55
 #     objectives:
 #       - set up a cluster's network, and find out why a connection times out
 #       - restore a dump without a superuser, and give an application its own role
 #       - find what a migration would lose, and know until when you can go back
 #       - migrate using an Aurora read replica, and prove that no order is lost
-#     when_late: Skip 20.8, and go on to "Clean up".
+#     when_late: Skip the optional section. Nothing else depends on it.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -34,6 +34,8 @@
 # | exercise | 20.1 | 20.2 | 20.3 | 20.4 | 20.5 | 20.6 | 20.7 | 20.8 |
 # |---|---|---|---|---|---|---|---|---|
 # | minutes | 7 | 6 | 7 | 6 | 13 | 10 | 5 | 6 |
+#
+# 20.8 is optional, and isn't part of the 55 minutes.
 #
 # On AWS, a promotion can't be undone, so have learners compare their step order in pairs before they run 20.6. After a
 # kernel restart, the first cell starts the shop again.
@@ -380,7 +382,7 @@ shop.plot_downtime()
 # After that, nothing copies new orders back, so a rollback loses them. Test the promoted cluster before you resume.
 
 # %% [markdown]
-# ## 4 · Verify and monitor
+# ## 4 · Verify
 #
 # ### 20.7 Count the lost orders
 #
@@ -409,6 +411,8 @@ missing
 lab.check("20.7")
 
 # %% [markdown]
+# ## Optional: a forgotten client
+#
 # **Predict.** Nobody told you about the phone-order app. It still connects to `shop-old`. What happens to its
 # next order?
 #
