@@ -208,7 +208,7 @@ auction.take_bids(page, "after")
 lab.check("17.2")
 
 # %% [markdown]
-# Most customers wait only about 20 ms, and the writer gets just a few extra reads. In a real application, store the
+# Most customers only wait for the replica lag, and the writer gets few extra reads. In a real application, store the
 # position in the customer's web session, and compare it on their next request.
 #
 # Aurora can also do this for you. If you turn on **local write forwarding**, a session on a reader can write, and sees

@@ -11,6 +11,8 @@ from aurora_lab.course.views import plot_style
 MAX_CROSSES = 60
 """How many crosses fit side by side across the plot. The label has the true number of errors."""
 BAR_HEIGHT = 0.3
+INSTANCE_STYLES = (("o", plot_style.GOOD), ("^", plot_style.COLORS[2]), ("s", plot_style.COLORS[3]))
+"""Markers and colors for the instance that served a request. None is an orange cross, which means a failure."""
 
 
 def plot_attempts(watched: Mapping[str, Attempts], event: str = "the incident") -> None:
@@ -81,7 +83,7 @@ def describe_downtime(attempts: Attempts) -> str:
     if not attempts:
         return "not measured"
     if attempts.has_hung:
-        return f"still waiting after {attempts.downtime:.0f} s, when the lab stepped in"
+        return "no error, until the lab closed the connection"
     failed = sum(bool(error) for _, error in attempts)
     if not failed:
         return f"no errors, longest wait: {attempts.downtime:.1f} s"

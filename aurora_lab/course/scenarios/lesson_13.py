@@ -11,12 +11,13 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime
-from itertools import pairwise
+from itertools import cycle, pairwise
 from threading import Event, Thread
 from typing import Any
 
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.attempts import summarize_error
+from aurora_lab.course.scenarios.attempts_plot import INSTANCE_STYLES
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.trials import ConnectionCutScenario
 from aurora_lab.course.scenarios.waiting import poll_while_pending
@@ -32,7 +33,6 @@ RECOVERY_SECONDS = 10.0
 """Stall timeout for a failover, and for a client that pauses between attempts to reach the new writer."""
 MIN_REPORTS_BEFORE_MISTAKE = 16
 """Two of each of the eight bikes, so that the `delete` spares some, however slow the machine is."""
-MARKERS = ("o", "x", "^", "s")
 TABLES_SQL = (
     """create table if not exists report (
       number integer primary key, {vehicle} integer, at timestamptz default clock_timestamp(),
@@ -78,6 +78,7 @@ class BikeRentalScenario(Scenario):
             poll_while_pending(self._pending_report_reason, RECOVERY_SECONDS)
             print_line(f"The AZ has recovered. Now the new writer, {cluster.writer()}, crashes.")
             self._fail_writer("instance", cluster.writer())
+            poll_while_pending(self._pending_report_reason, RECOVERY_SECONDS)
         self.plot_reports()
         print_line(f"Calls that raised an error: {len(errors)}")
         for number, message in errors[:3]:
@@ -110,19 +111,23 @@ class BikeRentalScenario(Scenario):
         return writes, reports
 
     def plot_reports(self) -> None:
-        """Plot the stored reports of the latest ride over time, and label the longest gap."""
+        """Plot the stored reports of the latest ride over time, and mark the failovers and the missing reports."""
         rows = self._rows(REPORTS_SQL)
         if not rows:
             print_line("No report was stored.")
             return
         points = [(at - rows[0][0], number % NUMBERS_PER_RIDE, writer) for at, number, writer in rows]
         figure, axes = plot_style.subplots()
-        for index, name in enumerate(sorted({writer for _, _, writer in points})):
+        for name, (marker, color) in zip(sorted({writer for _, _, writer in points}), cycle(INSTANCE_STYLES)):
             seconds, numbers = zip(*((at, number) for at, number, by in points if by == name), strict=True)
-            marker = MARKERS[index % len(MARKERS)]
-            axes.plot(
-                seconds, numbers, linestyle="none", marker=marker, markersize=4, label=f"stored by {name}"
-            )
+            axes.scatter(seconds, numbers, s=16, marker=marker, color=color, label=f"stored by {name}")
+        for (start, before, old_writer), (end, after, new_writer) in pairwise(points):
+            if old_writer != new_writer:
+                plot_style.mark_span(axes, start, end, f"failover: {end - start:.1f} s")
+            # Reports are sent in order, so the missing ones were sent between their stored neighbors.
+            if missing := range(before + 1, after):
+                sent_at = [start + (end - start) * (number - before) / (after - before) for number in missing]
+                axes.scatter(sent_at, missing, s=16, marker="x", color=plot_style.BAD, label="missing")
         stored = {number for _, number, _ in points}
         axes.set(
             title=f"Stored reports: {len(stored)}, missing: {max(stored) - len(stored)}",
@@ -130,9 +135,6 @@ class BikeRentalScenario(Scenario):
             ylabel="report number",
             ylim=(0, 1.2 * max(stored)),
         )
-        if gaps := [(end - start, start) for (start, _, _), (end, _, _) in pairwise(points)]:
-            length, start = max(gaps)
-            plot_style.mark_span(axes, start, start + length, f"longest gap: {length:.1f} s")
         plot_style.show(figure)
 
     @property
@@ -169,8 +171,8 @@ class BikeRentalScenario(Scenario):
         return "" if count >= MIN_REPORTS_BEFORE_MISTAKE else f"Only {count} reports have arrived."
 
     def _pending_report_reason(self) -> str:
-        ((has_arrived,),) = self._rows("select count(distinct taken_by) > 1 from report")
-        return "" if has_arrived else "The new writer has no report yet."
+        latest = self._rows("select taken_by from report order by at desc limit 1")
+        return "" if latest == [(self.cluster.writer(),)] else "The new writer has no report yet."
 
     def _rows(self, query: str, *values: Any) -> list[tuple[Any, ...]]:
         return self.cluster.query(query, *values) or []

@@ -10,7 +10,7 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, nullcontext
 from itertools import cycle
 from threading import Event
 from typing import Any, NamedTuple
@@ -18,6 +18,7 @@ from typing import Any, NamedTuple
 from aurora_lab.common.timeouts import wait_until
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.attempts import summarize_error
+from aurora_lab.course.scenarios.attempts_plot import INSTANCE_STYLES
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.waiting import poll_while_pending
 from aurora_lab.course.views import plot_style
@@ -30,6 +31,7 @@ ROUNDS, LAGGING_ROUNDS = 10, 2
 STANDBY_DELAY_PARAMETER = "max_standby_streaming_delay"
 STANDBY_DELAY_MS = "3000"
 """Shorter than Aurora's 14 seconds, which is too long to wait in a lesson (FACTS 7.53)."""
+PARAMETER_SECONDS = 10.0
 FEEDBACK_SECONDS, FEEDBACK_INTERVAL_SECONDS = 15.0, 1.2
 REPORT_SECONDS, CHANGE_DELAY_SECONDS, VISIT_INTERVAL_SECONDS = 6.0, 0.7, 0.15
 """The report's duration, the time from its start to the schema change, and the time between visitors."""
@@ -42,7 +44,7 @@ MAX_FRESH_READ_SHARE = 0.2
 """On an idle machine, at most this share of customers see their bid on a page that doesn't wait for replication."""
 CUSTOMERS = 100
 BUSY_MACHINE_MESSAGE = (
-    "This machine is busy, so the readers often caught up before the page was loaded, which hides the bug. "
+    "This machine is busy, so the readers often caught up before the next read, which hides the bug. "
     "Trying again, with more replica lag:"
 )
 DURABLE_LSN_SQL = "select durable_lsn from aurora_replica_status() where session_id = 'MASTER_SESSION_ID'"
@@ -178,17 +180,30 @@ class AuctionScenario(Scenario):
         return fresh_by_instance.total()
 
     def run_rival_bids(self, bid: Callable[[int, str, int], Any], catalog: Callable[[], Any]) -> None:
-        """On each of ten lots, Ann bids, and then Bo bids less and finally more. Then the catalog is read."""
+        """On each of ten lots, Ann bids, and then Bo bids less and finally more. Then the catalog is read.
+
+        The first run demonstrates a stale-read bug, so it is repeated with lagging readers if the bug hardly showed.
+        """
+        is_first_run = not self.cluster.query("select 1 from rounds")
+        too_low = self._run_rival_bids(bid, catalog, LAGGING_ROUNDS)
+        if is_first_run and too_low and has_too_many_fresh_reads(ROUNDS - too_low, ROUNDS):
+            print_line(BUSY_MACHINE_MESSAGE)
+            self._run_rival_bids(bid, catalog, ROUNDS)
+
+    def _run_rival_bids(
+        self, bid: Callable[[int, str, int], Any], catalog: Callable[[], Any], lagging_rounds: int
+    ) -> int:
+        """Return how many bids were accepted although they were too low."""
         last = self.cluster.query("select greatest(100, max(lot)) from bids") or [(100,)]
         first, readers = last[0][0] + 1, list[str]()
         self.cluster.query("delete from rounds")  # first, since `bid` may raise
-        with ExitStack() as stack:
-            writer = stack.enter_context(self._connect(self.cluster.writer()))
+        with self._connect(self.cluster.writer()) as writer:
             for lot in range(first, first + ROUNDS):
-                if lot == first + ROUNDS - LAGGING_ROUNDS:
-                    stack.enter_context(self._block_reader_replay(writer))
-                for bidder, difference in (("Ann", 0), ("Bo", -10), ("Bo", 10)):
-                    bid(lot, bidder, opening_price(lot) + difference)
+                # Block replay for one lot at a time, because the last instance ends the block after 3 seconds.
+                is_lagging = lot >= first + ROUNDS - lagging_rounds
+                with self._block_reader_replay(writer) if is_lagging else nullcontext():
+                    for bidder, difference in (("Ann", 0), ("Bo", -10), ("Bo", 10)):
+                        bid(lot, bidder, opening_price(lot) + difference)
                 readers.append(_serving_instance(first_row_values(catalog())))
                 self.cluster.query("insert into rounds (lot) values (%s)", lot)
         stored: list[tuple[Any, ...]] = (
@@ -203,6 +218,7 @@ class AuctionScenario(Scenario):
             "too low. "
             f"The catalog came from {', '.join(sorted(set(readers))) or 'nowhere'}."
         )
+        return too_low
 
     def start_idle_transactions(self) -> None:
         """Start two programs that read the lots on the last instance, and leave their transactions open."""
@@ -259,6 +275,7 @@ class AuctionScenario(Scenario):
             return
         self.cluster.wait_until_available()
         last_instance, report_started, report_ended = max(self.cluster.instances()), Event(), Event()
+        self._wait_for_standby_delay(last_instance)
         visits: list[tuple[float, float, str]] = []
         started_at = time.monotonic()
         with ThreadPoolExecutor(64) as executor:
@@ -278,7 +295,7 @@ class AuctionScenario(Scenario):
         with self._connect(self.cluster.writer()) as writer:
             insert = "insert into visits values (%s, %s, %s, %s, %s)"
             writer.cursor().executemany(insert, [((rows or [(0,)])[0][0], host, *visit) for visit in visits])
-        plot_visits(visits, change_at, seconds)
+        plot_visits(visits, sorted(self.cluster.instances(), reverse=True), change_at, seconds)
         print_line(f"The report {'finished' if outcome == 'finished' else f'was canceled: {outcome}'}.")
 
     def tear_down(self) -> None:
@@ -294,6 +311,17 @@ class AuctionScenario(Scenario):
         for group in set(groups):
             if not group.startswith("default."):
                 self.cluster.rds.delete_db_parameter_group(DBParameterGroupName=group)
+
+    def _wait_for_standby_delay(self, instance: str) -> None:
+        """Wait until the instance has the delay from its parameter group, unless that change waits for a reboot."""
+        group = self._parameter_groups(instance)[0]["DBParameterGroupName"]
+        response = self.cluster.rds.describe_db_parameters(DBParameterGroupName=group, Source="user")
+        delay = {item["ParameterName"]: item for item in response["Parameters"]}.get(STANDBY_DELAY_PARAMETER)
+        if delay and delay["ApplyMethod"] == "immediate":
+            query = "select 1 from pg_settings where name = %s and setting = %s"
+            values = [STANDBY_DELAY_PARAMETER, delay["ParameterValue"]]
+            with self._connect(instance) as session:
+                wait_until(lambda: session.execute(query, values).fetchall(), PARAMETER_SECONDS, 0.1)
 
     def _has_idle_reader_snapshot(self) -> bool:
         """Return whether an idle transaction on a reader holds a snapshot. If so, the feedback xmin won't advance."""
@@ -394,11 +422,15 @@ def _serving_instance(row: Sequence[Any]) -> str:
     return str(row[-1]) if row else ""
 
 
-def plot_visits(visits: Sequence[tuple[float, float, str]], change_at: float, ended_at: float) -> None:
-    """Plot how long each visitor waited. A visit is (arrival, duration, serving instance), with times in seconds."""
+def plot_visits(
+    visits: Sequence[tuple[float, float, str]], instances: Sequence[str], change_at: float, ended_at: float
+) -> None:
+    """Plot how long each visitor waited. A visit is (arrival, duration, serving instance or error), in seconds."""
     figure, axes = plot_style.subplots(height=3.4)
-    names = sorted({served_by for *_, served_by in visits})
-    for name, color, marker in zip(names, cycle(plot_style.COLORS), cycle("o^sD")):
+    # An instance keeps its style from plot to plot, whichever others had visitors.
+    styles = dict(zip(instances, cycle(INSTANCE_STYLES)))
+    for name in sorted({served_by for *_, served_by in visits}):
+        marker, color = styles.get(name, ("x", plot_style.BAD))
         points = [(at, seconds) for at, seconds, served_by in visits if served_by == name]
         axes.scatter(*zip(*points, strict=True), s=28, color=color, marker=marker, label=name, clip_on=False)
     arrival, longest, _ = max(visits, key=lambda visit: visit[1], default=(0.0, 0.0, ""))
@@ -407,9 +439,9 @@ def plot_visits(visits: Sequence[tuple[float, float, str]], change_at: float, en
         xlabel="seconds since the report started",
         ylabel="seconds waited",
         xlim=(0, ended_at * 1.03),
-        ylim=(0, 1.3 * max(1.0, longest)),
+        ylim=(0, 1.45 * max(1.0, longest)),
     )
     plot_style.mark_span(axes, change_at, ended_at, "from the schema change to the end of the report")
     if visits:
-        plot_style.annotate(axes, f"longest wait: {longest:.2f} s", arrival, longest)
+        plot_style.annotate(axes, f"longest wait: {longest:.2f} s", arrival, longest, (24, 10))
     plot_style.show(figure)

@@ -14,15 +14,18 @@ MAX_STATEMENT_CHARS = 90
 LONG_PLOT_SECONDS = 300.0
 """A plot that covers more than this many seconds is labeled in minutes."""
 CPU = "CPU"
-COLORS_BY_WAIT_TYPE = {
-    CPU: ("#009e73",),
-    "IO": ("#56b4e9", "#0072b2", "#b9dcf2"),
-    "Lock": ("#e69f00", "#d55e00", "#f5d699", "#f0b48a"),
+STYLES_BY_WAIT_EVENT = {
+    CPU: ("#009e73", ""),
+    "IO: XactSync": ("#56b4e9", "xxx"),
+    "Lock: transactionid": ("#e69f00", "///"),
+    "Lock: relation": ("#d55e00", "..."),
 }
+"""The wait events that lesson 16 teaches have the same color and hatch in every plot."""
+COLORS_BY_WAIT_TYPE = {"IO": ("#0072b2", "#b9dcf2"), "Lock": ("#f5d699", "#f0b48a")}
 OTHER_COLORS = ("#a3a9b3", "#cfd3d9", "#7d8490", "#e8eaed")
 """Grays for all other wait types, so that CPU, storage waits and lock waits stand out by their color."""
-WAIT_HATCHES = ("///", "...", "xxx", "\\\\\\", "ooo", "---")
-"""One for each wait event in a plot, so that it can be read without color. The CPU has none."""
+WAIT_HATCHES = ("\\\\\\", "ooo", "---", "|||", "+++", "**")
+"""One for each other wait event in a plot, so that it can be read without color."""
 
 
 def show_database_load(instance: str, minutes: float) -> None:
@@ -94,18 +97,13 @@ def _plot_load(name: str, by_wait: list[dict[str, Any]], end: datetime) -> None:
     unit, seconds = ("minutes", 60) if offsets[first] < -LONG_PLOT_SECONDS else ("seconds", 1)
     # A sample is drawn from the previous time to its own, so the first one needs a start.
     times = [second / seconds for second in (offsets[first] - 1, *offsets[first:])]
-    wait_types = [item["Key"]["Dimensions"]["db.wait_event.type"] for item in by_wait]
-    colors = [
-        _wait_color(wait_type, wait_types[:index].count(wait_type))
-        for index, wait_type in enumerate(wait_types)
-    ]
+    colors, hatches = zip(*choose_styles(labels), strict=True)
     figure, axes = plot_style.subplots(height=3.0)
     areas = [[0.0, *series[first:]] for series in values]
     layers = axes.stackplot(
         times, areas, labels=labels, colors=colors, step="pre", edgecolor="#333333", linewidth=0
     )
-    wait_layers = [layer for layer, label in zip(layers, labels, strict=True) if label != CPU]
-    for layer, hatch in zip(wait_layers, cycle(WAIT_HATCHES)):
+    for layer, hatch in zip(layers, hatches, strict=True):
         layer.set_hatch(hatch)
     peak = max(map(sum, zip(*areas, strict=True)))
     axes.set(
@@ -138,7 +136,12 @@ def _label_top_wait(axes: Any, times: list[float], areas: list[list[float]], lab
     plot_style.annotate(axes, label, x, y, (shift, 20))
 
 
-def _wait_color(wait_type: str, index: int) -> str:
-    """Return the color of a wait event, given its index among the events of its type."""
-    palette = COLORS_BY_WAIT_TYPE.get(wait_type, OTHER_COLORS)
-    return palette[index % len(palette)]
+def choose_styles(labels: list[str]) -> list[tuple[str, str]]:
+    """Return a color and a hatch for each label, such as "Lock: tuple"."""
+    palettes = {wait_type: cycle(colors) for wait_type, colors in COLORS_BY_WAIT_TYPE.items()}
+    grays = cycle(OTHER_COLORS)
+    hatches = cycle(WAIT_HATCHES)
+    return [
+        STYLES_BY_WAIT_EVENT.get(label) or (next(palettes.get(label.partition(":")[0], grays)), next(hatches))
+        for label in labels
+    ]

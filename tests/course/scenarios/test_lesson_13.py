@@ -12,27 +12,39 @@ from aurora_lab.course.scenarios import lesson_13
 
 
 @pytest.mark.parametrize("polls_without_report", [0, 3])
-def test_outage_test_delays_second_fault_until_new_writer_has_report(
+def test_outage_test_waits_after_each_fault_until_new_writer_has_report(
     monkeypatch: pytest.MonkeyPatch, polls_without_report: int
 ) -> None:
     steps: list[object] = []
-    arrivals = [False] * polls_without_report + [True]
+    polls = [False] * polls_without_report + [True]
+    arrivals = polls * 2
     cluster = MagicMock()
     cluster.name = "bikes"
     cluster.inject_fault = lambda kind, *_: steps.append(kind)
     cluster.writer = lambda: f"bikes-{len(steps)}"  # each fault moves the writer
 
     def query(sql: str) -> list[tuple[object, ...]]:
-        if "distinct taken_by" in sql:
+        if "select taken_by" in sql:
             steps.append(arrivals.pop(0))
-            return [(steps[-1],)]
+            return [(cluster.writer() if steps[-1] else "the old writer",)]
         return [(1,)] if "into ride" in sql else []
 
     cluster.query = query
     monkeypatch.setattr(lesson_13, "time", SimpleNamespace(sleep=lambda _: None))
     monkeypatch.setattr(lesson_13, "ConnectionCutScenario", MagicMock())
     lesson_13.BikeRentalScenario(cluster).run_outage_test(str)
-    assert steps == ["az", "az", *[False] * polls_without_report, True, "instance"]
+    assert steps == ["az", "az", *polls, "instance", *polls]
+
+
+def test_plot_marks_each_failover_and_the_reports_missing_in_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster, axes = MagicMock(), MagicMock()
+    cluster.query.return_value = [(0, 1, "a"), (1, 2, "a"), (4, 5, "b"), (5, 6, "b"), (7, 7, "a")]
+    monkeypatch.setattr(lesson_13.plot_style, "subplots", lambda: (None, axes))
+    monkeypatch.setattr(lesson_13.plot_style, "show", lambda _: None)
+    lesson_13.BikeRentalScenario(cluster).plot_reports()
+    assert [call.args for call in axes.axvspan.call_args_list] == [(1, 4), (5, 7)]
+    crosses = [call.args for call in axes.scatter.call_args_list if call.kwargs["marker"] == "x"]
+    assert crosses == [([2, 3], range(3, 5))]
 
 
 @pytest.mark.slow(ci=True)
