@@ -72,6 +72,10 @@ MAX_TABLE_CHARS = 90
 """The maximum width of a printed table, because JupyterLab wraps longer lines."""
 TERMINATE_SESSIONS_SQL = """select pg_terminate_backend(pid, 5000) from pg_stat_activity
   where application_name = any(%s) and pid <> pg_backend_pid()"""
+SHORT_TIMEOUTS_SQL = """select 1 from pg_db_role_setting
+  where setrole = to_regrole(%s) and setconfig::text ~ 'transaction(_session)?_timeout='
+  union all select 1 from pg_settings where name ~ 'transaction(_session)?_timeout$' and setting ~ '^[1-9].{0,4}$'"""
+"""Finds a transaction timeout for this user, or one of less than 100,000 ms for all users."""
 IDLE_IN_TRANSACTION_SQL = """select exists (select from pg_stat_activity
   where application_name = %s and state = 'idle in transaction')"""
 
@@ -111,6 +115,10 @@ class PizzeriaScenario(Scenario):
             if not program.reconnects
         )
         print_line(f"{blocker.program} has left its transaction open, and all the tills are blocked.")
+        if not self.cluster.query(SHORT_TIMEOUTS_SQL, blocker.program):
+            self.cluster.query("update incidents set ended_by = ''")
+            print_line(f"No short timeout is set for {blocker.program}, so nothing ends it. The phone rings.")
+            return
         started_at = time.monotonic()
         ended = wait_until(lambda: not blocker.is_alive(), NIGHT_SECONDS, 0.05)
         blocked_seconds = time.monotonic() - started_at
