@@ -209,7 +209,7 @@ class AuctionScenario(Scenario):
         stored: list[tuple[Any, ...]] = (
             self.cluster.query("select lot, price from bids where lot >= %s", first) or []
         )
-        too_low = sum(price < opening_price(lot) for lot, price in stored)
+        too_low: int = sum(price < opening_price(lot) for lot, price in stored)
         self.cluster.query("delete from pages where evening = 'catalog'")
         for instance in readers:
             self.cluster.query("insert into pages (evening, by) values ('catalog', %s)", instance)

@@ -86,6 +86,9 @@ def test_idle_transaction_blocks_tills_until_terminated_or_timed_out(
         "terminating a program that blocked nobody is recorded as a complaint",
     )
 
+    scenario.start_unattended_incident(SEED)
+    assert "No short timeout is set" in capsys.readouterr().out
+
     pizza.query(f"alter role {choose_culprit(2, SEED)} set idle_in_transaction_session_timeout = '1s'")
     scenario.start_unattended_incident(SEED)
     assert "the tills are selling again" in capsys.readouterr().out
