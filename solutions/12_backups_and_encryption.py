@@ -268,7 +268,6 @@ monthly = ...
 nightly = 365 * 200 * 0.021
 monthly = 12 * 200 * 0.021
 ### END SOLUTION
-print("Dollars a month:", nightly, "or", monthly)
 
 # %% check="12.4"
 lab.check("12.4")
