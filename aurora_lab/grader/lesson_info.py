@@ -20,6 +20,10 @@ EARLIER_CORES = {
     **dict.fromkeys([("09", "0"), ("09", "1"), ("09", "2")], tuple(f"09.{number}" for number in range(1, 8))),
     **dict.fromkeys([("07", "0"), ("07", "1"), ("07", "2")], tuple(f"07.{number}" for number in range(1, 9))),
     **dict.fromkeys([("06", "1"), ("06", "2")], tuple(f"06.{number}" for number in range(1, 9))),
+    **dict.fromkeys([("11", "1"), ("11", "2")], tuple(f"11.{number}" for number in range(1, 8))),
+    **dict.fromkeys([("14", "1"), ("14", "2")], ("14.1", "14.2", "14.4", "14.5", "14.6", "14.7", "14.9")),
+    **dict.fromkeys([("15", "1"), ("15", "2")], tuple(f"15.{number}" for number in range(1, 7))),
+    **dict.fromkeys([("20", "2"), ("20", "3")], tuple(f"20.{number}" for number in range(1, 9))),
 }
 """The core by lesson and archived edition, where exercises have moved into or out of it since."""
 

@@ -32,7 +32,7 @@ def select_edition(paths: CoursePaths, lesson: str, notebook: Notebook) -> Cours
     """Return the edition that has most of the notebook's given cells.
 
     In a tie, prefer one that has no others, as a later edition may only have added cells. Then compare the exercises in
-    the same way, and then prefer the current edition.
+    the same way, then which of them are optional, and then prefer the current edition.
     Raise CourseError or NotebookError if the course's notebooks can't be read.
     """
     editions = list_editions(paths, lesson)
@@ -42,17 +42,27 @@ def select_edition(paths: CoursePaths, lesson: str, notebook: Notebook) -> Cours
     submitted = {str(notebooks.cell_mark(cell).get("id") or cell.get("id")) for cell in cells}
     submitted |= {normalize_source(cell.source) for cell in cells}
 
-    def match_cells(edition: CoursePaths) -> tuple[int, bool, int, bool]:
+    metadata = notebook.metadata.get("aurora_lab")
+
+    def match_cells(edition: CoursePaths) -> tuple[int, bool, int, bool, bool]:
+        original = notebooks.read(edition.notebook_path(lesson))
         given: dict[str, bool] = {}
         exercises: dict[str, bool] = {}
-        for mark, cell in code_and_headings(notebooks.read(edition.notebook_path(lesson))):
+        for mark, cell in code_and_headings(original):
             source = normalize_source(cell.source)
             is_submitted = mark["id"] in submitted or (mark["role"] != "answer" and source in submitted)
             if mark["role"] == "given":
                 given[source] = is_submitted
             elif exercise := mark.get("exercise"):
                 exercises[exercise] = exercises.get(exercise, False) or is_submitted
-        return sum(given.values()), all(given.values()), sum(exercises.values()), all(exercises.values())
+        extras = original.metadata["aurora_lab"].get("extras")
+        return (
+            sum(given.values()),
+            all(given.values()),
+            sum(exercises.values()),
+            all(exercises.values()),
+            isinstance(metadata, dict) and metadata.get("extras") == extras,
+        )
 
     return max(editions, key=match_cells)
 

@@ -165,9 +165,7 @@ def _format_next_steps(
         yield f"Days after you solve an exercise, [{QUESTIONS_NOTEBOOK}]({QUESTIONS_NOTEBOOK}) asks about it again."
     if shift and (shift.outcomes or shift.again):
         yield _format_last_shift(shift)
-    elif not any(
-        lesson.unsolved_required(solved_at) for lesson in lessons if lesson.number in REQUIRED_LESSONS
-    ):
+    elif not any(list_upcoming(lesson, solved_at) for lesson in lessons if lesson.number in REQUIRED_LESSONS):
         yield "**You're ready for a night on call:** type `aurora-lab shift` in a terminal."
 
 

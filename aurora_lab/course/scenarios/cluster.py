@@ -290,6 +290,8 @@ class LabCluster:
         progress = cluster_progress_probe(self.rds, self.name)
         upgrading = f"{self.name} is being upgraded. It will be deleted as soon as the upgrade finishes."
         wait_while(lambda: upgrading if self._status() == "upgrading" else "", CREATE_SECONDS, progress)
+        # A secondary reboots after it has left its global database, as when its primary was just deleted.
+        wait_while(self._pending_reboot_reason, CREATE_SECONDS, progress)
         instances, writer = self.instances(), self.writer()
         # Delete the writer last, to avoid a failover.
         for name in sorted(instances, key=lambda name: name == writer):
@@ -301,6 +303,10 @@ class LabCluster:
                 DBClusterIdentifier=self.name, **(params or {"SkipFinalSnapshot": True})
             )
         wait_while(self._pending_deletion_reason, CREATE_SECONDS, progress)
+
+    def _pending_reboot_reason(self) -> str:
+        names = [name for name, item in self.instances().items() if item["DBInstanceStatus"] == "rebooting"]
+        return f"{names[0]} is still rebooting." if names else ""
 
     def _pending_deletion_reason(self, instance: str = "") -> str:
         """Return a message while the instance (by default, the cluster) still exists, and "" afterwards."""

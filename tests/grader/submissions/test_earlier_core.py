@@ -8,6 +8,7 @@ from dataclasses import replace
 import pytest
 
 from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.editions import select_edition
 from aurora_lab.course.places import CoursePaths, find_places
 from aurora_lab.grader.lesson_info import EARLIER_CORES
 from aurora_lab.grader.report import Submission, submission_from_dict
@@ -21,6 +22,13 @@ def solved_up_to_02_3(core: tuple[str, ...]) -> Submission:
     return Submission(
         "02", student="ann", results=[replace(item, core=core) for item in make_results("02", 3)]
     )
+
+
+@pytest.mark.parametrize(("lesson", "edition"), EARLIER_CORES)
+def test_archived_notebook_is_told_from_the_current_one(lesson, edition):
+    notebook = notebooks.read(CoursePaths(find_places().root, edition).notebook_path(lesson))
+    selected = select_edition(find_places(), lesson, notebook).edition
+    assert EARLIER_CORES.get((lesson, selected)) == EARLIER_CORES[lesson, edition]
 
 
 @pytest.mark.parametrize("lesson", sorted({lesson for lesson, edition in EARLIER_CORES if edition == "2"}))
