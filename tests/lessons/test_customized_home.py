@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.cli.authoring.build import find_failed_checks
-from aurora_lab.course.formats import notebooks
 from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.formats import notebooks
 from aurora_lab.course.places import find_places
 from support.course.customized_home import CustomizedHome, make_customized_home
 from support.course.lesson_sources import skip_without_programs

@@ -9,7 +9,14 @@ from playwright.sync_api import Locator, expect
 
 from aurora_lab.course.formats.lesson_source import LEARNER_ROLES, read_source, strip_solution_markers
 from aurora_lab.course.places import find_places
-from support.course.browser import expect_output, open_browser_page, require_chromium, run_cell, serve_lesson, show_optional_sections
+from support.course.browser import (
+    expect_output,
+    open_browser_page,
+    require_chromium,
+    run_cell,
+    serve_lesson,
+    show_optional_sections,
+)
 
 pytestmark = [pytest.mark.slow, pytest.mark.browser, pytest.mark.timeout(600)]
 
@@ -44,7 +51,9 @@ def test_lesson_01_passes_all_checks_and_earlier_map_follows_failover_on_request
                 writers.append(_writer_on_map(earlier_map))
             if cell.role == "prediction":
                 option = re.findall(r'choice = "(.)"', cell.source)[-1]
-                question = code_cell.locator("xpath=preceding-sibling::*[contains(@class, 'jp-MarkdownCell')][1]")
+                question = code_cell.locator(
+                    "xpath=preceding-sibling::*[contains(@class, 'jp-MarkdownCell')][1]"
+                )
                 question.locator(".aurora-lab-option").nth(ord(option) - ord("a")).click()
             elif cell.role != "check":  # It runs by itself.
                 run_cell(page, code_cell, answer)

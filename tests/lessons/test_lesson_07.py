@@ -10,12 +10,12 @@ from typing import Any
 import psycopg
 import pytest
 
+from aurora_lab.course.checking.verdicts import run_check
+from aurora_lab.course.checkpoints.standalone_exercise import build_standalone_exercise
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.scenarios.lesson_07 import AutoScalingScenario
 from aurora_lab.course.scenarios.reader_limits import CONNECTIONS_METRIC, ScalingState
-from aurora_lab.course.checkpoints.standalone_exercise import build_standalone_exercise
-from aurora_lab.course.checking.verdicts import run_check
 
 PLACES = find_places()
 LESSON = load_lesson(PLACES.checks_path("07"))

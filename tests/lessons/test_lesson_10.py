@@ -280,9 +280,7 @@ def test_merge_check_fails_if_new_buyer_loses_seat() -> None:
         ([(1, "Niamh", "new"), (2, None, "code-2")], "other-columns"),
     ],
 )
-def test_merge_card_names_the_mistake(
-    sales: list[Any], expected: str, sunday: list[Any] | None
-) -> None:
+def test_merge_card_names_the_mistake(sales: list[Any], expected: str, sunday: list[Any] | None) -> None:
     error = raised_mistake("10.6", region_after_merge(sales, [], sunday))
     assert error.name.startswith(expected)
 

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
+from aurora_lab.course.checking.verdicts import run_check
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
-from aurora_lab.course.checking.verdicts import run_check
 
 LESSON = load_lesson(find_places().checks_path("13"))
 

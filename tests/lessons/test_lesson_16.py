@@ -10,10 +10,10 @@ from typing import Any
 
 import pytest
 
+from aurora_lab.common import timeouts
+from aurora_lab.course.checking.verdicts import Verdict, run_check
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
-from aurora_lab.course.checking.verdicts import Verdict, run_check
-from aurora_lab.common import timeouts
 
 LESSON = load_lesson(find_places().checks_path("16"))
 SIZE = "db.t4g.medium"

@@ -16,9 +16,18 @@ ROLE = '{"Name": "Role", "Value": "WRITER"},'
 DROP = "select pg_drop_replication_slot('search')"
 MISTAKES = {
     "16.8": [
-        ({"SnsTopicArn=topic": 'SnsTopicArn=topic, SourceType="db-instance"'}, "No subscription sends a failover"),
-        ({OF_CLUSTER: '{"Name": "DBInstanceIdentifier", "Value": "pizza-1"},', ROLE: ""}, "The writer is pizza-2"),
-        ({OF_CLUSTER: '{"Name": "DBInstanceIdentifier", "Value": "pizza-2"},', ROLE: ""}, "the next failover"),
+        (
+            {"SnsTopicArn=topic": 'SnsTopicArn=topic, SourceType="db-instance"'},
+            "No subscription sends a failover",
+        ),
+        (
+            {OF_CLUSTER: '{"Name": "DBInstanceIdentifier", "Value": "pizza-1"},', ROLE: ""},
+            "The writer is pizza-2",
+        ),
+        (
+            {OF_CLUSTER: '{"Name": "DBInstanceIdentifier", "Value": "pizza-2"},', ROLE: ""},
+            "the next failover",
+        ),
     ],
     "16.9": [
         ({DROP: "vacuum freeze"}, "still exists"),

@@ -18,7 +18,6 @@ from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.lab import Lab
 from aurora_lab.course.places import find_places
 from aurora_lab.course.scenarios.lesson_17 import AuctionScenario, opening_price
-from support import marks
 from support.live.region import LocalRegion, eventually, start_local_region
 
 LESSON = load_lesson(find_places().checks_path("17"))

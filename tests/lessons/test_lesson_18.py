@@ -11,12 +11,12 @@ import pytest
 from IPython.core.inputtransformer2 import TransformerManager
 
 from aurora_lab.cli.authoring.build import build_solved_notebook, execute_notebook, find_failed_checks
+from aurora_lab.course.checkpoints.standalone_exercise import build_standalone_exercise
+from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.answers import read_stored_output
-from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.scenarios.mysql_helpers import MYSQL_OPTIONAL_MESSAGE, MYSQL_REQUIRED_MESSAGE
-from aurora_lab.course.checkpoints.standalone_exercise import build_standalone_exercise
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.mysql.binaries import BIN_VARIABLE
 from aurora_lab.grader import submission_environment
@@ -24,7 +24,6 @@ from aurora_lab.grader.batch import grade_notebooks
 from aurora_lab.grader.fresh_region import fresh_region
 from aurora_lab.grader.grade import GradeOptions
 from aurora_lab.testing.mysql_by_address import replace_hosts_with_addresses
-from support import marks
 from support.course.lesson_sources import load_source, skip_without_mysql
 
 PLACES = find_places()

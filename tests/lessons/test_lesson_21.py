@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.course.formats import notebooks
-from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.places import find_places
 from aurora_lab.course.checking.verdicts import Verdict, run_check
+from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.formats import notebooks
 from aurora_lab.course.iac.terraform_plans import summarize_plan
+from aurora_lab.course.places import find_places
 from support.course.recordings import load_case
 from support.course.replay import replay_edited
 from support.plugins.terraform_lessons import terraform_lessons

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.course.formats import notebooks
 from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.formats import notebooks
 from aurora_lab.course.lab import CHECK_MODE_ENV_VAR
 from aurora_lab.course.places import find_places
 from aurora_lab.grader.fresh_region import fresh_region

@@ -8,16 +8,16 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-import pexpect  # type: ignore[import-untyped]
 import boto3
+import pexpect  # type: ignore[import-untyped]
 import pytest
-from aurora_lab.course.kernel.request_author import attributed_to, install_request_hook
 
 from aurora_lab.course.formats import notebooks
-from aurora_lab.course.overview.classroom import read_class_status
 from aurora_lab.course.kernel.kernel_runner import KernelRunner
-from aurora_lab.course.records.lesson_record import LessonRecord
+from aurora_lab.course.kernel.request_author import attributed_to, install_request_hook
+from aurora_lab.course.overview.classroom import read_class_status
 from aurora_lab.course.places import COURSE_ENV_VAR, CoursePaths, first_unfinished_lesson, read_catalog
+from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.emulator.client.environment import activation_change, program_folders
 from aurora_lab.grader.grade import GradeOptions, grade_notebook
@@ -190,7 +190,9 @@ def test_lesson_checkpoint_needs_yes_then_resets_region_and_notebook(
     name = "left"
     with attributed_to("97"):
         login = {"MasterUsername": "me", "MasterUserPassword": "first-steps-1"}
-        rds.create_db_cluster(DBClusterIdentifier=name, Engine="aurora-postgresql", DeletionProtection=True, **login)
+        rds.create_db_cluster(
+            DBClusterIdentifier=name, Engine="aurora-postgresql", DeletionProtection=True, **login
+        )
         dsql.create_cluster(deletionProtectionEnabled=True)
     for number in (1, 2):
         region.add_instance(name, f"{name}-{number}")
