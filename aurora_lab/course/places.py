@@ -5,9 +5,10 @@ from __future__ import annotations
 import json
 import os
 import re
-from collections.abc import Iterable, Set
+from collections.abc import Collection, Iterable, Set
 from dataclasses import dataclass
 from functools import lru_cache
+from itertools import takewhile
 from pathlib import Path
 from typing import Any
 
@@ -141,6 +142,11 @@ class CatalogEntry:
         """Return the unsolved exercises that aren't optional."""
         return [exercise for exercise in self.unsolved(solved) if exercise not in self.optional_exercises]
 
+    def upcoming(self, solved: Collection[str]) -> list[str]:
+        """Return the required exercises below the last solved one. The learner has skipped any unsolved ones above."""
+        below = takewhile(lambda name: name not in solved, reversed(self.exercises))
+        return [name for name in below if name not in self.optional_exercises][::-1]
+
 
 def read_catalog(lessons: Path) -> list[CatalogEntry]:
     """List the lessons in a folder of built notebooks, in order. An unreadable notebook has no exercises.
@@ -154,7 +160,7 @@ def read_catalog(lessons: Path) -> list[CatalogEntry]:
 def first_unfinished_lesson(entries: list[CatalogEntry], solved: Set[str]) -> CatalogEntry | None:
     """Return the first lesson that isn't done, the last one if all are, or None if there are no lessons."""
     for entry in entries:
-        if not entry.exercises or entry.unsolved_required(solved):
+        if not entry.exercises or entry.upcoming(solved):
             return entry
     return entries[-1] if entries else None
 

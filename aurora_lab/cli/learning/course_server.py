@@ -17,7 +17,7 @@ from aurora_lab.course.facts import load_facts
 from aurora_lab.course.glossary import load_terms
 from aurora_lab.course.learning_paths import LEARNING_PATHS
 from aurora_lab.course.places import find_places, read_catalog
-from aurora_lab.course.records.progress import ProgressLog, list_upcoming
+from aurora_lab.course.records.progress import ProgressLog
 
 
 def render_references() -> dict[str, Any]:
@@ -50,7 +50,7 @@ def find_next_exercises(home: Home) -> dict[str, str]:
     return {
         entry.number: upcoming[0]
         for entry in read_catalog(find_places().lessons)
-        if solved.keys() & set(entry.exercises) and (upcoming := list_upcoming(entry, solved))
+        if solved.keys() & set(entry.exercises) and (upcoming := entry.upcoming(solved))
     }
 
 

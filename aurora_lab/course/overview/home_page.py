@@ -36,7 +36,6 @@ from aurora_lab.course.records.progress import (
     describe_end,
     format_marks,
     list_skipped,
-    list_upcoming,
     next_exercise,
 )
 from aurora_lab.course.shift.incidents import REQUIRED_LESSONS
@@ -165,7 +164,7 @@ def _format_next_steps(
         yield f"Days after you solve an exercise, [{QUESTIONS_NOTEBOOK}]({QUESTIONS_NOTEBOOK}) asks about it again."
     if shift and (shift.outcomes or shift.again):
         yield _format_last_shift(shift)
-    elif not any(list_upcoming(lesson, solved_at) for lesson in lessons if lesson.number in REQUIRED_LESSONS):
+    elif not any(lesson.upcoming(solved_at) for lesson in lessons if lesson.number in REQUIRED_LESSONS):
         yield "**You're ready for a night on call:** type `aurora-lab shift` in a terminal."
 
 
@@ -187,7 +186,7 @@ def _format_ending(
     yield "\n".join(rows)
 
     following = LEARNING_PATHS[path.continues_with]
-    ahead = [lesson for lesson in following.select(catalog, solved_at) if list_upcoming(lesson, solved_at)]
+    ahead = [lesson for lesson in following.select(catalog, solved_at) if lesson.upcoming(solved_at)]
     if ahead:
         yield "## What to take next"
         yield f"Will you use Aurora at work? On the next path, you {following.outcome}."
@@ -273,7 +272,7 @@ def _read_exercise_titles(lesson: CatalogEntry) -> dict[str, str]:
 
 def _format_time_remaining(lesson: CatalogEntry, solved_at: Mapping[str, str]) -> str:
     """Estimate how long the rest of a lesson takes."""
-    share = len(list_upcoming(lesson, solved_at)) / max(1, len(lesson.unsolved_required(())))
+    share = len(lesson.upcoming(solved_at)) / max(1, len(lesson.unsolved_required(())))
     minutes = max(5, 5 * round(lesson.minutes * share / 5))
     return f"{minutes} minutes" if share == 1 else f"{minutes} minutes to the end of the lesson"
 

@@ -17,7 +17,6 @@ import os
 import re
 from collections.abc import Collection, Mapping, Sequence
 from datetime import datetime
-from itertools import takewhile
 
 from aurora_lab.common.home import Home
 from aurora_lab.course.display.cards import Card, Status
@@ -145,18 +144,12 @@ def format_marks(entry: CatalogEntry, solved_at: Mapping[str, str]) -> str:
     return f"{marks} {marks.count('●')} of {len(marks)}{f', and {extras} optional' if extras else ''}"
 
 
-def list_upcoming(entry: CatalogEntry, solved: Collection[str]) -> list[str]:
-    """Return the required exercises below the last solved one. The learner has skipped any unsolved ones above it."""
-    below = takewhile(lambda name: name not in solved, reversed(entry.exercises))
-    return [name for name in below if name not in entry.optional_exercises][::-1]
-
-
 def list_skipped(entries: Sequence[CatalogEntry], solved: Collection[str]) -> list[str]:
     return [
         name
         for entry in entries
         for name in entry.unsolved_required(solved)
-        if name not in list_upcoming(entry, solved)
+        if name not in entry.upcoming(solved)
     ]
 
 
@@ -182,7 +175,7 @@ def format_lesson_progress(
     """Describe how much of a lesson is done, and what is next in it or on the path."""
     solved, total = count_required([entry], solved_at)
     count = f"{solved} of {total} exercises solved."
-    if ahead := list_upcoming(entry, solved_at):
+    if ahead := entry.upcoming(solved_at):
         return f"{count} Next is {ahead[0]}."
     skipped = list_skipped([entry], solved_at)
     done = f"{count} You skipped {', '.join(skipped)}." if skipped else f"{count} The lesson is done."
@@ -211,7 +204,7 @@ def next_exercise(
     start = next((index for index, entry in enumerate(entries) if entry.number == last), 0)
     rotated = (*entries[start:], *entries[:start])
     # Optional exercises come after all others.
-    candidates = [name for entry in rotated for name in list_upcoming(entry, solved_at)]
+    candidates = [name for entry in rotated for name in entry.upcoming(solved_at)]
     if not is_short_path:
         candidates += [
             name

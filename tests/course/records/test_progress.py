@@ -139,11 +139,12 @@ def test_first_unfinished_lesson_advances_and_stays_at_last_lesson(
 ) -> None:
     entries = read_catalog(write_lessons(tmp_path, _05_one=2, _06_two=1))
     opened = []
-    for exercise in ("05.2", "05.1", "06.1"):
+    for exercise in ("05.1", "05.2", "06.1"):
         progress.record_pass(exercise)
         entry = first_unfinished_lesson(entries, progress.solved_exercises().keys())
         opened.append(entry.number if entry else None)
     assert opened == ["05", "06", "06"]
+    assert first_unfinished_lesson(entries, {"05.2"}).number == "06", "05.1 was skipped"
     assert first_unfinished_lesson([], set()) is None
 
 
