@@ -733,7 +733,8 @@ lab.check("06.10")
 #
 # For your own app, replace `REQUESTS` and the figures. Count a paused hour as 0 ACUs, and a reader in tiers 2 to 15 by
 # its own load, with the same minimum. Add a margin, because capacity falls gradually after each peak.
-#
+
+# %% [markdown]
 # That's only the instances. Lesson 09 adds storage, I/O and backups. Keep your average billed ACUs for it. If you
 # then choose I/O-Optimized storage, check your budget again: its ACU-hour costs a third more [8.3].
 

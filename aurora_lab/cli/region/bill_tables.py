@@ -66,7 +66,7 @@ def print_break_even(comparison: BreakEven, console: Console) -> None:
     )
     console.print(
         f"  Both cost the same at {format_io_count(comparison.ios)} I/Os "
-        f"({float(comparison.ios_per_second):,.3g} a second), when I/O is "
+        f"({_format_rate(float(comparison.ios_per_second))} a second), when I/O is "
         f"{float(comparison.share):.1%} of compute, storage and I/O [8.37]. Largest extra cost: "
         f"{comparison.largest_term}."
     )
@@ -146,3 +146,7 @@ def _sections_table(bill: Bill) -> Table:
             share = cost / bill.total
             rows.add_row(f"  {name}", format_bar(share), f"{float(share):.1%}")
     return rows
+
+
+def _format_rate(rate: float) -> str:
+    return f"{rate:,.0f}" if rate >= 100 else f"{rate:.3g}"
