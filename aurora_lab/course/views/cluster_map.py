@@ -13,7 +13,7 @@ from aurora_lab.course.views.failover_steps import (
     format_failover_title,
     latest_failover,
 )
-from aurora_lab.course.views.svg_map import WIDTH, render_svg_map
+from aurora_lab.course.views.svg_map import WIDTH, render_svg_map, render_svg_volume
 from aurora_lab.course.views.text_map import LiveState
 
 
@@ -50,6 +50,13 @@ def select_resources(state: LiveState, cluster: str | None) -> tuple[list[LiveSt
     """Return the clusters and RDS instances on the map of `cluster`, or of everything if it is None."""
     clusters = [item for item in state["clusters"] if cluster in (None, item["id"])]
     return clusters, list(state.get("databases") or ()) if cluster is None else []
+
+
+def render_volume(volume: LiveState, *caption: str) -> ClusterMap:
+    """Render only a map's storage part, above the lines of a caption."""
+    return ClusterMap(
+        render_svg_volume(volume, caption), "\n".join([*text_map.volume_lines(volume), *caption])
+    )
 
 
 def render_map(state: LiveState, cluster: str | None = None, width: int = WIDTH) -> ClusterMap:

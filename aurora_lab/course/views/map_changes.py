@@ -6,15 +6,12 @@ from collections.abc import Iterator, Sequence
 
 from aurora_lab.course.views.text_map import (
     IN_SYNC,
+    TRANSIENT_NODE_STATES,
     LiveState,
     endpoint_routes,
     instance_status,
     is_idle_or_starting,
 )
-
-TRANSIENT_NODE_STATES = frozenset({"idle", "starting", "catching-up"})
-"""States of a storage node that is not in sync and has no fault."""
-
 
 MAX_ANNOUNCED_CHANGES = 4
 """The limit for one announcement, because a longer list is hard to follow with a screen reader."""
@@ -99,10 +96,14 @@ def _volume_changes(old: LiveState | None, new: LiveState | None) -> Iterator[st
         yield (
             "commits succeed again: the write quorum is back"
             if new["write_quorum"]
-            else "commits are blocked: there is no write quorum"
+            else "commits wait: there is no write quorum"
         )
     if old["read_quorum"] != new["read_quorum"]:
-        yield f"there is {'a' if new['read_quorum'] else 'no'} read quorum"
+        yield (
+            "a new writer can recover the volume again: the read quorum is back"
+            if new["read_quorum"]
+            else "no new writer can recover the volume: there is no read quorum"
+        )
     # Report faults, but not the states that come and go at every start and failover.
     routine_states = {IN_SYNC, *TRANSIENT_NODE_STATES}
     states = {node["id"]: node["state"] for node in old["nodes"]}

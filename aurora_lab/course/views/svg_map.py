@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from html import escape
 from textwrap import wrap
 
-from aurora_lab.course.views import map_changes, text_map
+from aurora_lab.course.views import text_map
 from aurora_lab.course.views.drawing import (
     BACKGROUND_COLOR,
     DIM_TEXT_COLOR,
@@ -68,8 +68,24 @@ def render_svg_map(
     map_width: int = WIDTH,
 ) -> str:
     """Render the whole map, with clusters above RDS instances."""
+    return _stack_sections(
+        _draw_sections(state, clusters, rds_instances, empty_message, map_width), map_width
+    )
+
+
+def render_svg_volume(volume: LiveState, caption: Sequence[str]) -> str:
+    """Render only the map's storage part, above the lines of a caption."""
+    markup, height = _draw_volume(volume, GAP, WIDTH)
+    lines = [
+        (svg_text(MARGIN + 6, 14, line, 16, TEXT_COLOR, bold=True, max_width=WIDTH - 2 * MARGIN), 22.0)
+        for line in caption
+    ]
+    return _stack_sections([(markup, height + 2 * GAP), *lines], WIDTH)
+
+
+def _stack_sections(sections: Iterable[tuple[str, float]], map_width: int) -> str:
     parts, top = [], 0.0
-    for markup, height in _draw_sections(state, clusters, rds_instances, empty_message, map_width):
+    for markup, height in sections:
         parts.append(f"<g transform='translate(0 {top:g})'>{markup}</g>")
         top += height
     return (
@@ -173,7 +189,7 @@ def _draw_cluster(cluster: LiveState, zones: Sequence[str], map_width: int) -> t
     for number, endpoint in enumerate(layout.endpoints):
         is_highlighted = endpoint.kind == cluster.get("highlighted_endpoint")
         markup += _draw_endpoint(layout, number, endpoint, is_highlighted)
-    volume, height = _draw_volume(cluster, layout)
+    volume, height = _draw_volume(cluster.get("volume"), layout.bottom + 8, map_width)
     return markup + volume, layout.bottom + 8 + height + 14
 
 
@@ -318,14 +334,13 @@ def _draw_box(rect: Rect, text: _BoxText, role: str, *, is_healthy: bool) -> str
     return markup + "</g>"
 
 
-def _draw_volume(cluster: LiveState, layout: _ClusterLayout) -> tuple[str, float]:
-    top, volume = layout.bottom + 8, cluster.get("volume")
-    middle, max_width, is_narrow = layout.map_width / 2, layout.map_width - 60, layout.map_width < WIDTH
+def _draw_volume(volume: LiveState | None, top: float, map_width: int) -> tuple[str, float]:
+    middle, max_width, is_narrow = map_width / 2, map_width - 60, map_width < WIDTH
     if not volume or not volume["nodes"]:
         label = svg_text(
             middle, top + 23, "cluster volume, spread over the three AZs", 13, TEXT_COLOR, anchor="middle"
         )
-        return _draw_volume_frame(top, 36, layout.map_width) + label, 36
+        return _draw_volume_frame(top, 36, map_width) + label, 36
     title = f"cluster volume: {text_map.format_volume_health(volume)}"
     markup = svg_text(
         middle,
@@ -338,38 +353,46 @@ def _draw_volume(cluster: LiveState, layout: _ClusterLayout) -> tuple[str, float
         anchor="middle",
     )
     details = text_map.format_volume_details(volume)
-    for number, line in enumerate(details if is_narrow else ["; ".join(details)]):
+    lines = text_map.describe_lost_quorum(volume)
+    lines += [(line, False) for line in (details if is_narrow else ["; ".join(details)]) if line]
+    for number, (line, is_loss) in enumerate(lines):
         y = top + 38 + number * LINE_HEIGHT
-        markup += svg_text(middle, y, line, 12, TEXT_COLOR, max_width=max_width, anchor="middle")
-    nodes_top, row_count = top + 50 + (LINE_HEIGHT if is_narrow else 0), 1
-    for number, zone in enumerate(layout.zones):
-        nodes = _in_zone(volume["nodes"], zone)
-        per_row = 1 if is_narrow else max(1, len(nodes))
-        width = (layout.column_width - GAP - 16) / per_row
+        color = ERROR_COLOR if is_loss else TEXT_COLOR
+        markup += svg_text(middle, y, line, 12, color, bold=is_loss, max_width=max_width, anchor="middle")
+    # Keep room for the usual lines, so that the nodes don't move during a failover.
+    nodes_top = top + 35 + LINE_HEIGHT * max(len(lines), 2 if is_narrow else 1)
+    row_count = 1
+    zones = text_map.group_by_zone(volume["nodes"])
+    column_width = (map_width - 2 * MARGIN) / len(zones)
+    for number, nodes in enumerate(zones.values()):
+        per_row = 1 if is_narrow else len(nodes)
+        width = (column_width - GAP - 16) / per_row
         for index, node in enumerate(nodes):
             row, column = divmod(index, per_row)
             row_count = max(row_count, row + 1)
-            left = layout.zone_left(number) + 8 + column * width + 3
+            left = MARGIN + number * column_width + GAP / 2 + 8 + column * width + 3
             markup += _draw_storage_node(node, left, nodes_top + row * (NODE_HEIGHT + GAP), width - 6)
     height = nodes_top - top + row_count * (NODE_HEIGHT + GAP)
-    return _draw_volume_frame(top, height, layout.map_width) + markup, height
+    frame = _draw_volume_frame(top, height, map_width, has_lost_quorum=text_map.has_lost_quorum(volume))
+    return frame + markup, height
 
 
-def _draw_volume_frame(top: float, height: float, map_width: int) -> str:
+def _draw_volume_frame(top: float, height: float, map_width: int, *, has_lost_quorum: bool = False) -> str:
+    color, stroke_width = (ERROR_COLOR, 4) if has_lost_quorum else (NEUTRAL_COLOR, 1.5)
     return (
-        f"<rect x='{MARGIN + 4}' y='{top:g}' width='{map_width - 2 * MARGIN - 8}' height='{height:g}' rx='14' "
-        f"fill='none' stroke='{NEUTRAL_COLOR}' stroke-width='1.5'/>"
+        f"<rect class='al-volume' x='{MARGIN + 4}' y='{top:g}' width='{map_width - 2 * MARGIN - 8}' "
+        f"height='{height:g}' rx='14' fill='none' stroke='{color}' stroke-width='{stroke_width:g}'/>"
     )
 
 
 def _draw_storage_node(node: LiveState, left: float, top: float, width: float) -> str:
     is_healthy, state = node["state"] == text_map.IN_SYNC, str(node["state"])
-    symbol = "✓" if is_healthy else "…" if state in map_changes.TRANSIENT_NODE_STATES else "✗"
+    symbol = "✓" if is_healthy else "…" if state in text_map.TRANSIENT_NODE_STATES else "✗"
     line = (
         f"stroke='{NEUTRAL_COLOR}'"
         if is_healthy
         else (
-            f"stroke='{NEUTRAL_COLOR if state in map_changes.TRANSIENT_NODE_STATES else ERROR_COLOR}' "
+            f"stroke='{NEUTRAL_COLOR if state in text_map.TRANSIENT_NODE_STATES else ERROR_COLOR}' "
             "stroke-width='2' stroke-dasharray='5 3'"
         )
     )

@@ -10,7 +10,7 @@ from rich.panel import Panel
 from rich.table import Table
 from rich.text import Text
 
-from aurora_lab.course.views import map_changes, text_map
+from aurora_lab.course.views import text_map
 from aurora_lab.course.views.cluster_map import select_resources
 from aurora_lab.course.views.map_frames import LIVE, Frame
 from aurora_lab.course.views.text_map import READER, WRITER, LiveState
@@ -125,11 +125,12 @@ def _render_volume(volume: LiveState, zones: Sequence[str], width: int) -> Rende
         "\n  ".join(
             [
                 f"Cluster volume: {text_map.format_volume_health(volume)}",
+                *(line for line, _ in text_map.describe_lost_quorum(volume)),
                 *text_map.format_volume_details(volume),
             ]
         )
     )
-    if not (volume["write_quorum"] and volume["read_quorum"]) and not text_map.is_idle_or_starting(volume):
+    if text_map.has_lost_quorum(volume):
         summary.stylize("bold red")
     return Group(summary, _render_zone_panels(boxes, width, "no storage node"))
 
@@ -139,7 +140,7 @@ def _node_symbol(node: LiveState) -> str:
         "✓"
         if node["state"] == text_map.IN_SYNC
         else "…"
-        if node["state"] in map_changes.TRANSIENT_NODE_STATES
+        if node["state"] in text_map.TRANSIENT_NODE_STATES
         else "✗"
     )
 

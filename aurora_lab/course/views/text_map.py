@@ -13,8 +13,13 @@ LiveState = Mapping[str, Any]
 """The response to `GET /_lab/live`, or a part of it such as a cluster or an instance."""
 WRITER, READER, CUSTOM = "writer", "reader", "custom"
 IN_SYNC = "in-sync"
-UP_TO_DATE_NODE_STATES = frozenset({IN_SYNC, "idle", "starting"})
+IDLE = "idle"
+UP_TO_DATE_NODE_STATES = frozenset({IN_SYNC, IDLE, "starting"})
 """States of a storage node that has missed no WAL."""
+TRANSIENT_NODE_STATES = frozenset({IDLE, "starting", "catching-up"})
+"""States of a storage node that is not in sync and has no fault."""
+WRITE_QUORUM_LABEL = f"write quorum ({AURORA_QUORUM.write} of {AURORA_QUORUM.copies})"
+READ_QUORUM_LABEL = f"read quorum ({AURORA_QUORUM.read} of {AURORA_QUORUM.copies})"
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,32 +128,53 @@ def is_idle_or_starting(volume: LiveState) -> bool:
     )
 
 
+def has_lost_quorum(volume: LiveState) -> bool:
+    """Return whether faults have left too few storage nodes for a commit. An ordinary failover doesn't count."""
+    return bool(volume["nodes"]) and not AURORA_QUORUM.can_write(count_nodes_up(volume))
+
+
+def count_nodes_up(volume: LiveState) -> int:
+    """Count the storage nodes without a fault, whether or not they are in sync."""
+    return sum(node["state"] in {IN_SYNC, *TRANSIENT_NODE_STATES} for node in volume["nodes"])
+
+
 def format_volume_health(volume: LiveState) -> str:
     """Describe how many storage nodes are in sync, and whether commits can proceed."""
     nodes = volume["nodes"]
-    if nodes and all(node["state"] == "idle" for node in nodes):
+    if nodes and all(node["state"] == IDLE for node in nodes):
         return "no writer is running; the log is safe on the storage nodes"
+    if any(node["state"] == IDLE for node in nodes):
+        return f"no writer is running; {count_nodes_up(volume)} of {len(nodes)} storage nodes are up"
     if is_idle_or_starting(volume):
         return "the storage nodes are starting"
     in_sync = sum(node["state"] == IN_SYNC for node in nodes)
-    meaning = "commits succeed" if volume["write_quorum"] else "commits blocked"
+    meaning = "commits succeed" if volume["write_quorum"] else "commits wait"
     return f"{in_sync} of {len(nodes)} storage nodes in sync, {meaning}"
 
 
 def format_volume_details(volume: LiveState) -> list[str]:
-    """Return lines about a volume's quorums and LSNs, where known."""
+    """Return lines about a volume's intact quorums and its LSNs, where known."""
     return [
-        *([] if is_idle_or_starting(volume) else [format_quorums(volume)]),
+        *([f"{WRITE_QUORUM_LABEL}: yes; {READ_QUORUM_LABEL}: yes"] if volume["write_quorum"] else []),
         *([format_volume_lsns(volume)] if volume["vcl"] else []),
     ]
 
 
-def format_quorums(volume: LiveState) -> str:
-    write, read = (
-        f"{name} quorum ({needed} of {AURORA_QUORUM.copies}): {'yes' if volume[f'{name}_quorum'] else 'NO'}"
-        for name, needed in (("write", AURORA_QUORUM.write), ("read", AURORA_QUORUM.read))
-    )
-    return f"{write}; {read}"
+def describe_lost_quorum(volume: LiveState) -> list[tuple[str, bool]]:
+    """Return lines on what a lost quorum stops and what it doesn't, each with whether it reports a loss.
+
+    The read quorum is for recovery, not for queries (FACTS 2.34, 2.41), although its name suggests otherwise.
+    """
+    if not has_lost_quorum(volume):
+        return []
+    no_commits = (f"✗ {WRITE_QUORUM_LABEL} lost: no commit is confirmed", True)
+    if volume["read_quorum"]:
+        return [no_commits, (f"✓ {READ_QUORUM_LABEL}: a new writer can recover the volume", False)]
+    return [
+        no_commits,
+        (f"✗ {READ_QUORUM_LABEL} lost: no new writer can recover the volume", True),
+        ("in the lab, running instances still answer queries", False),
+    ]
 
 
 def format_volume_lsns(volume: LiveState) -> str:
@@ -241,14 +267,18 @@ def _cluster_lines(cluster: LiveState) -> list[str]:
     if cluster["instances"]:
         lines.append("  an instance endpoint always points to its own instance")
     if volume := cluster.get("volume"):
-        lines.append(f"  cluster volume: {format_volume_health(volume)}")
-        lines += [f"    {'; '.join(detail_lines)}"] if (detail_lines := format_volume_details(volume)) else []
-        for zone, nodes in group_by_zone(volume["nodes"]).items():
-            summary = "; ".join(
-                f"{node['id']} {node['state']}{format_node_scl(node, ', ')}" for node in nodes
-            )
-            lines.append(f"    {zone}: {summary}")
+        lines += [f"  {line}" for line in volume_lines(volume)]
     return lines
+
+
+def volume_lines(volume: LiveState) -> list[str]:
+    lines = [line for line, _ in describe_lost_quorum(volume)]
+    if details := format_volume_details(volume):
+        lines.append("; ".join(details))
+    for zone, nodes in group_by_zone(volume["nodes"]).items():
+        summary = "; ".join(f"{node['id']} {node['state']}{format_node_scl(node, ', ')}" for node in nodes)
+        lines.append(f"{zone}: {summary}")
+    return [f"cluster volume: {format_volume_health(volume)}", *(f"  {line}" for line in lines)]
 
 
 def group_by_zone(items: Iterable[LiveState]) -> dict[str, list[LiveState]]:

@@ -15,11 +15,11 @@ from rich.console import Console
 
 from aurora_lab.common.home import Home
 from aurora_lab.course.records.progress import ProgressLog
-from aurora_lab.course.views.cluster_map import render_map
+from aurora_lab.course.views.cluster_map import render_map, render_volume
 from aurora_lab.course.views.log_positions import knows_log_positions, without_log_positions
 from aurora_lab.course.views.map_changes import describe_changes
 from aurora_lab.course.views.map_frames import FrameSequence
-from aurora_lab.course.views.svg_map import NARROW_WIDTH
+from aurora_lab.course.views.svg_map import ERROR_COLOR, NARROW_WIDTH, WIDTH
 from aurora_lab.course.views.terminal_map import render_terminal_map
 from aurora_lab.course.views.text_map import format_connection
 
@@ -174,11 +174,60 @@ def test_map_shows_killed_storage_nodes_and_lost_write_quorum() -> None:
     rendered = render_map(region_state(after))
     texts = svg_texts(rendered.svg)
     assert {"✗ a1 killed", "✗ b1 killed", "✓ b2 in-sync", "SCL 0/1A0"} <= set(texts)
-    assert "cluster volume: 3 of 6 storage nodes in sync, commits blocked" in texts
-    assert any("write quorum (4 of 6): NO; read quorum (3 of 6): yes" in word for word in texts)
+    assert "cluster volume: 3 of 6 storage nodes in sync, commits wait" in texts
     changes = describe_changes(([before], []), ([after], []))
-    assert changes[0] == "commits are blocked: there is no write quorum"
+    assert changes[0] == "commits wait: there is no write quorum"
     assert "storage node a1 is killed" in changes
+
+
+def cluster_with_killed_nodes(count: int, others: str = "in-sync") -> dict[str, Any]:
+    damaged = cluster()
+    volume = damaged["volume"]
+    for index, node in enumerate(volume["nodes"]):
+        node["state"] = "killed" if index < count else others
+    volume["write_quorum"] = count <= 2 and others == "in-sync"
+    volume["read_quorum"] = count <= 3
+    return damaged
+
+
+def has_red_frame(svg: str) -> bool:
+    return ET.fromstring(svg).find(f".//{SVG}rect[@class='al-volume']").get("stroke") == ERROR_COLOR
+
+
+@pytest.mark.parametrize("width", [WIDTH, NARROW_WIDTH])
+@pytest.mark.parametrize(
+    ("killed", "expected"),
+    [
+        (3, "✗ write quorum (4 of 6) lost: no commit is confirmed"),
+        (3, "✓ read quorum (3 of 6): a new writer can recover the volume"),
+        (4, "✗ read quorum (3 of 6) lost: no new writer can recover the volume"),
+        (4, "in the lab, running instances still answer queries"),
+    ],
+)
+def test_every_map_says_what_a_lost_quorum_stops(killed: int, expected: str, width: int) -> None:
+    damaged = cluster_with_killed_nodes(killed)
+    state = region_state(damaged)
+    for rendered in (render_map(state, width=width), render_volume(damaged["volume"])):
+        assert has_red_frame(rendered.svg)
+        assert expected in svg_texts(rendered.svg)
+        assert expected in rendered.text
+    console = Console(width=100)
+    with console.capture() as captured:
+        console.print(render_terminal_map(FrameSequence(state).last, None, 100))
+    assert expected in captured.get()
+
+
+@pytest.mark.parametrize("others", ["in-sync", "idle", "starting", "catching-up"])
+@pytest.mark.parametrize("killed", [0, 2])
+def test_failover_with_four_nodes_up_is_no_lost_quorum(killed: int, others: str) -> None:
+    rendered = render_map(region_state(cluster_with_killed_nodes(killed, others)))
+    assert not has_red_frame(rendered.svg)
+    assert "lost" not in rendered.text
+
+
+def test_volume_without_writer_counts_the_nodes_that_are_up() -> None:
+    rendered = render_map(region_state(cluster_with_killed_nodes(4, "idle")))
+    assert "no writer is running; 2 of 6 storage nodes are up" in rendered.text
 
 
 def test_cluster_without_writer_shows_no_quorum_warning() -> None:
@@ -191,7 +240,7 @@ def test_cluster_without_writer_shows_no_quorum_warning() -> None:
         rendered.svg
     )
     for text in (" ".join(svg_texts(rendered.svg)), rendered.text):
-        assert not [word for word in ("quorum", "commits blocked", "VCL", "SCL") if word in text]
+        assert not [word for word in ("quorum", "commits wait", "VCL", "SCL") if word in text]
     for before, after in ((new, running), (running, new)):
         assert not [
             change for change in describe_changes(([before], []), ([after], [])) if "quorum" in change
