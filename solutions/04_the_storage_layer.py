@@ -5,12 +5,12 @@
 #   aurora_lab:
 #     lesson: "04"
 #     title: The storage layer
-#     minutes: 80
+#     minutes: 55
 #     objectives:
-#       - say how many storage nodes can fail before a commit has to wait, and before a read does
-#       - read SCL, PGCL, VCL and VDL, and derive each one from the previous one
-#       - explain why there are six copies, why a commit needs four, and why repairs are quick
-#     when_late: Skip 04.6. Nothing else depends on it. 04.3, 04.8 and 04.9 are optional, beyond the 80 minutes.
+#       - say how many storage nodes can fail before a commit has to wait, and before a failover does
+#       - work out from the nodes' positions how much of the log is durable
+#       - explain why there are six copies, and why a commit needs four
+#     when_late: Skip the optional sections. Nothing else depends on them.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -25,15 +25,17 @@
 #
 # A weather service stores measurements in Aurora. The writer records each change in the **log**, and sends the log to
 # six **storage nodes**. A commit is acknowledged once four of them have it: that's the **write quorum**. Three, the
-# **read quorum**, are enough to recover it [1.4].
-#
+# **read quorum**, are enough to recover it after a crash [1.4].
+
+# %% [markdown]
 # On AWS, you can only simulate a node's failure [7.38]. In the lab, you can stop one. The first cell creates a writer
-# in `us-west-2a` and a reader in `us-west-2b`. The third AZ has only storage nodes.
+# in `us-west-2a` and a reader in `us-west-2b`. The third AZ has only storage nodes. The cell also opens the live map
+# beside this notebook. Keep it open, and watch the six nodes at the bottom.
 
 # %% [markdown] tags=["instructor"]
-# | exercise | 04.1 | 04.2 | 04.3 | 04.4 | 04.5 | 04.6 | 04.7 | 04.8 | 04.9 |
-# |---|---|---|---|---|---|---|---|---|---|
-# | minutes | 9 | 9 | 9 | 10 | 13 | 8 | 9 | 8 | 8 |
+# | exercise | 04.1 | 04.2 | 04.3 | 04.4 | 04.5 | 04.6 | 04.7 | 04.8 | 04.9 | 04.10 | 04.11 |
+# |---|---|---|---|---|---|---|---|---|---|---|---|
+# | minutes | 7 | 8 | 9 | 9 | 13 | 8 | 7 | 8 | 8 | 8 | 8 |
 
 # %%
 import os
@@ -53,11 +55,11 @@ weather.add_instance("weather-1", "us-west-2a")
 weather.add_instance("weather-2", "us-west-2b")
 WRITER = weather.describe()["Endpoint"]
 READER = weather.describe()["ReaderEndpoint"]
-lab.map()
+lab.console("map")
 
 # %% [markdown]
-# Some commits in this lesson will hang. `lab.run_in_background` runs a statement without blocking the notebook, and
-# `print_state()` shows whether it has been confirmed. Here is measurement 0:
+# Some commits in this lesson will hang. `lab.run_in_background` runs a statement without blocking the notebook.
+# `storage.wait_for_commit` waits for its confirmation, or says why there can't be one. Here is measurement 0:
 
 # %%
 weather.query("""create table if not exists measurements (
@@ -68,7 +70,7 @@ READ = """select aurora_db_instance_identifier() as instance, number
   from measurements where number = 1"""
 
 commit = lab.run_in_background(WRITER, INSERT, 0)
-commit.print_state()
+storage.wait_for_commit(commit)
 
 # %% [markdown]
 # ## 1 · An AZ fails
@@ -90,7 +92,7 @@ lab.predict("04.1", choice)
 # ### 04.1 Commit during an AZ outage
 #
 # 1. Take the AZ down: `lab.fault("az", "us-west-2c")`.
-# 2. Insert measurement **1** in the background, as above, and print its state.
+# 2. Insert measurement **1** in the background, as above, and wait for its commit.
 #
 # Leave the AZ down.
 
@@ -98,19 +100,15 @@ lab.predict("04.1", choice)
 ### BEGIN SOLUTION
 lab.fault("az", "us-west-2c")
 commit = lab.run_in_background(WRITER, INSERT, 1)
-commit.print_state()
+storage.wait_for_commit(commit)
 ### END SOLUTION
 
 # %% check="04.1"
 lab.check("04.1")
 
-# %%
-time.sleep(1)  # wait for the lab to poll its storage nodes
-lab.map()
-
 # %% [markdown]
-# Writes continue when any two nodes fail [1.5]. The writer doesn't even have to detect the failure: it only waits for
-# the first four replies.
+# On the map, `c1` and `c2` are down, and commits still succeed. That holds for any two nodes [1.5]. The writer doesn't
+# even have to detect the failure: it only waits for the first four replies.
 #
 # ## 2 · A third node fails
 #
@@ -133,29 +131,35 @@ lab.predict("04.2", choice)
 # %% [markdown]
 # ### 04.2 Lose the write quorum, and restore it
 #
-# 1. Kill a node: `lab.fault("storage-node", "a2")`. (If another lesson's cluster still exists, add
-#    `cluster="weather"`.)
-# 2. Insert measurement **2** in the background, and print its state.
-# 3. While it waits, read through both endpoints: `print(lab.query(WRITER, READ))`, and the same with `READER`.
-# 4. Bring back only that node: `lab.fault("storage-node", "a2", "undo")`.
-# 5. Wait up to 10 seconds for the commit: `commit.print_state(10)`.
+# 1. Kill a node: `lab.fault("storage-node", "a2", cluster="weather")`.
+# 2. Insert measurement **2** in the background, and wait for its commit.
+# 3. Then read through both endpoints: `print(lab.query(WRITER, READ))`, and the same with `READER`.
+#
+# Leave the node down for now.
 
 # %% exercise="04.2"
 ### BEGIN SOLUTION
-lab.fault("storage-node", "a2")
+lab.fault("storage-node", "a2", cluster="weather")
 commit = lab.run_in_background(WRITER, INSERT, 2)
-commit.print_state()
+storage.wait_for_commit(commit)
 print(lab.query(WRITER, READ))
 print(lab.query(READER, READ))
-lab.fault("storage-node", "a2", "undo")
-commit.print_state(10)
 ### END SOLUTION
+lab.map("weather")
+
+# %% [markdown]
+# The volume's red frame means that the write quorum is lost. Take your time: the commit keeps waiting. Then watch the
+# live map while the next cell brings back just one node.
+
+# %%
+lab.fault("storage-node", "a2", "undo", "weather")
+storage.wait_for_commit(commit)
 
 # %% check="04.2"
 lab.check("04.2")
 
 # %% [markdown] tags=["instructor"]
-# **04.2.** Someone will try to bring back `c1`, whose AZ is down. Ask why one node was enough. A `count(*)` on the
+# **04.2.** Ask why one node was enough. A `count(*)` on the
 # reader shows measurement 2 before it's confirmed, because the lab's reader gets its log from the writer. On Aurora, a
 # reader applies nothing beyond the VDL [2.38].
 
@@ -200,15 +204,15 @@ weather.query("""create table if not exists pace (
 # 1. `"well"`: all six nodes are healthy.
 # 2. `"one_slow"`: inside the `with` block, so that `b1` is slow.
 # 3. `"no_spare"`: inside the `with` block again. But first pause `c1` and `c2`, as in
-#    `lab.fault("storage-node", "c1", "pause")`.
+#    `lab.fault("storage-node", "c1", "pause", "weather")`.
 
 # %% exercise="04.3"
 ### BEGIN SOLUTION
 storage.time_commits("well")
 with lab.slow_storage_node("b1", "weather"):
     storage.time_commits("one_slow")
-lab.fault("storage-node", "c1", "pause")
-lab.fault("storage-node", "c2", "pause")
+lab.fault("storage-node", "c1", "pause", "weather")
+lab.fault("storage-node", "c2", "pause", "weather")
 with lab.slow_storage_node("b1", "weather"):
     storage.time_commits("no_spare")
 ### END SOLUTION
@@ -236,7 +240,7 @@ lab.restore_storage(WRITER)
 for number, node in ((11, "c1"), (12, "c2"), (13, "b1")):
     lab.fault("storage-node", node, "pause", "weather")
     waiting = lab.run_in_background(WRITER, INSERT, number)
-    waiting.print_state(1)
+    storage.wait_for_commit(waiting)
 NODES = """select storage_node, state, (scl - '0/0')::bigint as scl
   from aurora_lab_storage_nodes() order by scl"""
 weather.query(NODES)
@@ -282,20 +286,25 @@ pgcl_trials = storage.try_pgcl(pgcl)  # random cases, for the check
 others = [pgcl(scls) for scls in SETS]
 mine = pgcl([scl for node, state, scl in weather.query(NODES)])
 print("Your results:", others, "and for the real nodes:", mine)
-weather.query("select (pgcl - '0/0')::bigint as pgcl from aurora_lab_volume_status()")
+weather.query("""select (pgcl - '0/0')::bigint as pgcl, storage_node as is_the_scl_of
+  from aurora_lab_volume_status(), aurora_lab_storage_nodes() where scl = pgcl""")
 
 # %% check="04.4"
 lab.check("04.4")
 
 # %% [markdown]
-# Measurement 13 is still waiting because it's above the PGCL: only three nodes have it. Bring the others back:
+# Measurement 13 is still waiting because it's above the PGCL: only three nodes have it.
+#
+# The map shows two more positions, which combine the PGCLs of a large volume's many groups. The log is complete up to
+# the **VCL** [2.24], and a crash keeps it up to the **VDL** [2.28]. Aurora confirms a commit once the VDL has reached
+# it [2.29]. Watch both move when the nodes come back:
 
 # %%
 lab.restore_storage(WRITER)
-waiting.print_state()
+storage.wait_for_commit(waiting)
 
 # %% [markdown]
-# ## 4 · Many groups, one volume
+# ## Optional: many groups, one volume
 #
 # A protection group holds 10 GB, so a large volume has thousands [1.6]. Each log record goes to one group, and each
 # group has its own PGCL. The **VCL** (volume complete LSN) is the highest LSN up to which *all* records are durable
@@ -377,17 +386,17 @@ print("VCL:", vcls, " VDL:", vdls)
 lab.check("04.5")
 
 # %% [markdown]
-# If the VCL were the lowest PGCL, an idle group would hold back the whole volume [2.25]. Aurora acknowledges a commit
-# once the VDL has reached it [2.29].
-#
-# ## 5 · Why six copies?
+# If the VCL were the lowest PGCL, an idle group would hold back the whole volume [2.25].
+
+# %% [markdown]
+# ## 4 · Why six copies?
 #
 # Three copies, one per AZ, with a quorum of two, would also survive an AZ outage.
 #
-# **Predict.** With those three copies, an AZ is down, and then one more copy fails. What still works?
+# **Predict.** With those three copies, an AZ is down, and then one more copy fails. Which quorums are left?
 #
-# - **a** reads but not writes, as with six copies
-# - **b** neither reads nor writes
+# - **a** only the read quorum, as with six copies
+# - **b** neither
 # - **c** both
 
 # %% predict="04.6"
@@ -397,16 +406,21 @@ choice = "b"
 ### END SOLUTION
 lab.predict("04.6", choice)
 
+# %%
+for copies, write, read, left in [(3, 2, 2, 1), (6, 4, 3, 3)]:
+    print(f"{left} of {copies}: write quorum {left >= write}, read quorum {left >= read}")
+lab.reveal("04.6")
+
 # %% [markdown]
 # ### 04.6 Apply four quorum rules
 #
-# There are `v` copies, spread evenly over three AZs. A write needs `vw` of them, and a read needs `vr`. Make `good`
+# There are `v` copies, spread evenly over three AZs. The write quorum is `vw`, and the read quorum `vr`. Make `good`
 # return `True` only if all four rules hold. Then run the cell below it, which tests ten designs.
 #
 # 1. Every read overlaps every write: `vr + vw > v` [1.4].
 # 2. Any two writes overlap: `vw > v / 2` [1.4].
-# 3. With one AZ down, enough copies are left to write.
-# 4. With one AZ down and one more copy lost, enough are left to read.
+# 3. With one AZ down, a write quorum is left.
+# 4. With one AZ down and one more copy lost, a read quorum is left.
 
 
 # %% exercise="04.6"
@@ -432,8 +446,9 @@ lab.check("04.6")
 # %% [markdown]
 # No design with three copies passes. The smallest one that does has **six** copies, with quorums of four and three.
 # These quorums come from AWS's papers on Aurora, from 2017 and 2018 [1.7].
-#
-# ## 6 · Repairs
+
+# %% [markdown]
+# ## Optional: repairs
 #
 # **Predict.** The node `b1` loses its disk. What rebuilds its copy?
 #
@@ -459,18 +474,15 @@ storage.plot_risk()
 # %% [markdown]
 # ### 04.7 Measure a repair, and choose a segment size
 #
-# 1. Destroy the copy: `lab.fault("storage-node", "b1", "destroy")`.
-# 2. Wait for the repair, and store its duration in `seconds`. `storage.repair_time("b1")` returns it, or `None` until
-#    the repair is done, so call it in a `while` loop.
+# 1. Destroy the copy: `lab.fault("storage-node", "b1", "destroy", "weather")`.
+# 2. Wait for the repair, and store its duration in `seconds`. `storage.wait_for_repair("b1")` returns it.
 # 3. Set `segment` to the **largest** of the plot's five sizes, in GB, at which six copies meet the target.
 
 # %% exercise="04.7"
 seconds, segment = None, ...
 ### BEGIN SOLUTION
-lab.fault("storage-node", "b1", "destroy")
-while seconds is None:
-    time.sleep(0.1)
-    seconds = storage.repair_time("b1")
+lab.fault("storage-node", "b1", "destroy", "weather")
+seconds = storage.wait_for_repair("b1")
 segment = 10
 ### END SOLUTION
 print("Repaired after", seconds, "s. Segment size:", segment, "GB")
@@ -626,6 +638,112 @@ lab.check("04.9")
 # three times [2.55] [2.57]. You pay for one copy [8.1], and the traffic between storage nodes is free [8.32].
 
 # %% [markdown]
+# ## 5 · Below the read quorum
+#
+# So far, at least three nodes were left. `storage.probe()` tries a commit on the writer and a query on the reader. It
+# shows the results below a picture of the nodes. Here it is with all six:
+
+# %%
+lab.restore_storage(WRITER)
+storage.probe()
+
+# %% [markdown]
+# **Predict.** Only two nodes are left, so the read quorum is lost, too. What happens to a query for rows in the
+# reader's cache?
+#
+# - **a** it fails with an error
+# - **b** it waits for a third node
+# - **c** it's answered as usual
+
+# %% predict="04.10"
+choice = "?"
+### BEGIN SOLUTION
+choice = "c"
+### END SOLUTION
+lab.predict("04.10", choice)
+
+# %% [markdown]
+# ### 04.10 Remove the nodes one by one
+#
+# Choose any four of `a1`, `a2`, `b1`, `b2`, `c1` and `c2`. For each in turn:
+#
+# 1. Kill it: `lab.fault("storage-node", node, cluster="weather")`.
+# 2. Call `storage.probe()`.
+#
+# Watch the live map meanwhile. The cell's last line brings the nodes back.
+
+# %% exercise="04.10"
+### BEGIN SOLUTION
+for node in ["a1", "b1", "c1", "a2"]:
+    lab.fault("storage-node", node, cluster="weather")
+    storage.probe()
+### END SOLUTION
+lab.restore_storage(WRITER)
+
+# %% check="04.10"
+lab.check("04.10")
+
+# %% [markdown]
+# Commits stopped at the third failure, whichever nodes you chose. Queries never did.
+#
+# **The lab can't show a read that waits for storage.** Its instances keep all pages in their own files, so they'd
+# answer with no nodes at all. On AWS, a page that isn't in the cache has to come from a storage node [2.34]. AWS
+# says that reads survive the loss of up to three copies [1.7], so don't count on them beyond that.
+
+# %% [markdown]
+# ## 6 · What the read quorum is for
+#
+# **Predict.** Two nodes are left, and now the writer crashes. When does the reader become the writer?
+#
+# - **a** within seconds, as in any failover
+# - **b** when a third node is back
+# - **c** when a fourth node is back
+
+# %% predict="04.11"
+choice = "?"
+### BEGIN SOLUTION
+choice = "b"
+### END SOLUTION
+lab.predict("04.11", choice)
+
+# %% [markdown]
+# ### 04.11 Fail over without a read quorum
+#
+# The cell begins by killing four nodes. Add three steps, and call `storage.probe()` after each:
+#
+# 1. Crash the writer: `lab.fault("instance", weather.writer())`.
+# 2. Bring back one node, as in `lab.fault("storage-node", "a1", "undo", "weather")`.
+# 3. Bring back another.
+
+# %% exercise="04.11"
+for node in ["a1", "a2", "b1", "c1"]:
+    lab.fault("storage-node", node, cluster="weather")
+### BEGIN SOLUTION
+lab.fault("instance", weather.writer())
+storage.probe()
+for node in ["a1", "b1"]:
+    lab.fault("storage-node", node, "undo", "weather")
+    storage.probe()
+### END SOLUTION
+lab.restore_storage(WRITER)
+
+# %% check="04.11"
+lab.check("04.11")
+
+# %% [markdown]
+# The reader became the writer only when the third node was back. Aurora waits for the read quorum rather than risk
+# losing a confirmed commit [2.41]. On AWS, you wouldn't have to bring back the fourth node: the storage
+# rebuilds it from the other three [2.43].
+
+# %% [markdown]
+# At work, this lesson settles two questions:
+#
+# - **Do you need a reader to keep your data safe?** No. The volume has six copies, however many instances there are
+#   [1.3]. Add readers for faster failovers, and for more reads.
+# - **Has a commit failed if it doesn't answer?** Not necessarily: measurement 2 waited, and was stored. So make a write
+#   safe to repeat before you retry it, as `INSERT` does with `on conflict`.
+
+# %% [markdown]
 # ## Clean up
 #
 # This deletes the cluster without a final snapshot. Don't skip that snapshot in production.
@@ -640,10 +758,9 @@ lab.progress()
 #
 # - A commit needs four of six storage nodes, so writes survive an AZ outage.
 # - With three nodes left, commits wait, but no data is lost.
-# - A commit is acknowledged once the VDL has reached it. The SCLs determine the PGCLs, which determine the VCL and then
-#   the VDL.
-# - Storage nodes repair each other, and small segments keep repairs short.
-# - You pay for one copy.
+# - A new writer needs three nodes to recover the volume. Queries use no quorum.
+# - The log is durable up to the position that four nodes have reached.
+# - Six copies are the fewest that keep a read quorum when an AZ and one more node fail.
 
 # %% [markdown]
 # ## Commands to use at work
@@ -672,16 +789,16 @@ lab.progress()
 # |---|---|---|
 # | a commit waits for 4 of 6 nodes | a node: a process and its log files | disks |
 # <!-- held by test_quorum_commit_survives_az_loss_and_waits_after_third_node_fails | test_node_wal_is_trimmed_to_minimum_retained_segments, test_six_nodes_stay_within_memory_limit -->
-# | a node fails, and another repairs it | the repair starts after 10 lab seconds | 10 GB in 10 s [2.3] |
+# | a failover waits for 3 of 6 nodes | queries never touch the nodes | a cache miss reads from one [2.34] |
+# <!-- held by test_lost_read_quorum_emits_event_and_delays_failover_but_reader_serves | test_core_shows_each_predicted_result_with_every_optional_exercise_skipped -->
+# | nodes repair each other | the repair starts after 10 lab seconds | 10 GB in 10 s [2.3] |
 # <!-- held by test_quorum_commit_survives_az_loss_and_waits_after_third_node_fails, test_destroyed_node_is_rebuilt_from_peers_after_repair_delay | test_destroyed_storage_node_is_rebuilt_after_ten_lab_seconds -->
 # | SCL and PGCL | one protection group: VCL = PGCL | a group for each 10 GB [1.6] |
 # <!-- held by test_volume_lsns_advance_with_quorum_while_failed_nodes_lag | test_sql_functions_report_node_states_quorums_and_lsns -->
-# | a reader isn't a copy | it may show a row whose commit is still waiting | never beyond the VDL [2.38] |
+# | a reader isn't a copy | it may show an unconfirmed row | never beyond the VDL [2.38] |
 # <!-- held by test_quorum_commit_survives_az_loss_and_waits_after_third_node_fails | test_reader_shows_row_whose_quorum_commit_still_waits -->
 # | the rules in 04.4 to 04.7 | the paper's table: a model | the measurement [2.1] |
 # <!-- held by test_pgcl_is_highest_lsn_reached_by_four_segments, test_pgcl_and_vcl_match_figure_3_of_2018_aurora_paper, test_writes_survive_az_loss_and_reads_survive_az_plus_one_node, test_simulated_time_to_loss_matches_formula | test_model_reproduces_io_counts_of_2017_aurora_paper -->
-# | the metric grows with the data | one set of pages | three (2018) [2.57] |
-# <!-- held by test_volume_bytes_used_metric_grows_with_data_and_counts_one_copy | test_volume_bytes_used_metric_grows_with_data_and_counts_one_copy -->
 
 # %% [markdown]
 # ## One more question

@@ -3,12 +3,12 @@
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import UTC, datetime
 from typing import Any
 
 from aurora_lab.common.timeouts import wait_until
 from aurora_lab.course.exercises import Evidence, Mistake, need
-from aurora_lab.course.region_view import RegionView
+from aurora_lab.course.region_view import Connection, RegionView
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from aurora_lab.models.quorum import AURORA_QUORUM
 
@@ -35,6 +35,8 @@ CATCH_UP_SECONDS = 8.0
 """How long a commit may take, on an idle machine, after a storage node comes back. The node must catch up first."""
 
 FAIL_AZ_CODE = 'lab.fault("az", "us-west-2c")\n'
+RESTORE_CODE = "lab.restore_storage(WRITER)\n"
+PROBE_CODE = "storage.probe()\n"
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,6 +46,10 @@ class StorageState:
     at: datetime
     down: frozenset[str]
     message: str
+
+    @property
+    def nodes_up(self) -> int:
+        return AURORA_QUORUM.copies - len(self.down)
 
 
 def query_writer(region: RegionView, query: str, *parameters: Any) -> list[tuple[Any, ...]]:
@@ -130,6 +136,43 @@ def verify_random_cases(evidence: Evidence, name: str, function: str, solve: Cal
 
 def storage_state_at(history: list[StorageState], at: datetime) -> StorageState:
     return [state for state in history if state.at <= at][-1]
+
+
+def list_outages(history: list[StorageState]) -> list[tuple[datetime, datetime]]:
+    """Return the start and the end of each period in which any storage node was down."""
+    outages = []
+    since = None
+    for state in history:
+        if state.down:
+            since = since or state.at
+        elif since:
+            outages.append((since, state.at))
+            since = None
+    return [*outages, (since, datetime.max.replace(tzinfo=UTC))] if since else outages
+
+
+def probed_node_counts(
+    region: RegionView, history: list[StorageState], periods: list[tuple[datetime, datetime]]
+) -> list[set[int]]:
+    """Return, for each period, the numbers of nodes that were up while clients connected to both endpoints."""
+    cluster = require_cluster(region, CLUSTER)
+    writes, reads = (region.connections(cluster[field]) for field in ("Endpoint", "ReaderEndpoint"))
+
+    def counts(connections: list[Connection], since: datetime, until: datetime) -> set[int]:
+        return {
+            storage_state_at(history, item.at).nodes_up for item in connections if since < item.at < until
+        }
+
+    return [counts(writes, *period) & counts(reads, *period) for period in periods]
+
+
+def describe_probes(counts: set[int]) -> str:
+    numbers = ", ".join(map(str, sorted(counts, reverse=True)))
+    return f"a commit and a read were tried with {numbers} nodes up" if counts else "there was no probe"
+
+
+def node_fault_code(*nodes: str, action: str = "kill") -> str:
+    return "".join(f'lab.fault("storage-node", "{node}", "{action}", "weather")\n' for node in nodes)
 
 
 def query_code(statement: str) -> str:

@@ -20,7 +20,7 @@ _RESET = "lab.restore_storage(WRITER)\n" + query_code("delete from measurements 
         "The order matters: take the AZ down first, and then insert.",
         "Copy the last two lines of the cell that inserted measurement 0, and change the number.",
         'Fill in the rest:\nlab.fault("az", "us-west-2c")\ncommit = lab.run_in_background(WRITER, INSERT, '
-        "...)\ncommit.print_state()",
+        "...)\nstorage.wait_for_commit(commit)",
     ],
     wrong={
         "sent-before": Wrong(

@@ -8,12 +8,13 @@ from .common import (
     FAIL_AZ_CODE,
     StorageState,
     measurement_time,
+    node_fault_code,
     query_code,
     storage_history,
     storage_state_at,
 )
 
-_KILL_NODE, _RESTORE_NODE = 'lab.fault("storage-node", "a2")\n', 'lab.fault("storage-node", "a2", "undo")\n'
+_KILL_NODE = 'lab.fault("storage-node", "a2", cluster="weather")\n'
 _SEND_MEASUREMENT = "commit = lab.run_in_background(WRITER, INSERT, 2)\ncommit.print_state(1)\n"
 _READ_BOTH_ENDPOINTS = "print(lab.query(WRITER, READ))\nprint(lab.query(READER, READ))\n"
 _RESET = (
@@ -27,25 +28,21 @@ _RESET = (
     "04.2",
     "Lose the write quorum, and restore it",
     hints=[
-        "Measurement 2 has to wait, but the notebook doesn't, so all five steps can go in one cell.",
-        "Step 2 is the last two lines of 04.1, with the number 2. The reads must come before the `undo`.",
+        "Measurement 2 has to wait, but the notebook doesn't, so all the steps can go in one cell.",
+        "Step 2 is the last two lines of 04.1, with the number 2. The reads must come before the node is back.",
         "Fill in the rest:\n" + _KILL_NODE + "commit = lab.run_in_background(WRITER, INSERT, ...)\n"
         "print(lab.query(WRITER, READ))\n"
-        "print(lab.query(..., READ))\n" + _RESTORE_NODE + "commit.print_state(10)",
+        "print(lab.query(..., READ))",
     ],
     wrong={
         "four-were-left": Wrong(
-            _SEND_MEASUREMENT + _KILL_NODE + _READ_BOTH_ENDPOINTS + _RESTORE_NODE,
+            _SEND_MEASUREMENT + _KILL_NODE + _READ_BOTH_ENDPOINTS,
             "Four nodes are a write quorum, so the commit didn't have to wait. The AZ has to be down from 04.1. Kill "
             "`a2` before you send measurement 2.",
             _RESET,
         ),
         "nobody-read": Wrong(
-            _KILL_NODE
-            + _SEND_MEASUREMENT
-            + _RESTORE_NODE
-            + "commit.print_state(10)\n"
-            + _READ_BOTH_ENDPOINTS,
+            _KILL_NODE + _READ_BOTH_ENDPOINTS + _SEND_MEASUREMENT,
             "The reads only count while the commit is waiting. Read through both `WRITER` and `READER` after you "
             "send measurement 2, and before you bring the node back. The check sees only connections that are "
             "opened during the wait.",
@@ -55,8 +52,7 @@ _RESET = (
             _KILL_NODE
             + _SEND_MEASUREMENT
             + _READ_BOTH_ENDPOINTS
-            + 'lab.fault("az", "us-west-2c", "undo")\ncommit.print_state(10)\n'
-            + _RESTORE_NODE,
+            + 'lab.fault("az", "us-west-2c", "undo")\ncommit.print_state(10)\n',
             "That works, but it's more than you needed. One node is enough for a fourth copy, and `a2` isn't in the "
             "AZ that's down. Bring back only `a2`.",
             _RESET,
@@ -71,18 +67,17 @@ _RESET = (
             _RESET,
         ),
         "still-waits": Wrong(
-            _KILL_NODE + _SEND_MEASUREMENT + _READ_BOTH_ENDPOINTS,
-            "With fewer than four copies, a commit waits forever. After you send it, read through both `WRITER` and "
-            '`READER`. Then bring back a node with `"undo"`. Choose one whose AZ is up: a node can\'t come back '
-            "while its AZ is down.",
+            _KILL_NODE + node_fault_code("b1") + _SEND_MEASUREMENT + _READ_BOTH_ENDPOINTS,
+            "With fewer than four nodes, a commit keeps waiting. Kill only `a2`, send the measurement, and read "
+            'through both `WRITER` and `READER`. After that, `a2` has to come back with `"undo"`.',
             _RESET,
         ),
     },
     prediction=Prediction(
         "abcd",
         "b",
-        "With an AZ and one more node down, there's no write quorum, but there's still a read quorum [1.5]. A "
-        "reader isn't part of either quorum [1.3].",
+        "A commit needs four storage nodes [1.5], and a reader isn't one of them [1.3]. A query has nothing to "
+        "commit, and the instances have these rows in their caches.",
         tempting="**a**. Most databases are either up or down.",
         ask="If you could only keep one of the two, reading or writing, which would your customers miss first?",
         question="A volume has six storage nodes. An AZ is down, with two of them in it, and a third node has failed. "

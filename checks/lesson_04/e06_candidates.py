@@ -68,7 +68,7 @@ def good(v, vw, vr):
             _filter_candidates_code("vr + vw > v and vw > v / 2 and left >= vw"),
             (
                 "You kept a candidate with three copies, where a read needs two. After losing an AZ and one more "
-                "copy, only one is left, so reads fail. Compare `left - 1` with `vr`: rule 4."
+                "copy, only one is left, which is no read quorum. Compare `left - 1` with `vr`: rule 4."
             ),
         ),
         "an-az-has-two": Wrong(
@@ -92,14 +92,13 @@ def good(v, vw, vr):
     prediction=Prediction(
         "abc",
         "b",
-        "One copy is left, and a quorum of two needs two. Six copies would still have three, enough to read and "
-        "repair [1.5].",
+        "One copy is left, and both quorums need two. Of six copies, three would be left: enough to recover the "
+        "volume, and to rebuild the others [1.5].",
         tempting="**a**. That's how it is with six copies, so you'd expect the same from three.",
         ask="What do you get for three more copies, in one sentence that a manager would understand?",
         question="Aurora keeps six copies, two in each of three AZs. Suppose it kept only three, one in each AZ, and "
-        "needed two of them to write and two to read. An AZ is down, and then one more copy is lost. What can you "
-        "still "
-        "do?",
+        "needed two of them to write and two to read. An AZ is down, and then one more copy is lost. Which "
+        "quorums are left?",
     ),
 )
 def check_quorum_candidates(_region: RegionView, evidence: Evidence) -> Passed:

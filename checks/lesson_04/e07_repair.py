@@ -13,10 +13,7 @@ MAX_UNDER_SECONDS, MAX_OVER_SECONDS = 0.1, 2.0
 
 _DESTROY_AND_WAIT = """
 lab.fault("storage-node", "b1", "destroy")
-seconds = None
-while seconds is None:
-    time.sleep(0.1)
-    seconds = storage.repair_time("b1")
+seconds = storage.wait_for_repair("b1")
 """
 
 
@@ -25,15 +22,11 @@ while seconds is None:
     "Measure a repair, and choose a segment size",
     leaves="",
     hints=[
-        "The repair starts on its own. Poll until it's done.",
-        "Use a loop: as long as `seconds` is None, sleep a little, and call `repair_time` again. For the size, find "
-        "the last circle below the dotted line.",
+        "The repair starts on its own. You only have to wait for it.",
+        "`storage.wait_for_repair` returns the duration. For the size, find the last circle below the dotted line.",
         "Fill in the rest:\n"
         'lab.fault("storage-node", "b1", ...)\n'
-        "seconds = None\n"
-        "while seconds is None:\n"
-        "    time.sleep(0.1)\n"
-        '    seconds = storage.repair_time("...")\n'
+        'seconds = storage.wait_for_repair("...")\n'
         "segment = ...",
     ],
     wrong={
@@ -45,9 +38,9 @@ while seconds is None:
         "other-time": Wrong(
             _DESTROY_AND_WAIT + "seconds, segment = seconds + 10, 10\n",
             (
-                'Store what `storage.repair_time("b1")` returns, unchanged. The paper\'s '
+                'Store what `storage.wait_for_repair("b1")` returns, unchanged. The paper\'s '
                 "10 s figure is for 10 GB on AWS's disks. Your own stopwatch would also count the time "
-                "between two polls."
+                "that the calls take."
             ),
         ),
         "the-largest": Wrong(
@@ -97,15 +90,14 @@ def check_repair(region: RegionView, evidence: Evidence) -> Passed:
             "not-rebuilt",
             "`b1` was destroyed, and hasn't been rebuilt yet.",
             "It's rebuilt.",
-            'Wait for it in a loop, until `seconds = storage.repair_time("b1")` gives you a number.',
+            'Wait for it with `seconds = storage.wait_for_repair("b1")`.',
         )
     if evidence.get("seconds") is None:
         raise Mistake(
             "no-time",
             "`b1` has been rebuilt, but there's no number in `seconds`.",
             "How long the repair took.",
-            "`repair_time` returns `None` until the repair is done. Call it in a loop, "
-            'until `seconds = storage.repair_time("b1")` gives you a number.',
+            'After the fault, store the duration: `seconds = storage.wait_for_repair("b1")`.',
         )
     seconds, segment = read_number(evidence, "seconds", SECONDS_UNIT), read_number(evidence, "segment")
     # Accept any repair's duration: a second attempt destroys the copy again, and a busy machine may repair it twice.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 from typing import Any
@@ -9,7 +10,10 @@ from typing import Any
 import pytest
 
 from aurora_lab.course.exercises import Mistake, load_lesson
-from aurora_lab.course.places import find_places
+from aurora_lab.course.formats.lesson_source import strip_solution
+from aurora_lab.course.places import find_places, read_catalog
+from support.course.learner_kernel import start_learner_kernel
+from support.course.lesson_sources import GRADING_TEST_TIMEOUT_SECONDS, load_source
 
 LESSON = load_lesson(find_places().checks_path("04"))
 NOON = datetime(2026, 7, 4, 12, tzinfo=UTC)
@@ -19,7 +23,7 @@ def at(seconds: float) -> datetime:
     return NOON + timedelta(seconds=seconds)
 
 
-def fake_region(messages: dict[float, str], answers: dict[str, list[Any]], read_at: float = 0.0) -> Any:
+def fake_region(messages: dict[float, str], answers: dict[str, list[Any]], *read_at: float) -> Any:
     """Return a fake region.
 
     `messages` maps a time in seconds to an event message. `answers` maps a fragment of a query to the rows that the
@@ -40,7 +44,7 @@ def fake_region(messages: dict[float, str], answers: dict[str, list[Any]], read_
         events=lambda _name: [
             {"Date": at(second), "Message": text} for second, text in sorted(events.items())
         ],
-        connections=lambda host: [SimpleNamespace(at=at(read_at), instance=host)],
+        connections=lambda host: [SimpleNamespace(at=at(second), instance=host) for second in read_at],
         sql=lambda _at, query, *_values, **_kwargs: next(
             (rows for word, rows in answers.items() if word in query), []
         ),
@@ -94,7 +98,7 @@ def test_off_by_one_lsn_gets_specific_mistake() -> None:
 def test_quorum_check_judges_by_number_of_restored_nodes(zones: str, mistake: str) -> None:
     messages = {1.0: "AZ us-west-2c is out (killed).", 2.0: node_event("a2", "killed")}
     messages |= {5.0 + number: f"AZ us-west-2{zone} is back." for number, zone in enumerate(zones)}
-    card = verdict("04.2", fake_region(messages, {"from measurements": [(at(3).timestamp(),)]}, read_at=4))
+    card = verdict("04.2", fake_region(messages, {"from measurements": [(at(3).timestamp(),)]}, 4))
     assert card.startswith(mistake)
     assert "us-west-2a" not in card, "the card must not name an AZ that had no outage"
 
@@ -188,3 +192,72 @@ def test_ratio_card_addresses_wrong_value(slip: dict[str, float], expected: str)
 def test_unchanged_metric_card_mentions_load_before_cloudwatch() -> None:
     card = verdict("04.9", fake_region({}, {"history": [(20.0,)]}), before=72.9, after=72.9, dollars=10)
     assert card.index("run `LOAD`") < card.index("CloudWatch")
+
+
+def outage(start: float, *steps: str) -> dict[float, str]:
+    """Return an event every two seconds. A step is a node to kill, `+node` to bring it back, or `crash`."""
+    messages = [
+        "The cluster volume has no read quorum: 2 of 6 storage nodes answer."
+        if step == "crash"
+        else node_event(step[-2:], "brought back" if step[0] == "+" else "killed")
+        for step in steps
+    ]
+    return {start + 2 * index: message for index, message in enumerate(messages)}
+
+
+@pytest.mark.parametrize(
+    ("steps", "probes", "expected"),
+    [
+        ("c2 c1 b2 b1", (11, 13, 15, 17), "passed"),
+        ("a1 a2 b1 b2 c1 c2", (11, 13, 15, 17, 19, 21), "passed"),
+        ("a1 a2 b1 b2", (9, 11, 13, 15), "stopped-early"),
+        ("a1 a2 b1 b2", (11, 15, 17), "skipped-a-step"),
+        ("a1 +a1 a2 +a2 b1 +b1 b2 +b2", (11, 15, 19, 23), "stopped-early"),
+        ("", (), "no-probe"),
+    ],
+)
+def test_any_four_nodes_count_if_each_is_followed_by_a_probe(steps, probes, expected) -> None:
+    assert verdict("04.10", fake_region(outage(10, *steps.split()), {}, *probes)).startswith(expected)
+
+
+@pytest.mark.parametrize(
+    ("probes", "expected"),
+    [((21, 23), "passed"), ((13, 15, 23), "not-with-three"), ((13, 21), "not-with-four")],
+)
+def test_only_probes_after_the_crash_count(probes, expected) -> None:
+    messages = outage(10, "a1", "a2", "b1", "c1", "crash", "+c1", "+a2")
+    assert verdict("04.11", fake_region(messages, {}, *probes)).startswith(expected)
+
+
+PREDICTED_RESULTS = {
+    "answer-04-1": ["confirmed after"],
+    "answer-04-2": ["still waiting", "weather-1", "weather-2", "write quorum (4 of 6) lost"],
+    "answer-04-10": [
+        *("5 of 6", "weather-1: confirmed", "4 of 6", "weather-1: confirmed", "3 of 6", "still waiting"),
+        *("read quorum (3 of 6) lost", "still waiting", "Query on weather-2: answered"),
+    ],
+    "answer-04-11": [
+        *("no writer is running; 2 of 6", "No commit"),
+        *("3 of 6", "Commit on weather-2: still waiting", "4 of 6", "Commit on weather-2: confirmed"),
+    ],
+}
+"""What each cell prints, in this order."""
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(GRADING_TEST_TIMEOUT_SECONDS)
+def test_core_shows_each_predicted_result_with_every_optional_exercise_skipped() -> None:
+    """The optional sections' cells are run as handed out, as by someone who keeps pressing Shift+Enter."""
+    (entry,) = [item for item in read_catalog(find_places().lessons) if item.number == "04"]
+    with start_learner_kernel("04") as kernel:
+        for cell in load_source("04").cells:
+            if cell.exercise in entry.optional_exercises and cell.role == "answer":
+                assert not kernel.run(strip_solution(cell.source), cell.id).error
+            elif cell.id in kernel.solutions:
+                output = kernel.run(kernel.solutions[cell.id], cell.id)
+                assert not output.error, output.text
+                pattern = ".*".join(map(re.escape, PREDICTED_RESULTS.get(cell.id, ())))
+                assert re.search(pattern, output.text, re.DOTALL), output.text
+            elif cell.role == "check":
+                is_passed = ": passed" in kernel.check(cell.exercise)
+                assert is_passed == (cell.exercise not in entry.optional_exercises), cell.exercise

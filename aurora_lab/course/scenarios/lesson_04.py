@@ -9,17 +9,28 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+from aurora_lab.common.home import Home, default_home
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.cluster import LabCluster
-from aurora_lab.course.views import plot_style
+from aurora_lab.course.scenarios.helpers import CHANGE_SECONDS, BackgroundStatement
+from aurora_lab.course.scenarios.waiting import poll_while_pending, query_with_retry, wait_while
+from aurora_lab.course.views import plot_style, text_map
+from aurora_lab.course.views.cluster_map import render_volume
+from aurora_lab.course.views.text_map import LiveState
+from aurora_lab.emulator.client.client import region_status
 from aurora_lab.models.availability import Placement, Rates, lost_within, mean_time_to_loss
+from aurora_lab.models.quorum import AURORA_QUORUM
 
 RUN_TITLES = {"well": "all six healthy", "one_slow": "b1 slow", "no_spare": "b1 slow, c1 and c2 paused"}
 SEGMENT_SIZES_GB = (1, 10, 100, 1000, 10000)
 MAX_RISK = 1e-8
 AZ_OUTAGE_HOURS, HOURS_PER_YEAR = 6, 8766
 TRIAL_COUNT = 20
+WATCH_SECONDS = 2.0
+"""How long a commit without a write quorum is watched, and how long a probe's state stays on the live map."""
+PROBE_INSERT = "insert into measurements values (99) on conflict (number) do update set at = now()"
+PROBE_READ = "select aurora_db_instance_identifier(), count(*) from measurements"
 
 Trials = list[list[Any]]
 """For each call of a learner's function, its arguments followed by its result."""
@@ -31,6 +42,58 @@ class StorageScenario(Scenario):
     def __init__(self, cluster: LabCluster) -> None:
         super().__init__(cluster)
         self._runs: dict[str, list[tuple[float, float]]] = {}
+
+    def wait_for_commit(self, commit: BackgroundStatement) -> None:
+        """Wait for a commit, and print its state. With fewer than four storage nodes, give up after two seconds."""
+        reason = self._watch_commit(commit)
+        print_line(f"{commit!r}{reason}")
+
+    def probe(self) -> None:
+        """Try a commit and a query, and show the results below a picture of the storage nodes."""
+        from IPython.display import display  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
+
+        cluster = self.cluster.describe()
+        if writer := self._wait_for_writer():
+            self.cluster.query("select 1")  # After a failover, this waits for the endpoint to move.
+            commit = BackgroundStatement(cluster["Endpoint"], PROBE_INSERT, ())
+            reason = self._watch_commit(commit)
+            outcome = f"Commit on {writer}: {commit.state}{reason}"
+        else:
+            outcome = "No commit: there is no writer"
+        rows = query_with_retry(lambda: {"host": cluster["ReaderEndpoint"]}, PROBE_READ, (), CHANGE_SECONDS)
+        time.sleep(WATCH_SECONDS)
+        display(render_volume(self._fetch_status()["volume"], outcome, f"Query on {rows[0][0]}: answered"))
+
+    def _fetch_status(self) -> LiveState:
+        self.cluster.describe()  # raises the usual error if the cluster doesn't exist
+        clusters = region_status(Home(default_home()))["clusters"]
+        return next(item for item in clusters if item["id"] == self.cluster.name)
+
+    def _watch_commit(self, commit: BackgroundStatement) -> str:
+        """Wait until the commit ends, and return "". If it can't end, return the reason as a suffix for its state."""
+        commit.join(WATCH_SECONDS)
+        if not commit.is_alive():
+            return ""
+        nodes_up = text_map.count_nodes_up(self._fetch_status()["volume"])
+        if not AURORA_QUORUM.can_write(nodes_up):
+            return f" ({nodes_up} of {AURORA_QUORUM.copies} nodes up)"
+        poll_while_pending(lambda: "The commit is slow." if commit.is_alive() else "", CHANGE_SECONDS)
+        return ""
+
+    def _wait_for_writer(self) -> str:
+        """Wait until a writer runs, and return its name. Return "" once the region reports that it can't start one."""
+        writer = ""
+
+        def pending_reason() -> str:
+            nonlocal writer
+            status = self._fetch_status()
+            serving = filter(text_map.is_serving, status["instances"])
+            writer = next((item["id"] for item in serving if item["role"] == text_map.WRITER), "")
+            is_stuck = status["problem"] and not status["volume"]["read_quorum"]
+            return "" if writer or is_stuck else f"{self.cluster.name} has no writer yet."
+
+        wait_while(pending_reason, CHANGE_SECONDS)
+        return writer
 
     def time_commits(self, name: str, seconds: float = 3.0) -> None:
         """Commit rows to the table `pace` as fast as possible, and record under `name` how long each one takes."""
@@ -49,32 +112,52 @@ class StorageScenario(Scenario):
         """Plot the runs `well`, `one_slow` and `no_spare` side by side."""
         figure, panels = plot_style.subplots(1, len(RUN_TITLES), height=3.4, sharey=True)
         for panel, (name, title) in zip(panels, RUN_TITLES.items(), strict=True):
-            panel.set(title=title, xlabel="time (seconds)", yscale="log", ylim=(0.1, 20_000))
+            panel.set(title=title, xlabel="time (seconds)", yscale="log", ylim=(0.1, 200_000))
+            label = "not measured"
             if points := self._runs.get(name):
                 times, durations = zip(*points, strict=True)
                 panel.scatter(times, durations, s=5, color=plot_style.GOOD, label="one commit")
-                panel.axhline(
-                    statistics.median(durations), color=plot_style.BAD, linestyle="--", label="median"
-                )
-            label = f"{len(points)} commits\nslowest: {max(durations):.0f} ms" if points else "not measured"
+                median = statistics.median(durations)
+                panel.axhline(median, color="black", linestyle="--", label="median")
+                label = f"{len(points)} commits\nmedian: {median:.1f} ms\nslowest: {max(durations):.0f} ms"
+                if name == "no_spare":
+                    at, slowest = max(points, key=lambda point: point[1])
+                    offset = (12 if at < times[-1] / 2 else -12, -22)
+                    plot_style.annotate(panel, "waited for b1", at, slowest, offset)
             panel.text(0.5, 0.97, label, transform=panel.transAxes, ha="center", va="top", fontweight="bold")
+        panels[0].set_yticks([1, 10, 100, 1000], ["1", "10", "100", "1,000"])
         panels[0].set_ylabel("time per commit (ms)")
         plot_style.show(figure)
 
     def repair_time(self, node: str) -> float | None:
         """Return the seconds from a node's latest destruction until it was rebuilt, or None before that."""
+        lost, rebuilt = self._find_repair_events(node)
+        if lost and rebuilt and rebuilt["Date"] > lost["Date"]:
+            return float((rebuilt["Date"] - lost["Date"]).total_seconds())
+        return None
+
+    def wait_for_repair(self, node: str) -> float | None:
+        """Wait until a destroyed node is rebuilt, and return `repair_time`. Return None if it was never destroyed."""
+        lost, _ = self._find_repair_events(node)
+        if not lost:
+            print_line(f"There is no repair to wait for: {node} hasn't been destroyed.")
+            return None
+        wait_while(lambda: "" if self.repair_time(node) else f"{node} isn't rebuilt yet.", CHANGE_SECONDS)
+        _, rebuilt = self._find_repair_events(node)
+        print_line(rebuilt["Message"])
+        return self.repair_time(node)
+
+    def _find_repair_events(self, node: str) -> list[dict[str, Any]]:
+        """Return the latest events of a node's destruction and of its rebuild. A missing one is empty."""
         pages = self.cluster.rds.get_paginator("describe_events").paginate(
             SourceType="db-cluster", SourceIdentifier=self.cluster.name, Duration=24 * 60
         )
-        times = {
-            event["Message"].partition(" from ")[0].strip("."): event["Date"]
+        events = {
+            event["Message"].partition(" from ")[0].strip("."): event
             for page in pages
             for event in page["Events"]
         }
-        lost, rebuilt = (
-            times.get(f"Storage node {node} has been {step}") for step in ("destroyed", "rebuilt")
-        )
-        return (rebuilt - lost).total_seconds() if lost and rebuilt and rebuilt > lost else None
+        return [events.get(f"Storage node {node} has been {step}", {}) for step in ("destroyed", "rebuilt")]
 
     def risk(self, gigabytes: float) -> float:
         """Return the probability that six copies of this size lose their read quorum during a 6-hour AZ outage."""

@@ -1,4 +1,4 @@
-"""Tests that lesson 04's random cases accept right functions, and expose ones that only know the examples."""
+"""Tests lesson 04's waits, and that its random cases expose functions that only know the examples."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ import pytest
 
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
+from aurora_lab.course.scenarios import lesson_04
 from aurora_lab.course.scenarios.lesson_04 import StorageScenario
 
 LESSON = load_lesson(find_places().checks_path("04"))
@@ -64,3 +65,30 @@ def test_repair_time_is_none_until_latest_loss_is_repaired(steps: list[str], sec
     ]
     cluster.rds.get_paginator().paginate.return_value = [{"Events": events}]
     assert StorageScenario(cluster).repair_time("b1") == seconds
+
+
+def test_wait_for_repair_of_intact_node_says_why_at_once(capsys) -> None:
+    cluster = MagicMock()
+    event = {"Date": datetime(2026, 1, 1, tzinfo=UTC), "Message": "Storage node b1 has been killed."}
+    cluster.rds.get_paginator().paginate.return_value = [{"Events": [event]}]
+    assert StorageScenario(cluster).wait_for_repair("b1") is None
+    assert "b1 hasn't been destroyed" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("states", "polls", "reason"),
+    [
+        (["in-sync"] * 3 + ["killed"] * 3, 1, "3 of 6 nodes up"),
+        (["in-sync"] * 3 + ["catching-up", "killed", "paused"], 3, ""),
+    ],
+)
+def test_slow_commit_is_only_given_up_without_write_quorum(
+    states, polls, reason, monkeypatch, capsys
+) -> None:
+    cluster, commit = MagicMock(), MagicMock()
+    status = {"id": cluster.name, "volume": {"nodes": [{"state": state} for state in states]}}
+    monkeypatch.setattr(lesson_04, "region_status", lambda _home: {"clusters": [status]})
+    commit.is_alive.side_effect = [True, True, False]
+    StorageScenario(cluster).wait_for_commit(commit)
+    assert commit.is_alive.call_count == polls
+    assert capsys.readouterr().out == (f"{commit!r} ({reason})\n" if reason else f"{commit!r}\n")
