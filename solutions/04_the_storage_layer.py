@@ -740,8 +740,8 @@ lab.check("04.11")
 #
 # - **Do you need a reader to keep your data safe?** No. The volume has six copies, however many instances there are
 #   [1.3]. Add readers for faster failovers, and for more reads.
-# - **Has a commit failed if it doesn't answer?** Not necessarily: measurement 2 waited, and was stored. So make a write
-#   safe to repeat before you retry it, as `INSERT` does with `on conflict`.
+# - **Has a commit failed if it doesn't answer?** Not necessarily: measurement 2 waited, and was stored. So an application
+#   that resends a write must make it idempotent, as `INSERT` does with `on conflict`.
 
 # %% [markdown]
 # ## Clean up
