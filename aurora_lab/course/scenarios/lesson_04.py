@@ -62,7 +62,8 @@ class StorageScenario(Scenario):
             outcome = "No commit: there is no writer"
         rows = query_with_retry(lambda: {"host": cluster["ReaderEndpoint"]}, PROBE_READ, (), CHANGE_SECONDS)
         time.sleep(WATCH_SECONDS)
-        display(render_volume(self._fetch_status()["volume"], outcome, f"Query on {rows[0][0]}: answered"))
+        picture = render_volume(self._fetch_status()["volume"], outcome, f"Query on {rows[0][0]}: answered")
+        display(picture)  # type: ignore[no-untyped-call]
 
     def _fetch_status(self) -> LiveState:
         self.cluster.describe()  # raises the usual error if the cluster doesn't exist
