@@ -17,9 +17,10 @@ LESSON_NUMBER_PATTERN = re.compile(r"(?<![a-z])(?:lesson|lektion)[ _-]*(\d\d?)(?
 EARLIER_CORES = {
     **dict.fromkeys([("02", "1"), ("02", "2")], ("02.1", "02.2", "02.3")),
     **dict.fromkeys([("03", "1"), ("03", "2")], ("03.1", "03.2", "03.3")),
-    **dict.fromkeys([("09", "0"), ("09", "1"), ("09", "2")], tuple(f"09.{number}" for number in range(1, 8))),
-    **dict.fromkeys([("07", "0"), ("07", "1"), ("07", "2")], tuple(f"07.{number}" for number in range(1, 9))),
+    **dict.fromkeys([("04", "1"), ("04", "2")], ("04.1", "04.2", "04.4", "04.5", "04.6", "04.7")),
     **dict.fromkeys([("06", "1"), ("06", "2")], tuple(f"06.{number}" for number in range(1, 9))),
+    **dict.fromkeys([("07", "0"), ("07", "1"), ("07", "2")], tuple(f"07.{number}" for number in range(1, 9))),
+    **dict.fromkeys([("09", "0"), ("09", "1"), ("09", "2")], tuple(f"09.{number}" for number in range(1, 8))),
     **dict.fromkeys([("11", "1"), ("11", "2")], tuple(f"11.{number}" for number in range(1, 8))),
     **dict.fromkeys([("14", "1"), ("14", "2")], ("14.1", "14.2", "14.4", "14.5", "14.6", "14.7", "14.9")),
     **dict.fromkeys([("15", "1"), ("15", "2")], tuple(f"15.{number}" for number in range(1, 7))),
