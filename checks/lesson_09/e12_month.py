@@ -24,6 +24,7 @@ ADVICE_BY_SECTION = {
     "backup": "Add 30 days of changes to the snapshots that are older than 30 days, and multiply by `BACKUP`.",
 }
 """Shown for an amount that matches no known error."""
+FREE_COPY_ADVICE = "That includes the 800 GB of data in the automated backups, but this one copy is free."
 
 
 def _answer_code(
@@ -116,6 +117,7 @@ def check_monthly_bills(_region: RegionView, evidence: Evidence) -> Passed:
         "all-snapshots": (CHANGES_GB + 90 * VOLUME_GB) * backup_price,
         "incremental-snapshots": 90 * 40 * backup_price,
         "no-changes": snapshots_gb * backup_price,
+        "free-copy": (VOLUME_GB + CHANGES_GB + snapshots_gb) * backup_price,
     }
     for name, correct in (("standard", standard), ("optimized", optimized)):
         # A known error that equals the correct amount never wins.
@@ -131,7 +133,7 @@ def check_monthly_bills(_region: RegionView, evidence: Evidence) -> Passed:
                     outcome,
                     f'`{name}["{section}"]` is {format_dollars(amount)}.',
                     "This line's dollars for one month.",
-                    ADVICE_BY_SECTION[section],
+                    FREE_COPY_ADVICE if outcome == "free-copy" else ADVICE_BY_SECTION[section],
                 )
     return Passed(
         f"Standard costs {format_dollars(sum(bills['standard'].values()))} a month, and I/O-Optimized "

@@ -11,8 +11,8 @@ from .common import CORRECT, classify_amount, format_dollars
 ADVICE_BY_SECTION = {
     "compute": "Under `serverless`, give the number of instances, and the average ACUs of one over a whole day.",
     "storage": "Set `storage_gb` to the size of the portal's data.",
-    "I/O": "Write one row in `requests` for searches, and one for returns. Each has a rate, its hours per day, and "
-    "the I/Os of one request.",
+    "I/O": "Searches and returns each need a row in `requests`, with a rate, its hours per day, and the I/Os of one "
+    "request. A commit's log writes are rounded up to a whole number.",
     "backup": "Compare `backup_retention_days`, `changed_gb_per_day` and `snapshots` with the portal's description.",
 }
 """Shown for an amount that matches no known error."""

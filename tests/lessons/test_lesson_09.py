@@ -295,6 +295,8 @@ def test_backups_are_largest_and_io_optimized_is_cheaper_for_every_accepted_meas
     optimized = {"compute": 493, "storage": 180, "I/O": 0, "backup": 1033}
     evidence = {"reads": reads, "writes": writes, "standard": standard, "optimized": optimized}
     assert run_exercise_check("09.12", {}, evidence).passed
+    with_free_copy = evidence | {"standard": standard | {"backup": 1050}}
+    assert "this one copy is free" in run_exercise_check("09.12", {}, with_free_copy).explanation
     assert max(standard, key=standard.get) == "backup"
     assert sum(optimized.values()) < sum(standard.values())
 
