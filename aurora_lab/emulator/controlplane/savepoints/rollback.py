@@ -39,6 +39,8 @@ from aurora_lab.emulator.controlplane.state.global_databases import secondary_st
 from aurora_lab.emulator.controlplane.state.outages import failed_regions, zone_outages
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind
+from aurora_lab.emulator.dataplane.plane import ClusterPlane
+from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES, READ_QUORUM
 from aurora_lab.emulator.dataplane.table_statistics import install_statistics
 from aurora_lab.emulator.dataplane.types import ClusterError
 
@@ -165,7 +167,11 @@ class Rollback:
             region.wake_components()
             region.publish_changes()
         running = [region for region in regions if region.name not in failed_regions(self._first)]
-        is_ready = wait_until(lambda: all(map(self._is_ready, running)), START_TIMEOUT_SECONDS, POLL_SECONDS)
+        is_ready = wait_until(
+            lambda: all(map(self._is_ready, running)) or self._is_any_quorum_lost(),
+            START_TIMEOUT_SECONDS,
+            POLL_SECONDS,
+        )
         for region in regions:
             _ignore_metrics_for(region, _in(region, self._copy.resources), RECONNECT_SECONDS)
             if identifiers := {item.key for item in _in(region, [*replaced, *self._copy.resources])}:
@@ -200,6 +206,9 @@ class Rollback:
             except ClusterError:
                 return False
         return True
+
+    def _is_any_quorum_lost(self) -> bool:
+        return any(_lacks_quorum(item.plane) for item in find_controllers(self._first, self._copy.resources))
 
     def _discard_history(self, region: RegionState, identifiers: Collection[str]) -> None:
         """Drop the evidence of what was undone, and of the restart. Otherwise a check could pass without its answer."""
@@ -250,6 +259,11 @@ def _may_be_down(region: RegionState, document: Document) -> bool:
     zones = zone_outages(region)
     # A cluster and an RDS standby have no zone in their documents.
     return document["AvailabilityZone"] in zones if "AvailabilityZone" in document else bool(zones)
+
+
+def _lacks_quorum(plane: ClusterPlane) -> bool:
+    """Return whether so many storage nodes are down that no writer can recover the volume."""
+    return len(NODE_NAMES) - len(plane.nodes.faults()) < READ_QUORUM
 
 
 def _awake_servers(controller: Any) -> list[Any]:
