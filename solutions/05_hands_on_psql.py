@@ -576,7 +576,7 @@ lab.predict("05.11", choice)
 #     while True:
 #         try:
 #             if session.closed:
-#                 session = ...
+#                 session = ...  # with autocommit, as before
 #             ...  # store the order
 #             ...  # only then go on to the next number
 #         except psycopg.Error:
@@ -637,7 +637,7 @@ lab.check("05.11")
 lab.map("webshop")
 
 # %% [markdown]
-# Then delete this cluster, too.
+# That button is above the map. When you've seen the steps, delete this cluster, too.
 
 # %%
 webshop.delete()

@@ -423,7 +423,7 @@ lab.predict("19.8", choice)
 #     while True:
 #         try:
 #             if session.closed:
-#                 session = ...
+#                 session = ...  # with autocommit, as before
 #             ...  # store the order
 #             ...  # only then go on to the next number
 #         except psycopg.Error:
@@ -484,7 +484,7 @@ lab.check("19.8")
 lab.map("webshop")
 
 # %% [markdown]
-# Then delete this cluster, too.
+# That button is above the map. When you've seen the steps, delete this cluster, too.
 
 # %%
 webshop.delete()

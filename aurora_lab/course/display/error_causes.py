@@ -25,6 +25,7 @@ BARE_WORD = re.compile(r"(?<![=!<>])= ?([A-Za-z][A-Za-z0-9]*(?:[-.][A-Za-z0-9]+)
 """A value such as `first-1` or `db.t4g.medium`, after an equals sign and without quotes."""
 NESTED_SINGLE_QUOTES = re.compile(r"\s-c +'[^']*'([A-Za-z][\w ]*)'")
 """SQL such as `-c 'select 'Ada''`, where the shell takes the text's quotes for its own."""
+NESTED_DOUBLE_QUOTES = re.compile(r'\s-c +"[^"]*[(,=] *"([A-Za-z][\w ]*)"')
 QUERY_WITH_ONE_ARGUMENT = re.compile(r"""\blab\.query\(\s*(?:f?"[^"]*"|f?'[^']*'|\w+)\s*\)""")
 BASH_SYNTAX_EXIT_CODES = (2, 127)
 """A syntax error, and a command that wasn't found."""
@@ -47,6 +48,11 @@ def find_script_cause(script: str, exit_code: int) -> str:
         return (
             f"The shell removed the quotes around `{text[1]}`, because the whole statement is in single quotes, too. "
             "Put the statement in double quotes."
+        )
+    if exit_code and (text := NESTED_DOUBLE_QUOTES.search(script)):
+        return (
+            f"The double quote before `{text[1]}` ended the statement, which is in double quotes, too. In SQL, text "
+            f"goes between single quotes: `'{text[1]}'`."
         )
     return ""
 

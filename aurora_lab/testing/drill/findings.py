@@ -482,7 +482,7 @@ def _describe_hang(outcome: Outcome) -> str:
     if not outcome.wrote_again:
         backoff_advice += (
             " If not, did an error kill a worker, or leave a job locked? Or does the program silently keep using "
-            "a dead connection?"
+            "a dead connection, or never commit on its new one?"
         )
         if outcome.unanswered:
             backoff_advice = (

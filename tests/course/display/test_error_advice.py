@@ -92,6 +92,12 @@ def test_single_quotes_inside_single_quotes_are_blamed_only_if_the_script_failed
         assert "exit code 1" in describe_error(CalledProcessError(1, script))
 
 
+def test_double_quotes_inside_double_quotes_are_recognized():
+    script = b'psql -c "insert into books values ("After the failover", 2026)"'
+    assert "`'After the failover'`" in describe_error(CalledProcessError(2, script))
+    assert "exit code 2" in describe_error(CalledProcessError(2, b'psql -c "select 1" -d "books"'))
+
+
 def test_query_without_host_is_recognized():
     assert "takes the host first" in describe_error(TypeError(), 'lab.query("select a, b from t")')
     assert "takes the host first" not in describe_error(TypeError(), 'lab.query(host, "select 1") + 1')
