@@ -1,10 +1,14 @@
-"""The position of a MySQL server, which is computed from its GTID set."""
+"""The measurements of a MySQL server, which are computed from its GTID set and its counters."""
 
 from __future__ import annotations
 
-import pytest
+from unittest.mock import Mock
 
-from aurora_lab.emulator.dataplane.mysql.metrics import gtid_position
+import pytest
+import time_machine
+
+from aurora_lab.emulator.dataplane.mysql.metrics import gtid_position, measure_instance
+from aurora_lab.emulator.dataplane.types import HealthReadings
 
 
 @pytest.mark.parametrize(
@@ -12,3 +16,27 @@ from aurora_lab.emulator.dataplane.mysql.metrics import gtid_position
 )
 def test_gtid_position_counts_transactions_in_gtid_set(executed: str, count: int) -> None:
     assert gtid_position(executed) == count
+
+
+def test_counters_become_the_readings_that_postgresql_has_too() -> None:
+    counters = {
+        "Uptime": "60",
+        "Innodb_buffer_pool_reads": "3",
+        "Innodb_buffer_pool_read_requests": "10",
+        "Innodb_row_lock_current_waits": "2",
+        "Innodb_log_writes": "4",
+        "Innodb_os_log_written": "512",
+    }
+    servers = Mock()
+    servers.sessions.query.side_effect = [[(0, "a-b:1-9")], [(5,)], counters.items(), [(8,)]]
+    with time_machine.travel(1000, tick=False):
+        measured = measure_instance(servers, Mock(last_sample=None), "writer", brief=False)
+    assert measured.health == HealthReadings(
+        started_at=940, cache_hits=7, history_length=8, blocked_transactions=2
+    )
+    assert (measured.connections, measured.pages_read, measured.log_writes, measured.log_bytes) == (
+        5,
+        3,
+        4,
+        512,
+    )
