@@ -537,7 +537,10 @@ class Drill:
     def _wait_for_program_recovery(
         self, probe: DrillProbe, context: IncidentContext, held_downtime: float
     ) -> float | None:
-        """Wait until the program writes steadily again. Return the time at which that began, or None on timeout."""
+        """Wait until the program writes steadily again. Return the time at which that began, or None on timeout.
+
+        Raise TimeoutError if the database stays down, because the program isn't to blame for that.
+        """
         max_pause = max(TOLERATED_PAUSE_SECONDS, 2 * context.write_interval)
         steady_since = time.time()
 
@@ -550,7 +553,9 @@ class Drill:
         database_seconds = READY_TIMEOUT_SECONDS + held_downtime
         database_timeout = StallTimeout(database_seconds)
         program_timeout = start_program_timeout()
-        while not (database_timeout.expired() or program_timeout.expired()):
+        while not program_timeout.expired():
+            if database_timeout.expired():
+                raise TimeoutError("the database didn't accept writes again in time")
             now = time.time()
             if probe.is_up:
                 database_timeout = StallTimeout(database_seconds)

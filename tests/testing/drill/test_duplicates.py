@@ -8,6 +8,7 @@ import random
 
 import pytest
 
+from aurora_lab.testing.drill import duplicates
 from aurora_lab.testing.drill.duplicates import DuplicateDetector, RepeatedWork
 from aurora_lab.testing.drill.lost_writes import is_unconfirmed
 from aurora_lab.testing.drill.program import ConfirmedWrite
@@ -203,3 +204,130 @@ def test_random_amounts_are_hardly_ever_taken_for_duplicates(values, most):
 def test_stored_row_is_unconfirmed_if_program_confirms_only_others_of_its_table(table, key, expected):
     rows = [RowChange("1", 1, START, "payments", "INSERT", {}, {"id": 7})]
     assert is_unconfirmed(rows, [ConfirmedWrite(START, table, key)]) == expected
+
+
+def payments(*numbers):
+    return [payment(number) for number in numbers]
+
+
+@pytest.mark.parametrize(
+    ("baseline", "unacknowledged", "after", "expected"),
+    [
+        ([1], [50], [50], (0, 0, True)),
+        (range(10), [50], [50], (0, 0, True)),
+        (range(11), [50], [50], (1, 0, False)),
+        (range(20), [50, 51], [50, 51], (0, 0, True)),
+        (range(21), [50, 51], [50, 51], (2, 0, False)),
+        (range(14), [50], [13], (0, 0, True)),
+        (range(15), [50], [14], (1, 0, False)),
+        (range(15), [50], [13], (0, 0, False)),
+        ([1, *range(30)], [50, 51], [50, 51], (0, 2, False)),
+        ([1, *range(13)], [50], [50], (0, 0, True)),
+        ([1, *range(14)], [50], [50], (0, 1, False)),
+        ([0, *range(49)], [50], [50], (0, 1, False)),
+        ([0, *range(48)], [50], [50], (0, 0, True)),
+        ([0, 0, *range(48)], [50], [50], (0, 0, True)),
+        (range(102), [500], [501, 500], (0, 0, True)),
+        (range(104), [500], [501, 500], (0, 1, False)),
+        (range(50), [], [60, 61, 62, 61, 62], (0, 2, False)),
+        (range(50), [], [60, 61, 62, 63, 64, 65, 61], (0, 0, False)),
+        (range(50), [], [60, 61, 62, 63, 64, 61], (0, 1, False)),
+    ],
+)
+def test_repeat_counts_only_if_the_baseline_makes_chance_unlikely(baseline, unacknowledged, after, expected):
+    work = FakeRecorder().inject(payments(*baseline), payments(*unacknowledged), payments(*after))
+    assert (work.duplicates, work.suspected, work.is_undecided) == expected
+
+
+def test_worker_that_often_repeats_its_own_values_proves_nothing():
+    recorder = FakeRecorder()
+    for session, number in [(1, 0), (2, 1), (1, 0), (2, 1), *((1, number) for number in range(2, 40))]:
+        recorder.session = session
+        recorder.commit(payments(number))
+    begin = recorder.now
+    recorder.commit(payments(50, 50))
+    assert verdict(recorder.detector.examine(START, begin, {recorder.rows[-2].transaction})) == "is_undecided"
+
+
+def test_retry_is_found_on_a_new_session_while_other_workers_go_on():
+    recorder = FakeRecorder()
+    recorder.commit(payments(*range(51)))
+    unacknowledged = recorder.rows[-1]
+    recorder.commit(payments(51, 52, 53))
+    recorder.session = 2
+    recorder.commit(payments(50, 54))
+    work = recorder.detector.examine(START, unacknowledged.at - 0.01, {unacknowledged.transaction})
+    assert (work.duplicates, work.suspected, work.is_undecided) == (1, 0, False)
+
+
+def test_break_is_at_the_longest_pause_if_the_sessions_survive():
+    recorder = FakeRecorder()
+    recorder.commit(payments(*range(50)))
+    begin = recorder.now
+    recorder.commit(payments(50, 51))
+    recorder.now += 1
+    recorder.commit(payments(51, 52, 53))
+    assert recorder.detector.examine(START, begin, ()).duplicates == 1
+
+
+@pytest.mark.parametrize(("is_restarted", "expected"), [(True, "duplicates"), (False, "is_undecided")])
+def test_restarted_program_may_count_from_the_beginning(is_restarted, expected):
+    recorder = FakeRecorder()
+    recorder.inject(payments(*range(30)), payments(30), [])
+    if is_restarted:
+        recorder.detector.forget_values()
+    work = recorder.inject(payments(*range(29, -1, -1)), payments(31, 32), payments(31, 30))
+    assert verdict(work) == expected
+
+
+def test_transaction_is_learned_once_although_baselines_overlap():
+    recorder = FakeRecorder()
+    recorder.inject(payments(*range(30)), [], [])
+    begin = recorder.now
+    recorder.commit(payments(50, 50))
+    assert verdict(recorder.detector.examine(START, begin, {recorder.rows[-2].transaction})) == "duplicates"
+
+
+@pytest.mark.parametrize(
+    ("samples", "unacknowledged", "after", "expected"),
+    [
+        (7, 0, [1], (0, [], False)),
+        (8, 0, [1], (0, ["payments"], False)),
+        (8, 1, [1], (0, [], True)),
+        (8, 2, [250, 250], (2, [], False)),
+    ],
+)
+def test_verdict_on_a_part_of_a_usual_transaction(samples, unacknowledged, after, expected):
+    work = FakeRecorder().inject(
+        map(credited, range(samples)),
+        map(credited, range(50, 50 + unacknowledged)),
+        [[credit(cents)] for cents in after],
+    )
+    assert (work.duplicates, work.partial, work.is_undecided) == expected
+
+
+def test_transaction_that_the_row_limit_has_cut_is_not_learned(monkeypatch):
+    monkeypatch.setattr(duplicates, "MAX_COMPARED_ROWS", 41)
+    before = [[credit(250)], *map(credited, range(20))]
+    assert FakeRecorder().inject(before, [], [[credit(1)]]).partial == ["payments"]
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "is_out_of_step"),
+    [
+        ("pc" * 8, "ppcpcpcp", True),
+        ("pc" * 8, "cpcpcpcp", True),
+        ("cp" * 8, "ppcpcpcp", True),
+        ("pc" * 8, "ppccpcpc", False),
+        ("pc" * 8, "ppcpcpc", False),
+        ("pc" * 7, "ppcpcpcp", False),
+        ("ppcc" * 4, "pppccppc", True),
+        ("pppccc" * 3, "pppppppp", False),
+        ("ppcc" * 4, "pcpcpcpc", False),
+    ],
+)
+def test_tables_are_out_of_step_only_if_they_alternated_and_one_stays_ahead(before, after, is_out_of_step):
+    def commits(kinds):
+        return [payment(next(KEYS)) if kind == "p" else [credit(next(KEYS))] for kind in kinds]
+
+    assert bool(FakeRecorder().inject(commits(before), [], commits(after)).out_of_step) == is_out_of_step

@@ -4,12 +4,19 @@ from __future__ import annotations
 
 import pytest
 
-from aurora_lab.testing.drill.findings import MISTAKES, Limits, Outcome, last_new_error, record_mistakes
+from aurora_lab.testing.drill.findings import (
+    MISTAKES,
+    Limits,
+    Outcome,
+    has_recurring_errors,
+    last_new_error,
+    record_mistakes,
+)
 from aurora_lab.testing.drill.lost_writes import find_tables_in_other_schema
 
 
 def evaluated_outcome(**observations: object) -> Outcome:
-    outcome = Outcome("failover", "the writer failed over", downtime=1.0, gap=1.2, **observations)
+    outcome = Outcome("failover", "the writer failed over", **{"downtime": 1.0, "gap": 1.2, **observations})
     record_mistakes(outcome, Limits())
     return outcome
 
@@ -22,6 +29,13 @@ def evaluated_outcome(**observations: object) -> Outcome:
         ({"refused_writes": 3, "wrote_again": False}, ["writes to a reader"]),
         ({"refused_logins": 3, "wrote_again": False}, ["old password"]),
         ({"wrote_again": False}, ["hangs"]),
+        ({"gap": 6.0}, []),
+        ({"gap": 6.5}, ["hangs"]),
+        ({"gap": 6.5, "pace": 0.5}, []),
+        ({"gap": 6.5, "refused_writes": 1}, ["writes to a reader"]),
+        ({"gap": 6.5, "refused_logins": 1}, ["old password"]),
+        ({"gap": 6.5, "last_line": "in a read-only transaction"}, ["hangs"]),
+        ({"gap": 6.5, "waiting": 1, "reported_closed_connections": True}, ["hangs"]),
         ({"exit_code": 0, "wrote_again": False}, ["ended"]),
         ({"silent": ["orders"]}, ["stopped in part"]),
         ({"unread": ["orders"]}, ["stopped reading"]),
@@ -86,3 +100,43 @@ def test_writes_that_move_to_another_schema_get_no_clean_pass(after, silent, mis
     outcome = evaluated_outcome(confirmed=5, silent=silent, other_schema=moved)
     assert (outcome.mistakes, list(outcome.not_checked)) == (mistakes, not_checked)
     assert ("search_path" in outcome.summary) == ("orders" in after)
+
+
+@pytest.mark.parametrize(
+    ("observations", "subject", "evidence"),
+    [
+        ({"has_other_writer": True}, "recovery", "Another client"),
+        ({"confirmed": 0}, "lost rows", "confirmed TABLE KEY"),
+        ({"unchecked": ["a", "b"]}, "lost rows", "a, b"),
+        ({"out_of_step": ["a", "b"]}, "duplicates", "a and b"),
+        ({"unconfirmed": 1}, "duplicates", "never confirmed"),
+        ({"has_indistinct_transactions": True}, "duplicates", "retry or new work"),
+        ({"is_retry_untested": True}, "duplicates", "none to retry"),
+        ({"stuck": ["jobs 1", "jobs 2"]}, "unfinished work", "jobs 1"),
+        ({"untested_steps": ["UPDATE a", "UPDATE b"]}, "unfinished work", "UPDATE a"),
+        ({"has_cached_address": True}, "DNS caching", "without resolving"),
+    ],
+)
+def test_each_doubt_leaves_one_subject_unchecked(observations, subject, evidence) -> None:
+    outcome = evaluated_outcome(**{"confirmed": 1, **observations})
+    assert (outcome.passed, list(outcome.not_checked)) == (True, [subject])
+    assert evidence in outcome.summary.splitlines()[1]
+
+
+def test_subject_with_a_mistake_counts_as_checked() -> None:
+    assert evaluated_outcome(lost=["a 1"], unchecked=["b"], twice=1, is_retry_untested=True).not_checked == {}
+
+
+@pytest.mark.parametrize(
+    ("times", "now", "expected"),
+    [
+        ([1], 1, False),
+        ([1, 2], 9, False),
+        ([1, 1.5, 2.5], 9, True),
+        ([1, 1, 1.25], 1.5, True),
+        ([1, 1], 1.5, False),
+    ],
+)
+def test_errors_recur_if_they_span_over_a_second_or_are_still_coming(times, now, expected) -> None:
+    lines = [(0, "connected"), (0, "pool error 17"), *((at, "Error: read ECONNRESET") for at in times)]
+    assert has_recurring_errors(lines, ["pool error 4"], now) == expected

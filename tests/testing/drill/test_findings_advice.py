@@ -265,3 +265,40 @@ def test_summary_omits_database_recovery_if_there_was_no_downtime() -> None:
     assert "recovered after" not in report_text(
         downtime=0.1, gap=8.0, wrote_again=False, last_line=CONNECTION_CLOSED, errors_go_on=True
     )
+
+
+@pytest.mark.parametrize(
+    ("observations", "claim", "is_made"),
+    [
+        ({"gap": 0.5, "downtime": 0.5}, "as soon as", True),
+        ({"gap": 1.5}, "0.5 s after", True),
+        ({"gap": 1.2, "pace": 1.0}, "as if nothing", True),
+        ({"gap": 0.2, "sessions_before": 2, "sessions_after": 1}, "without a pause", True),
+        ({"has_other_writer": True}, "resumed", False),
+        ({"waiting": 2}, "2 connections", True),
+        ({"reported_closed_connections": True}, "its first error", True),
+        ({"reported_closed_connections": True, "last_line": "Error"}, "its first error", False),
+        ({"refusals_go_on": True}, "stayed on a reader", True),
+        ({"note": "It used no reader."}, "twice. It used no reader.", True),
+        ({"gap": 9.0, "downtime": 0.5}, "recovered after 0.5 s", True),
+        ({"gap": 9.0, "downtime": 0.4}, "the whole time", True),
+        ({"wrote_again": False}, "stopped waiting", True),
+        ({"wrote_again": False, "transactions": [1] + [0] * 6}, "only just resumed", False),
+        ({"wrote_again": False, "transactions": [0] * 7 + [1]}, "only just resumed", True),
+        ({"gap": 9.0, "transactions": [1]}, "only just resumed", False),
+        ({"wrote_again": False, "refused_writes": 1}, "refused 1 write.", True),
+        ({"wrote_again": False, "refusals_go_on": True}, "refused its writes", True),
+        ({"exit_code": 0}, "exit code 0", True),
+        ({"exit_code": 1, "last_line": "x" * 240}, "x" * 240 + "\n", True),
+        ({"exit_code": 1, "last_line": "x" * 241}, " " + "x" * 240 + "…", True),
+        ({"exit_code": 1}, "exit code 1.\n", True),
+        ({"silent": ["jobs"], "last_line": "Oh!"}, "It printed: Oh!", True),
+        ({"unread": ["jobs"], "last_line": "Oh!"}, "It printed: Oh!", True),
+        ({"work_left": 0.5}, "Did threads", True),
+        ({"held_downtime": 2.0, "downtime": 5.0}, "was held", False),
+    ],
+)
+def test_summary_claims_only_what_was_observed(
+    observations: dict[str, Any], claim: str, is_made: bool
+) -> None:
+    assert (claim in report_text(**observations)) == is_made

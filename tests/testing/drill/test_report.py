@@ -149,3 +149,44 @@ def test_table_is_followed_by_unchecked_subjects_that_have_no_column() -> None:
     outcome = Outcome("failover", "…", has_cached_address=True, stuck=["jobs 7"])
     report.print_table([outcome], Console(file=output, width=200, color_system=None))
     assert output.getvalue().splitlines()[-1] == "Not checked in failover: unfinished work, DNS caching."
+
+
+def test_json_and_junit_have_the_fields_that_programs_read() -> None:
+    failed = Outcome(
+        "a", "…", downtime=1, gap=9, held_downtime=1, strikes=3, mistakes=["hangs"], driver="psycopg"
+    )
+    unchecked = Outcome("b", "…", gap=0.5)
+    outcomes = [
+        failed,
+        unchecked,
+        Outcome("c", "…", skipped="why"),
+        Outcome("d", "…", skipped="oh", went_wrong=True),
+    ]
+    data = report.build_json_report(outcomes, 7, 1)
+    incident = data.pop("incidents")[0]
+    conditions = report.describe_conditions(outcomes, 1)
+    assert data == {"seed": 7, "passed": False, "downtime": 1, "conditions": conditions}
+    expected = {"away": 1, "gap": 9, "delay": 8, "held": 2, "passed": False, "examples": failed.examples}
+    assert incident.items() >= {**expected, "sentence": failed.summary}.items()
+    document = report.build_junit_report(outcomes, 7, 1)
+    suite = ElementTree.fromstring(document)
+    assert (document[:5], suite.tag, suite.findtext("system-out")) == (b"<?xml", "testsuite", conditions[0])
+    assert [
+        (case.get("name"), float(case.get("time")), [(child.tag, child.get("message")) for child in case])
+        for case in suite.findall("testcase[@classname='aurora-lab.drill']")
+    ] == [
+        ("a", 9, [("failure", failed.summary)]),
+        ("b", 0.5, []),
+        ("b: lost rows", 0, [("skipped", unchecked.summary.splitlines()[1])]),
+        ("c", 0, [("skipped", "why")]),
+        ("d", 0, [("error", "oh")]),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("fields", "mark"), [({}, "✓"), ({"mistakes": ["ended"]}, "✗"), ({"skipped": "why"}, "-")]
+)
+def test_summary_starts_with_the_verdict(fields: dict[str, Any], mark: str) -> None:
+    console = Console(file=io.StringIO())
+    report.print_summary(Outcome("a", "…", **fields), console, "1 of 1")
+    assert console.file.getvalue().startswith(f"{mark} a ")

@@ -90,3 +90,19 @@ def test_claim_is_untested_until_one_is_unacknowledged_in_this_incident(detector
     assert detector.untested_steps == []
     detector.begin_incident()
     assert CLAIM in Outcome("crash", "…", untested_steps=detector.untested_steps).summary
+
+
+@pytest.mark.parametrize(("before", "overtaking", "is_stuck"), [(4, 4, True), (3, 4, False), (4, 3, False)])
+def test_four_rows_make_a_step_usual_and_four_must_overtake(detector, before, overtaking, is_stuck):
+    after = [*with_state(10)[:2], *jobs(with_state, range(11, 11 + overtaking))]
+    stuck = detector.find_stuck_rows(jobs(with_state, range(before)), after, ())
+    assert stuck == [f"jobs 10 after `{CLAIM}`"] * is_stuck
+    assert (detector.count_steps("jobs"), detector.count_steps("other")) == (3 if before == 4 else 1, 1)
+
+
+def test_steps_and_their_lost_acknowledgements_are_remembered_across_injections(detector):
+    after = with_state(10)
+    detector.find_stuck_rows(jobs(with_state, range(10)), after, {after[1].transaction})
+    after = [*with_state(20)[:2], *jobs(with_state, range(21, 25))]
+    assert detector.find_stuck_rows([], after, ()) == [f"jobs 20 after `{CLAIM}`"]
+    assert (detector.untested_steps, detector.count_steps("jobs")) == ([], 3)

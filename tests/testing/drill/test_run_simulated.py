@@ -1,0 +1,485 @@
+"""Tests the drill's measurements and verdicts on simulated programs. `test_run.py` has real ones."""
+
+import math
+from dataclasses import replace
+
+import pytest
+
+from aurora_lab.testing.cluster import MYSQL, READY_TIMEOUT_SECONDS
+from aurora_lab.testing.drill.findings import Limits, Outcome
+from aurora_lab.testing.drill.incidents import EVERY_INJECTION, Incident, UnsupportedIncidentError
+from aurora_lab.testing.drill.run import Drill, DrillError, _merge_outcomes
+from support.fakes.drill import CONNECTION_ERROR, TICK, Worker, World, reconnect
+
+LIMITS = Limits(gap=3)
+
+
+def seconds(value):
+    return pytest.approx(value, abs=3 * TICK)
+
+
+@pytest.fixture
+def simulate(monkeypatch):
+    return lambda *workers: World(monkeypatch, workers or [Worker()])
+
+
+def drill(world, *incidents, limits=LIMITS, **options):
+    """Return the outcomes of the incidents in their order, or the outcome of a single one."""
+    incidents = incidents or [world.incident()]
+    outcomes = Drill(world, world.program, limits, 1, **options).run(incidents)
+    by_name = {outcome.incident: outcome for outcome in outcomes}
+    return outcomes[0] if len(outcomes) == 1 else [by_name[incident.name] for incident in incidents]
+
+
+def exit_program(_worker, world):
+    world.program.print("giving up")
+    world.program.exit_code = 3
+
+
+def exit_thread(worker, _world):
+    worker.next_at = math.inf
+
+
+def keep_connection(_worker, world):
+    world.program.print(CONNECTION_ERROR)
+
+
+def stay_on_reader(_worker, world):
+    world.recorder.refused_writes += 1
+
+
+def keep_password(_worker, world):
+    world.recorder.refused_logins += 1
+
+
+def keep_address(worker, world):
+    if world.probe.is_up:
+        world.connect(worker)
+
+
+def wait_forever(worker, world):
+    world.pending_requests.add(worker.session)
+    worker.next_at = math.inf
+
+
+def pause(duration):
+    """Return an error handler that reconnects `duration` after the database has recovered."""
+
+    def on_error(worker, world):
+        if world.now > world.down_until + duration:
+            reconnect(worker, world)
+
+    return on_error
+
+
+def once(first, then=reconnect):
+    """Return an error handler that also calls `first`, at the first error of the whole drill."""
+
+    def on_error(worker, world):
+        if not world.has_had_error:
+            world.has_had_error = True
+            first(worker, world)
+        then(worker, world)
+
+    return on_error
+
+
+def confirm_anyway(worker, world):
+    world.program.confirm(worker.table, "0")
+
+
+def store_again(worker, world):
+    worker.retry = world.recorder.rows[-1].after["number"]
+
+
+def test_measurements_of_a_program_that_recovers(simulate):
+    world = simulate(Worker(pause(1)), Worker(pause(1)))
+    outcome = drill(world, world.incident(seconds=2))
+    assert outcome == Outcome(
+        "failover",
+        "failover happened",
+        downtime=seconds(2),
+        gap=seconds(3.1),
+        pace=TICK,
+        last_line=CONNECTION_ERROR,
+        transactions=outcome.transactions,
+        driver="psycopg",
+        still_refused=False,
+        confirmed=len(world.recorder.rows),
+        sessions_before=2,
+        sessions_after=2,
+    )
+    assert [bool(count) for count in outcome.transactions] == [True] * 6 + [False] * 14 + [True] * 5
+    assert outcome.not_checked == {}
+    assert (world.recorder.history_table, world.recorder.prune_count, world.probe.is_up) == ("", 1, False)
+
+
+@pytest.mark.parametrize(
+    ("workers", "mistakes", "fields"),
+    [
+        ([Worker(pause(2.5))], [], {"wrote_again": True}),
+        ([Worker(pause(3.5))], ["hangs"], {"wrote_again": False, "sessions_before": 0}),
+        (
+            [Worker(exit_program)],
+            ["ended"],
+            {"exit_code": 3, "last_line": "giving up", "downtime": seconds(1)},
+        ),
+        ([Worker(exit_thread)], ["hangs"], {"errors_go_on": False, "gap": seconds(5.1), "last_line": ""}),
+        ([Worker(keep_connection)], ["hangs"], {"errors_go_on": True, "last_line": CONNECTION_ERROR}),
+        ([Worker(stay_on_reader)], ["writes to a reader"], {"still_refused": True, "refused_logins": 0}),
+        (
+            [Worker(once(stay_on_reader, exit_thread))],
+            ["hangs"],
+            {"still_refused": False, "refused_writes": 1},
+        ),
+        ([Worker(keep_password)], ["old password"], {"refused_writes": 0}),
+        ([Worker(keep_address)], [], {"has_cached_address": True}),
+        ([Worker(once(confirm_anyway))], ["confirms too early"], {"lost": ["orders 0"]}),
+        ([Worker(once(store_again))], ["stores twice"], {"twice": 1}),
+        (
+            [Worker(), Worker(exit_thread, "jobs")],
+            ["stopped in part"],
+            {"silent": ["jobs"], "refusals_go_on": False},
+        ),
+        ([Worker(), Worker(stay_on_reader, "jobs")], ["stopped in part"], {"refusals_go_on": True}),
+        ([Worker(), Worker(pause(3.5), "jobs")], [], {"silent": []}),
+        ([Worker(), Worker(exit_thread)], [], {"sessions_before": 2, "sessions_after": 1}),
+        ([Worker(), Worker(exit_thread, interval=1)], [], {"sessions_before": 1}),
+        ([Worker(interval=2)], [], {"pace": 2}),
+        ([Worker(pause(2), interval=0.75)], [], {"pace": 0.75, "wrote_again": True}),
+    ],
+)
+def test_verdict_on_program(simulate, workers, mistakes, fields):
+    outcome = drill(simulate(*workers))
+    assert (outcome.mistakes, {name: getattr(outcome, name) for name in fields}) == (mistakes, fields)
+
+
+def test_incident_is_not_charged_with_what_happened_in_an_earlier_one(simulate):
+    def blunder(worker, world):
+        for mistake in (stay_on_reader, keep_password, confirm_anyway, store_again):
+            mistake(worker, world)
+        world.program.print("FATAL: the server is a reader")
+
+    world = simulate(Worker(once(blunder, keep_address)))
+    outcomes = Drill(world, world.program, Limits(lost=1, twice=1), 1).run(
+        [world.incident()] * 3, in_order=True
+    )
+    assert [
+        (each.refused_writes, each.refused_logins, len(each.lost), each.twice, bool(each.last_line))
+        for each in outcomes
+    ] == [(1, 1, 1, 1, True), (0, 0, 0, 0, False), (0, 0, 0, 0, False)]
+    assert sum(outcome.confirmed for outcome in outcomes) == len(world.program.confirmed_writes)
+    assert world.program.start_count == 1
+
+
+@pytest.mark.parametrize("broken", [Worker(exit_program), Worker(exit_thread, "jobs")])
+def test_broken_program_is_restarted_for_the_next_incident(simulate, broken):
+    world = simulate(Worker(), broken)
+    first, second = drill(world, world.incident("a"), world.incident("b"))
+    assert first.mistakes == second.mistakes != []
+    assert world.program.start_count == 2
+
+
+def test_program_that_exits_late_after_an_incident_is_restarted_for_the_next(simulate):
+    world = simulate()
+
+    def exit_later(_outcome):
+        world.program.exit_code = 1
+
+    outcomes = Drill(world, world.program, LIMITS, 1).run([world.incident()] * 2, on_outcome=exit_later)
+    assert ([outcome.passed for outcome in outcomes], world.program.start_count) == ([True, True], 2)
+
+
+def test_exit_is_no_mistake_with_restart_on_exit(simulate):
+    assert drill(simulate(Worker(exit_program)), restart_on_exit=True).passed
+
+
+def test_order_depends_on_the_seed_unless_it_is_fixed_and_then_a_failure_ends_the_drill(simulate):
+    def names(seed, worker, **options):
+        world = simulate(worker)
+        reported = []
+        skipped = dict.fromkeys("acde", "no reader")
+        outcomes = Drill(world, world.program, LIMITS, seed, skip_reasons=skipped).run(
+            [world.incident(name) for name in "abcde"], on_outcome=reported.append, **options
+        )
+        assert reported == outcomes
+        return "".join(outcome.incident for outcome in outcomes)
+
+    assert names(1, Worker(exit_program)) == names(1, Worker()) != names(2, Worker())
+    assert names(1, Worker(), in_order=True) == "abcde"
+    assert names(1, Worker(exit_program), in_order=True) == "ab"
+
+
+@pytest.mark.parametrize(
+    ("default", "option", "held"), [(None, 8, 0), (2.0, None, 2), (2.0, 8, 8), (0.0, 70, 70)]
+)
+def test_outage_is_held_only_in_incidents_that_allow_it(simulate, default, option, held):
+    world = simulate()
+    outcome = drill(world, world.incident(default_downtime=default), downtime=option)
+    assert (outcome.held_downtime, outcome.downtime, outcome.passed) == (held, seconds(held or 1), True)
+
+
+@pytest.mark.parametrize(("allows_backoff", "mistakes"), [(True, []), (False, ["hangs"])])
+def test_drill_waits_for_a_backoff_as_long_as_the_outage(simulate, allows_backoff, mistakes):
+    world = simulate(Worker(pause(7)), Worker(pause(13), "jobs"))
+    limits = replace(LIMITS, allows_backoff=allows_backoff)
+    assert drill(world, world.incident(seconds=8), limits=limits).mistakes == mistakes
+
+
+def test_program_is_not_blamed_for_a_database_that_stays_down(simulate):
+    world = simulate()
+    incidents = [
+        world.incident("long", READY_TIMEOUT_SECONDS + 1),
+        world.incident("longer", READY_TIMEOUT_SECONDS + 9),
+    ]
+    outcomes = drill(world, *incidents)
+    assert [(outcome.mistakes, outcome.went_wrong) for outcome in outcomes] == [([], True)] * 2
+    assert (world.program.start_count, world.now > world.down_until) == (2, True)
+
+
+def test_program_that_only_finishes_its_work_in_progress_has_not_recovered(simulate):
+    def drain(worker, world):
+        reconnect(worker, world)
+        worker.lifetime = world.now - world.program.started_at + 0.75
+
+    outcome = drill(simulate(Worker(drain), Worker(exit_thread, "jobs")))
+    assert (outcome.mistakes, outcome.wrote_again, outcome.silent, outcome.unread) == (
+        ["hangs"],
+        False,
+        [],
+        [],
+    )
+
+
+@pytest.mark.parametrize(
+    ("second", "mistakes", "waiting"), [(Worker(), [], 0), (Worker(wait_forever), ["waits in part"], 1)]
+)
+def test_request_that_waits_for_a_vanished_server_is_a_mistake(simulate, second, mistakes, waiting):
+    world = simulate(Worker(), second)
+    outcome = drill(world, world.incident(hangs_connections=True))
+    assert (outcome.mistakes, outcome.waiting, outcome.hangs_connections) == (mistakes, waiting, True)
+    assert outcome.reported_closed_connections == bool(waiting)
+
+
+@pytest.mark.parametrize(
+    ("reader", "check_reads", "unread", "starts"),
+    [
+        (Worker(), True, [], 1),
+        (Worker(pause(3)), True, [], 1),
+        (Worker(exit_thread), True, ["prices"], 2),
+        (Worker(exit_thread), False, [], 1),
+        (Worker(exit_thread, lifetime=3), True, [], 2),
+        (Worker(exit_thread, interval=3), True, [], 1),
+    ],
+    ids=["reconnects", "pauses", "stops", "not asked", "only fills a cache", "reads rarely"],
+)
+def test_reads_must_go_on_if_they_would_without_a_fault(simulate, reader, check_reads, unread, starts):
+    world = simulate(Worker(), replace(reader, table="prices", only_reads=True))
+    outcome = drill(world, check_reads=check_reads)
+    assert (outcome.unread, outcome.passed, world.program.start_count) == (unread, not unread, starts)
+
+
+def shrink_pool(worker, world):
+    """The other worker takes over the work."""
+    exit_thread(worker, world)
+    world.program.workers[0].interval /= 2
+
+
+@pytest.mark.parametrize(
+    ("on_error", "work_left", "sessions", "strikes", "refusals_go_on"),
+    [
+        (reconnect, 1, 2, 2, False),
+        (exit_thread, 0.5, 1, 3, False),
+        (stay_on_reader, 0.5, 1, 3, True),
+        (shrink_pool, 1, 1, 3, False),
+        (pause(3), 1, 2, 3, False),
+    ],
+)
+def test_lost_session_is_a_mistake_only_if_a_restart_brings_back_throughput(
+    simulate, *, on_error, work_left, sessions, strikes, refusals_go_on
+):
+    outcome = drill(simulate(Worker(interval=2 * TICK), Worker(on_error, interval=2 * TICK)), repeats=2)
+    assert outcome.mistakes == ["lost workers"] * (work_left < 1)
+    assert (outcome.work_left, outcome.sessions_after) == (work_left, sessions)
+    assert (outcome.strikes, outcome.refusals_go_on) == (strikes, refusals_go_on)
+
+
+@pytest.mark.parametrize(
+    ("worker", "is_permanent", "strikes"),
+    [(Worker(), False, 3), (Worker(), True, 1), (Worker(exit_thread), False, 1)],
+)
+def test_incident_is_repeated_until_a_mistake_unless_it_is_permanent(simulate, worker, is_permanent, strikes):
+    world = simulate(worker)
+    assert drill(world, world.incident(is_permanent=is_permanent), repeats=3).strikes == strikes
+
+
+def test_lost_acknowledgements_aim_at_each_table_in_turn(simulate):
+    world = simulate(Worker(), Worker(table="jobs"))
+    incident = world.incident(lost_ack_injections=EVERY_INJECTION, lost_commit_injections=range(1, 2))
+    outcome = drill(world, incident, repeats=4)
+    assert [(each.loses_acks, each.loses_commit, each.table, each.skip) for each in world.injections] == [
+        (True, False, "jobs", 0),
+        (False, True, "", 0),
+        (True, False, "orders", 0),
+        (True, False, "jobs", 0),
+    ]
+    assert {(each.cluster, each.recorder, each.write_interval) for each in world.injections} == {
+        (world, world.recorder, TICK)
+    }
+    assert (outcome.unconfirmed, outcome.is_retry_untested, outcome.untested_steps) == (3, False, [])
+
+
+def test_results_of_the_incident_itself_reach_the_outcome(simulate):
+    def inject(context):
+        context.lost_rows = ["orders 7"]
+        context.duplicates = 2
+        context.note = "It used a reader."
+        yield
+
+    world = simulate()
+    world.engine = MYSQL
+    incident = Incident("cut", "…", inject, lost_ack_injections=EVERY_INJECTION)
+    outcome = drill(world, incident, refuses_connections=False, history_table="writes")
+    assert (outcome.lost, outcome.twice, outcome.note) == (["orders 7"], 2, "It used a reader.")
+    assert (outcome.is_retry_untested, outcome.unanswered, outcome.has_cached_address) == (True, 0, False)
+    assert (outcome.engine, outcome.refuses_connections) == (MYSQL, False)
+    assert (world.recorder.history_table, world.recorder.prune_count) == ("writes", 0)
+
+
+def test_suspected_duplicates_count_from_the_third_of_one_incident(simulate):
+    def retry_with_new_values(worker, world):
+        reconnect(worker, world)
+        if world.probe.is_up:
+            row = world.recorder.rows[-1]
+            after = {**row.after, "id": -row.after["id"], "nonce": world.now}
+            world.recorder.rows.append(row._replace(transaction=str(world.now), at=world.now, after=after))
+
+    for repeats, twice in ((2, 0), (3, 1)):
+        world = simulate(Worker(retry_with_new_values))
+        incidents = [world.incident(name, lost_ack_injections=EVERY_INJECTION) for name in "ab"]
+        outcomes = drill(world, *incidents, repeats=repeats)
+        assert [(each.twice, each.has_indistinct_transactions) for each in outcomes] == [(twice, True)] * 2
+
+
+def test_writes_that_move_to_the_default_schema_are_reported(simulate):
+    def forget_search_path(worker, world):
+        reconnect(worker, world)
+        worker.table = "orders"
+
+    outcome = drill(simulate(Worker(forget_search_path, "tenant.orders")))
+    assert (outcome.other_schema, outcome.silent) == (["orders"], ["tenant.orders"])
+    assert outcome.unchecked == []
+
+
+def test_lookups_are_not_judged_on_a_machine_that_hides_them(simulate):
+    world = simulate(Worker(keep_address))
+    world.program.resolution.watch_lookups = lambda: None
+    outcome = drill(world)
+    assert (outcome.sees_lookups, outcome.has_cached_address) == (False, False)
+
+
+@pytest.mark.parametrize(
+    ("worker", "other_interval", "is_shared", "expected"),
+    [
+        (Worker(), None, True, False),
+        (Worker(interval=3), None, True, False),
+        (Worker(), 0.5, True, True),
+        (Worker(), 0.5, False, False),
+        (Worker(lifetime=0), 6, True, True),
+    ],
+)
+def test_other_writer_is_noticed_in_a_shared_database(simulate, worker, other_interval, is_shared, expected):
+    world = simulate(worker)
+    world.other_client = other_interval and Worker(interval=other_interval, table="audit")
+    assert drill(world, is_shared=is_shared).has_other_writer == expected
+
+
+def raising(error, after=0):
+    def inject(_context):
+        if len(calls) >= after:
+            raise error
+        calls.append(None)
+        yield
+
+    calls = []
+    return Incident("odd", "it is odd", inject)
+
+
+def test_skipped_incident_passes_but_one_that_went_wrong_does_not(simulate):
+    world = simulate()
+    world.engine = MYSQL
+    lag, asked, odd = drill(
+        world,
+        *map(world.incident, ("lag", "asked")),
+        raising(UnsupportedIncidentError("no reader")),
+        skip_reasons={"asked": "by request"},
+    )
+    assert asked == Outcome("asked", "asked happened", skipped="by request")
+    assert odd == Outcome("odd", "it is odd", skipped="no reader")
+    assert (bool(lag.skipped), world.injections) == (True, [])
+    outcome = drill(simulate(), raising(UnsupportedIncidentError("no reader"), after=1), repeats=3)
+    assert (outcome.skipped, outcome.strikes) == ("", 1)
+    outcome = drill(simulate(), raising(TimeoutError("no writer")))
+    assert outcome == Outcome("odd", "it is odd", skipped=outcome.skipped, went_wrong=True)
+    assert "no writer" in outcome.skipped
+
+
+@pytest.mark.parametrize(
+    ("worker", "message", "duration"),
+    [
+        (Worker(next_at=6), "wrote nothing to the cluster in 5 s.*It printed nothing", 5),
+        (Worker(lifetime=0.5), "wrote nothing more for 5 s", 5.7),
+    ],
+)
+def test_program_that_does_not_write_without_a_fault_is_an_error(simulate, worker, message, duration):
+    world = simulate(worker)
+    started_at = world.now
+    with pytest.raises(DrillError, match=message):
+        drill(world, first_write_timeout=5)
+    assert (world.now - started_at, world.injections) == (pytest.approx(duration, abs=1), [])
+
+
+@pytest.mark.parametrize(
+    ("after", "message"), [(0, "before it had written"), (0.5, "no fault had been injected")]
+)
+def test_program_that_exits_without_a_fault_is_an_error_with_its_output(simulate, after, message):
+    world = simulate(Worker(next_at=0.25))
+    tick = world.program.tick
+    world.program.tick = lambda: (
+        exit_program(None, world) if world.now > world.program.started_at + after else tick()
+    )
+    with pytest.raises(DrillError, match=f"(?s)exit code 3.*{message}.*\ngiving up$"):
+        drill(world)
+
+
+def test_pause_during_start_up_is_not_taken_for_the_pace(simulate):
+    assert drill(simulate(Worker(lifetime=TICK), Worker(next_at=2))).pace == TICK
+
+
+def test_merged_outcome_is_the_worst_one_with_the_doubts_of_all():
+    doubts = {
+        "has_indistinct_transactions": True,
+        "unchecked": ["a"],
+        "out_of_step": ["b"],
+        "other_schema": ["c"],
+        "stuck": ["d"],
+        "has_cached_address": True,
+        "confirmed": 9,
+        "twice": 1,
+        "lost": ["a 1", "a 2"],
+    }
+    first = Outcome("first", "…", gap=9, sessions_before=4, sessions_after=4, unconfirmed=1, **doubts)
+    worst = Outcome("worst", "…", mistakes=["ended"], lost=["b 1"], unconfirmed=2, is_retry_untested=True)
+    last = Outcome("last", "…", sessions_before=4, sessions_after=3)
+    assert _merge_outcomes([replace(first), replace(last)]).incident == "last"
+    assert _merge_outcomes([Outcome("quick", "…"), replace(first)]).incident == "first"
+    assert _merge_outcomes([first, worst, last]) == Outcome(
+        "worst",
+        "…",
+        mistakes=["ended"],
+        strikes=3,
+        sessions_before=4,
+        sessions_after=3,
+        unconfirmed=3,
+        **doubts,
+    )
