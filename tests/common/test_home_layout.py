@@ -1,7 +1,10 @@
 """Tests that a region starts beside a user's files without changing them."""
 
+from unittest.mock import Mock
+
 import pytest
 
+from aurora_lab.common import home_layout
 from aurora_lab.common.home import Home
 from aurora_lab.common.home_layout import OVERWRITTEN_AT_START, inspect_home, list_resource_folders
 from aurora_lab.emulator.client.launchers import update_aws_launcher, write_aws_launcher
@@ -35,3 +38,28 @@ def test_only_folders_with_a_resource_id_can_be_stale(tmp_path):
     for name in ("snapshot-" + "a" * 26, "snapshot-monday"):
         (tmp_path / name).mkdir()
     assert [path.name for path in list_resource_folders(tmp_path)] == ["snapshot-" + "a" * 26]
+
+
+@pytest.mark.parametrize(
+    ("name", "content", "expected"),
+    [
+        ("region.lock", b"", True),
+        ("region.lock", b"x", False),
+        ("region.sqlite3", b"SQLite format 3\0\n... CREATE TABLE resource (\n kind TEXT", True),
+        ("region.sqlite3", b"SQLite format 3\0\n... CREATE TABLE customers (", False),
+    ],
+)
+def test_home_is_recognized_by_an_empty_lock_file_or_by_its_state_file(tmp_path, name, content, expected):
+    (tmp_path / name).write_bytes(content)
+    assert home_layout.is_home(tmp_path) == expected
+
+
+def test_entry_of_the_wrong_type_or_one_that_cannot_be_read_is_the_users(tmp_path, monkeypatch):
+    for name in ("folder", "script", "name"):
+        (tmp_path / name).write_text("#!")
+    monkeypatch.setattr(type(tmp_path), "open", Mock(side_effect=PermissionError))
+    inventory = home_layout.inspect_folder(tmp_path, {"folder": {}, "script": b"#!", "name": None})
+    assert (inventory.own, inventory.others) == (
+        [tmp_path / "name"],
+        [tmp_path / "folder", tmp_path / "script"],
+    )

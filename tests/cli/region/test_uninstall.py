@@ -1,14 +1,20 @@
 """Tests that `aurora-lab uninstall` removes what the lab has stored, and nothing else."""
 
+import os
 import shutil
 import subprocess
+from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from click.testing import CliRunner
 
 from aurora_lab.cli.main import main
-from aurora_lab.course.real_aws.ledger import Deployment
+from aurora_lab.cli.region import uninstall as command
+from aurora_lab.common.home import Home
+from aurora_lab.course.real_aws.ledger import Deployment, ledger_dir
 from aurora_lab.course.records.progress import FILE_HEADER
+from aurora_lab.emulator.endpoints import hosts_file
 from aurora_lab.emulator.runtime import package_cache
 
 CLUSTER = "cluster-" + "a" * 26
@@ -112,3 +118,76 @@ def test_nothing_is_removed_while_a_downloaded_program_runs(machine):
     with subprocess.Popen([program, "-c", "read"], stdin=subprocess.PIPE) as process:
         assert f"Process {process.pid} is still running" in uninstall("--yes").output
     assert files(machine) >= set(LAB_FILES)
+
+
+def write(path, content=b"x"):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_bytes(content)
+    return path
+
+
+def test_data_outside_the_home_and_finished_aws_records_are_removed_with_their_folders(machine, monkeypatch):
+    monkeypatch.setattr(
+        Home, "data_locations", [machine / name for name in ("home/data", "far/data", "system")]
+    )
+    for name in ("data", "data.2026-03-04-050607-2"):
+        write(machine / "far" / name / "clusters" / CLUSTER / "base/1")
+    record = write(ledger_dir() / "lesson-05-abc.json")
+    monkeypatch.setattr(command, "load_deployments", list)
+    assert uninstall("--yes").exit_code == 0
+    assert (list((machine / "far").iterdir()), record.exists()) == ([], False)
+
+
+def test_files_that_the_region_writes_as_it_stops_are_removed_too(machine, monkeypatch):
+    monkeypatch.setattr(command.client, "stop_region", lambda home: write(home.folder / "region.stderr"))
+    monkeypatch.setattr(command, "stop_orphans", lambda home: write(home.folder / "region.notices"))
+    result = uninstall("--yes")
+    assert (result.exit_code, files(machine)) == (0, set(OWN_FILES))
+
+
+def test_link_is_removed_but_not_its_target(machine):
+    (link := machine / "home/data/clusters" / CLUSTER / "pg_wal").symlink_to(machine / "cache/uv")
+    uninstall("--yes")
+    assert (link.is_symlink(), files(machine)) == (False, set(OWN_FILES))
+
+
+def test_run_that_fails_halfway_can_be_repeated(machine, monkeypatch):
+    def unlink(path, **_):
+        if path.name == "region.log":
+            raise PermissionError(13, "Permission denied")
+        os.unlink(path)  # noqa: PTH108 - this replaces Path.unlink
+
+    with monkeypatch.context() as patch:
+        patch.setattr(Path, "unlink", unlink)
+        assert "region.log can't be removed (Permission denied)" in uninstall("--yes").output
+    assert (uninstall("--yes").exit_code, files(machine)) == (0, set(OWN_FILES))
+
+
+def test_size_counts_nested_files_and_a_hard_link_once_but_no_links_target(machine):
+    cluster = machine / "home/data/clusters" / CLUSTER
+    (cluster / "linked").hardlink_to(write(cluster / "base/1/table", os.urandom(3_000_000)))
+    (cluster.parent / f"{CLUSTER}.new").symlink_to(write(machine / "films/big", os.urandom(2_000_000)).parent)
+    assert f" 3 MB  {machine / 'home'}  (" in uninstall().output
+
+
+@pytest.mark.parametrize(("count", "ending"), [(12, "10, 11"), (13, "10, 11, and 1 more")])
+def test_twelve_kept_files_are_named(machine, count, ending):
+    for number in range(count):
+        write(machine / "cache/pytest-aurora" / f"{number:02}")
+    assert f" 09, {ending}\n" in uninstall().output
+
+
+def test_home_inside_the_cache_folder_is_not_listed_as_the_users(machine):
+    home = write(machine / "cache/aurora-lab/homes/root/region.lock", b"").parent
+    assert "didn't make them: data, notes.txt\n" in uninstall("--home", str(home)).output
+
+
+@pytest.mark.parametrize(
+    ("cleaned", "is_mentioned"),
+    [(["hosts"], False), ([""], True), (hosts_file.MarkerError, False), (OSError, False)],
+)
+def test_entries_in_the_hosts_file_are_mentioned(machine, monkeypatch, cleaned, is_mentioned):
+    monkeypatch.setattr(hosts_file, "HOSTS_PATH", write(machine / "hosts", b"hosts"))
+    monkeypatch.setattr(hosts_file, "remove_lab_block", Mock(side_effect=cleaned))
+    output = uninstall().output
+    assert ("hosts --remove" in output, "--yes" in output) == (is_mentioned, True)
