@@ -6,7 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.grader.submissions.adjustments import read_adjustments
+from aurora_lab.grader.report import Submission
+from aurora_lab.grader.submissions.adjustments import Adjustment, Adjustments, read_adjustments
+from aurora_lab.grader.submissions.csv_tables import TableError
 from aurora_lab.grader.submissions.learners import LearnerIndex
 from aurora_lab.grader.submissions.roster import Roster
 from support.grader.graded_class import GradedClass
@@ -167,3 +169,65 @@ def test_ambiguous_learner_name_gives_error_that_asks_for_id(tmp_path: Path) -> 
     adjustments = read_adjustments(tmp_path / "a.csv", LearnerIndex([], roster), lambda _lesson: {"00.1": 1})
     assert [line.learner.row for line in adjustments.entries if line.learner] == [1]
     assert "Ann Smith may be Ann Smith (1) or Ann Smith (2). Use an id" in adjustments.errors[0]
+
+
+def parse(tmp_path: Path, text: str) -> Adjustments:
+    (tmp_path / "adjustments.csv").write_text(text, encoding="utf-8")
+    learners = LearnerIndex([Submission("a", student="Ann Smith"), Submission("b", student="Anne Smyth")])
+    exercises = {"05": dict.fromkeys(["05.1", "05.3", "05.10", "05.12"], 1)}
+    return read_adjustments(tmp_path / "adjustments.csv", learners, lambda lesson: exercises.get(lesson, {}))
+
+
+@pytest.mark.parametrize(
+    ("row", "fields"),
+    [
+        ("everybody,05.1,2, why ", {"lesson": "05", "exercise": "05.1", "points": 2, "reason": "why"}),
+        ('all,"5,03","1,5"', {"lesson": "05", "exercise": "05.3", "points": 1.5}),
+        ("all,5. MÄR 2026,1", {"lesson": "05", "exercise": "05.3", "points": 1}),
+        ("all,5-Dec,1", {"lesson": "05", "exercise": "05.12", "points": 1}),
+        ("all,lesson 5,0", {"lesson": "05", "points": 0}),
+        ("all,All,0", {"fraction": 0}),
+        ('all,05,"8,5 OF 10"', {"lesson": "05", "points": 8.5, "out_of": 10}),
+        ("all,05.1,on time", {"lesson": "05"}),
+        ("Late,05,80 %", {"lesson": "05", "is_for_late": True, "fraction": 0.8}),
+        ("all,5.1,1", "05.10"),
+        ("all,05.2,1", "has no exercise 05.2"),
+        ("all,06,1", "no lesson 06"),
+        ("all,first,1", "names no exercise"),
+        ("all,5. mei,1", "may be a date"),
+        ("all,1 and 05,1", "may be a date"),
+        ("all,05 and 1,1", "may be a date"),
+        ("all,,1", "names no exercise or lesson"),
+        ("all,05", "is not a number"),
+        ("all,05.1,1 of 2", "whole lesson"),
+        ("all,05,1 of 0", "above 0"),
+        ("late,05.1,50%", "only a whole lesson"),
+        (",05,1", "names no learner"),
+        ("Anne Smith,05,1", "Did you mean Ann Smith?"),
+        ("Zed,05,1", "no learner is named Zed."),
+    ],
+)
+def test_row_is_read_or_refused(tmp_path: Path, row: str, fields: dict | str) -> None:
+    adjustments = parse(tmp_path, f"{HEADER}{row}\n")
+    if isinstance(fields, str):
+        (error,) = adjustments.errors
+        assert fields in error.partition("line 2: ")[2]
+    else:
+        assert adjustments == Adjustments([Adjustment(2, **fields)], [])
+
+
+def test_columns_are_found_by_their_headers_and_two_are_required(tmp_path: Path) -> None:
+    (entry,) = parse(tmp_path, "Punkte;Last name;First name;Aufgabe\n2;Smith;Ann;05\n").entries
+    assert (entry.learner.name, entry.lesson, entry.points, entry.reason) == ("Ann Smith", "05", 2, "")
+    assert parse(tmp_path, "learner,points\nall,50%\n").entries == [Adjustment(2, fraction=0.5)]
+    for header in ("learner,reason", "points,reason", "a,b"):
+        with pytest.raises(TableError, match="no header"):
+            parse(tmp_path, f"{header}\nall,1\n")
+
+
+def test_row_for_a_learner_beats_one_for_a_lesson_which_beats_a_later_one(tmp_path: Path) -> None:
+    rows = ["Ann Smith,,1%", "all,05,2%", "all,,3%", "all,,4%", "Anne Smyth,,5%"]
+    adjustments = parse(tmp_path, HEADER + "\n".join(rows))
+    ann = adjustments.entries[0].learner
+    assert [entry.fraction for entry in adjustments.applying_to(ann, "05")] == [0.03, 0.04, 0.02, 0.01]
+    assert [entry.fraction for entry in adjustments.applying_to(ann, "06")] == [0.03, 0.04, 0.01]
