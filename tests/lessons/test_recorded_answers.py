@@ -9,7 +9,7 @@ from aurora_lab.course.exercises import Exercise, load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.grader.items import UNTOUCHED
 from support.course import recordings
-from support.course.replay import replay
+from support.course.replay import assert_card_is_complete, replay
 
 PLACES = find_places()
 EXERCISES = [
@@ -24,6 +24,7 @@ each_exercise = pytest.mark.parametrize("exercise", EXERCISES, ids=lambda exerci
 def test_solution_passes(exercise: Exercise) -> None:
     verdict = replay(exercise, recordings.load_case(exercise.id, recordings.SOLUTION))
     assert verdict.passed, verdict
+    assert_card_is_complete(verdict)
 
 
 @each_exercise
@@ -47,3 +48,4 @@ def test_wrong_answer_fails_with_its_own_mistake(exercise: Exercise, mistake: st
         recordings.fail_as_outdated(exercise.lesson, "This wrong answer has changed since it was recorded.")
     verdict = replay(exercise, case)
     assert (verdict.passed, verdict.name) == (False, mistake), verdict
+    assert_card_is_complete(verdict)

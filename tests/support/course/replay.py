@@ -44,6 +44,13 @@ def replay_edited(
     return replay(_load_exercise(exercise_id), case)
 
 
+def assert_card_is_complete(verdict: verdicts.Verdict) -> None:
+    """Every card says what the check saw, and a failure's also says what it expected."""
+    assert verdict.seen, verdict
+    assert verdict.passed or verdict.expected, verdict
+    assert verdict.explanation != "None", verdict
+
+
 @cache
 def _load_exercise(exercise_id: str) -> Exercise:
     return load_lesson(find_places().checks_path(exercise_id.partition(".")[0]))[exercise_id]
