@@ -63,3 +63,9 @@ def test_entry_of_the_wrong_type_or_one_that_cannot_be_read_is_the_users(tmp_pat
         [tmp_path / "name"],
         [tmp_path / "folder", tmp_path / "script"],
     )
+
+
+def test_files_of_an_existing_home_are_no_conflicts(tmp_path):
+    (tmp_path / "region.log").write_text("x")
+    (tmp_path / "region.lock").touch()
+    assert home_layout.find_conflicts(tmp_path) == []

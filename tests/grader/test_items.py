@@ -24,10 +24,12 @@ class Notebook:
     failing = ()
     aborting = ""
     doubts = False
+    load_error = "It isn't JSON."
 
     def __init__(self, *verdicts, **state):
         self.verdicts = list(verdicts)
         self.steps = []
+        self.result = {}
         vars(self).update(state)
 
     def reset_to_solved_state(self, block):
@@ -38,6 +40,7 @@ class Notebook:
         return self.run_cells(["given"] * len(block.answer))
 
     def run_cells(self, cells):
+        cells = [getattr(cell, "source", cell) for cell in cells]
         self.steps += cells
         if self.aborting in cells:
             raise items.CellAbortedError("timeout", "It hung.")
@@ -56,17 +59,15 @@ class Notebook:
         self.result = result
 
 
-def grade(notebook, exercise=CORE, block=BLOCK, **options):
-    """Return the reported result, with the type of the item's exception."""
-    item = object.__new__(items.ExerciseItem)
-    config = SimpleNamespace(option=SimpleNamespace(grade_report=None))
-    item.name = exercise
+def grade(notebook, exercise=CORE, kind=items.ExerciseItem, **attributes):
+    """Return the reported result, with the item's exception and its type."""
+    item = object.__new__(kind)
+    item.name = "item"
     item.parent = notebook
-    item.config = config
-    vars(item).update(
-        {"block": block, "answered": True, "filled_in": False, "depends_on_earlier": True, **options}
-    )
-    item.exercise = SimpleNamespace(id=exercise, lesson="91", points=2)
+    item.config = SimpleNamespace(option=SimpleNamespace(grade_report=None))
+    item.exercise = exercise and SimpleNamespace(id=exercise, lesson="91", points=2)
+    defaults = {"block": BLOCK, "answered": True, "filled_in": False, "depends_on_earlier": True}
+    vars(item).update(defaults | attributes)
     try:
         item.runtest()
     except (items.ExerciseFailedError, items.GraderFailedError) as error:
@@ -186,3 +187,49 @@ def test_core_failure_is_never_blamed_on_an_optional_exercise(earlier, exercise,
     notebook = Notebook(verdict, first_unsolved=earlier, can_reset=False)
     grade(notebook, exercise)
     assert notebook.first_unsolved == first_unsolved
+
+
+@pytest.mark.parametrize(("exercise", "of"), [(CORE, 2), ("", 0)])
+def test_unreadable_notebook_earns_nothing_of_the_usual_maximum(exercise, of):
+    result = grade(Notebook(), exercise, items.UnreadableNotebookItem)
+    fields = [result[key] for key in ("exercise", "kind", "passed", "name", "seen", "points", "of", "cells")]
+    assert fields == [exercise, "exercise", False, items.UNREADABLE, Notebook.load_error, 0, of, []]
+    assert (result["exception"].verdict.expected, result["exception"].failures) == (result["expected"], [])
+    assert result["expected"]
+
+
+@pytest.mark.parametrize(
+    ("mistake", "verdict", "state", "problem"),
+    [
+        ("typo", "typo", {"failing": ["given", "wrong", "after"]}, None),
+        ("typo", "other", {}, "other"),
+        ("typo", PASSED, {}, items.WRONG_ANSWER_PASSED),
+        ("typo", "typo", {"failing": ["undo"]}, "typo"),
+        ("typo", "typo", {"aborting": "wrong"}, "timeout"),
+        (items.UNTOUCHED, "other", {}, None),
+        (items.UNTOUCHED, PASSED, {}, items.WRONG_ANSWER_PASSED),
+        (items.UNTOUCHED, CHECK_CRASHED, {}, CHECK_CRASHED),
+    ],
+)
+def test_known_wrong_answer_must_fail_with_its_mistake_and_is_worth_nothing(mistake, verdict, state, problem):
+    wrong = SimpleNamespace(source="wrong", undo="undo" if mistake == "typo" else "")
+    notebook = Notebook(verdict, **state)
+    result = grade(notebook, kind=items.WrongAnswerItem, mistake=mistake, wrong=wrong)
+    assert (result["raised"] and result["exception"].verdict.name) == problem
+    assert (result["points"], result["of"], result["cells"]) == (0, 0, state.get("failing", []))
+    assert (result["kind"], "undo" in notebook.steps) == (
+        "wrong" if wrong.undo else items.UNTOUCHED,
+        bool(wrong.undo) and problem != "timeout",
+    )
+
+
+@pytest.mark.parametrize(
+    ("state", "failures"),
+    [({}, []), ({"failing": ["given"]}, ["given"]), ({"aborting": "given"}, ["It hung."])],
+)
+def test_cells_after_the_last_check_may_fail_but_get_no_result(state, failures):
+    notebook = Notebook(**state)
+    error = grade(notebook, kind=items.TrailingCellsItem).get("exception")
+    assert (notebook.result, error.failures if error else []) == ({}, failures)
+    if error:
+        assert error.verdict == Verdict("", False, items.CELL_FAILED, failures[0], items.EXPECTED_NO_ERROR)

@@ -93,6 +93,7 @@ def test_automated_snapshot_expires_with_the_retention_period_or_the_restore_win
 
 def test_unfinished_automated_snapshot_goes_only_with_its_cluster(region, controller):
     add_snapshot(region, "new", DAY, Status="creating")
+    controller.delete_automated(OTHER)
     controller.delete_automated(SHOP, NOW.timestamp())
     assert snapshots(region) == {"new"}
     controller.delete_automated(SHOP)

@@ -157,6 +157,7 @@ def test_prune_keeps_exactly_what_a_restore_to_the_earliest_time_needs(
     archive.prune(earliest)
     assert stored(archive) == (bases, list(range(bases[0], 8)), reason)
     assert len(list(tmp_path.glob("bases/*"))) == len(bases)
+    assert archive.archived_bytes() == 100 * (8 - bases[0])
 
 
 def test_prune_compares_segments_by_position_whatever_their_timeline(files, tmp_path) -> None:

@@ -124,6 +124,7 @@ class World:
 
     @contextmanager
     def hold_outage(self, seconds):
+        assert seconds > 0
         self.held_seconds = seconds
         yield
         self.held_seconds = 0.0

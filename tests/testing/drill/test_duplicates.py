@@ -266,7 +266,9 @@ def test_break_is_at_the_longest_pause_if_the_sessions_survive():
     begin = recorder.now
     recorder.commit(payments(50, 51))
     recorder.now += 1
-    recorder.commit(payments(51, 52, 53))
+    recorder.commit(payments(51))
+    recorder.now += 0.5
+    recorder.commit(payments(52, 53))
     assert recorder.detector.examine(START, begin, ()).duplicates == 1
 
 

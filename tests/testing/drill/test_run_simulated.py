@@ -145,6 +145,7 @@ def test_measurements_of_a_program_that_recovers(simulate):
         ([Worker(), Worker(pause(3.5), "jobs")], [], {"silent": []}),
         ([Worker(), Worker(exit_thread)], [], {"sessions_before": 2, "sessions_after": 1}),
         ([Worker(), Worker(exit_thread, interval=1)], [], {"sessions_before": 1}),
+        ([Worker(), Worker(interval=0.375)], [], {"sessions_before": 2}),
         ([Worker(interval=2)], [], {"pace": 2}),
         ([Worker(pause(2), interval=0.75)], [], {"pace": 0.75, "wrote_again": True}),
     ],
@@ -392,6 +393,13 @@ def test_other_writer_is_noticed_in_a_shared_database(simulate, worker, other_in
     world = simulate(worker)
     world.other_client = other_interval and Worker(interval=other_interval, table="audit")
     assert drill(world, is_shared=is_shared).has_other_writer == expected
+
+
+def test_shared_database_is_watched_for_two_seconds_before_the_program_starts(simulate):
+    world = simulate()
+    started_at = world.now
+    drill(world, is_shared=True)
+    assert world.program.started_at - started_at == seconds(2.5)
 
 
 def raising(error, after=0):
