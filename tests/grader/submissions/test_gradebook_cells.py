@@ -119,6 +119,21 @@ def test_gradescopes_zero_is_no_mark_unless_it_was_graded(book, cell, status, wr
     assert text.splitlines()[1].split(",")[2] == written
 
 
+@pytest.mark.parametrize(("editable", "written"), [("Yes", "4"), ("No", "")])
+def test_locked_mark_is_not_written(book, editable, written):
+    book.assignment.column = "Grade"
+    text = book.write(f"Identifier,Full name,Grade,Grade can be changed\nParticipant 7,Ann,,{editable}\n", 4)
+    assert (text.splitlines()[1].split(",")[2], bool(book.assignment.marks)) == (written, bool(written))
+
+
+def test_mark_that_the_teacher_has_put_back_in_another_assignment_is_kept(book):
+    for cell, points in (("", 1), ("1", 2)):
+        book.enter(cell, points)
+    for cell in ("2", "1"):
+        book.enter(cell, 2, lessons=["92"])
+    assert book.assignment.marks == {"Ann": Mark("1", True, "7")}
+
+
 @pytest.mark.parametrize(("cell", "is_reported"), [("4", True), ("3", False)])
 def test_own_mark_without_a_grade_is_reported(book, cell, is_reported):
     book.enter("", 4)

@@ -1,0 +1,1 @@
+"""Mutation testing with mutmut. See "Mutation testing" in docs/contributing/tests.md."""
