@@ -178,7 +178,7 @@ def test_twelve_kept_files_are_named(machine, count, ending):
 
 
 def test_home_inside_the_cache_folder_is_not_listed_as_the_users(machine):
-    home = write(machine / "cache/aurora-lab/homes/root/region.lock", b"").parent
+    home = write(machine / "cache/aurora-lab/homes/main/region.lock", b"").parent
     assert "didn't make them: data, notes.txt\n" in uninstall("--home", str(home)).output
 
 
