@@ -141,12 +141,12 @@ SELECT DISTINCT attname::text FROM aurora_lab_drill.names JOIN pg_index ON indre
 JOIN pg_attribute ON attrelid = relation AND attnum = ANY (indkey) WHERE lower(name) = lower(%s) ORDER BY 1"""
 # A json column may hold escapes that PostgreSQL can't convert to text: a lone surrogate, or NUL.
 RECORDED_KEYS_SQL = r"""
-SELECT DISTINCT said FROM (
-    SELECT regexp_replace(row::text, '\\u(0000|d[89a-f]..)', '\\ufffd', 'gi')::json ->> %s AS said
+SELECT DISTINCT stored_key FROM (
+    SELECT regexp_replace(row::text, '\\u(0000|d[89a-f]..)', '\\ufffd', 'gi')::json ->> %s AS stored_key
     FROM aurora_lab_drill.notes, LATERAL (VALUES (before), (after)) AS rows (row)
     WHERE row IS NOT NULL
       AND relation IN (SELECT relation FROM aurora_lab_drill.names WHERE lower(name) = lower(%s))
-) AS noted JOIN unnest(%s::text[]) AS key ON said = key"""
+) AS audit JOIN unnest(%s::text[]) AS key ON stored_key = key"""
 PRESENT_KEYS_SQL = "SELECT * FROM aurora_lab_drill.present(%s, %s, %s::text[])"
 TABLE_NAMES_SQL = """
 SELECT relname::text FROM pg_class WHERE relkind IN ('r', 'p', 'v', 'm')

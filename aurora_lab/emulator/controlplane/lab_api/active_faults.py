@@ -21,13 +21,13 @@ def list_active_faults(region: RegionState) -> list[dict[str, str]]:
     A storage node also has its "cluster", and anything outside the first Region its "region". A fault that is part of
     a larger one is left out, because it ends with that.
     """
-    first = region.regions.first
-    down = failed_regions(first)
+    first_region = region.regions.first
+    down = failed_regions(first_region)
     faults = [{"kind": "region", "name": name} for name in down]
-    faults += [{"kind": "network", "name": name} for name in isolated_regions(first)]
+    faults += [{"kind": "network", "name": name} for name in isolated_regions(first_region)]
     for other in region.regions.all():
         if other.name not in down:
-            location = {} if other is first else {"region": other.name}
+            location = {} if other is first_region else {"region": other.name}
             faults += [fault | location for fault in _faults_within(other)]
     return faults
 

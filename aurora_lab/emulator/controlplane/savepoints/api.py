@@ -35,10 +35,10 @@ class SavepointApi:
     creators                       the owner of each database, by data plane. It needs no lesson
     """
 
-    def __init__(self, first: RegionState, find_mount: MountFinder) -> None:
-        self._first = first
+    def __init__(self, first_region: RegionState, find_mount: MountFinder) -> None:
+        self._first_region = first_region
         self._find_mount = find_mount
-        self._storage = Storage(first.home.data)
+        self._storage = Storage(first_region.home.data)
         self._lock = threading.Lock()
         self._lessons: dict[str, LessonSavepoints] = {}
         self._watch_ends: dict[str, threading.Event] = {}
@@ -47,8 +47,8 @@ class SavepointApi:
         action = body.get("action")
         number = str(body.get("lesson"))
         if action == "creators":
-            databases = [item for item in list_resources(self._first) if item.plane_id]
-            authors = read_authors(self._first, databases)
+            databases = [item for item in list_resources(self._first_region) if item.plane_id]
+            authors = read_authors(self._first_region, databases)
             return {item.plane_id: _find_owner(item, authors[item.id]) for item in databases}
         if action == "progress":
             return {"bytes": self._lessons[number].bytes_done if number in self._lessons else 0}
@@ -59,7 +59,9 @@ class SavepointApi:
             raise LabError("The action must be begin, or else finish, preview or roll-back with a savepoint.")
         with self._lock:
             if number not in self._lessons:
-                self._lessons[number] = LessonSavepoints(self._first, self._find_mount, self._storage, number)
+                self._lessons[number] = LessonSavepoints(
+                    self._first_region, self._find_mount, self._storage, number
+                )
             lesson = self._lessons[number]
             lesson.names = _read_strings(body, "names")
             request = UndoRequest(savepoints, _read_strings(body, "workload_tables"))

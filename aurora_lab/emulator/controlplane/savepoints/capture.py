@@ -28,7 +28,7 @@ class StillChangingError(Exception):
 
 
 def copy_resources(
-    first: RegionState, select: Callable[[], list[Resource]], chunks: ChunkStore
+    first_region: RegionState, select: Callable[[], list[Resource]], chunks: ChunkStore
 ) -> tuple[list[Resource], Manifest]:
     """Copy until two passes in a row find the same. Suspend the servers that keep writing.
 
@@ -37,18 +37,18 @@ def copy_resources(
     previous: tuple[list[Resource], Manifest] | None = None
     with ExitStack() as thaw:
         frozen: set[str] = set()
-        for controller in find_controllers(first, select()):
+        for controller in find_controllers(first_region, select()):
             thaw.enter_context(controller.ignore_failed_health_checks())
         for _ in range(MAX_PASSES):
             resources = select()
             databases = [item for item in resources if item.kind in (CLUSTER, INSTANCE)]
-            files = chunks.capture(find_folders(first, resources))
+            files = chunks.capture(find_folders(first_region, resources))
             if previous is not None:
                 changed = _changed_paths(previous[1], files)
                 if not changed and previous[0] == databases:
                     return resources, files
                 # A server that a fault has suspended changes nothing, so it isn't resumed here.
-                for name, server in _running_servers(first, resources).items():
+                for name, server in _running_servers(first_region, resources).items():
                     folder = f"/{server.spec.data.parent.name}/{server.spec.data.name}/"
                     if name not in frozen and any(folder in path for path in changed):
                         frozen.add(name)
@@ -58,10 +58,10 @@ def copy_resources(
     raise StillChangingError(", ".join(changed[:3]))
 
 
-def find_controllers(first: RegionState, resources: Sequence[Resource]) -> list[Any]:
+def find_controllers(first_region: RegionState, resources: Sequence[Resource]) -> list[Any]:
     controllers = (
         region.component(ControllerRegistry).find(name)
-        for region in first.regions.all()
+        for region in first_region.regions.all()
         for name in {item.plane_id for item in resources if item.region == region.name} - {""}
     )
     return [controller for controller in controllers if controller is not None]
@@ -72,8 +72,8 @@ def _changed_paths(before: Manifest, after: Manifest) -> list[str]:
     return sorted(path for path in paths if not STATUS_FILE.fullmatch(path))
 
 
-def _running_servers(first: RegionState, resources: Sequence[Resource]) -> dict[str, Server]:
-    planes = [plane for item in resources if (plane := find_plane(first, item)) is not None]
+def _running_servers(first_region: RegionState, resources: Sequence[Resource]) -> dict[str, Server]:
+    planes = [plane for item in resources if (plane := find_plane(first_region, item)) is not None]
     return {
         name: server
         for plane in planes

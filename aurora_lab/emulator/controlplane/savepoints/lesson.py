@@ -66,8 +66,10 @@ class UndoRequest:
 class LessonSavepoints:
     """Not thread-safe."""
 
-    def __init__(self, first: RegionState, find_mount: MountFinder, storage: Storage, lesson: str) -> None:
-        self._first = first
+    def __init__(
+        self, first_region: RegionState, find_mount: MountFinder, storage: Storage, lesson: str
+    ) -> None:
+        self._first_region = first_region
         self._find_mount = find_mount
         self._storage = storage
         self._lesson = lesson
@@ -122,7 +124,9 @@ class LessonSavepoints:
         if all(positions.values()):
             return True
         resources = [item for item in self._select() if positions.get(item.id) == ""]
-        if known := {key: value for key, value in read_positions(self._first, resources).items() if value}:
+        if known := {
+            key: value for key, value in read_positions(self._first_region, resources).items() if value
+        }:
             positions.update(known)
             stored.write(identifier, savepoint)
         return len(known) == len(resources)
@@ -151,7 +155,7 @@ class LessonSavepoints:
             except DamagedChunkError as error:
                 stored.drop_copies()
                 raise LabError("Its savepoint is damaged.") from error
-            rollback = Rollback(self._first, self._find_mount, stored.chunks, savepoint, copy)
+            rollback = Rollback(self._first_region, self._find_mount, stored.chunks, savepoint, copy)
             is_ready = rollback.run(plan.replaced, changed_settings)
         # The restart has changed boot times and transaction ids, which isn't a change by the learner.
         saved_ids = {item.id for item in copy.resources}
@@ -170,8 +174,8 @@ class LessonSavepoints:
         if target is None or copy is None:
             return Preview(has_copy=False, has_databases=has_databases), None, set()
         runs = [target, *filter(None, map(stored.read, request.savepoints[1:]))]
-        resources = list_resources(self._first, with_referring=True)
-        authors = read_authors(self._first, [*copy.resources, *resources])
+        resources = list_resources(self._first_region, with_referring=True)
+        authors = read_authors(self._first_region, [*copy.resources, *resources])
         plan = plan_rollback(
             self._lesson, State(resources, authors), State(copy.resources, copy.authors), copy.needed
         )
@@ -189,7 +193,7 @@ class LessonSavepoints:
         losses = (*plan.losses, *self._find_outside_writes(plan.replaced, runs, now, request.workload_tables))
         obstacles = list(plan.obstacles)
         growth = (
-            stored.chunks.measure_growth(find_folders(self._first, plan.replaced), copy.files)
+            stored.chunks.measure_growth(find_folders(self._first_region, plan.replaced), copy.files)
             if changes
             else 0
         )
@@ -213,7 +217,7 @@ class LessonSavepoints:
                 continue
             periods = [(start.positions.get(item.id), end.positions.get(item.id)) for start, end in gaps]
             known = [(start, end) for start, end in periods if start and end and start != end]
-            if not known or (plane := find_plane(self._first, item)) is None:
+            if not known or (plane := find_plane(self._first_region, item)) is None:
                 continue
             try:
                 written = plane.find_writes(known, ignored_tables)
@@ -223,14 +227,16 @@ class LessonSavepoints:
                 yield Change(Verb.WRITTEN, item.rules.noun, item.name, item.region, what, name)
 
     def _select(self) -> list[Resource]:
-        resources = list_resources(self._first)
-        return select_for_lesson(resources, read_authors(self._first, resources), self._lesson, self.names)
+        resources = list_resources(self._first_region)
+        return select_for_lesson(
+            resources, read_authors(self._first_region, resources), self._lesson, self.names
+        )
 
     def _summarize(self, resources: Sequence[Resource]) -> Summary:
-        return summarize(self._first, resources, read_authors(self._first, resources))
+        return summarize(self._first_region, resources, read_authors(self._first_region, resources))
 
     def _mark(self, resources: Sequence[Resource]) -> Mark:
-        return Mark(read_positions(self._first, resources), settings.read_settings(self._first))
+        return Mark(read_positions(self._first_region, resources), settings.read_settings(self._first_region))
 
     def _export_statistics(self, resources: Sequence[Resource]) -> Iterator[tuple[str, str]]:
         for item in find_writable(resources):
@@ -239,15 +245,15 @@ class LessonSavepoints:
             ):  # The old writer's files must look crashed, to be rewound.
                 continue
             with suppress(ClusterError, psycopg.Error, OSError):
-                plane = find_plane(self._first, item)
+                plane = find_plane(self._first_region, item)
                 for directory, content in (plane.export_statistics() if plane else {}).items():
-                    name = str(directory.relative_to(self._first.home.data))
+                    name = str(directory.relative_to(self._first_region.home.data))
                     yield name, base64.b64encode(zlib.compress(content, 1)).decode()
 
     def _copy(self, identifier: str, resources: Sequence[Resource]) -> str:
         """Store the savepoint's copy. Return "", or why that wasn't possible."""
         stored = self._storage.open(self._lesson)
-        size = measure(find_folders(self._first, resources))
+        size = measure(find_folders(self._first_region, resources))
         room = self._storage.find_room()
         if (
             self._misfit
@@ -258,7 +264,7 @@ class LessonSavepoints:
         self._reserved = 0
         stored.chunks.reserve = self._reserve
         try:
-            copied, files = copy_resources(self._first, self._select, stored.chunks)
+            copied, files = copy_resources(self._first_region, self._select, stored.chunks)
         except (NoRoomError, OSError) as error:
             log.warning("no savepoint: %r", error)
             stored.remove_unused_chunks()
@@ -270,12 +276,13 @@ class LessonSavepoints:
             return "still-changing"
         self._misfit = None
         copied_ids = {item.id for item in copied}
-        others = [item for item in list_resources(self._first) if item.id not in copied_ids]
+        others = [item for item in list_resources(self._first_region) if item.id not in copied_ids]
         needed = {item.id: item for _, item in find_uses(copied, others)}
         serving = {
-            item.resource_id: sorted(item.serving_servers()) for item in find_controllers(self._first, copied)
+            item.resource_id: sorted(item.serving_servers())
+            for item in find_controllers(self._first_region, copied)
         }
-        authors = read_authors(self._first, copied)
+        authors = read_authors(self._first_region, copied)
         stored.write_copy(identifier, Copy(copied, authors, list(needed.values()), serving, files))
         return ""
 

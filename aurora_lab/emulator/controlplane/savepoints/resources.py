@@ -88,9 +88,9 @@ class Resource(NamedTuple):
         }
 
 
-def list_resources(first: RegionState, *, with_referring: bool = False) -> list[Resource]:
+def list_resources(first_region: RegionState, *, with_referring: bool = False) -> list[Resource]:
     resources = []
-    for region in first.regions.all():
+    for region in first_region.regions.all():
         with region.store.transaction():
             for kind in (*COVERED_KINDS, *(REFERRING_KINDS if with_referring else ())):
                 view = region.store.view(Kind[Document](kind))
@@ -98,9 +98,9 @@ def list_resources(first: RegionState, *, with_referring: bool = False) -> list[
     return resources
 
 
-def read_authors(first: RegionState, resources: Iterable[Resource]) -> dict[str, Author]:
+def read_authors(first_region: RegionState, resources: Iterable[Resource]) -> dict[str, Author]:
     """Return the authors of the resources, by id. The resources needn't exist anymore."""
-    stores = {region.name: region.store for region in first.regions.all()}
+    stores = {region.name: region.store for region in first_region.regions.all()}
     return {
         item.id: find_author(stores[item.region], identity(item.kind, item.key, item.document))
         for item in resources
@@ -152,8 +152,8 @@ def find_uses(users: Iterable[Resource], used: Iterable[Resource]) -> Iterator[t
                     yield user, item
 
 
-def find_plane(first: RegionState, resource: Resource) -> ClusterPlane | None:
-    if not resource.plane_id or (region := first.regions.get(resource.region)) is None:
+def find_plane(first_region: RegionState, resource: Resource) -> ClusterPlane | None:
+    if not resource.plane_id or (region := first_region.regions.get(resource.region)) is None:
         return None
     if resource.kind == DSQL_CLUSTER:
         return region.component(DsqlComponent).find_plane(resource.key)
@@ -161,10 +161,10 @@ def find_plane(first: RegionState, resource: Resource) -> ClusterPlane | None:
     return controller.plane if controller else None
 
 
-def find_folders(first: RegionState, resources: Sequence[Resource]) -> list[Path]:
+def find_folders(first_region: RegionState, resources: Sequence[Resource]) -> list[Path]:
     """Return the existing folders of the resources' servers, backups and snapshots."""
     folders = []
-    for region in first.regions.all():
+    for region in first_region.regions.all():
         names = {
             handle.lower()
             for item in resources

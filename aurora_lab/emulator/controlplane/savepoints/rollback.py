@@ -56,13 +56,13 @@ MountFinder = Callable[[RegionState], MotoMount]
 class Rollback:
     def __init__(
         self,
-        first: RegionState,
+        first_region: RegionState,
         find_mount: MountFinder,
         chunks: ChunkStore,
         savepoint: Savepoint,
         copy: Copy,
     ) -> None:
-        self._first = first
+        self._first_region = first_region
         self._find_mount = find_mount
         self._chunks = chunks
         self._savepoint = savepoint
@@ -70,27 +70,27 @@ class Rollback:
 
     def run(self, replaced: Sequence[Resource], changed_settings: Collection[str]) -> bool:
         """Return whether the servers accept connections again. Raises OSError."""
-        first = self._first
+        first_region = self._first_region
         self._stop_servers(replaced)
         replaced = self._read_again(replaced)
-        folders = find_folders(first, [*replaced, *self._copy.resources])
+        folders = find_folders(first_region, [*replaced, *self._copy.resources])
         self._delete_documents(replaced)
-        settings.restore_settings(first, self._savepoint.start.settings, changed_settings)
-        scale = first.clock.scale
-        settings.set_clock_scale(first, min(scale, MAX_SCALE_WHILE_STARTING))
+        settings.restore_settings(first_region, self._savepoint.start.settings, changed_settings)
+        scale = first_region.clock.scale
+        settings.set_clock_scale(first_region, min(scale, MAX_SCALE_WHILE_STARTING))
         try:
             self._restore_files(folders)
-            for region in first.regions.all():
+            for region in first_region.regions.all():
                 self._restore_records(region, _in(region, replaced))
-            for region in first.regions.all():
+            for region in first_region.regions.all():
                 self._put_documents(region, _in(region, replaced))
             return self._start_servers(replaced)
         finally:
-            settings.set_clock_scale(first, scale)
+            settings.set_clock_scale(first_region, scale)
 
     def _stop_servers(self, replaced: Sequence[Resource]) -> None:
         # Stop all controllers first, because those of a global database act on each other's servers.
-        controllers = find_controllers(self._first, replaced)
+        controllers = find_controllers(self._first_region, replaced)
         for controller in controllers:
             controller.request_stop()
         for controller in controllers:
@@ -101,7 +101,7 @@ class Rollback:
 
     def _read_again(self, replaced: Sequence[Resource]) -> list[Resource]:
         """Return the resources as they are now, because a step may have stored more until its controller stopped."""
-        resources = list_resources(self._first)
+        resources = list_resources(self._first_region)
         ids = {item.id for item in replaced}
         roots = [item for item in resources if item.id in ids and item.parent is None]
         existing = {address for item in resources for address in item.addresses}
@@ -110,7 +110,7 @@ class Rollback:
 
     def _delete_documents(self, replaced: Sequence[Resource]) -> None:
         addresses = {address for item in replaced for address in item.addresses}
-        for region in self._first.regions.all():
+        for region in self._first_region.regions.all():
             with region.store.transaction():
                 for item in _in(region, replaced):
                     if not _outlasts_servers(item):
@@ -127,7 +127,9 @@ class Rollback:
         self._chunks.restore(folders, self._copy.files)
         for directory, text in self._savepoint.statistics.items():
             if f"{directory}/global/pg_control" in self._copy.files:
-                install_statistics(self._first.home.data / directory, zlib.decompress(base64.b64decode(text)))
+                install_statistics(
+                    self._first_region.home.data / directory, zlib.decompress(base64.b64decode(text))
+                )
 
     def _restore_records(self, region: RegionState, replaced: Sequence[Resource]) -> None:
         now = {(item.kind, item.key): item for item in replaced if item.rules.service}
@@ -157,7 +159,7 @@ class Rollback:
             _ignore_metrics_for(region, saved, START_TIMEOUT_SECONDS)
 
     def _start_servers(self, replaced: Sequence[Resource]) -> bool:
-        regions = self._first.regions.all()
+        regions = self._first_region.regions.all()
         for region in regions:
             for item in _in(region, self._copy.resources):
                 if item.kind == DSQL_CLUSTER:
@@ -166,7 +168,7 @@ class Rollback:
                     region.wake_controller(item.plane_id)
             region.wake_components()
             region.publish_changes()
-        running = [region for region in regions if region.name not in failed_regions(self._first)]
+        running = [region for region in regions if region.name not in failed_regions(self._first_region)]
         is_ready = wait_until(
             lambda: all(map(self._is_ready, running)) or self._is_any_quorum_lost(),
             START_TIMEOUT_SECONDS,
@@ -201,14 +203,16 @@ class Rollback:
             return bool(now[status] == "available")
         if item.kind == DSQL_CLUSTER and before["status"] == "ACTIVE" and owns_server(before):
             try:
-                plane = find_plane(self._first, item)
+                plane = find_plane(self._first_region, item)
                 return plane is not None and bool(plane.last_transaction(item.plane_id))
             except ClusterError:
                 return False
         return True
 
     def _is_any_quorum_lost(self) -> bool:
-        return any(_lacks_quorum(item.plane) for item in find_controllers(self._first, self._copy.resources))
+        return any(
+            _lacks_quorum(item.plane) for item in find_controllers(self._first_region, self._copy.resources)
+        )
 
     def _discard_history(self, region: RegionState, identifiers: Collection[str]) -> None:
         """Drop the evidence of what was undone, and of the restart. Otherwise a check could pass without its answer."""

@@ -17,9 +17,9 @@ REGION_FAULTS = {"down": ("region", "kill"), "cut-off": ("network", "cut")}
 LAGS = ("replica-lag", "global-lag")
 
 
-def read_settings(first: RegionState) -> dict[str, Any]:
-    settings: dict[str, Any] = {CLOCK: first.clock.scale}
-    for region in first.regions.all():
+def read_settings(first_region: RegionState) -> dict[str, Any]:
+    settings: dict[str, Any] = {CLOCK: first_region.clock.scale}
+    for region in first_region.regions.all():
         stored = region.store.view(REGION)
         for key, (kind, action) in REGION_FAULTS.items():
             for name in stored.get(key, {}).get("regions", ()):
@@ -35,15 +35,15 @@ def find_changed(before: Settings, after: Settings) -> set[str]:
     return {key for key in before.keys() | after.keys() if before.get(key) != after.get(key)}
 
 
-def restore_settings(first: RegionState, saved: Settings, keys: Collection[str]) -> None:
+def restore_settings(first_region: RegionState, saved: Settings, keys: Collection[str]) -> None:
     # A Region's fault also sets those of its zones, so it comes first.
     for key in sorted(keys, reverse=True):
         kind, region_name, name = key.split(" ")
-        if saved.get(key) == read_settings(first).get(key):
+        if saved.get(key) == read_settings(first_region).get(key):
             continue
         if key == CLOCK:
-            set_clock_scale(first, saved[key])
-        elif (region := first.regions.get(region_name)) is None:
+            set_clock_scale(first_region, saved[key])
+        elif (region := first_region.regions.get(region_name)) is None:
             continue
         elif kind not in LAGS:
             apply_fault(region, {"kind": kind, "name": name, "action": saved.get(key, UNDO)})
@@ -53,8 +53,8 @@ def restore_settings(first: RegionState, saved: Settings, keys: Collection[str])
             region.store.delete(REGION, kind)
 
 
-def set_clock_scale(first: RegionState, scale: float) -> None:
-    if first.clock.scale != scale:
-        first.clock.scale = scale
-        for region in first.regions.all():
+def set_clock_scale(first_region: RegionState, scale: float) -> None:
+    if first_region.clock.scale != scale:
+        first_region.clock.scale = scale
+        for region in first_region.regions.all():
             region.ledger.record_clock_scale(scale)

@@ -37,7 +37,9 @@ Summary = dict[str, Digest]
 """By resource id."""
 
 
-def summarize(first: RegionState, resources: Sequence[Resource], authors: Mapping[str, Author]) -> Summary:
+def summarize(
+    first_region: RegionState, resources: Sequence[Resource], authors: Mapping[str, Author]
+) -> Summary:
     summary = {}
     writable = {item.id for item in find_writable(resources)}
     tags = {item.key: [item.document, authors[item.id]] for item in resources if item.kind == TAGS}
@@ -48,7 +50,7 @@ def summarize(first: RegionState, resources: Sequence[Resource], authors: Mappin
         settings = json.dumps(
             [_without_volatile_fields(item.document), authors[item.id], own_tags], sort_keys=True
         )
-        plane = find_plane(first, item)
+        plane = find_plane(first_region, item)
         summary[item.id] = Digest(
             item.rules.noun,
             item.name,
@@ -99,14 +101,14 @@ def find_writable(resources: Sequence[Resource]) -> list[Resource]:
     ]
 
 
-def read_positions(first: RegionState, resources: Sequence[Resource]) -> dict[str, str]:
+def read_positions(first_region: RegionState, resources: Sequence[Resource]) -> dict[str, str]:
     """Return the databases' write positions by resource id. One that is unknown is ""."""
     positions = {}
     for item in find_writable(resources):
         positions[item.id] = ""
         status = item.document.get("Status") or item.document.get("DBInstanceStatus")
         is_rewritten = status in REWRITING_STATUSES or "upgrade" in item.document["_lab"]
-        if not is_rewritten and (plane := find_plane(first, item)):
+        if not is_rewritten and (plane := find_plane(first_region, item)):
             with suppress(ClusterError, psycopg.Error):
                 positions[item.id] = plane.write_position()
     return positions

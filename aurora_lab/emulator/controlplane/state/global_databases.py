@@ -132,12 +132,12 @@ def update_global_database(
     `change` must touch nothing else. To avoid deadlocks, the first Region's state file is always locked last, so no
     other state file may be read inside this transaction.
     """
-    first = region.regions.first
-    with first.store.transaction():
-        for item in first.store.all(GLOBAL_DATABASE):
+    first_region = region.regions.first
+    with first_region.store.transaction():
+        for item in first_region.store.all(GLOBAL_DATABASE):
             if item["GlobalClusterResourceId"] == global_database["GlobalClusterResourceId"]:
                 change(item)
-                first.store.put(GLOBAL_DATABASE, item["GlobalClusterIdentifier"], item)
+                first_region.store.put(GLOBAL_DATABASE, item["GlobalClusterIdentifier"], item)
 
 
 def wake_member_controllers(region: RegionState, global_database: GlobalDatabase) -> None:
