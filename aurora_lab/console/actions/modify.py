@@ -77,8 +77,9 @@ def modify(form: Form, aws: Aws, target: Target) -> Submit:
             )
         name = params.get(new_name_param, database.identifier) if is_immediate else database.identifier
         aws.record_wait(f"db_{scope}_available", **dict.fromkeys(identifier_param(database), name))
-        for instance in database.children if is_cluster else ():
-            aws.record_wait("db_instance_available", **identifier_param(instance))
+        if is_cluster:
+            for instance in database.children:
+                aws.record_wait("db_instance_available", **identifier_param(instance))
         username, password = database.document["MasterUsername"], params.get("MasterUserPassword", "")
         credentials = settings.generated_credentials(form, username, password)
         return Outcome(f"Modifying {database.identifier}.", credentials=credentials)

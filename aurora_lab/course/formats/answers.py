@@ -152,13 +152,13 @@ def _learner_code_by_slot(submission: Notebook, lesson: Notebook) -> defaultdict
             source
         ):
             consecutive.append(source)
-            for slot in _slots_after(marks, current) if is_learner_cell else ():
-                add(slot, source)
-        for exercise in (
-            _rechecked_exercises(source, marks[: current + 1]) if is_learner_cell or is_lesson_cell else ()
-        ):
-            for earlier in consecutive:
-                add((RETRY, exercise), earlier)
+            if is_learner_cell:
+                for slot in _slots_after(marks, current):
+                    add(slot, source)
+        if is_learner_cell or is_lesson_cell:
+            for exercise in _rechecked_exercises(source, marks[: current + 1]):
+                for earlier in consecutive:
+                    add((RETRY, exercise), earlier)
     return by_slot
 
 

@@ -115,9 +115,11 @@ class EndpointListeners:
                 for port in dedicated.listeners.keys() - ports - {dedicated.port}
             }
             self._close_listeners(stale)
-            for port in ports - dedicated.listeners.keys() if dedicated.address else ():
-                with suppress(OSError):  # the port is taken, but the router's port reaches the endpoint, too
-                    self._open_listener(name, dedicated, (dedicated.address, port))
+            if dedicated.address:
+                for port in ports - dedicated.listeners.keys():
+                    # If the port is taken, the router's port still reaches the endpoint.
+                    with suppress(OSError):
+                        self._open_listener(name, dedicated, (dedicated.address, port))
 
     def set_state(self, name: str, state: ListenerState, router: SocketAddress) -> bool:
         """Replace an endpoint's sockets that are in another state. Return whether all of them now accept."""

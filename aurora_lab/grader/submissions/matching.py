@@ -108,9 +108,10 @@ def describe_unmatched_learners(learners: LearnerIndex, roster: Roster) -> Itera
 
 def _describe_near_matches(unmatched: Collection[Learner], roster: Roster) -> Iterator[str]:
     names_by_word = defaultdict(set)
-    for row in roster.person_rows() if unmatched else ():
-        for word in roster.display_name(row).split():
-            names_by_word[normalize_text(word)].add(row)
+    if unmatched:
+        for row in roster.person_rows():
+            for word in roster.display_name(row).split():
+                names_by_word[normalize_text(word)].add(row)
     for learner in unmatched:
         # A partial name isn't enough to award points, so only suggest the match.
         if len(rows := names_by_word[normalize_text(learner.name)]) == 1:

@@ -253,13 +253,14 @@ def _find_tables_out_of_step(
     """Return the tables of two kinds of transactions that alternate, if one kind has gained on the other."""
     counts = Counter(item.effect_shape for item in transactions[:baseline_count])
     usual = [shape for shape, count in counts.most_common(MAX_COMPARED_SHAPES) if count >= MIN_SAMPLES]
-    for one, other in combinations(usual, 2) if later_count >= MIN_SAMPLES else ():
-        leads = list(
-            accumulate((item.effect_shape == one) - (item.effect_shape == other) for item in transactions)
-        )
-        before = leads[:baseline_count]
-        after = leads[-later_count // 2 :]
-        is_alternating = max(before) - min(before) <= counts[one] // 4
-        if is_alternating and (min(after) - min(before)) * (max(after) - max(before)) > 0:
-            return sorted({table for table, _ in one | other})
+    if later_count >= MIN_SAMPLES:
+        for one, other in combinations(usual, 2):
+            leads = list(
+                accumulate((item.effect_shape == one) - (item.effect_shape == other) for item in transactions)
+            )
+            before = leads[:baseline_count]
+            after = leads[-later_count // 2 :]
+            is_alternating = max(before) - min(before) <= counts[one] // 4
+            if is_alternating and (min(after) - min(before)) * (max(after) - max(before)) > 0:
+                return sorted({table for table, _ in one | other})
     return []

@@ -99,11 +99,12 @@ def apply_cluster_settings(region: RegionState, cluster: Cluster, params: dict[s
     if any(params.get(name) is not None for name in MONITORING_PARAMS):
         instance_params |= {name: cluster.get(name) for name in MONITORING_PARAMS}
     shared = pick_fields(params, ("AutoMinorVersionUpgrade",))
-    for instance in load_cluster_instances(region, cluster) if instance_params or shared else ():
-        instance.update(shared)
-        set_enhanced_monitoring(instance, instance_params)
-        set_performance_insights(region, instance, instance_params)
-        region.store.put(INSTANCE, instance["DBInstanceIdentifier"], instance)
+    if instance_params or shared:
+        for instance in load_cluster_instances(region, cluster):
+            instance.update(shared)
+            set_enhanced_monitoring(instance, instance_params)
+            set_performance_insights(region, instance, instance_params)
+            region.store.put(INSTANCE, instance["DBInstanceIdentifier"], instance)
 
 
 def _set_placement(region: RegionState, cluster: Cluster, params: dict[str, Any]) -> None:

@@ -203,9 +203,10 @@ class Controller(threading.Thread, ABC, Generic[TargetT]):
         self.stop_reconciling()
         if stop_servers:
             target = self.current_target()
-            for server in self.server_stop_order(target) if target else []:
-                self.plane.thaw(server)
-                self.plane.stop(server)
+            if target:
+                for server in self.server_stop_order(target):
+                    self.plane.thaw(server)
+                    self.plane.stop(server)
             self.plane.nodes.stop()
         self.plane.close()
 

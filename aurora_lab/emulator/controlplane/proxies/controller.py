@@ -268,16 +268,15 @@ class ProxyController(ReconcilingComponent):
         from aurora_lab.emulator.controlplane.proxies.listener import Credentials  # noqa: PLC0415 - imported lazily, only if there is a proxy
 
         proxy = self.region.store.get(PROXY, proxy_id)
-        for auth in proxy["Auth"] if proxy is not None else ():
-            try:
-                name, password = read_secret_credentials(self.region, auth["SecretArn"])
-            except (SecretNotFoundError, InvalidSecretError) as error:
-                self._append_log_line(
-                    proxy["DBProxyName"] if proxy else "", f"Credentials couldn't be retrieved. {error}"
-                )
-                continue
-            if name == user:
-                return Credentials(password, auth["IAMAuth"] == "REQUIRED")
+        if proxy is not None:
+            for auth in proxy["Auth"]:
+                try:
+                    name, password = read_secret_credentials(self.region, auth["SecretArn"])
+                except (SecretNotFoundError, InvalidSecretError) as error:
+                    self._append_log_line(proxy["DBProxyName"], f"Credentials couldn't be retrieved. {error}")
+                    continue
+                if name == user:
+                    return Credentials(password, auth["IAMAuth"] == "REQUIRED")
         return None
 
     def _usable_addresses(self, proxy_id: str, *, read_only: bool) -> Sequence[Address]:

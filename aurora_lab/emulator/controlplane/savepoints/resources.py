@@ -142,14 +142,16 @@ def find_uses(users: Iterable[Resource], used: Iterable[Resource]) -> Iterator[t
     """Yield each pair of a resource and one that it needs, such as a cluster and its parameter group."""
     by_handle: dict[str, list[Resource]] = {}
     for item in used:
-        for handle in {item.key, *(handle for _, handle in item.addresses)} if item.rules.used_in else ():
-            by_handle.setdefault(handle, []).append(item)
-    for user in users if by_handle else ():
-        for field, text in set(iter_strings(user.document)):
-            for item in by_handle.get(text, ()):
-                is_in_reach = item.region == user.region or text.startswith("arn:")
-                if is_in_reach and item.id != user.id and re.fullmatch(item.rules.used_in, field):
-                    yield user, item
+        if item.rules.used_in:
+            for handle in {item.key, *(handle for _, handle in item.addresses)}:
+                by_handle.setdefault(handle, []).append(item)
+    if by_handle:
+        for user in users:
+            for field, text in set(iter_strings(user.document)):
+                for item in by_handle.get(text, ()):
+                    is_in_reach = item.region == user.region or text.startswith("arn:")
+                    if is_in_reach and item.id != user.id and re.fullmatch(item.rules.used_in, field):
+                        yield user, item
 
 
 def find_plane(first_region: RegionState, resource: Resource) -> ClusterPlane | None:

@@ -71,10 +71,9 @@ def export_new_entries(region: RegionState, backend: Any, positions: ExportPosit
 
 def _instances_to_export(region: RegionState) -> Iterator[tuple[Instance, Cluster | None]]:
     for cluster in region.store.all(CLUSTER):
-        for instance in (
-            load_cluster_instances(region, cluster) if cluster["EnabledCloudwatchLogsExports"] else ()
-        ):
-            yield instance, cluster
+        if cluster["EnabledCloudwatchLogsExports"]:
+            for instance in load_cluster_instances(region, cluster):
+                yield instance, cluster
     yield from ((instance, None) for instance in region.store.all(INSTANCE) if is_rds_instance(instance))
 
 

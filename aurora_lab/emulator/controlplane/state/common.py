@@ -113,10 +113,11 @@ def _validate_filter_values(name: str, values: Sequence[str]) -> None:
     if not values:
         title = FILTER_TITLES.get(name, f"values of the filter {name}")
         raise invalid_parameter_combination(f"The list of {title} must not be empty.")
-    for value in values if name in IDENTIFIER_FILTERS else ():
-        arn = parse_arn(value)
-        type_matches = arn is not None and (arn.service, arn.kind) == ("rds", IDENTIFIER_FILTERS[name])
-        normalize_identifier(arn.name if arn and type_matches else value, f"Filter: {name}")
+    if name in IDENTIFIER_FILTERS:
+        for value in values:
+            arn = parse_arn(value)
+            type_matches = arn is not None and (arn.service, arn.kind) == ("rds", IDENTIFIER_FILTERS[name])
+            normalize_identifier(arn.name if arn and type_matches else value, f"Filter: {name}")
 
 
 def add_filter_value(filters: Filters | None, name: str, value: str) -> Filters:

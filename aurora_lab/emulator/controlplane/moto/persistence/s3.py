@@ -206,8 +206,9 @@ class S3Persister:
         def wrapper(bucket_name: str, key_name: str, *args: Any, **kwargs: Any) -> Any:
             objects = self._backend.get_bucket(bucket_name).keys
             before = set(objects.getlist(key_name, ()))
-            for version in before if len(before) == 1 else ():  # moto removes the tags of what it replaces.
-                self._save_for_undo(version)
+            if len(before) == 1:  # moto removes the tags of what it replaces.
+                for version in before:
+                    self._save_for_undo(version)
             self._previous_versions.setdefault((bucket_name, key_name), list(objects.getlist(key_name, ())))
             try:
                 return method(bucket_name, key_name, *args, **kwargs)
