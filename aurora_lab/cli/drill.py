@@ -42,7 +42,8 @@ from aurora_lab.testing.name_resolution import resolvable_endpoints
 
 INCIDENT_NAMES = tuple(incident.name for incident in INCIDENTS)
 HELD_INCIDENTS = tuple(incident.name for incident in INCIDENTS if incident.default_downtime is not None)
-READER_COUNT, DATABASE = 2, "app"
+READER_COUNT = 2
+DATABASE = "app"
 DEFAULT_REPEATS = 5
 NOT_REACHED_REASON = "the drill ended before this incident"
 CLUSTER_PARAMETERS = {POSTGRESQL: {"rds.logical_replication": "1"}, MYSQL: {"performance_schema": "1"}}

@@ -63,7 +63,8 @@ def handle_signals() -> Iterator[None]:
 
 def record_signal(signum: int) -> bool:
     """Record a termination signal. Return False if the command is already cleaning up and must finish."""
-    is_duplicate, _received.at = time.monotonic() - _received.at < DUPLICATE_SIGNAL_SECONDS, time.monotonic()
+    is_duplicate = time.monotonic() - _received.at < DUPLICATE_SIGNAL_SECONDS
+    _received.at = time.monotonic()
     if is_duplicate or _is_handling_interrupt(sys.exc_info()[1]):
         return False
     _received.signal = _received.signal or signum
@@ -83,7 +84,9 @@ def _resend_dropped_signal(unraisable: sys.UnraisableHookArgs) -> None:
     Python discards exceptions raised in its internal callbacks, and runs many of those during imports.
     """
     if isinstance(unraisable.exc_value, KeyboardInterrupt):
-        signum, _received.signal, _received.at = _received.signal or signal.SIGINT, 0, -math.inf
+        signum = _received.signal or signal.SIGINT
+        _received.signal = 0
+        _received.at = -math.inf
         threading.Timer(RESEND_DELAY_SECONDS, os.kill, (os.getpid(), signum)).start()
     else:
         sys.__unraisablehook__(unraisable)

@@ -167,7 +167,8 @@ def supply_renewal(call: CheckCall) -> Any:
 
 def verify_measurements(call: CheckCall) -> Any:
     """Old notebooks keep each measurement's faults and errors in `stories`, and its downtime in `longest`."""
-    passed, common = call.run(), call.common
+    passed = call.run()
+    common = call.common
     stories = common.read_dict(call.evidence, "stories") if call.evidence.get("stories") else {}
     for name, markers, incident in (
         ("planned", ("fault: instance",), "killed"),

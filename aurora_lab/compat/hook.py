@@ -147,7 +147,8 @@ class _PatchingLoader:
     """Calls `patch` after the real loader has run a module. The module keeps the real loader."""
 
     def __init__(self, spec: ModuleSpec, patch: Callable[[ModuleType], None]) -> None:
-        self._spec, self._patch = spec, patch
+        self._spec = spec
+        self._patch = patch
         self._loader: Any = spec.loader
 
     def __getattr__(self, name: str) -> Any:
@@ -197,7 +198,8 @@ class _AliasLoader:
         return None
 
     def exec_module(self, placeholder: ModuleType) -> None:
-        name, module = placeholder.__name__, import_module(self._target.name)
+        name = placeholder.__name__
+        module = import_module(self._target.name)
         if hasattr(module, "__path__"):
             # A package needs a separate module object, because `from old import module` looks up `old.module`.
             vars(placeholder).update({key: value for key, value in vars(module).items() if key[0] != "_"})

@@ -114,13 +114,17 @@ def _route_regions(app: Flask) -> None:
 
 def _show_error(error: ConsoleError | HTTPException) -> ResponseReturnValue:
     if isinstance(error, ConsoleError):
-        status, message = error.status, str(error)
+        status = error.status
+        message = str(error)
     elif error.code == 413:
-        status, message = 413, f"The form is too large: the limit is {MAX_REQUEST_BYTES >> 20} MB."
+        status = 413
+        message = f"The form is too large: the limit is {MAX_REQUEST_BYTES >> 20} MB."
     else:
-        status, message = error.code or 500, error.description or error.name
+        status = error.code or 500
+        message = error.description or error.name
     titles = {404: "Not found", 503: "The region is not available"}
-    title, is_temporary = titles.get(status, "That didn't work"), status == 503 and request.method == "GET"
+    title = titles.get(status, "That didn't work")
+    is_temporary = status == 503 and request.method == "GET"
     return render_template("error.html", title=title, message=message, is_temporary=is_temporary), status
 
 

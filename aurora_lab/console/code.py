@@ -116,10 +116,12 @@ def _shorthand(value: Any) -> str:
 
 def _shell_json(value: Any) -> str:
     """Return one shell word with the value as JSON. Variables are ids and ARNs, which need no escaping in JSON."""
-    word, literal = "", ""
+    word = ""
+    literal = ""
     for part in _json_parts(value):
         if isinstance(part, Variable):
-            word, literal = word + shlex.quote(literal) + _shell_scalar(part), ""
+            word = word + shlex.quote(literal) + _shell_scalar(part)
+            literal = ""
         else:
             literal += part
     return word + shlex.quote(literal)

@@ -15,7 +15,9 @@ Kind = Literal["global", "cluster", "instance"]
 KINDS: tuple[Kind, ...] = ("global", "cluster", "instance")
 KIND_NAMES = {"global": "global database", "cluster": "DB cluster", "instance": "DB instance"}
 
-AURORA_POSTGRESQL, AURORA_MYSQL, POSTGRESQL = "aurora-postgresql", "aurora-mysql", "postgres"
+AURORA_POSTGRESQL = "aurora-postgresql"
+AURORA_MYSQL = "aurora-mysql"
+POSTGRESQL = "postgres"
 ENGINE_NAMES = {
     AURORA_POSTGRESQL: "Aurora PostgreSQL",
     AURORA_MYSQL: "Aurora MySQL",
@@ -118,7 +120,8 @@ def load_databases(aws: Aws) -> list[Database]:
         members = sorted(document["GlobalClusterMembers"], key=lambda member: not member["IsWriter"])
         if members and all(arn_region(member["DBClusterArn"]) != aws.region for member in members):
             continue
-        identifier, arn = document["GlobalClusterIdentifier"], document["GlobalClusterArn"]
+        identifier = document["GlobalClusterIdentifier"]
+        arn = document["GlobalClusterArn"]
         root = Database(
             "global", aws.region, identifier, arn, document["Status"], "Global database", document
         )
@@ -155,7 +158,8 @@ def _load_region(aws: Aws) -> list[Database]:
     }
     clusters = []
     for document in cluster_documents:
-        identifier, arn = document["DBClusterIdentifier"], document["DBClusterArn"]
+        identifier = document["DBClusterIdentifier"]
+        arn = document["DBClusterArn"]
         role = "Replica cluster" if document.get("ReplicationSourceIdentifier") else "Regional cluster"
         cluster = Database("cluster", aws.region, identifier, arn, document["Status"], role, document)
         # By name and not by role, so that in a failover the roles change while the rows stay in place.
@@ -177,7 +181,8 @@ def _instance(region: str, document: Document) -> Database:
         "ReadReplicaDBClusterIdentifiers"
     )
     role = "Primary" if replicas else "Instance"
-    identifier, arn = document["DBInstanceIdentifier"], document["DBInstanceArn"]
+    identifier = document["DBInstanceIdentifier"]
+    arn = document["DBInstanceArn"]
     return Database("instance", region, identifier, arn, document["DBInstanceStatus"], role, document)
 
 

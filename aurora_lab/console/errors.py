@@ -21,6 +21,8 @@ class ApiError(ConsoleError):
 
     def __init__(self, operation: str, code: str, message: str) -> None:
         super().__init__(f"{operation} failed with {code}: {message}")
-        self.operation, self.code, self.message = operation, code, message
+        self.operation = operation
+        self.code = code
+        self.message = message
         if "NotFound" in code:
             self.status = NotFoundError.status

@@ -82,7 +82,9 @@ class Form:
         self.presets: list[BoundField] = []
 
     def heading(self, title: str, submit_label: str, description: str = "") -> None:
-        self.title, self.submit_label, self.description = title, submit_label, description
+        self.title = title
+        self.submit_label = submit_label
+        self.description = description
 
     def section(self, title: str = "", *, is_folded: bool = False, columns: int = 1) -> None:
         self.sections.append(Section(title, is_folded, columns, is_in_summary=self.summary is not None))
@@ -188,7 +190,8 @@ class Form:
         self.sections[-1].items.append(item)
 
     def _bind(self, new_field: Field[Any]) -> BoundField:
-        name, initial = new_field.name, new_field.initial()
+        name = new_field.name
+        initial = new_field.initial()
         default = BoundField(new_field, initial, new_field.parse(initial))
         # A browser sends nothing for a cleared checkbox, so only the defaults show that the field was on the page.
         if self._is_preset or (name not in self._posted and name not in self._shown_defaults):

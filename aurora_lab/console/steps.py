@@ -38,7 +38,8 @@ class LoginSecret(str):
 
     def __new__(cls, username: str, password: Password) -> Self:
         secret = super().__new__(cls, json.dumps({"username": username, "password": password}))
-        secret.username, secret.password = username, password
+        secret.username = username
+        secret.password = password
         return secret
 
 

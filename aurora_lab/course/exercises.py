@@ -257,7 +257,8 @@ def load_lesson(path: Path) -> Lesson:
     if len(exercises) != len(ordered):
         raise CheckLoadError(f"{path} defines an exercise twice.")
     cell_seconds = float(modules[0].get("CELL_SECONDS", 0.0))
-    setup_cell, mysql = str(modules[0].get("BEGIN", "")), bool(modules[0].get("MYSQL"))
+    setup_cell = str(modules[0].get("BEGIN", ""))
+    mysql = bool(modules[0].get("MYSQL"))
     terraform = bool(modules[0].get("TERRAFORM"))
     max_scale = float(modules[0].get("MAX_SCALE", math.inf))
     return Lesson(ordered[0].lesson, exercises, setup_cell, cell_seconds, mysql, terraform, max_scale)

@@ -132,7 +132,8 @@ def _parse_facts(text: str) -> Iterator[Fact]:
     header: list[str] = []
     for line in text.splitlines():
         if match := _SECTION.match(line):
-            number, section = match[1], match[2]
+            number = match[1]
+            section = match[2]
         elif line.startswith("| # |"):
             header = [cell.lower() for cell in split_cells(line)]
         elif _ROW.match(line):

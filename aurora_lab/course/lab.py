@@ -333,12 +333,11 @@ class Lab(LabHelpers, MySqlHelpers):
         """
         info = self._home.info()
         if info is not None and not info.token:
-            current_scale, suffix = (
-                client.fetch_clock_scale(self._home),
-                ", and only the grader can change it",
-            )
+            current_scale = client.fetch_clock_scale(self._home)
+            suffix = ", and only the grader can change it"
         else:
-            current_scale, suffix = client.call_lab_api(self._home, "scale", {"scale": scale})["scale"], ""
+            current_scale = client.call_lab_api(self._home, "scale", {"scale": scale})["scale"]
+            suffix = ""
         times = "" if current_scale == 1 else f"{current_scale:g} times "
         return Card(Status.INFO, f"The lab clock runs {times}as fast as AWS's{suffix}.")
 
@@ -517,7 +516,8 @@ class Lab(LabHelpers, MySqlHelpers):
 
     def _lesson_progress_rows(self, lesson: str) -> list[tuple[str, str]]:
         """Return card rows that say how much of a lesson is done, and what is next."""
-        progress, catalog = ProgressLog(self._home), read_catalog(find_places().lessons)
+        progress = ProgressLog(self._home)
+        catalog = read_catalog(find_places().lessons)
         matching = (entry for entry in catalog if entry.number == lesson)
         known = tuple(name for name in self._metadata if name.startswith(f"{lesson}."))
         entry = next(matching, None) or CatalogEntry(lesson, "", 0, known, Path())
@@ -542,7 +542,8 @@ class Lab(LabHelpers, MySqlHelpers):
     ) -> Card:
         failure = self._cell_log.failure_rows(metadata["id"])
         rows = [*failure, ("Seen", verdict["seen"]), ("Expected", verdict["expected"])]
-        exercise, entries = metadata["id"], record.entries()
+        exercise = metadata["id"]
+        entries = record.entries()
         order = _exercises_in_order(exercise.partition(".")[0], [exercise, *entries])
         index = order.index(exercise)
         before, after = (
@@ -612,7 +613,8 @@ def _prediction_rows(
     try:
         question, options = read_prediction(edition.notebook_path(metadata["id"][:2]), metadata["id"])
     except (CourseError, NotebookError):  # checks without a built notebook
-        question, options = "", {}
+        question = ""
+        options = {}
 
     def describe(letter: str) -> str:
         return f"“{options[letter]}” ({letter})" if letter in options else letter

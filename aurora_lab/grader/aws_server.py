@@ -86,7 +86,9 @@ class LoadedCli:
 @functools.cache
 def load_cli() -> LoadedCli:
     """Import the AWS CLI and preload what RDS calls need, leaving this process's modules and environment unchanged."""
-    saved_modules, finders, environment = _pop_aws_modules(), list(sys.meta_path), dict(os.environ)
+    saved_modules = _pop_aws_modules()
+    finders = list(sys.meta_path)
+    environment = dict(os.environ)
     os.environ.update(dict.fromkeys(CONFIG_FILE_VARIABLES, os.devnull))  # ignore the user's config files
     try:
         from awscli import clidriver  # type: ignore[import-untyped] # noqa: PLC0415
@@ -165,7 +167,8 @@ def _serve(listener: socket.socket) -> None:
                 with contextlib.suppress(OSError, ValueError):
                     pid = _fork_call(connection, [listener, *connections], list(pidfds))
                     pidfd = os.pidfd_open(pid)
-                    connections[connection], pidfds[pidfd] = pid, connection
+                    connections[connection] = pid
+                    pidfds[pidfd] = connection
                     continue
                 connection.close()
             elif isinstance(item, int):

@@ -95,7 +95,10 @@ class _WorkerMonitor:
     """Waits for a scheduler's workers. Dask itself never reports that there are none."""
 
     def __init__(self, distributed: Any, client: Any, address: str, notify: Callable[[str], None]) -> None:
-        self._distributed, self._client, self._address, self._notify = distributed, client, address, notify
+        self._distributed = distributed
+        self._client = client
+        self._address = address
+        self._notify = notify
 
     def require_worker(self) -> None:
         """Wait for a worker. Raise DistributedGradingError on timeout."""

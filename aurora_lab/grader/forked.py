@@ -125,7 +125,9 @@ class ForkedRegion:
 
     def __init__(self, child: ForkedProcess, stdout: IO[bytes]) -> None:
         self.stdout = stdout
-        self.wait, self.kill, self.detach = child.wait, child.kill, child.detach
+        self.wait = child.wait
+        self.kill = child.kill
+        self.detach = child.detach
 
 
 @dataclass(frozen=True, slots=True)

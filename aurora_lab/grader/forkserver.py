@@ -257,7 +257,8 @@ def _in_process_entry_point(command: list[str]) -> supervisor.EntryPoint | None:
     """Return a function that runs `python -P -m MODULE …` in this process, or None for any other command."""
     if command[:3] != [sys.executable, "-P", "-m"]:
         return None
-    name, arguments = command[3], command[4:]
+    name = command[3]
+    arguments = command[4:]
 
     def run(spec: supervisor.Spec) -> int:
         _set_process_name("aurora-kernel")
@@ -315,7 +316,8 @@ def use_huge_pages() -> None:
         if permissions != "rw-p" or pathname not in ([], ["[heap]"]):
             continue
         begin, end = (int(address, 16) for address in addresses.split("-"))
-        begin, end = -(-begin // HUGE_PAGE_BYTES) * HUGE_PAGE_BYTES, end // HUGE_PAGE_BYTES * HUGE_PAGE_BYTES
+        begin = -(-begin // HUGE_PAGE_BYTES) * HUGE_PAGE_BYTES
+        end = end // HUGE_PAGE_BYTES * HUGE_PAGE_BYTES
         if begin < end:
             madvise(begin, end - begin, MADV_COLLAPSE)
 

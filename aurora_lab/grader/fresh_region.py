@@ -70,7 +70,8 @@ def fresh_region(
     ) as folder:
         # When we run as root, the database servers' user must be able to traverse this folder.
         Path(folder).chmod(0o755)
-        home, workspace = Home(Path(folder) / "home"), Path(folder) / "work"
+        home = Home(Path(folder) / "home")
+        workspace = Path(folder) / "work"
         workspace.mkdir()
         default_launcher = shared.region_launcher() or client.launch_subprocess
 

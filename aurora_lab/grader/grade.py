@@ -256,7 +256,8 @@ class _SpawnedPytest:
             stdout=output_fd,
             stderr=subprocess.STDOUT,
         )
-        self.pid, self.kill = self._process.pid, self._process.kill
+        self.pid = self._process.pid
+        self.kill = self._process.kill
 
     def wait(self, seconds: float) -> int | None:
         try:
@@ -308,7 +309,8 @@ def run_pytest(arguments: Sequence[str], folder: Path, timeout_seconds: float, s
     with _process_exited:
         _running_processes.add(process)
     try:
-        timeout, has_exited = StallTimeout(timeout_seconds), False
+        timeout = StallTimeout(timeout_seconds)
+        has_exited = False
         while not has_exited:
             has_exited = process.wait(min(timeout_seconds, LOAD_POLL_SECONDS)) is not None
             if timeout.expired():

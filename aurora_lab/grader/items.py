@@ -18,10 +18,13 @@ from aurora_lab.grader.kernel import sanitize_line
 from aurora_lab.grader.lesson_info import extra_exercise_ids
 from aurora_lab.grader.stash_keys import REPORT_KEY
 
-CELL_FAILED, WRONG_ANSWER_PASSED, UNREADABLE = "cell-failed", "wrong-answer-passed", "not-a-notebook"
+CELL_FAILED = "cell-failed"
+WRONG_ANSWER_PASSED = "wrong-answer-passed"
+UNREADABLE = "not-a-notebook"
 UNTOUCHED = "untouched"
 BY_CHECKPOINT = "by-checkpoint"
-NO_ANSWER, NO_ANSWER_MESSAGE = "no-answer", "Not answered."
+NO_ANSWER = "no-answer"
+NO_ANSWER_MESSAGE = "Not answered."
 EXPECTED_NO_ERROR = "Cells that run without an error."
 
 
@@ -177,7 +180,8 @@ class ExerciseItem(_GradedItem):
 
     def runtest(self) -> None:
         """Pass if the check passes. Errors in cells are only recorded."""
-        notebook, exercise = self.notebook, self.exercise
+        notebook = self.notebook
+        exercise = self.exercise
         verdict, failures = self._run_and_check()
         can_earn_points = self.answered and not self.filled_in
         if (
@@ -193,9 +197,11 @@ class ExerciseItem(_GradedItem):
         if not (verdict.passed or self._may_depend_on(notebook.first_unsolved)):
             notebook.first_unsolved = exercise.id
         if is_untouched:
-            verdict, failures = Verdict(exercise.id, False, NO_ANSWER, NO_ANSWER_MESSAGE), []
+            verdict = Verdict(exercise.id, False, NO_ANSWER, NO_ANSWER_MESSAGE)
+            failures = []
         elif verdict.passed and self.filled_in:
-            seen, expected = "A checkpoint filled in this answer.", "An answer that you wrote yourself."
+            seen = "A checkpoint filled in this answer."
+            expected = "An answer that you wrote yourself."
             verdict = Verdict(exercise.id, False, BY_CHECKPOINT, seen, expected)
         max_points = exercise.points
         self.report_verdict(
@@ -230,7 +236,8 @@ class ExerciseItem(_GradedItem):
 
     def _run_and_check(self) -> tuple[Verdict, list[str]]:
         """Run the answer in the current region. Return the verdict and the errors of its cells."""
-        notebook, block = self.notebook, self.block
+        notebook = self.notebook
+        block = self.block
         notebook.in_doubt = False
         failures: list[str] = []
         try:
@@ -275,7 +282,8 @@ class WrongAnswerItem(_GradedItem):
 
     def runtest(self) -> None:
         """Pass if the check fails with this mistake's name and the undo cell succeeds."""
-        notebook, wrong = self.notebook, self.wrong
+        notebook = self.notebook
+        wrong = self.wrong
         failures: list[str] = []
         undo_failures: list[str] = []
         try:

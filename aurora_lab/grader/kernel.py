@@ -165,7 +165,8 @@ class GradingKernel(RunningKernel):  # type: ignore[misc]
         `timeout` is stretched by the load factor. However, a CPU-bound cell times out once it has used about
         `timeout` seconds of CPU time, whatever the load.
         """
-        started_at, cpu_before = monotonic(), None
+        started_at = monotonic()
+        cpu_before = None
         stall_timeout = StallTimeout(timeout or 0.0)
         while True:
             with contextlib.suppress(Empty):
@@ -177,7 +178,8 @@ class GradingKernel(RunningKernel):  # type: ignore[misc]
                 continue
             if cpu_before is None:  # measured lazily, since most cells finish before this
                 cpu_before = self.process.cpu_seconds()
-            expired, elapsed = stall_timeout.expired(), monotonic() - started_at
+            expired = stall_timeout.expired()
+            elapsed = monotonic() - started_at
             if elapsed >= timeout:
                 self.was_cpu_bound = self.process.cpu_seconds() - cpu_before >= CPU_BOUND_FRACTION * timeout
                 self.was_machine_busy = elapsed >= BUSY_LOAD_FACTOR * timeout

@@ -67,7 +67,8 @@ class NbvalLessonCollector(IPyNbFile):  # type: ignore[misc]
             item = NbvalLessonCell.from_parent(
                 self, name=f"Cell {number}", cell_num=number, cell=cell, options=options
             )
-            item.stash[POSITION_KEY], item.stash[HAS_RESULT_KEY] = number, False
+            item.stash[POSITION_KEY] = number
+            item.stash[HAS_RESULT_KEY] = False
             self.cells.append(item)
             yield item
 
@@ -85,7 +86,8 @@ class NbvalLessonCollector(IPyNbFile):  # type: ignore[misc]
         # nbval's kernel inherits this process's environment.
         with use_environment({**region.environment(), CHECK_MODE_ENV_VAR: "raise"}):
             super().setup()
-        self._home, self.waiter = region.home, OperationWaiter(RegionView.from_home(region.home))
+        self._home = region.home
+        self.waiter = OperationWaiter(RegionView.from_home(region.home))
         self._run_setup_cell()
 
     def teardown(self) -> None:

@@ -71,7 +71,9 @@ TIMEOUT_ERROR_PATTERN = re.compile(r"time(d |-)?out|max attempts exceeded", re.I
 """Matches errors of Python, boto3's waiters and PostgreSQL's clients that a slow machine may cause."""
 PREDICTION_CELL_PATTERN = re.compile(r"(?:\s*+(?:#.*+|lab\.predict\([^()]*+\)))*+\s*+")
 """Matches a prediction cell that has no other code."""
-KERNEL_DIED, TOO_MUCH_OUTPUT, SETUP_FAILED = "kernel-died", "too-loud", "not-begun"
+KERNEL_DIED = "kernel-died"
+TOO_MUCH_OUTPUT = "too-loud"
+SETUP_FAILED = "not-begun"
 
 
 def preload() -> None:
@@ -118,7 +120,8 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
         try:
             self.nb = notebooks.read(self.path)
         except NotebookError as error:
-            self.load_error, self.nb = str(error), notebooks.new_notebook()
+            self.load_error = str(error)
+            self.nb = notebooks.new_notebook()
         lesson_number = self._lesson_number()
         try:
             edition = select_edition(find_places(), lesson_number, self.nb)
@@ -213,7 +216,8 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
 
     def setup(self) -> None:
         self.transcripts: defaultdict[str, AnswerTranscript] = defaultdict(AnswerTranscript)
-        self._settings_stack, self._region_stack = ExitStack(), ExitStack()
+        self._settings_stack = ExitStack()
+        self._region_stack = ExitStack()
         if self.load_error:
             return
         options = self.config.option

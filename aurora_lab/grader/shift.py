@@ -77,12 +77,10 @@ class ShiftCollector(SubmissionCollector):
         for block in self.blocks:
             # Run only the learner's own cells. The setup cell is built when the shop opens, because each new shop has
             # a different login. There are no retry cells, because each incident gets only one answer.
-            block.before_answer, block.answer, block.below_check, block.retry_cells = (
-                [],
-                block.learner_cells,
-                [],
-                [],
-            )
+            block.before_answer = []
+            block.answer = block.learner_cells
+            block.below_check = []
+            block.retry_cells = []
             exercise = self.lesson[block.exercise]
             yield ExerciseItem.from_parent(
                 self,
@@ -175,7 +173,8 @@ class ShiftCollector(SubmissionCollector):
         self._end_incident()
         block = next(candidate for candidate in self.blocks if candidate.exercise == exercise.id)
         diagnosis = next(filter(None, (find_diagnosis_comment(cell.source) for cell in block.answer)), None)
-        incident, program = active.planned.incident, active.planned.program
+        incident = active.planned.incident
+        program = active.planned.program
         explanation = f"Here, {incident.root_cause.format(program)} (lesson {incident.lesson})."
         if not is_fixed:
             seen = f"After {RECOVERY_TIMEOUT_SECONDS:g} seconds, some programs still can't sell."

@@ -53,7 +53,8 @@ class OperationWaiter:
     def check_with_retries(self, exercise: Exercise, evidence: Evidence) -> Verdict:
         """Retry the check until it passes or no operation is in progress, and return the last verdict."""
         verdict, _ = self._run_check(exercise, evidence)
-        (stall, total), grace = self._start_timeouts(), StallTimeout(GRACE_SECONDS * self._timeout_factor)
+        (stall, total) = self._start_timeouts()
+        grace = StallTimeout(GRACE_SECONDS * self._timeout_factor)
         self.timed_out = False
         while not verdict.passed:
             sleep(POLL_SECONDS)

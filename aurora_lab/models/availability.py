@@ -86,7 +86,8 @@ class _Simulation:
 
     def __init__(self, placement: Placement, rates: Rates, rng: random.Random) -> None:
         self._zones = [zone for zone, copies in enumerate(placement.copies) for _ in range(copies)]
-        self._rates, self._random = rates, rng
+        self._rates = rates
+        self._random = rng
         self._copies_up = [True] * len(self._zones)
         self._zones_up = [True] * len(placement.copies)
 
@@ -122,7 +123,8 @@ def simulate_times_to_loss(
     rng = random.Random(seed)
     times = []
     for _ in range(runs):
-        simulation, elapsed = _Simulation(placement, rates, rng), 0.0
+        simulation = _Simulation(placement, rates, rng)
+        elapsed = 0.0
         while simulation.count_available() >= needed:
             elapsed += simulation.step()
         times.append(elapsed)

@@ -30,8 +30,13 @@ from aurora_lab.models.price_book import Price, PriceBook, PriceBookError
 from aurora_lab.models.usage import ClusterUsage, DsqlUsage, InstanceUsage, ItemUsage, RdsInstanceUsage
 
 HOURS_PER_MONTH: Final = 730
-COMPUTE, STORAGE, IO, BACKUP = "compute", "storage", "I/O", "backup"
-SUPPORT, GLOBAL, EXTRA = "Extended Support", "global", "other"
+COMPUTE = "compute"
+STORAGE = "storage"
+IO = "I/O"
+BACKUP = "backup"
+SUPPORT = "Extended Support"
+GLOBAL = "global"
+EXTRA = "other"
 SECTIONS = (COMPUTE, STORAGE, IO, BACKUP, SUPPORT, GLOBAL, EXTRA)
 """The order of a bill's sections."""
 MILLION: Final = 10**6
@@ -169,7 +174,8 @@ class _PricePeriod:
 
 def bill(book: PriceBook, usage: ClusterUsage, start: Number, end: Number) -> Bill:
     """Return the cluster's bill from hour `start` to hour `end`. Raise PriceBookError if a price is missing."""
-    first, last = to_fraction(start), to_fraction(end)
+    first = to_fraction(start)
+    last = to_fraction(end)
     lines: list[LineItem] = []
     periods = list(_price_periods(usage, first, last))
     for period in periods:
@@ -193,7 +199,8 @@ def bill(book: PriceBook, usage: ClusterUsage, start: Number, end: Number) -> Bi
 
 def bill_dsql(book: PriceBook, usage: DsqlUsage, start: Number, end: Number) -> Bill:
     """Return a DSQL cluster's bill. Raise PriceBookError if a price is missing."""
-    first, last = to_fraction(start), to_fraction(end)
+    first = to_fraction(start)
+    last = to_fraction(end)
     amounts = (
         ItemUsage("dsql.dpu", "DPU", usage.dpus_per_hour),
         ItemUsage("dsql.storage", "storage", usage.storage),
@@ -211,7 +218,8 @@ def bill_rds_instance(book: PriceBook, usage: RdsInstanceUsage, start: Number, e
 
     Raise PriceBookError if a price is missing.
     """
-    first, last = to_fraction(start), to_fraction(end)
+    first = to_fraction(start)
+    last = to_fraction(end)
     family = "rds-multi-az" if usage.multi_az else "rds"
     label_suffix = " Multi-AZ" if usage.multi_az else ""
     lines = []

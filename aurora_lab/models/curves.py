@@ -48,7 +48,8 @@ class Curve:
 
     def integral(self, start: Number, end: Number) -> Fraction:
         """Return the area under the curve from hour `start` to hour `end`."""
-        first, last = to_fraction(start), to_fraction(end)
+        first = to_fraction(start)
+        last = to_fraction(end)
         total = Fraction(0)
         for index, (hour, value) in enumerate(self.points):
             until = self.points[index + 1][0] if index + 1 < len(self.points) else last
@@ -65,7 +66,9 @@ class Curve:
 
     def repeated(self, period_hours: Number, until_hour: Number) -> Curve:
         """Return the first `period_hours` of the curve, repeated until `until_hour`."""
-        length, last, begin = to_fraction(period_hours), to_fraction(until_hour), Fraction(0)
+        length = to_fraction(period_hours)
+        last = to_fraction(until_hour)
+        begin = Fraction(0)
         if length <= 0:
             raise ValueError("a curve cannot be repeated every 0 hours")
         points: dict[Fraction, Fraction] = {}

@@ -39,7 +39,8 @@ def volume_complete_lsn(issued: Iterable[tuple[int, str]], pgcls: Mapping[str, i
     be omitted. The lowest PGCL would be wrong, because a group without outstanding records must not hold back the
     volume (FACTS 2.25). The highest PGCL would skip gaps.
     """
-    highest, first_incomplete = before, None
+    highest = before
+    first_incomplete = None
     for lsn, group in issued:
         highest = max(highest, lsn)
         if lsn > pgcls.get(group, 0) and (first_incomplete is None or lsn < first_incomplete):

@@ -90,7 +90,8 @@ class PriceBook:
         return self.get(f"{'rds-multi-az' if multi_az else 'rds'}.{instance_class}")
 
     def _derive_price(self, item: str, family: str) -> Price:
-        base, factor = self.get(item), self.get(f"{family}.factor")
+        base = self.get(item)
+        factor = self.get(f"{family}.factor")
         note = f"{base.price} × {factor.price}"
         name = f"{family}.{item.partition('.')[2]}"
         return replace(
@@ -110,7 +111,8 @@ def parse_price_book(text: str, source: str = "The price book") -> PriceBook:
         document = tomllib.loads(text, parse_float=Decimal)
     except tomllib.TOMLDecodeError as error:
         raise PriceBookError(f"{source} is not valid TOML: {error}.") from error
-    region, rows = document.get("region"), document.get("prices")
+    region = document.get("region")
+    rows = document.get("prices")
     if not isinstance(region, str) or not region:
         raise PriceBookError(f'{source} names no Region: write region = "us-east-1" above its rows.')
     if document.get("currency", "USD") != "USD":

@@ -17,7 +17,8 @@ from typing import Any, Final
 
 from aurora_lab.models.price_book import Price, PriceBook, PriceBookError, item_unit
 
-AURORA_ENGINE, RDS_ENGINE = "Aurora PostgreSQL", "PostgreSQL"
+AURORA_ENGINE = "Aurora PostgreSQL"
+RDS_ENGINE = "PostgreSQL"
 STORAGE_ENGINES = frozenset({"", "Any", AURORA_ENGINE})
 """The `databaseEngine` values of storage and I/O products, except MySQL's."""
 MILLION: Final = 10**6

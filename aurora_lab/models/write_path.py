@@ -22,7 +22,9 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from math import exp
 
-KIB, MIB, GIB = 1 << 10, 1 << 20, 1 << 30
+KIB = 1 << 10
+MIB = 1 << 20
+GIB = 1 << 30
 
 PAPER_SECONDS = 1800.0
 """The duration of the run in the Aurora paper's Table 1."""

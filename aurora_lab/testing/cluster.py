@@ -26,7 +26,8 @@ from aurora_lab.testing.temporary_region import (
     temporary_region,
 )
 
-POSTGRESQL, MYSQL = "aurora-postgresql", "aurora-mysql"
+POSTGRESQL = "aurora-postgresql"
+MYSQL = "aurora-mysql"
 POSTGRESQL_ENGINE_PARAMS = {"Engine": POSTGRESQL}
 DEFAULT_INSTANCE_CLASS = "db.r6g.large"
 APP_USER = "app"
@@ -41,7 +42,8 @@ LOGIN_VARIABLES = {
     POSTGRESQL: ("PGUSER", "PGPASSWORD", "PGDATABASE"),
     MYSQL: ("MYSQL_USER", "MYSQL_PWD", "MYSQL_DATABASE"),
 }
-READY_TIMEOUT_SECONDS, POLL_SECONDS = 120.0, 0.05
+READY_TIMEOUT_SECONDS = 120.0
+POLL_SECONDS = 0.05
 
 
 @dataclass(frozen=True)
@@ -376,7 +378,8 @@ def create_parameter_group(
 ) -> str:
     """Create a cluster parameter group with these values, and return its name."""
     (version,) = rds.describe_db_engine_versions(Engine=engine, DefaultOnly=True)["DBEngineVersions"]
-    group, family = {"DBClusterParameterGroupName": name}, version["DBParameterGroupFamily"]
+    group = {"DBClusterParameterGroupName": name}
+    family = version["DBParameterGroupFamily"]
     rds.create_db_cluster_parameter_group(
         **group, DBParameterGroupFamily=family, Description="of a program's cluster"
     )

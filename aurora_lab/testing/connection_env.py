@@ -55,7 +55,9 @@ def _node_ca_bundle(home: Home, environ: Mapping[str, str]) -> Path:
 
 def build_program_environment(cluster: ProgramCluster, environ: Mapping[str, str]) -> dict[str, str]:
     """Return a copy of `environ` that points a program at the cluster and keeps it away from real AWS."""
-    home, login, port = cluster.home, cluster.login, cluster.port
+    home = cluster.home
+    login = cluster.login
+    port = cluster.port
     variables = activation_change(
         home,
         require_region_info(home),

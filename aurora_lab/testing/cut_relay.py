@@ -147,7 +147,9 @@ class CutRelay:
                         self._open_sockets -= {client, server}
 
     def _forward(self, client: socket.socket, server: socket.socket) -> None:
-        round_trips, awaiting_response, cut = 0, False, None
+        round_trips = 0
+        awaiting_response = False
+        cut = None
         selector = selectors.PollSelector()  # select() fails on descriptors from 1024 on
         for sock in (client, server):
             selector.register(sock, selectors.EVENT_READ)
@@ -157,7 +159,8 @@ class CutRelay:
                 if not (data := client.recv(BUFFER_BYTES)):
                     return
                 if not awaiting_response and not _is_terminate_message(data):
-                    awaiting_response, round_trips = True, round_trips + 1
+                    awaiting_response = True
+                    round_trips = round_trips + 1
                     cut = self._pop_due_cut() if round_trips > self.handshake_round_trips else None
                     if cut and not cut.after_execution:
                         self._record_cut(cut, REQUEST_LOST)

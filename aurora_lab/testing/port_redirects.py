@@ -31,7 +31,8 @@ def apply_port_redirect(
     A wrong port is left as it is, so that the connection fails as it would on AWS.
     """
     end = arguments.index("--") if "--" in arguments else len(arguments)
-    host, port = "", environment.get("MYSQL_TCP_PORT", "")
+    host = ""
+    port = environment.get("MYSQL_TCP_PORT", "")
     remaining = iter(arguments[:end])
     for argument in remaining:
         if option := _HOST_OR_PORT_OPTION.fullmatch(argument):

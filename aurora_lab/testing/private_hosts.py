@@ -10,13 +10,17 @@ import ctypes
 import os
 import sys
 
-CLONE_NEWNS, CLONE_NEWUSER = 0x20000, 0x10000000
-MS_BIND, MS_REC, MS_PRIVATE = 4096, 16384, 1 << 18
+CLONE_NEWNS = 0x20000
+CLONE_NEWUSER = 0x10000000
+MS_BIND = 4096
+MS_REC = 16384
+MS_PRIVATE = 1 << 18
 
 
 def main() -> None:
     file, *command = sys.argv[1:]
-    uid, gid = os.geteuid(), os.getegid()
+    uid = os.geteuid()
+    gid = os.getegid()
     if uid != 0:
         _call_libc("unshare", CLONE_NEWUSER | CLONE_NEWNS)
         for name, text in (

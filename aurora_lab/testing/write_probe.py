@@ -45,12 +45,10 @@ class WriteProbe:
         errors: tuple[type[Exception], ...] = (OSError, psycopg.Error),
     ) -> None:
         """Start probing. The delays are in seconds. An exception in `errors` ends only the current session."""
-        self._open_session, self._interval, self._reconnect_delay, self._errors = (
-            open_session,
-            interval,
-            reconnect_delay,
-            errors,
-        )
+        self._open_session = open_session
+        self._interval = interval
+        self._reconnect_delay = reconnect_delay
+        self._errors = errors
         self._stop = threading.Event()
         self.success_times: list[float] = []
         """The Unix time of each successful statement."""
@@ -113,7 +111,8 @@ class PostgreSqlProbe(DrillProbe):
 @contextmanager
 def _connect(conninfo: str) -> Iterator[PGconn]:
     """Yield a libpq connection. Raise TimeoutError if connecting takes too long, or psycopg.Error if it fails."""
-    connection, timeout = pq.PGconn.connect_start(conninfo.encode()), StallTimeout(PROBE_TIMEOUT_SECONDS)
+    connection = pq.PGconn.connect_start(conninfo.encode())
+    timeout = StallTimeout(PROBE_TIMEOUT_SECONDS)
     try:
         while (state := connection.connect_poll()) != pq.PollingStatus.OK:
             if state == pq.PollingStatus.FAILED:
@@ -126,7 +125,8 @@ def _connect(conninfo: str) -> Iterator[PGconn]:
 
 def _fetch_value(connection: PGconn, statement: bytes) -> str:
     """Return a statement's only value. Raise TimeoutError if it takes too long, or psycopg.Error if it fails."""
-    timeout, value = StallTimeout(PROBE_TIMEOUT_SECONDS), ""
+    timeout = StallTimeout(PROBE_TIMEOUT_SECONDS)
+    value = ""
     connection.send_query(statement)
     while True:
         while connection.is_busy():

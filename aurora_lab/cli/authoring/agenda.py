@@ -16,7 +16,10 @@ from aurora_lab.course.places import CoursePaths
 DEFAULT_START = 9 * 60
 """In minutes since midnight."""
 MINUTES_BY_PATH = {"half-day": 4 * 60, "day": 8 * 60}
-WELCOME_MINUTES, MIN_CLOSING_MINUTES, BREAK_MINUTES, LUNCH_MINUTES = 10, 10, 10, 45
+WELCOME_MINUTES = 10
+MIN_CLOSING_MINUTES = 10
+BREAK_MINUTES = 10
+LUNCH_MINUTES = 45
 BREAK_AFTER_MINUTES = 65
 LUNCH_AFTER_MINUTES = 3 * 60 + 30
 MIN_TALK_MINUTES = 5
@@ -71,7 +74,9 @@ def plan_agenda(paths: CoursePaths, path: LearningPath) -> Agenda:
     """Plan one of the paths in `MINUTES_BY_PATH`. Raise CourseError or SourceError."""
     end = MINUTES_BY_PATH[path.id]
     slots = [Slot("Welcome and sign-in", WELCOME_MINUTES, WELCOME_MINUTES)]
-    now, last_pause, has_had_lunch = WELCOME_MINUTES, 0, False
+    now = WELCOME_MINUTES
+    last_pause = 0
+    has_had_lunch = False
     lessons = [plan_lesson(paths, number) for number in path.lessons]
     while lessons:
         pause = []
@@ -83,7 +88,8 @@ def plan_agenda(paths: CoursePaths, path: LearningPath) -> Agenda:
         if start + lessons[0].minutes + MIN_CLOSING_MINUTES > end:
             break
         if pause:
-            last_pause, has_had_lunch = start, now >= LUNCH_AFTER_MINUTES
+            last_pause = start
+            has_had_lunch = now >= LUNCH_AFTER_MINUTES
         now = start + lessons[0].minutes
         slots += [*pause, lessons.pop(0)]
     return Agenda((*slots, Slot("Closing", end - now, end - now)), tuple(slot.title for slot in lessons))

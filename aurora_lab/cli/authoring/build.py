@@ -145,7 +145,8 @@ def _build_notebook(source: LessonSource, lesson: Lesson, *, solved: bool) -> An
     notebook.cells.append(
         notebooks.new_markdown_cell(_format_introduction(source.front_matter), id="opening")
     )
-    is_optional, optional_exercises = False, []
+    is_optional = False
+    optional_exercises = []
     for cell in source.cells:
         if cell.kind == "markdown" and (headings := re.findall(r"^## (.*)", cell.source, re.MULTILINE)):
             is_optional = is_optional_heading(headings[-1])
@@ -227,7 +228,8 @@ def strip_outputs(text: str) -> str:
     notebook = notebooks.loads(text)
     for cell in notebook.cells:
         if cell.cell_type == "code":
-            cell.outputs, cell.execution_count = [], None
+            cell.outputs = []
+            cell.execution_count = None
     notebook.metadata["language_info"] = {"name": "python"}
     return notebooks.dumps(notebook)
 
@@ -258,10 +260,8 @@ def reuse_outputs(solved: Any, previous_path: Path) -> bool:
     ]:
         return False
     for cell in cells:
-        cell.outputs, cell.execution_count = (
-            previous_cells[cell.id].outputs,
-            previous_cells[cell.id].execution_count,
-        )
+        cell.outputs = previous_cells[cell.id].outputs
+        cell.execution_count = previous_cells[cell.id].execution_count
     return True
 
 
@@ -282,7 +282,8 @@ def build_lesson_files(
     source = add_colab_cells(source, read_repository_url(paths.root))
     target = paths.lessons / f"{source.path.stem}.ipynb"
     solved_target = source.path.with_suffix(".ipynb")
-    learner_notebook, solved = build_learner_notebook(source, lesson), build_solved_notebook(source, lesson)
+    learner_notebook = build_learner_notebook(source, lesson)
+    solved = build_solved_notebook(source, lesson)
     if check:
         expected = {
             target: notebooks.dumps(learner_notebook),

@@ -21,7 +21,8 @@ from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.lesson_source import LessonSource, SourceError
 from aurora_lab.course.views.failover_player import render_player
 
-START, END = "Start", "End"
+START = "Start"
+END = "End"
 HEADING = re.compile(rf"(?:({START}|{END})|After (\d\d\.\d+)): (.+)")
 NOTE = re.compile(r"^> ?(.*)\n?", re.MULTILINE)
 PICTURE = re.compile(r"!\[([^]]*)\]\(([^)]*)\)")
@@ -80,8 +81,10 @@ def _parse_idea(source: LessonSource, section: str) -> Idea:
             f"{path}: `## {heading}` must begin with `Start:`, with `End:`, or with `After`, an exercise of the "
             "lesson and a colon."
         )
-    position, title = match[1] or match[2], match[3]
-    notes, body = " ".join(NOTE.findall(body)), NOTE.sub("", body)
+    position = match[1] or match[2]
+    title = match[3]
+    notes = " ".join(NOTE.findall(body))
+    body = NOTE.sub("", body)
     pictures = PICTURE.findall(body)
     if not pictures:
         return Idea(position, title, body.strip(), notes)

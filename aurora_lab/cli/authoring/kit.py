@@ -86,7 +86,8 @@ def write_kit(
 
     `start` is the agenda's start, in minutes since midnight.
     """
-    pages, rows = {}, ["# Workshop kit", ""]
+    pages = {}
+    rows = ["# Workshop kit", ""]
     skipped: set[str] = set()
     if workshop := find_workshop(numbers, path):
         agenda = plan_agenda(paths, workshop)
@@ -105,7 +106,8 @@ def write_kit(
         )
     rows += ["| lesson | | |", "|---|---|---|"]
     for number in numbers:
-        source, lesson = read_source(paths.source_path(number)), load_lesson(paths.checks_path(number))
+        source = read_source(paths.source_path(number))
+        lesson = load_lesson(paths.checks_path(number))
         title = f"{number} · {source.front_matter.title}"
         notes = MARKDOWN.render(format_instructor_notes(source, lesson))
         pages[f"{number}_slides.html"] = _render_page(
@@ -145,7 +147,8 @@ def _render_welcome(path: LearningPath, agenda: Agenda, start: int) -> str:
 
 
 def _slides(source: LessonSource, lesson: Lesson, skipped: Collection[str]) -> Iterator[str]:
-    front_matter, ideas = source.front_matter, read_ideas(source)
+    front_matter = source.front_matter
+    ideas = read_ideas(source)
     objectives = "\n".join(f"- {objective}" for objective in front_matter.objectives)
     yield (
         f"<p class=label>Lesson {front_matter.lesson}</p>"

@@ -31,7 +31,8 @@ def format_instructor_notes(source: LessonSource, lesson: Lesson) -> str:
 
 
 def _format_plan(steps: Sequence[Step]) -> str:
-    lines, elapsed = ["| start, without talking | minutes | exercise |", "|---|---|---|"], 0
+    lines = ["| start, without talking | minutes | exercise |", "|---|---|---|"]
+    elapsed = 0
     for step in steps:
         start = "optional" if step.is_optional else elapsed
         lines.append(f"| {start} | {step.minutes or ''} | {step.exercise.id} {step.exercise.title} |")

@@ -18,7 +18,8 @@ from aurora_lab.course.formats.lesson_source import (
 )
 from aurora_lab.course.overview.review import parse_prediction
 
-SUMMARY_HEADING, COMMANDS_HEADING = "Summary", "Commands to use at work"
+SUMMARY_HEADING = "Summary"
+COMMANDS_HEADING = "Commands to use at work"
 MINUTES_TABLE = re.compile(r"^\| exercise \|(.+)\|\n.*\n\| minutes \|(.+)\|$", re.MULTILINE)
 PREDICTION = re.compile(r"\*\*Predict\b.*?^- \*\*a\*\* .*?(?=\n\n(?!- )|\Z)", re.DOTALL | re.MULTILINE)
 PICTURE = re.compile(r"!\[([^]]*)\]\(attachment:[^)]*\)")

@@ -45,10 +45,8 @@ def measure_backups(bench: BenchRegion) -> list[ResultRow]:
         rows = _measure_snapshot_restore_clone(bench, cluster)
     if bench.large:
         with bench.temporary_cluster(1) as cluster:
-            peak, size = (
-                _load_table_and_measure_peak(cluster, LARGE_ROWS) / MEBIBYTE,
-                _volume_bytes(cluster) / MEBIBYTE,
-            )
+            peak = _load_table_and_measure_peak(cluster, LARGE_ROWS) / MEBIBYTE
+            size = _volume_bytes(cluster) / MEBIBYTE
             label = "peak disk usage during a load and its VACUUM"
             rows.append(ResultRow(label, peak, "MiB", size, "the volume", "at most 3 x", peak <= 3 * size))
             rows += _measure_snapshot_restore_clone(bench, cluster)
@@ -60,7 +58,8 @@ def _load_table_and_measure_peak(cluster: ProgramCluster, rows: int) -> int:
     loaded = threading.Event()
 
     def track_peak_usage() -> int:
-        sizes, stable_since = [0], monotonic()
+        sizes = [0]
+        stable_since = monotonic()
         while monotonic() - stable_since < DISK_STABLE_SECONDS:
             sizes.append(_disk_usage(cluster.home.data))
             if abs(sizes[-1] - sizes[-2]) > MEBIBYTE or not loaded.is_set():
@@ -82,7 +81,9 @@ def _load_table_and_measure_peak(cluster: ProgramCluster, rows: int) -> int:
 
 def _measure_snapshot_restore_clone(bench: BenchRegion, cluster: ProgramCluster) -> list[ResultRow]:
     """Measure a snapshot, and the medians of restores and clones, alternating with the baseline."""
-    rds, data, size_mib = bench.rds, bench.home.data, _volume_bytes(cluster) / MEBIBYTE
+    rds = bench.rds
+    data = bench.home.data
+    size_mib = _volume_bytes(cluster) / MEBIBYTE
 
     def take_snapshot() -> None:
         rds.create_db_cluster_snapshot(DBClusterSnapshotIdentifier="bench", DBClusterIdentifier=cluster.name)
@@ -107,7 +108,8 @@ def _measure_snapshot_restore_clone(bench: BenchRegion, cluster: ProgramCluster)
         )
 
     def time_creation(create: Callable[[ProgramCluster], None]) -> tuple[ProgramCluster, float]:
-        new, started = bench.new_cluster_handle(), monotonic()
+        new = bench.new_cluster_handle()
+        started = monotonic()
         create(new)
         rds.get_waiter("db_cluster_available").wait(
             DBClusterIdentifier=new.name, WaiterConfig={"Delay": 0, "MaxAttempts": 30}
@@ -116,7 +118,8 @@ def _measure_snapshot_restore_clone(bench: BenchRegion, cluster: ProgramCluster)
 
     snapshot_seconds = time_call(take_snapshot)
     snapshot_mib = _unshared_bytes(bench.home.bucket / "snapshots") / MEBIBYTE
-    has_reflinks, samples = supports_reflinks(data), []
+    has_reflinks = supports_reflinks(data)
+    samples = []
     for _ in range(ROUNDS):
         copy_seconds = time_plain_copy(cluster)
         restored, restore_seconds = time_creation(restore)
@@ -156,7 +159,8 @@ def _measure_snapshot_restore_clone(bench: BenchRegion, cluster: ProgramCluster)
         delete_seconds,
         early_delete_seconds,
     ) = map(median, zip(*samples, strict=True))
-    volume_label, time_target = f"a volume of {size_mib:.0f} MiB", "at most 2 x"
+    volume_label = f"a volume of {size_mib:.0f} MiB"
+    time_target = "at most 2 x"
     disk_target = ("at most 0.10", clone_mib <= size_mib / 10) if has_reflinks else ("", None)
     delete_target = ("at most 1 s more", early_delete_seconds <= delete_seconds + 1)
     return [
@@ -198,7 +202,8 @@ def time_plain_copy(cluster: ProgramCluster) -> float:
 
     The flush is included because a restore must be durable, too.
     """
-    copy, ignore_wal = cluster.home.data / "copied", shutil.ignore_patterns("pg_wal")
+    copy = cluster.home.data / "copied"
+    ignore_wal = shutil.ignore_patterns("pg_wal")
     started = monotonic()
     shutil.copytree(
         _cluster_dir(cluster) / "instances", copy, ignore=ignore_wal, copy_function=_copy_if_exists

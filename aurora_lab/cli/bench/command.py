@@ -256,7 +256,8 @@ def _measure_idle_cpu(bench: BenchRegion) -> list[ResultRow]:
     """
     few_region_cpu, few_servers_cpu, few_status = bench.measure_idle_cpu(4, running=1)
     region_cpu, servers_cpu, status = bench.measure_idle_cpu(40, running=10)
-    label, baseline = "CPU of an idle region, 40 clusters, ten running", "4 clusters, one running"
+    label = "CPU of an idle region, 40 clusters, ten running"
+    baseline = "4 clusters, one running"
     return [
         ResultRow(
             label, 100 * region_cpu, "%", 100 * few_region_cpu, baseline, "at most 2 %", region_cpu <= 0.02

@@ -27,8 +27,10 @@ LIST_OPERATIONS = (
     "describe_db_instances",
     "describe_pending_maintenance_actions",
 )
-LIST_ROUNDS, CHANGE_ROUNDS = 21, 20
-MAX_LIST_RATIO, MAX_CHANGE_SECONDS = 2.0, 1.0
+LIST_ROUNDS = 21
+CHANGE_ROUNDS = 20
+MAX_LIST_RATIO = 2.0
+MAX_CHANGE_SECONDS = 1.0
 CHROMIUM_NAMES = ("chromium", "chromium-browser", "google-chrome")
 CHROMIUM_ARGUMENTS = ("--disable-gpu", "--disable-background-networking", "--disable-component-update")
 
@@ -69,7 +71,8 @@ def _measure_list(rds: Any, url: str, token: str) -> ResultRow:
         raise RuntimeError(f"the list has {rows} rows")
     samples = [(time_call(fetch_page), time_call(call_api)) for _ in range(LIST_ROUNDS)]
     page, api = (1000 * median(durations) for durations in zip(*samples, strict=True))
-    label, target = f"the console's list, {CLUSTERS} clusters", f"at most {MAX_LIST_RATIO:g} x"
+    label = f"the console's list, {CLUSTERS} clusters"
+    target = f"at most {MAX_LIST_RATIO:g} x"
     return ResultRow(label, page, "ms", api, "its API calls with boto3", target, page <= MAX_LIST_RATIO * api)
 
 
@@ -101,5 +104,6 @@ def _measure_change(rds: Any, url: str) -> ResultRow:
                 "isCreated => isCreated === !!document.querySelector('tr[data-id=change]')", arg=is_created
             )
             durations.append(time.perf_counter() - started)
-    slowest, target = max(durations), f"under {MAX_CHANGE_SECONDS:g} s"
+    slowest = max(durations)
+    target = f"under {MAX_CHANGE_SECONDS:g} s"
     return ResultRow(label, slowest, "s", limit=target, kept=slowest < MAX_CHANGE_SECONDS)

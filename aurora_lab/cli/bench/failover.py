@@ -178,7 +178,8 @@ def _instance_status(bench: BenchRegion, name: str) -> dict[str, Any]:
 
 def measure_drill_accuracy(bench: BenchRegion) -> list[ResultRow]:
     """Compare the downtime that `drill` reports with the downtime that the program itself measures."""
-    cluster, output = create_cluster(bench.home, "drill", 2, database="app"), io.StringIO()
+    cluster = create_cluster(bench.home, "drill", 2, database="app")
+    output = io.StringIO()
     variables = build_program_environment(cluster, os.environ)
     incident = next(item for item in INCIDENTS if item.name == "failover")
     with resolvable_endpoints(cluster.endpoint_addresses(), variables, cluster.router_address) as resolver:
@@ -188,7 +189,8 @@ def measure_drill_accuracy(bench: BenchRegion) -> list[ResultRow]:
         float(line.split()[1]) for line in output.getvalue().splitlines() if line.startswith("gap ")
     )
     target_met = abs(outcome.gap - measured) <= DRILL_TOLERANCE_SECONDS
-    label, baseline = "write downtime that `drill` reports, planned failover", "the program's own clock"
+    label = "write downtime that `drill` reports, planned failover"
+    baseline = "the program's own clock"
     return [
         ResultRow(
             label,

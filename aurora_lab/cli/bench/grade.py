@@ -137,7 +137,9 @@ def measure_our_grader(count: int, jobs: int, sandbox: str) -> list[GraderResult
     if errors := [item.trouble for item in graded if item.trouble]:
         raise NotMeasuredError(errors[0])
     points = sum(item.points for item in graded) / count
-    seconds, cpu, sandbox_used = stopwatch.seconds / count, stopwatch.cpu / count, graded[0].sandbox
+    seconds = stopwatch.seconds / count
+    cpu = stopwatch.cpu / count
+    sandbox_used = graded[0].sandbox
     return [
         GraderResult(f"ours, a region for each, {jobs} at a time", seconds, points, cpu, sandbox_used),
         GraderResult(
@@ -261,14 +263,13 @@ class _Stopwatch:
     cpu = 0.0
 
     def __enter__(self) -> _Stopwatch:
-        self._started, self._cpu_at_start = time.perf_counter(), _system_cpu_seconds()
+        self._started = time.perf_counter()
+        self._cpu_at_start = _system_cpu_seconds()
         return self
 
     def __exit__(self, *_: object) -> None:
-        self.seconds, self.cpu = (
-            time.perf_counter() - self._started,
-            _system_cpu_seconds() - self._cpu_at_start,
-        )
+        self.seconds = time.perf_counter() - self._started
+        self.cpu = _system_cpu_seconds() - self._cpu_at_start
 
 
 def _system_cpu_seconds() -> float:
@@ -302,7 +303,8 @@ def run_grading_benchmark(
 ) -> int:
     """Measure and print. Return 0 if our grader is `MIN_SPEEDUP` times as fast as each other tool, else 1."""
     results = measure_graders(count, sandbox)
-    our_result, others = results[0], results[2:]
+    our_result = results[0]
+    others = results[2:]
     target_met = bool(others) and all(other.seconds >= MIN_SPEEDUP * our_result.seconds for other in others)
     if as_json:
         click.echo(

@@ -23,7 +23,8 @@ from aurora_lab.emulator.runtime import background_tools, processes, resource_us
 from aurora_lab.testing.cluster import DEFAULT_INSTANCE_CLASS, Login, ProgramCluster
 from aurora_lab.testing.temporary_region import aws_client, require_region_info
 
-USER, PASSWORD = "bench", "bench-mark-1"
+USER = "bench"
+PASSWORD = "bench-mark-1"
 TIMEOUT_SECONDS = 60.0
 ROUNDS = 3
 PAUSE_SECONDS = 4.0

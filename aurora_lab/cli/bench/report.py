@@ -54,11 +54,13 @@ def compare_rates(
 
     The target is `min_ratio` times the baseline.
     """
-    value, baseline = median(rates), median(baselines)
+    value = median(rates)
+    baseline = median(baselines)
     ratios = [rate / paired_baseline for rate, paired_baseline in zip(rates, baselines, strict=True)]
     noise = 2 * stdev(ratios) / sqrt(len(ratios))
     shortfall = min_ratio - value / baseline
-    limit, target_met = f"at least {min_ratio:.2f}", shortfall <= noise
+    limit = f"at least {min_ratio:.2f}"
+    target_met = shortfall <= noise
     return ResultRow(
         label,
         value,

@@ -23,12 +23,14 @@ if TYPE_CHECKING:
     from aurora_lab.cli.bench.region import BenchRegion
     from aurora_lab.testing.cluster import ProgramCluster
 
-FEW_READERS, MAX_READERS = 4, 15
+FEW_READERS = 4
+MAX_READERS = 15
 FAILOVER_KINDS = ("planned", "killed")
 PAUSE_SECONDS = 1.0
 """The pause before each failover, which lets the previous one's background work finish."""
 POLL_SECONDS = 0.01
-SHORT_LOG_MIB, LONG_LOG_MIB = 8, 64
+SHORT_LOG_MIB = 8
+LONG_LOG_MIB = 64
 _LOG_LINE = (
     "%Y-%m-%d %H:%M:%S UTC:172.31.0.10(50000):bench@postgres:[77]:LOG:  duration: 612.1 ms  statement: SELECT "
     "1\n"
@@ -37,7 +39,8 @@ _LOG_LINE = (
 
 def measure_failover_scaling(bench: BenchRegion) -> list[ResultRow]:
     readers = MAX_READERS if bench.large else FEW_READERS
-    with_one, with_many = _median_failover_cpu(bench, 1), _median_failover_cpu(bench, readers)
+    with_one = _median_failover_cpu(bench, 1)
+    with_many = _median_failover_cpu(bench, readers)
     return [
         ResultRow(
             f"CPU time of a failover, {readers} readers, writer {failover_kind}",
@@ -102,10 +105,8 @@ def measure_log_download_scaling(bench: BenchRegion) -> list[ResultRow]:
     """Compare the CPU time per MiB of a long and a short log. They are equal if a log is read only once."""
     _download_cpu_seconds(bench, 1)  # Warm up, because the first calls import code in the region.
     short, long = (1000 * _download_cpu_seconds(bench, size) / size for size in (SHORT_LOG_MIB, LONG_LOG_MIB))
-    label, baseline = (
-        f"CPU time to download a log of {LONG_LOG_MIB} MiB, per MiB",
-        f"a log of {SHORT_LOG_MIB} MiB",
-    )
+    label = f"CPU time to download a log of {LONG_LOG_MIB} MiB, per MiB"
+    baseline = f"a log of {SHORT_LOG_MIB} MiB"
     return [ResultRow(label, long, "ms", short, baseline, "at most 1.5 x", long <= 1.5 * short)]
 
 

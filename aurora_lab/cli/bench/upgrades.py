@@ -38,7 +38,8 @@ _TRUST_HBA_CONF = "local all all trust\nhost all all samenet trust\n"
 
 def measure_upgrades(bench: BenchRegion) -> list[ResultRow]:
     """Measure each method's write downtime, on a new single-instance cluster with the same data."""
-    in_place, blue_green = _measure_in_place_downtime(bench), _measure_blue_green_downtime(bench)
+    in_place = _measure_in_place_downtime(bench)
+    blue_green = _measure_blue_green_downtime(bench)
     cluster = _create_loaded_cluster(bench)
     baseline = _time_manual_upgrade(bench, cluster)
     cluster.delete()
@@ -154,7 +155,8 @@ def _measure_blue_green_downtime(bench: BenchRegion) -> float:
 def _time_manual_upgrade(bench: BenchRegion, cluster: ProgramCluster) -> float:
     """Upgrade a copy of the cluster's data with `pg_upgrade`. Return the seconds until the new server is up."""
     name = cluster.name
-    description, instance = _describe_cluster(bench, name), _describe_instance(bench, f"{name}-1")
+    description = _describe_cluster(bench, name)
+    instance = _describe_instance(bench, f"{name}-1")
     bench.rds.stop_db_cluster(DBClusterIdentifier=name)
     wait_or_raise(lambda: _describe_cluster(bench, name)["Status"] == "stopped", "the cluster has stopped")
     old_runtime, new_runtime = (

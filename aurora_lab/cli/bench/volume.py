@@ -171,7 +171,8 @@ def measure_stock_commit_rates(bench: BenchRegion, clients: int) -> tuple[float,
     how much of a quorum's cost comes from this machine: its disk flushes, and the CPU time of six receivers.
     """
     manual = ManualCluster(bench.home)
-    runtime, root = manual.runtime, manual.folder
+    runtime = manual.runtime
+    root = manual.folder
     spec = ServerSpec(
         name=f"{root.parent.name[:8]}-stock", root=root, data=root / "data", port=find_free_port()
     )

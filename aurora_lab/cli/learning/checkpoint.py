@@ -96,7 +96,8 @@ def _fill_in_answers(
     from aurora_lab.course.checkpoints import checkpoint  # noqa: PLC0415 - slow import
     from aurora_lab.course.formats import notebooks  # noqa: PLC0415 - slow import
 
-    path, now = workspace.folder / lesson.name, datetime.now().astimezone()
+    path = workspace.folder / lesson.name
+    now = datetime.now().astimezone()
     try:
         filled_text = checkpoint.fill_in_solutions(path, lesson.path, cells, solved_exercises)
         backup = workspace.back_up(path, now) if filled_text else None

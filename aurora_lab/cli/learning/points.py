@@ -156,12 +156,11 @@ def grade_to_cards(path: Path, paths: CoursePaths, solved: Collection[str]) -> l
     if answered:
         options = replace(GRADING_OPTIONS, lesson=number, until=answered[-1])
         graded = {result.exercise: result for result in _grade_copy(path, notebook, copy_name, options)}
-    passed_locally, changed_cells = (
-        {*solved, *_exercises_with_passed_output(notebook)},
-        changed_given_cells(notebook, original),
-    )
+    passed_locally = {*solved, *_exercises_with_passed_output(notebook)}
+    changed_cells = changed_given_cells(notebook, original)
     optional = original.metadata.get("aurora_lab", {}).get("extras", ())
-    cards, changed_above = {}, []
+    cards = {}
+    changed_above = []
     for name, exercise in exercises.items():
         changed_above += [source for source, next_exercise in changed_cells.items() if next_exercise == name]
         if name in graded and (name in answered or graded[name].passed or graded[name].error):

@@ -43,7 +43,8 @@ def detect_reverse_proxy(environ: Mapping[str, str]) -> ReverseProxy | None:
     """Return the proxy that the environment configures, or None. Raise CommandError for an invalid URL."""
     if url := environ.get(ADDRESS_VARIABLE):
         return ReverseProxy(_normalize_origin(url))
-    name, domain = environ.get("CODESPACE_NAME"), environ.get("GITHUB_CODESPACES_PORT_FORWARDING_DOMAIN")
+    name = environ.get("CODESPACE_NAME")
+    domain = environ.get("GITHUB_CODESPACES_PORT_FORWARDING_DOMAIN")
     if environ.get("CODESPACES") == "true" and name and domain:
         return ReverseProxy(CODESPACES_URL_TEMPLATE.format(name=name, domain=domain))
     return None

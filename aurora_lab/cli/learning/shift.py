@@ -41,7 +41,8 @@ from aurora_lab.course.shift.shop import CLUSTER, DATABASE, PROGRAMS, Shop, recr
 from aurora_lab.course.shift.submission import INCIDENT_COUNT, build_submission_notebook, format_login_kwargs
 from aurora_lab.testing.cluster import ProgramCluster
 
-MIN_MINUTES, DEFAULT_MINUTES = 3, 45
+MIN_MINUTES = 3
+DEFAULT_MINUTES = 45
 
 
 @click.command("shift")

@@ -168,7 +168,8 @@ class Workspace:
     def _unused_path(self, name: str) -> Path:
         """Return the path for `name`, with a number appended if it already exists."""
         preferred = self.folder / name
-        path, number = preferred, 2
+        path = preferred
+        number = 2
         while path.exists() or path.is_symlink():
             path = preferred.with_name(f"{preferred.stem}-{number}{preferred.suffix}")
             number += 1

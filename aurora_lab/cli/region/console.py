@@ -40,7 +40,8 @@ def console_command(
 
     if region is not None and region not in aws_regions():
         raise CommandError(f"AWS has no Region {region!r}. Choose one such as eu-west-1.")
-    home, token = context.get_home(), secrets.token_hex(24)
+    home = context.get_home()
+    token = secrets.token_hex(24)
     app = create_app(home.info, Host(TokenAuthenticator(token), navigation=[MAP_NAV_ENTRY]))
     add_map_page(app, home)
     with ExitStack() as stack, suppress(KeyboardInterrupt):

@@ -27,7 +27,8 @@ FAILED_STATES = frozenset(
 def print_status(state: Mapping[str, Any], console: Console) -> None:
     """Print the response of `/_lab/status`."""
     console.print(_summary_table(state))
-    clusters, rds_instances = state.get("clusters") or [], state.get("databases") or []
+    clusters = state.get("clusters") or []
+    rds_instances = state.get("databases") or []
     dsql = state.get("dsql") or []
     if not clusters and not rds_instances and not dsql:
         console.print(

@@ -83,7 +83,8 @@ class ForkingSpawner(SimpleLocalProcessSpawner):  # type: ignore[misc]
         child.detach()
         # There is no Popen object for a forked child. The inherited `poll` and `stop` then use the PID alone, as they
         # do for servers that outlive a restart of the hub.
-        self.proc, self.pid = None, child.pid
+        self.proc = None
+        self.pid = child.pid
         return self.ip or "127.0.0.1", self.port
 
     async def _start_subprocess(self) -> tuple[str, int]:

@@ -17,7 +17,8 @@ from aurora_lab.cli.torture.history import History, VisibleRows
 from aurora_lab.cli.torture.target import TortureTarget
 from aurora_lab.testing.write_probe import ProbeSession, WriteProbe
 
-WRITER_SESSIONS, READER_ENDPOINT_SESSIONS = 3, 2
+WRITER_SESSIONS = 3
+READER_ENDPOINT_SESSIONS = 2
 LARGE_WRITE_EVERY = 20
 """One in this many writes adds `LARGE_WRITE_BYTES` of WAL, to span several flushes and segment boundaries."""
 LARGE_WRITE_BYTES = 300_000

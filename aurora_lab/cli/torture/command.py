@@ -142,18 +142,19 @@ class TortureRun:
     ) -> None:
         """The run ends at the first violation, or when `should_stop` returns true."""
         self.report = TortureReport()
-        self._target, self._seed = target, seed
-        self._should_stop, self._progress = should_stop, progress
-        self._faults_per_round, self._check_restores, self._upgrades = (
-            faults_per_round,
-            check_restores,
-            upgrades,
-        )
+        self._target = target
+        self._seed = seed
+        self._should_stop = should_stop
+        self._progress = progress
+        self._faults_per_round = faults_per_round
+        self._check_restores = check_restores
+        self._upgrades = upgrades
         self._nemesis = Nemesis(target, seed, upgrades)
         self._upgrade_counts: Counter[str] = Counter()
 
     def run(self) -> TortureReport:
-        report, round_number = self.report, 0
+        report = self.report
+        round_number = 0
         try:
             while not report.violations and not (round_number and self._should_stop(report)):
                 if self._upgrades is not None and self._upgrades.is_at_newest_version():
@@ -172,7 +173,9 @@ class TortureRun:
         return report
 
     def _run_round(self, round_number: int) -> None:
-        target, report, table = self._target, self.report, f"told_{round_number}"
+        target = self._target
+        report = self.report
+        table = f"told_{round_number}"
         endpoint = str(target.status()["endpoint"])
         retry_on_client_errors(target, partial(target.create_table, table), "a table can be created")
         workload = WORKLOAD_CLASSES[target.engine](target, table)
@@ -254,7 +257,8 @@ class TortureRun:
 
         The final snapshot and the replicas that the deletion promotes must have the very last commits.
         """
-        target, report = self._target, self.report
+        target = self._target
+        report = self.report
         check_class = RESTORE_CHECK_CLASSES.get(target.engine, RestoreCheck)
         if not check_class.supports_snapshots:
             return
@@ -311,14 +315,13 @@ class TortureRun:
 
     def _inject_faults(self, restore: RestoreCheck | None) -> None:
         """Inject one round's faults and undo them. May raise TimeoutError."""
-        nemesis, report = self._nemesis, self.report
+        nemesis = self._nemesis
+        report = self.report
         try:
             for _ in range(self._faults_per_round):
                 kind = nemesis.inject_random_fault()
-                report.faults, report.writer_kills = (
-                    nemesis.fault_counts + self._upgrade_counts,
-                    nemesis.writer_kills,
-                )
+                report.faults = nemesis.fault_counts + self._upgrade_counts
+                report.writer_kills = nemesis.writer_kills
                 self._progress(report)
                 if restore is not None:
                     restore.maybe_start()

@@ -122,7 +122,8 @@ class History:
         """Return the load-adjusted seconds since the start. Frequent calls track the load more accurately."""
         with self._lock:
             now = monotonic()
-            elapsed, self._real_clock = now - self._real_clock, now
+            elapsed = now - self._real_clock
+            self._real_clock = now
             sampled = min(elapsed, LOAD_SAMPLE_SECONDS)
             self._adjusted_clock += sampled / load_factor() + elapsed - sampled
             return self._adjusted_clock
@@ -154,7 +155,8 @@ class History:
             if now - self._last_ack > OUTAGE_SECONDS:
                 self._recovered_at = now
             self._longest_downtime = self.longest_downtime
-            self._last_ack, self._last_ack_real = now, self._real_clock
+            self._last_ack = now
+            self._last_ack_real = self._real_clock
             self.acknowledged[number] = Duration(now, self._real_clock)
             self.writers.setdefault(timeline, set()).add(writer)
             if timeline < newest_timeline:
@@ -260,7 +262,8 @@ class History:
         return violations
 
     def _find_invalid_rows(self, rows: Sequence[int]) -> list[str]:
-        present, violations = set(rows), []
+        present = set(rows)
+        violations = []
         if len(rows) != len(present):
             violations.append(f"{len(rows) - len(present)} writes appear twice")
         if never_sent := [number for number in present if not 0 < number <= self.sent]:

@@ -51,7 +51,9 @@ from aurora_lab.emulator.runtime.processes import freeze
 from aurora_lab.testing.cluster import READY_TIMEOUT_SECONDS
 
 SLOW_REBOOT = "slow reboot"
-STANDBY, REBOOT, FAILOVER = "standby", "reboot", "failover"
+STANDBY = "standby"
+REBOOT = "reboot"
+FAILOVER = "failover"
 DEFAULT_FAULT_KINDS = (
     *["writer"] * 5,
     *["frozen writer", "reader", "node", "node", "pause", "destroy", "az", "region", "machine", "power"],

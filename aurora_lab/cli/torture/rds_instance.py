@@ -17,7 +17,8 @@ from aurora_lab.emulator.client import client
 from aurora_lab.testing.cluster import POSTGRESQL
 
 DAY_MINUTES = 24 * 60
-READ_REPLICA, AURORA_REPLICA = "read-replica", "aurora-replica"
+READ_REPLICA = "read-replica"
+AURORA_REPLICA = "aurora-replica"
 
 
 class RdsInstanceTarget(SinglePrimaryTarget):

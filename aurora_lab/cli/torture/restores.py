@@ -20,9 +20,11 @@ from aurora_lab.cli.torture.target import CLUSTER_NAME, INSTANCE_CLASS, TRANSIEN
 
 T = TypeVar("T")
 
-POINT_IN_TIME, SNAPSHOT = "moment", "snapshot"
+POINT_IN_TIME = "moment"
+SNAPSHOT = "snapshot"
 BEFORE_NEW_BASE_BACKUP = "moment before a new base"
-STOPPED_SOURCE, FINAL_SNAPSHOT = "stopped source", "final snapshot"
+STOPPED_SOURCE = "stopped source"
+FINAL_SNAPSHOT = "final snapshot"
 ROUNDS_PER_RESTORE = 4
 """One in this many rounds has a point-in-time restore. The second round restores a snapshot."""
 START_PROBABILITY = 0.2
@@ -60,12 +62,16 @@ class RestoreCheck:
     supports_snapshots = True
 
     def __init__(self, target: TortureTarget, history: History, table: str, seed: str, kind: str) -> None:
-        self._target, self._history, self._table = target, history, table
+        self._target = target
+        self._history = history
+        self._table = table
         self._name = copy_name(table) + ("-base" if kind == BEFORE_NEW_BASE_BACKUP else "")
         self._kind = kind
         # The thread has a separate generator, so that the seed alone determines when the restore starts.
-        self._random, self._start_rng = random.Random(seed), random.Random(f"{seed} begins")
-        self._started, self._cancelled = threading.Event(), threading.Event()
+        self._random = random.Random(seed)
+        self._start_rng = random.Random(f"{seed} begins")
+        self._started = threading.Event()
+        self._cancelled = threading.Event()
         self._candidate_points = [history.current_point()]
         self._last_status: Hashable = None
         self._last_error = ""
@@ -141,7 +147,8 @@ class RestoreCheck:
 
     def _restore_stopped_source(self) -> tuple[HistoryPoint, HistoryPoint]:
         """Restore the latest state. By now the source has stopped, and so have its clients."""
-        latest, now = self._retry(self._target.stopped_recovery_target), self._history.current_point()
+        latest = self._retry(self._target.stopped_recovery_target)
+        now = self._history.current_point()
         self._retry(lambda: self._request_restore(latest))
         return now if latest is None else self._history.point_at(latest), now
 

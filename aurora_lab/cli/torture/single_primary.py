@@ -94,7 +94,8 @@ class SinglePrimaryTarget(TortureTarget, ABC):
     @contextlib.contextmanager
     def bulk_load(self) -> Iterator[None]:
         """Run a bulk load until there is a new base backup, and wait for that on exit. May raise TimeoutError."""
-        started_at, endpoint = time(), self.status()["endpoint"]
+        started_at = time()
+        endpoint = self.status()["endpoint"]
 
         def session() -> ProbeSession:
             while self.newest_base_backup_time() > started_at:

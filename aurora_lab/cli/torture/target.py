@@ -34,8 +34,11 @@ from aurora_lab.testing.temporary_region import (
     require_region_info,
 )
 
-USER, PASSWORD = "torture", "rack-and-screw-1"
-CLUSTER_NAME, INSTANCE_COUNT, INSTANCE_CLASS = "tortured", 3, "db.t4g.medium"
+USER = "torture"
+PASSWORD = "rack-and-screw-1"
+CLUSTER_NAME = "tortured"
+INSTANCE_COUNT = 3
+INSTANCE_CLASS = "db.t4g.medium"
 CLOCK_SCALE = 30.0
 POLL_SECONDS = 0.1
 SERVER_PROGRAMS = frozenset({"postgres", "mysqld", "pg_receivewal"})

@@ -129,13 +129,15 @@ def restore_to_point_in_time(form: Form, aws: Aws, target: Target) -> Submit:
     description = "This creates a new database. The original is not changed."
     form.heading("Restore to point in time", "Restore to point in time", description)
     if "backup" in target.args:
-        document, instance_class = _find_retained_backup(aws, target.name("backup")), settings.DEFAULT_CLASS
+        document = _find_retained_backup(aws, target.name("backup"))
+        instance_class = settings.DEFAULT_CLASS
         source = {"SourceDbClusterResourceId": document["DbClusterResourceId"]}
     else:
         database = target.database("cluster", "instance")
         if database.kind == "instance":
             return _restore_instance_to_point_in_time(form, aws, database)
-        document, instance_class = database.document, _writer_class(database)
+        document = database.document
+        instance_class = _writer_class(database)
         source = {"SourceDBClusterIdentifier": database.identifier}
     source |= _add_restore_time(form, document, "RestoreToTime")
     form.section("Settings")
@@ -189,7 +191,8 @@ def _find_snapshot(aws: Aws, target: Target) -> tuple[str, Document]:
 
 
 def _find_retained_backup(aws: Aws, resource_id: str) -> Document:
-    operation, key = "describe_db_cluster_automated_backups", "DBClusterAutomatedBackups"
+    operation = "describe_db_cluster_automated_backups"
+    key = "DBClusterAutomatedBackups"
     for backup in aws.read_all("rds", operation, key, DbClusterResourceId=resource_id):
         window = backup.get("RestoreWindow", {})
         return backup | {
@@ -201,7 +204,8 @@ def _find_retained_backup(aws: Aws, resource_id: str) -> Document:
 
 def _capture_resource_id(aws: Aws, backup: Document) -> str:
     """Look up a deleted cluster's resource id in the shown code. Several backups may have the same name."""
-    operation, key = "describe_db_cluster_automated_backups", "DBClusterAutomatedBackups"
+    operation = "describe_db_cluster_automated_backups"
+    key = "DBClusterAutomatedBackups"
     params = {"DBClusterIdentifier": backup["DBClusterIdentifier"]}
     ids = [item["DbClusterResourceId"] for item in aws.read_all("rds", operation, key, **params)]
     path = (key, ids.index(backup["DbClusterResourceId"]), "DbClusterResourceId")

@@ -56,7 +56,8 @@ def create_custom_endpoint(form: Form, aws: Aws, target: Target) -> Submit:
 
 
 def delete_custom_endpoint(form: Form, aws: Aws, target: Target) -> Submit:
-    cluster, name = target.database("cluster"), target.name("endpoint_name")
+    cluster = target.database("cluster")
+    name = target.name("endpoint_name")
     form.heading(
         f"Delete the endpoint {name}?", "Delete", "Its host name stops resolving. The instances remain."
     )
@@ -89,7 +90,8 @@ def read_scaling(aws: Aws, cluster: Database) -> tuple[Document, list[Document]]
 
 def put_scaling_policy(form: Form, aws: Aws, target: Target) -> Submit:
     """Add a policy, or edit the one that `?policy=` names."""
-    cluster, name = target.database("cluster"), target.args.get("policy")
+    cluster = target.database("cluster")
+    name = target.args.get("policy")
     limits, policies = read_scaling(aws, cluster)
     configurations = {
         item["PolicyName"]: item["TargetTrackingScalingPolicyConfiguration"] for item in policies
@@ -149,7 +151,8 @@ def put_scaling_policy(form: Form, aws: Aws, target: Target) -> Submit:
 
 
 def delete_scaling_policy(form: Form, aws: Aws, target: Target) -> Submit:
-    cluster, name = target.database("cluster"), target.name("policy")
+    cluster = target.database("cluster")
+    name = target.name("policy")
     form.heading(f"Delete the policy {name}?", "Delete", "The readers that it has added remain.")
     form.is_destructive = True
 
@@ -163,7 +166,8 @@ def delete_scaling_policy(form: Form, aws: Aws, target: Target) -> Submit:
 
 
 def apply_maintenance(form: Form, aws: Aws, target: Target) -> Submit:
-    database, action = target.database("cluster", "instance"), target.name("maintenance")
+    database = target.database("cluster", "instance")
+    action = target.name("maintenance")
     form.heading(
         f"Apply {action} to {database.identifier}", "Apply", "The database restarts during maintenance."
     )
@@ -218,9 +222,11 @@ def get_token(form: Form, aws: Aws, target: Target) -> Submit:
     form.heading("Get token", "Get token", description)
     document = database.document
     if database.kind == "cluster":
-        hosts, port = [document["Endpoint"], document["ReaderEndpoint"]], document["Port"]
+        hosts = [document["Endpoint"], document["ReaderEndpoint"]]
+        port = document["Port"]
     elif "Endpoint" in document:
-        hosts, port = [document["Endpoint"]["Address"]], document["Endpoint"]["Port"]
+        hosts = [document["Endpoint"]["Address"]]
+        port = document["Endpoint"]["Port"]
     else:
         raise NotFoundError(f"{database.identifier} has no endpoint yet.")
     host = form.add(Select("host", "Endpoint", choices(*hosts)))

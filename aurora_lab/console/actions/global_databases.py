@@ -56,7 +56,8 @@ def add_region(form: Form, aws: Aws, target: Target) -> Submit:
     settings.add_public_access(form)
 
     def submit() -> Outcome:
-        secondary, global_param = aws.in_region(region), {"GlobalClusterIdentifier": global_name}
+        secondary = aws.in_region(region)
+        global_param = {"GlobalClusterIdentifier": global_name}
         cluster = {"DBClusterIdentifier": name, "Engine": primary.engine}
         with aws.rollback_on_error() as undo:
             if is_new:

@@ -43,7 +43,8 @@ def create_parameter_group(form: Form, aws: Aws, _target: Target) -> Submit:
 
 
 def delete_parameter_group(form: Form, aws: Aws, target: Target) -> Submit:
-    api, name = _find_api(target), target.name("group")
+    api = _find_api(target)
+    name = target.name("group")
     form.heading(f"Delete {name}?", "Delete", "A parameter group can be deleted if no database uses it.")
     form.is_destructive = True
 
@@ -55,7 +56,9 @@ def delete_parameter_group(form: Form, aws: Aws, target: Target) -> Submit:
 
 
 def edit_parameter(form: Form, aws: Aws, target: Target) -> Submit:
-    api, group, name = _find_api(target), target.name("group"), target.name("parameter")
+    api = _find_api(target)
+    group = target.name("group")
+    name = target.name("parameter")
     parameter = next(
         (item for item in api.read_parameters(aws, group) if item["ParameterName"] == name), None
     )
@@ -67,12 +70,11 @@ def edit_parameter(form: Form, aws: Aws, target: Target) -> Submit:
     value = form.add(Text("value", "Value", parameter.get("ParameterValue", ""), help=hint))
     # The API lets you choose the method for a dynamic parameter. The console doesn't.
     if parameter["ApplyType"] == "dynamic":
-        method, effect = "immediate", "This parameter is dynamic: it takes effect at once."
+        method = "immediate"
+        effect = "This parameter is dynamic: it takes effect at once."
     else:
-        method, effect = (
-            "pending-reboot",
-            "This parameter is static: it takes effect at each instance's next reboot.",
-        )
+        method = "pending-reboot"
+        effect = "This parameter is static: it takes effect at each instance's next reboot."
     form.note(effect)
 
     def submit() -> Outcome:

@@ -29,7 +29,8 @@ ExtraParams = Callable[[], Document]
 
 def modify(form: Form, aws: Aws, target: Target) -> Submit:
     database = target.database("cluster", "instance")
-    is_cluster, scope = database.kind == "cluster", database.kind
+    is_cluster = database.kind == "cluster"
+    scope = database.kind
     submit_label = "Modify cluster" if is_cluster else "Modify DB instance"
     form.heading(f"Modify DB {scope}: {database.identifier}", submit_label)
     form.section("Settings")
@@ -80,7 +81,8 @@ def modify(form: Form, aws: Aws, target: Target) -> Submit:
         if is_cluster:
             for instance in database.children:
                 aws.record_wait("db_instance_available", **identifier_param(instance))
-        username, password = database.document["MasterUsername"], params.get("MasterUserPassword", "")
+        username = database.document["MasterUsername"]
+        password = params.get("MasterUserPassword", "")
         credentials = settings.generated_credentials(form, username, password)
         return Outcome(f"Modifying {database.identifier}.", credentials=credentials)
 
@@ -89,7 +91,8 @@ def modify(form: Form, aws: Aws, target: Target) -> Submit:
 
 def _add_database_settings(form: Form, aws: Aws, database: Database) -> list[ExtraParams]:
     """Add the settings that belong to a cluster in Aurora, and to the instance in plain RDS."""
-    document, scope = database.document, database.kind
+    document = database.document
+    scope = database.kind
     version, upgrade = _add_version(form, aws, database)
     extras = [upgrade]
     if not database.has_gateway and "MasterUserSecret" not in document and database.role != "Replica":
@@ -132,7 +135,8 @@ def _add_database_settings(form: Form, aws: Aws, database: Database) -> list[Ext
 
 
 def _add_instance_settings(form: Form, aws: Aws, instance: Database) -> list[ExtraParams]:
-    document, cluster = instance.document, instance.cluster
+    document = instance.document
+    cluster = instance.cluster
     form.section("Instance configuration")
     instance_class = settings.add_instance_class(
         form, aws, instance.engine, document["DBInstanceClass"], with_serverless=cluster is not None
@@ -157,7 +161,8 @@ def _add_instance_settings(form: Form, aws: Aws, instance: Database) -> list[Ext
 
 def _add_monitoring(form: Form, aws: Aws, database: Database) -> ExtraParams:
     """An Aurora instance gets only the settings that its cluster doesn't impose."""
-    document, scope = database.document, database.kind
+    document = database.document
+    scope = database.kind
     owner = (database.cluster or database).document
     form.section("Monitoring")
     mode = owner.get("DatabaseInsightsMode", "standard")
@@ -227,7 +232,8 @@ def _add_log_exports(form: Form, document: Document, version: Document) -> Extra
 
 
 def _add_maintenance(form: Form, database: Database) -> None:
-    document, scope = database.document, database.kind
+    document = database.document
+    scope = database.kind
     is_on = document.get("AutoMinorVersionUpgrade", False)
     form.add(Checkbox(f"{scope}.AutoMinorVersionUpgrade", "Enable auto minor version upgrade", is_on))
     window = document["PreferredMaintenanceWindow"]

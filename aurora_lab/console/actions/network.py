@@ -23,7 +23,8 @@ DEFAULT_GROUP = "default"
 """The name of the default subnet group, and of each VPC's default security group."""
 NEW = "+new"
 """The choice that creates a resource. No name or id can start with a plus sign."""
-NEW_VPC_CIDR, NEW_SUBNET_CIDR = "10.0.0.0/16", "10.0.{}.0/24"
+NEW_VPC_CIDR = "10.0.0.0/16"
+NEW_SUBNET_CIDR = "10.0.{}.0/24"
 
 
 @dataclass(frozen=True, slots=True)
@@ -144,7 +145,8 @@ def vpc_reference(aws: Aws, subnet_group: Document) -> str:
 
 def add_inbound_rule(form: Form, aws: Aws, target: Target) -> Submit:
     database = target.database("cluster", "instance")
-    subnet_group, name = read_subnet_group(aws, database.document), target.name("group")
+    subnet_group = read_subnet_group(aws, database.document)
+    name = target.name("group")
     port = database.document.get("Port") or database.document.get("Endpoint", {}).get("Port", 5432)
     form.heading("Add inbound rule", "Add rule", f"Let TCP connections in through the security group {name}.")
     port = form.add(Number("port", "Port", port))
@@ -163,7 +165,8 @@ def add_inbound_rule(form: Form, aws: Aws, target: Target) -> Submit:
 
 def remove_inbound_rule(form: Form, aws: Aws, target: Target) -> Submit:
     database = target.database("cluster", "instance")
-    subnet_group, name = read_subnet_group(aws, database.document), target.name("group")
+    subnet_group = read_subnet_group(aws, database.document)
+    name = target.name("group")
     groups = read_security_groups(aws, subnet_group["VpcId"])
     rules = inbound_rules(groups[name]) if name in groups else []
     rule = next((rule for rule in rules if rule.key == target.name("rule")), None)
@@ -202,7 +205,8 @@ class InboundRule:
 
     @property
     def ports(self) -> str:
-        first, last = self.permission.get("FromPort", -1), self.permission.get("ToPort", -1)
+        first = self.permission.get("FromPort", -1)
+        last = self.permission.get("ToPort", -1)
         return "All" if first == -1 else str(first) if first == last else f"{first}–{last}"
 
     @property

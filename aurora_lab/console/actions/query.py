@@ -50,7 +50,8 @@ def connect(form: Form, aws: Aws, target: Target) -> Submit:
             if password is None:
                 secret_arn = capture_secret_arn(aws, cluster, username)
             else:
-                name, login = _secret_name(cluster, username), LoginSecret(username, password)
+                name = _secret_name(cluster, username)
+                login = LoginSecret(username, password)
                 if username in stored and not _is_managed(cluster, username):
                     previous = aws.read("secretsmanager", "get_secret_value", SecretId=name)["SecretString"]
                     params: Document = {"SecretId": name, "SecretString": login}

@@ -83,7 +83,8 @@ def add_instance_class(
 
 
 def add_capacity(form: Form, current: Document | None = None) -> None:
-    capacity, prefix = current or DEFAULT_CAPACITY, "cluster.ServerlessV2ScalingConfiguration"
+    capacity = current or DEFAULT_CAPACITY
+    prefix = "cluster.ServerlessV2ScalingConfiguration"
     hint = "An Aurora capacity unit has about 2 GiB of memory. With a minimum of 0, an idle instance pauses."
     form.add(
         Number(f"{prefix}.MinCapacity", "Minimum capacity (ACUs)", capacity["MinCapacity"], 0.5, help=hint)

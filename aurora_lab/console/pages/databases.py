@@ -15,7 +15,8 @@ blueprint = Blueprint("databases", __name__)
 
 @blueprint.get("/databases")
 def index() -> str:
-    aws, text = current_aws(), request.args.get("q", "").strip().lower()
+    aws = current_aws()
+    text = request.args.get("q", "").strip().lower()
     roots = load_databases(aws)
     # A match is shown with its relatives, because a role means little without them.
     rows = list(walk(root for root in roots if any(_matches(database, text) for database in walk([root]))))

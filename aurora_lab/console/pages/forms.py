@@ -36,7 +36,8 @@ def action(action: str) -> ResponseReturnValue:
     if action not in ACTIONS:
         raise NotFoundError(f"The console has no action {action}.")
     step = request.form.get(STEP_FIELD, "submit") if request.method == "POST" else "refresh"
-    aws, form = current_aws(), Form(request.form, is_refresh=step == "refresh")
+    aws = current_aws()
+    form = Form(request.form, is_refresh=step == "refresh")
     submit = ACTIONS[action](form, aws, Target(aws, request.args))
     page = {
         "title": form.title,

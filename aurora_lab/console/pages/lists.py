@@ -42,7 +42,8 @@ def snapshots_panel(
 ) -> Panel:
     rows = []
     for item in items:
-        args, document = {"snapshot": item.name, "kind": item.kind}, item.document
+        args = {"snapshot": item.name, "kind": item.kind}
+        document = item.document
         links = [Link("Restore snapshot", action_url("restore-snapshot", None, **args), item.name)]
         if document["SnapshotType"] == "manual":
             links.append(Link("Delete", action_url("delete-snapshot", None, **args), item.name))
@@ -86,7 +87,8 @@ def automated_backups() -> str:
         *aws.read_all("rds", "describe_db_instance_automated_backups", "DBInstanceAutomatedBackups"),
     ):
         kind = "cluster" if "DBClusterIdentifier" in backup else "instance"
-        name, window = backup[f"DB{kind.capitalize()}Identifier"], backup.get("RestoreWindow", {})
+        name = backup[f"DB{kind.capitalize()}Identifier"]
+        window = backup.get("RestoreWindow", {})
         is_retained = kind == "cluster" and backup["Status"] == "retained"
         args = {"backup": backup["DbClusterResourceId"]} if is_retained else {kind: name}
         links = [Link("Restore to point in time", action_url("restore-to-point-in-time", None, **args), name)]
@@ -94,10 +96,8 @@ def automated_backups() -> str:
         if _matches(name):
             row = (name, window.get("EarliestTime"), window.get("LatestTime"), Buttons(links))
             (retained if is_retained else current).append(row)
-    columns, optional = (
-        ("Database", "Earliest restorable time", "Latest restorable time", ""),
-        ["Earliest restorable time"],
-    )
+    columns = ("Database", "Earliest restorable time", "Latest restorable time", "")
+    optional = ["Earliest restorable time"]
     return _render(
         "Automated backups",
         Panel("current-backups", "Current", columns, current, empty="No backups.", optional_columns=optional),
@@ -151,7 +151,8 @@ def subnet_groups() -> str:
 
 @blueprint.get("/parameter-groups")
 def parameter_groups() -> str:
-    aws, rows = current_aws(), []
+    aws = current_aws()
+    rows = []
     for kind, api in PARAMETER_GROUP_APIS.items():
         for group in api.read_groups(aws):
             name = group[api.name_param]

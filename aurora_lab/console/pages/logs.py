@@ -34,7 +34,8 @@ def show(identifier: str) -> str:
 
 @blueprint.get("/instances/<identifier>/log/download")
 def download(identifier: str) -> Response:
-    aws, file = current_aws(), request.args.get("file", "")
+    aws = current_aws()
+    file = request.args.get("file", "")
 
     def read(marker: str) -> Document:
         params = {"DBInstanceIdentifier": identifier, "LogFileName": file, "Marker": marker}

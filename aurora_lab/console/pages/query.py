@@ -53,7 +53,8 @@ def editor() -> ResponseReturnValue:
         return redirect(action_url("query", cluster=request.args.get("cluster", "")))
     aws = current_aws()
     cluster = find_database(aws, "cluster", request.args["cluster"])
-    results, error = [], None
+    results = []
+    error = None
     if request.method == "POST":
         try:
             results = _run_script(aws, cluster, request.form.get("sql", "").replace("\r\n", "\n"))
@@ -67,14 +68,17 @@ def editor() -> ResponseReturnValue:
 
 def split_statements(script: str, engine: str) -> list[str]:
     """Split a script at the semicolons outside strings and comments, because the Data API takes one statement."""
-    statements, start, has_content = [], 0, False
+    statements = []
+    start = 0
+    has_content = False
     for token_start, token_end in (*_token_spans(script, engine), (len(script), len(script))):
         if script[token_start:token_end] not in (";", ""):
             has_content = True
             continue
         if has_content:
             statements.append(script[start:token_start].strip())
-        start, has_content = token_end, False
+        start = token_end
+        has_content = False
     return statements
 
 

@@ -32,11 +32,14 @@ class Tab:
 def _connectivity(aws: Aws, database: Database) -> list[Panel]:
     document = database.document
     if database.kind == "cluster":
-        host, port = document["Endpoint"], document["Port"]
+        host = document["Endpoint"]
+        port = document["Port"]
         rows = [_endpoint_row(database, item) for item in _read_endpoints(aws, database)]
         actions = [Link("Create custom endpoint", action_url("create-endpoint", database))]
     elif "Endpoint" in document:
-        host, port, actions = document["Endpoint"]["Address"], document["Endpoint"]["Port"], []
+        host = document["Endpoint"]["Address"]
+        port = document["Endpoint"]["Port"]
+        actions = []
         rows = [(Copyable(host), Status(database.status), "Instance", port, Buttons(()))]
     else:
         return [Panel("endpoints", "Endpoints", ["Endpoint name"], empty="The instance has no endpoint yet.")]
@@ -54,7 +57,8 @@ def _read_endpoints(aws: Aws, cluster: Database) -> list[Document]:
 
 
 def _endpoint_row(cluster: Database, endpoint: Document) -> tuple[object, ...]:
-    label, links = endpoint["EndpointType"].capitalize(), []
+    label = endpoint["EndpointType"].capitalize()
+    links = []
     if name := endpoint.get("DBClusterEndpointIdentifier"):
         label += f" ({endpoint['CustomEndpointType']})"
         links.append(Link("Delete", action_url("delete-endpoint", cluster, endpoint_name=name), name))
@@ -69,7 +73,8 @@ def _endpoint_row(cluster: Database, endpoint: Document) -> tuple[object, ...]:
 
 def _connect_panel(database: Database, host: str, port: int) -> Panel:
     owner = (database.cluster or database).document
-    user, name = owner["MasterUsername"], owner.get("DatabaseName") or owner.get("DBName")
+    user = owner["MasterUsername"]
+    name = owner.get("DatabaseName") or owner.get("DBName")
     if database.engine == AURORA_MYSQL:
         command = shlex.join(
             ["mysql", "-h", host, "-P", str(port), "-u", user, "-p", *([name] if name else [])]
@@ -195,7 +200,8 @@ def _scaling_panel(aws: Aws, cluster: Database) -> Panel:
     metrics = {choice.value: choice.label for choice in SCALING_METRICS}
     rows = []
     for policy in policies:
-        name, configuration = policy["PolicyName"], policy["TargetTrackingScalingPolicyConfiguration"]
+        name = policy["PolicyName"]
+        configuration = policy["TargetTrackingScalingPolicyConfiguration"]
         metric = configuration.get("PredefinedMetricSpecification", {}).get("PredefinedMetricType")
         links = (
             [Link("Edit", action_url("auto-scaling", cluster, policy=name), name)]

@@ -95,10 +95,8 @@ def run_check(exercise: Exercise, region: Any, evidence: Evidence) -> Verdict:
 
 def _check_with_retries(check: Callable[[], Passed], view: TrackingView) -> Passed:
     """Run a check, retrying while a server starts or a resource is in transition. Checks only read, so this is safe."""
-    startup_timeout, transition_timeout = (
-        StallTimeout(STARTUP_TIMEOUT_SECONDS),
-        StallTimeout(TRANSITION_TIMEOUT_SECONDS),
-    )
+    startup_timeout = StallTimeout(STARTUP_TIMEOUT_SECONDS)
+    transition_timeout = StallTimeout(TRANSITION_TIMEOUT_SECONDS)
     while True:
         try:
             return check()

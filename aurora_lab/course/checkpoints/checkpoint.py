@@ -86,7 +86,8 @@ def fill_in_solutions(path: Path, lesson_path: Path, cells: list[Notebook], solv
         mark["exercise"]: cell.source for cell in cells if "exercise" in (mark := notebooks.cell_mark(cell))
     }
     cell_ids = {cell.get("id") for cell in notebook.cells}
-    before, filled = notebooks.dumps(notebook), []
+    before = notebooks.dumps(notebook)
+    filled = []
     for cell in notebook.cells:
         filled.append(cell)
         mark = notebooks.cell_mark(cell)

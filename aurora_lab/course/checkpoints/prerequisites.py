@@ -71,7 +71,8 @@ class PrerequisiteFinder:
         self._strings_by_name: dict[str, str] = defaultdict(str)
         self._free_names_by_function: dict[str, set[str]] = defaultdict(set)
         self._mutated_by_function: dict[str, set[str]] = defaultdict(set)
-        self._command_calls, self._mutating_calls = set(COMMAND_CALLS), set[str]()
+        self._command_calls = set(COMMAND_CALLS)
+        self._mutating_calls = set[str]()
         earlier_statements = [
             statement for section in earlier for cell in section.cells for statement in cell.body
         ]
@@ -97,7 +98,8 @@ class PrerequisiteFinder:
 
     def _walk_backwards(self, section: Section) -> Iterator[tuple[ast.stmt, bool, bool]]:
         """Yield (statement, required for its side effect, in a given cell) for a section, last statement first."""
-        shortcut, shortcut_index = list(section.shortcut or ()), self._shortcut_index(section)
+        shortcut = list(section.shortcut or ())
+        shortcut_index = self._shortcut_index(section)
         set_by_shortcut = set().union(*map(assigned_names, shortcut))
         statements = [(statement, cell) for cell in section.cells for statement in cell.body]
         next_changing_cell: ParsedCell | None = None
@@ -240,12 +242,14 @@ def _root_variable(node: ast.AST) -> set[str]:
 def _free_names(node: ast.AST) -> set[str]:
     """Return the names that must be defined before the node runs."""
     if isinstance(node, BLOCK_NODES):
-        free, bound = set[str](), set[str]()
+        free = set[str]()
+        bound = set[str]()
         for child in ast.iter_child_nodes(node):
             free |= _free_names(child) - bound
             bound |= assigned_names(child)
         return free
-    loaded, local_names = set[str](), set[str]()
+    loaded = set[str]()
+    local_names = set[str]()
     for descendant in ast.walk(node):
         if isinstance(descendant, ast.Name) and isinstance(descendant.ctx, ast.Load):
             loaded.add(descendant.id)

@@ -17,7 +17,8 @@ BLOCK = re.compile(
 )
 PLACEHOLDER = re.compile(r"^# Your answer goes here\.[ \t]*$", re.MULTILINE)
 CELL_MAGIC = re.compile(r"\s*(%%\w+)")
-CLI, BOTO3 = "cli", "boto3"
+CLI = "cli"
+BOTO3 = "boto3"
 LANGUAGE_NAMES = {CLI: "AWS CLI", BOTO3: "boto3"}
 BASH_MAGIC = "%%bash"
 
@@ -53,9 +54,12 @@ def insert_calls(source: str, title: str, code_by_language: Mapping[str, str], p
         return Insertion(source, language, code)
     block = f"{BLOCK_START}{' '.join(title.split())}\n{code}\n{BLOCK_END}"
     if blocks:
-        before, after = source[: blocks[-1].end()] + "\n\n", source[blocks[-1].end() :]
+        before = source[: blocks[-1].end()] + "\n\n"
+        after = source[blocks[-1].end() :]
     elif placeholder := PLACEHOLDER.search(source):
-        before, after = source[: placeholder.start()], source[placeholder.end() :]
+        before = source[: placeholder.start()]
+        after = source[placeholder.end() :]
     else:
-        before, after = source + ("\n" if source and not source.endswith("\n") else ""), ""
+        before = source + ("\n" if source and not source.endswith("\n") else "")
+        after = ""
     return Insertion(before + block + after, language, code)

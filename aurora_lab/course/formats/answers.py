@@ -34,7 +34,10 @@ from aurora_lab.course.formats.cell_matching import (
 from aurora_lab.course.formats.lesson_source import LEARNER_ROLES
 from aurora_lab.course.formats.notebooks import Notebook
 
-IN, UNDER, BELOW, RETRY = "in", "under", "below", "again"
+IN = "in"
+UNDER = "under"
+BELOW = "below"
+RETRY = "again"
 Slot = tuple[str, str]
 """Where a learner's code runs, as (position, key). For IN and UNDER, the key is the id of one of the lesson's cells.
 For BELOW and RETRY, it is an exercise id.
@@ -92,7 +95,8 @@ def merge_answers(submission: Notebook, lesson: Notebook) -> list[ExerciseBlock]
     }
     blocks = [ExerciseBlock("")]
     for mark, cell in code_and_headings(lesson):
-        role, exercise = mark.get("role", "given"), mark.get("exercise", "")
+        role = mark.get("role", "given")
+        exercise = mark.get("exercise", "")
         block = blocks[-1]
         if role in LEARNER_ROLES:
             cells = [CodeCell(text, role, exercise) for text in learner_code[IN, mark["id"]]]
@@ -142,7 +146,8 @@ def _learner_code_by_slot(submission: Notebook, lesson: Notebook) -> defaultdict
     for mark, source in matched:
         is_lesson_cell = mark.get("id") in index_by_id and mark == marks[index_by_id[mark["id"]]]
         if is_lesson_cell:
-            current, consecutive = max(first, index_by_id[mark["id"]]), []
+            current = max(first, index_by_id[mark["id"]])
+            consecutive = []
         if is_lesson_cell and mark["role"] in LEARNER_ROLES:
             add((IN, mark["id"]), source)
             continue
@@ -167,7 +172,8 @@ def _slots_after(marks: Sequence[Mark], current: int) -> list[Slot]:
     start = max(
         index for index in range(current + 1) if not index or marks[index]["role"] in ("answer", "check")
     )
-    last, roles_since = marks[start], [mark["role"] for mark in marks[start + 1 : current + 1]]
+    last = marks[start]
+    roles_since = [mark["role"] for mark in marks[start + 1 : current + 1]]
     retry = [(RETRY, last.get("exercise", ""))]
     if last["role"] == "answer":
         return [(IN, last["id"]), *(retry if "given" in roles_since else ())]

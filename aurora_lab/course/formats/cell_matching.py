@@ -85,7 +85,9 @@ def match_cells(submission: Notebook, lesson: Notebook) -> Iterator[tuple[Mark, 
     missing_ids = index_by_id.keys() - {
         str(notebooks.cell_mark(cell).get("id") or cell.get("id")) for cell in submission.cells
     }
-    current, seen, previous = -1, set[int](), None
+    current = -1
+    seen = set[int]()
+    previous = None
     for cell in submission.cells:
         mark = notebooks.cell_mark(cell)
         match_index = index_by_id.get(str(mark.get("id", "") if mark else cell.get("id", "")))
@@ -121,7 +123,8 @@ def _match_by_source(
 
     Given cells and checks are matched by their text, and predictions by their `lab.predict` call.
     """
-    normalized, calls = normalize_source(source), LAB_CALL.findall(source)
+    normalized = normalize_source(source)
+    calls = LAB_CALL.findall(source)
     predicted = {f"prediction-{lesson}-{index}" for role, lesson, index in calls if role == "predict"}
     matches = [
         index

@@ -96,7 +96,8 @@ def archive_edition(paths: CoursePaths, name: str, lessons: Sequence[str]) -> No
             for cell in notebook.cells:
                 cell.pop("attachments", None)
                 if cell.cell_type == "code":
-                    cell.outputs, cell.execution_count = [], None
+                    cell.outputs = []
+                    cell.execution_count = None
             target = path.parent / EDITIONS_FOLDER / name / path.name
             archived[target] = notebooks.dumps(notebook)
             for existing in target.parent.glob(f"{lesson}_*.ipynb"):

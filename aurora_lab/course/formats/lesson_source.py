@@ -40,7 +40,9 @@ OPTIONAL_HEADING = "Optional"
 OLD_OPTIONAL_HEADING = "If you have time"
 """It means the same, in the sources and notebooks of earlier releases."""
 ROLE_BY_MARKER = {"exercise": "answer", "predict": "prediction", "check": "check"}
-GIVEN, REAL_AWS, INSTRUCTOR = "given", "real-aws", "instructor"
+GIVEN = "given"
+REAL_AWS = "real-aws"
+INSTRUCTOR = "instructor"
 _TARGET = r"[A-Za-z_][\w.]*(?:\[[^]]*\])?"
 _DEFINITION = re.compile(rf"def (\w+)|((?:{_TARGET}(?:, | = ))*{_TARGET}) = ")
 _PLACEHOLDER_TO_FILL = re.compile(r"^[^\"'(\[{]*\w(?:,| =) \w.* = |= (?:\[\]|\{\})")
@@ -181,7 +183,9 @@ def strip_solution(source: str) -> str:
     )
     if begin == len(lines):
         return source
-    before, solved, after = lines[:begin], lines[begin + 1 : end], lines[end + 1 :]
+    before = lines[:begin]
+    solved = lines[begin + 1 : end]
+    after = lines[end + 1 :]
     prompt_index = _answer_prompt_index(before, {name for line in solved for name in _defined_targets(line)})
     before.insert(prompt_index, lines[begin].replace(SOLUTION_BEGIN, "# Your answer goes here."))
     return "\n".join([*before, *after])

@@ -19,7 +19,8 @@ _nbformat: Any = nbformat
 
 Notebook = Any
 """An nbformat 4 notebook or cell. It supports both attribute and item access."""
-MAX_NOTEBOOK_BYTES, MAX_CELLS = 20_000_000, 2_000
+MAX_NOTEBOOK_BYTES = 20_000_000
+MAX_CELLS = 2_000
 KERNELSPEC = {"display_name": "Python 3 (ipykernel)", "language": "python", "name": "python3"}
 PROTECTED_DOLLAR = r"<span>\$</span>"
 
@@ -93,7 +94,8 @@ def loads(text: str) -> Notebook:
             return notebook
     except Exception as error:
         # nbformat raises many types for malformed input: KeyError, AttributeError and its own classes.
-        notebook, first_error = None, error
+        notebook = None
+        first_error = error
     try:
         return _nbformat.reads(json.dumps(_normalize_empty_fields(json.loads(text))), as_version=4)
     except Exception:
@@ -132,7 +134,8 @@ def new_markdown_cell(source: str, id: str) -> Notebook:
 
 def new_code_cell(source: str, id: str) -> Notebook:
     cell = copy.deepcopy(_code_cell_template())
-    cell.source, cell.id = source, id
+    cell.source = source
+    cell.id = id
     return cell
 
 

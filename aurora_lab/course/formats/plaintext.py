@@ -36,7 +36,8 @@ def notebook_to_text(notebook: Notebook, lesson: str) -> str:
             )
         elif cell.cell_type == "code":
             mark = notebooks.cell_mark(cell)
-            role, exercise = mark.get("role", ""), mark.get("exercise", "")
+            role = mark.get("role", "")
+            exercise = mark.get("exercise", "")
             marker = (
                 f' {MARKER_BY_ROLE[role]}="{exercise}"'
                 if role in MARKER_BY_ROLE

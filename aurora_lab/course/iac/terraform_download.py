@@ -137,7 +137,8 @@ def ensure_unpinned_opentofu() -> Path:
 def _install(package: Package, target: Path) -> None:
     try:
         with package_cache.staging_folder(target) as staging:
-            path, tree = f"linux-64/{package.name}.conda", staging / "tree"
+            path = f"linux-64/{package.name}.conda"
+            tree = staging / "tree"
             archive = package_cache.PinnedArchive(path, package.sha256, package.archive_bytes)
             package_cache.unpack_conda_archive(archive, package.title, staging, target)
             _add_opentofu_registry(tree / "plugins")

@@ -67,7 +67,8 @@ def record_calls(home: Home, code: str, source: str) -> None:
     """
     others = [block["code"] for block in BLOCK.finditer(source) if _record_path(home, block["code"]).exists()]
     for calls in (code, *others):
-        resource_ids, path = _resource_ids(home, calls), _record_path(home, calls)
+        resource_ids = _resource_ids(home, calls)
+        path = _record_path(home, calls)
         path.parent.mkdir(parents=True, exist_ok=True)
         write_atomically(path, json.dumps(resource_ids))
 
@@ -95,7 +96,8 @@ def skip_recorded_calls(home: Home, source: str) -> tuple[str, list[SkippedCalls
 def wait_for_skipped_calls(home: Home, skipped: list[SkippedCalls]) -> Card:
     """Wait as the calls' waiters would have, because the rest of the cell relies on it. Return the cell's notice."""
     code = "\n".join(calls.code for calls in skipped)
-    timeout, busy = StallTimeout(WAIT_TIMEOUT_SECONDS), tuple[Database, ...]()
+    timeout = StallTimeout(WAIT_TIMEOUT_SECONDS)
+    busy = tuple[Database, ...]()
     with suppress(RegionError, KeyboardInterrupt):
         while (busy := _transitioning_databases(home, code)) and not timeout.expired(
             (busy, download_heartbeat())
@@ -167,7 +169,8 @@ class CallSkipper:
     """Skips recorded calls in the cells that an IPython shell runs."""
 
     def __init__(self, shell: Any, home: Home) -> None:
-        self._shell, self._home = shell, home
+        self._shell = shell
+        self._home = home
         self._skipped: list[SkippedCalls] = []
         shell.events.register("pre_run_cell", self._before_cell)
 

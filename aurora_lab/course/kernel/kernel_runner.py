@@ -91,7 +91,8 @@ class KernelRunner:
 
     def _stream_output(self, request_id: str, seconds: float = math.inf) -> bool:
         """Print a request's output until it finishes, and return whether it succeeded."""
-        succeeded, timeout = True, StallTimeout(seconds)
+        succeeded = True
+        timeout = StallTimeout(seconds)
         while not timeout.expired():
             try:
                 message = self._client.get_iopub_msg(timeout=POLL_SECONDS)
@@ -102,7 +103,8 @@ class KernelRunner:
                 continue
             if message["parent_header"].get("msg_id") != request_id:
                 continue
-            kind, content = message["msg_type"], message["content"]
+            kind = message["msg_type"]
+            content = message["content"]
             if kind == "status" and content["execution_state"] == "idle":
                 return succeeded
             succeeded = succeeded and kind != "error"

@@ -359,8 +359,10 @@ def _read_attempt_times(home: Home) -> tuple[float, ...]:
 
 
 def _parse_attempts(entry: dict[str, Any]) -> Attempts:
-    mistakes, last = entry.get("mistakes"), entry.get("last")
-    failed, hints = entry.get("tries", 0), entry.get("hints", 0)
+    mistakes = entry.get("mistakes")
+    last = entry.get("last")
+    failed = entry.get("tries", 0)
+    hints = entry.get("hints", 0)
     if not isinstance(last, dict):  # earlier releases stored only a count for each mistake
         most_common = (
             max(mistakes, key=lambda name: mistakes[name]) if isinstance(mistakes, dict) and mistakes else ""

@@ -59,7 +59,8 @@ repair them in a simulation, so you need no AWS account, and it costs nothing.""
 
 def write_home_page(home: Home, paths: CoursePaths, folder: Path) -> str:
     """Write the page to the learner's folder, and return what to tell them, such as due questions. Raises OSError."""
-    lessons, progress = read_catalog(paths.lessons), ProgressLog(home)
+    lessons = read_catalog(paths.lessons)
+    progress = ProgressLog(home)
     solved_at = progress.solved_exercises()
     due_line = format_due_count(len(ReviewSchedule(home, lessons).due_exercises()))
     notice = set_learners_file_aside(folder / HOME_PAGE, _is_home_page)
@@ -84,7 +85,8 @@ def _is_home_page(content: bytes) -> bool:
 
 def clear_review_outputs(folder: Path) -> None:
     """Clear the outputs of the questions notebook, because they reveal answers. Raises OSError."""
-    path, original = folder / QUESTIONS_NOTEBOOK, _build_questions_notebook()
+    path = folder / QUESTIONS_NOTEBOOK
+    original = _build_questions_notebook()
     with suppress(notebooks.NotebookError):
         if [cell.source for cell in notebooks.read(path).cells] == [cell.source for cell in original.cells]:
             path.write_text(notebooks.dumps(original), encoding="utf-8")

@@ -215,7 +215,8 @@ class RealAws:
         Raise RealAwsError if the check fails.
         """
         # Unset the lesson until the check passes. Without its tags, later cells can't create anything either.
-        lesson, self._lesson = self._current_lesson, None
+        lesson = self._current_lesson
+        self._lesson = None
         findings = self.run_preflight(lesson) if self._preflight_enabled else PreflightFindings()
         for warning in findings.warnings:
             self._print(warning)

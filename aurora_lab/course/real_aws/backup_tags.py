@@ -9,7 +9,8 @@ from typing import Any, Final
 
 from aurora_lab.course.real_aws.resources import TAG_KEY, TAG_VALUE
 
-CLUSTER_BACKUP_TYPE, INSTANCE_BACKUP_TYPE = "cluster-auto-backup", "auto-backup"
+CLUSTER_BACKUP_TYPE = "cluster-auto-backup"
+INSTANCE_BACKUP_TYPE = "auto-backup"
 BACKUP_TYPE_BY_OPERATION: Final = {
     "CreateDBCluster": CLUSTER_BACKUP_TYPE,
     "RestoreDBClusterFromSnapshot": CLUSTER_BACKUP_TYPE,

@@ -129,7 +129,8 @@ def _install_advice(package: str) -> str:
 
 def _convert_client_error(error: ClientError) -> RealAwsError:
     details = error.response["Error"]
-    code, message = details.get("Code", ""), " ".join(str(details.get("Message", "")).split()).rstrip(".")
+    code = details.get("Code", "")
+    message = " ".join(str(details.get("Message", "")).split()).rstrip(".")
     if code in EXPIRED_CREDENTIALS_CODES:
         return CredentialsError(f"Your AWS credentials have expired ({code}): sign in again, or renew them.")
     if code in INVALID_CREDENTIALS_CODES:

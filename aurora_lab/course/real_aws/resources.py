@@ -23,8 +23,11 @@ from aurora_lab.course.real_aws.resource_kinds import (
     ResourceKind,
 )
 
-TAG_KEY, TAG_VALUE = "made-by", "aurora-lab"
-LESSON_KEY, EXPIRES_KEY, OWNER_KEY = "lesson", "expires", "learner"
+TAG_KEY = "made-by"
+TAG_VALUE = "aurora-lab"
+LESSON_KEY = "lesson"
+EXPIRES_KEY = "expires"
+OWNER_KEY = "learner"
 KINDS_LISTED_WITHOUT_TAGS: Final = (ENDPOINT, *GROUP_KINDS)
 """Each resource of these kinds needs a separate ListTagsForResource call."""
 

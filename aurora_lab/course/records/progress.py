@@ -29,8 +29,10 @@ FILE_HEADER = (
     "# What you have solved in aurora-lab. Lines are only appended. Delete a line to mark its exercise as "
     "unsolved.\n"
 )
-PASSED, RESET = "passed", "begun anew"
-REMEMBERED, FORGOTTEN = "known", "slipped"
+PASSED = "passed"
+RESET = "begun anew"
+REMEMBERED = "known"
+FORGOTTEN = "slipped"
 TORN_PREFIX = r"[\s\0\ufeff]*(?:\d[\d.]*\s?[a-z ]*[\d:T.-]*?)?"
 """Matches what may precede a line's text: whitespace, NUL bytes, or a line that a crash cut short."""
 
@@ -112,7 +114,8 @@ class ProgressLog:
 
 def progress_card(entries: Sequence[CatalogEntry], progress: ProgressLog) -> Card:
     """Return a card that shows how much of each lesson on the learner's path is done."""
-    solved_at, path = progress.solved_exercises(), progress.chosen_path()
+    solved_at = progress.solved_exercises()
+    path = progress.chosen_path()
     on_path = path.select(entries, solved_at) if path else list(entries)
     started = [entry for entry in entries if entry not in on_path and solved_at.keys() & set(entry.exercises)]
     rows = [

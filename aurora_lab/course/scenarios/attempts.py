@@ -57,7 +57,9 @@ class ReconnectingClient:
     """A client that keeps the connection from `connect()`, and opens a new one after an error."""
 
     def __init__(self, connect: Callable[[], Any], query: str, *values: Any) -> None:
-        self._connect, self._query, self._values = connect, query, values
+        self._connect = connect
+        self._query = query
+        self._values = values
         self._session: Any = None
         self.last_error: Exception | None = None
 

@@ -19,7 +19,8 @@ def plot_attempts(watched: Mapping[str, Attempts], event: str = "the incident") 
     """Plot one row for each client: its successful attempts, its errors and its downtime. `event` names time 0."""
     figure, axes = plot_style.subplots(height=1.5 + 0.7 * len(watched))
     times = [at for attempts in watched.values() for at, _ in attempts] or [0.0]
-    left, right = min(*times, 0.0), max(*times, 1.0)
+    left = min(*times, 0.0)
+    right = max(*times, 1.0)
     for row, attempts in enumerate(watched.values()):
         _plot_row(axes, row, attempts, left, right)
     axes.axvline(0, color=plot_style.NEUTRAL, linestyle=":")

@@ -10,7 +10,8 @@ from aurora_lab.course.scenarios.attempts import summarize_error
 INSERT_SQL = """insert into orders (id, product_id, customer, price)
     select %(id)s, id, 'web', price from products where id = 1 + %(id)s %% 5 on conflict do nothing"""
 """An order whose outcome is unknown is sent again, so storing it twice must do nothing."""
-NORMAL_PAUSE_SECONDS, MEASURING_PAUSE_SECONDS = 0.2, 0.04
+NORMAL_PAUSE_SECONDS = 0.2
+MEASURING_PAUSE_SECONDS = 0.04
 CONNECT_TIMEOUT_SECONDS = 3
 
 
@@ -35,7 +36,8 @@ class Checkout:
 
     def start(self, host: str) -> None:
         self.stop()
-        self.host, self.last_error = host, ""
+        self.host = host
+        self.last_error = ""
         self._stopping.clear()
         self._thread = Thread(target=self._sell, name="checkout", daemon=True)
         self._thread.start()

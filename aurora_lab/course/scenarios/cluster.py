@@ -27,7 +27,9 @@ from aurora_lab.course.scenarios.waiting import (
 )
 from aurora_lab.emulator.client.client import region_status
 
-DEFAULT_INSTANCE_CLASS, SERVERLESS_CLASS, MYSQL_ENGINE = "db.t4g.medium", "db.serverless", "aurora-mysql"
+DEFAULT_INSTANCE_CLASS = "db.t4g.medium"
+SERVERLESS_CLASS = "db.serverless"
+MYSQL_ENGINE = "aurora-mysql"
 QUERY_RETRY_SECONDS = 15.0
 """Stall timeout for reaching the writer. It is longer than a failover takes."""
 TRANSIENT_ERRORS = (
@@ -99,7 +101,8 @@ class LabCluster:
 
     def readers(self) -> dict[str, Document]:
         """Return the DescribeDBInstances entries of the available readers, by name."""
-        writer, instances = self.writer(), self.instances()
+        writer = self.writer()
+        instances = self.instances()
         return {
             name: instances[name]
             for name in sorted(instances)
@@ -292,7 +295,8 @@ class LabCluster:
         wait_while(lambda: upgrading if self._status() == "upgrading" else "", CREATE_SECONDS, progress)
         # A secondary reboots after it has left its global database, as when its primary was just deleted.
         wait_while(self._pending_reboot_reason, CREATE_SECONDS, progress)
-        instances, writer = self.instances(), self.writer()
+        instances = self.instances()
+        writer = self.writer()
         # Delete the writer last, to avoid a failover.
         for name in sorted(instances, key=lambda name: name == writer):
             if instances[name]["DBInstanceStatus"] != "deleting":
@@ -355,7 +359,8 @@ class LabCluster:
         )
 
     def _token_params(self, cluster: Document) -> dict[str, Any]:
-        user, port = cluster["MasterUsername"], cluster["Port"]
+        user = cluster["MasterUsername"]
+        port = cluster["Port"]
         token = self.rds.generate_db_auth_token(cluster["Endpoint"], port, user)
         params = {"user": user, "password": token, "port": port}
         # If `$PGUSER` is another user, `$PGDATABASE` belongs to another cluster.

@@ -55,7 +55,8 @@ class NotebookCluster(ProgramCluster):
 
     def endpoint_addresses(self) -> dict[str, str]:
         """Return the address of each endpoint, by host name."""
-        info, addresses = require_region_info(self.home), super().endpoint_addresses()
+        info = require_region_info(self.home)
+        addresses = super().endpoint_addresses()
         return addresses if info.token else dict.fromkeys(addresses, info.address)
 
     @property

@@ -154,7 +154,9 @@ class LabHelpers:
             print_line(f"No order was taken. {problem}")
             return None
         incident = half_way or ((lambda: self._inject_fault(*fault.split())) if fault else None)
-        longest, waiting_since, timeout = 0.0, time.monotonic(), StallTimeout(patience)
+        longest = 0.0
+        waiting_since = time.monotonic()
+        timeout = StallTimeout(patience)
         with ExitStack() as stack:
             session: Connection[Any] | None = None
             incident_thread: Thread | None = None
@@ -187,7 +189,8 @@ class LabHelpers:
                             )
                             return None
                         time.sleep(0.1)
-                longest, waiting_since = max(longest, time.monotonic() - waiting_since), time.monotonic()
+                longest = max(longest, time.monotonic() - waiting_since)
+                waiting_since = time.monotonic()
                 timeout = StallTimeout(patience)
                 # An incident may take seconds to have an effect, so send orders more slowly meanwhile.
                 time.sleep(0.1 if incident_thread and incident_thread.is_alive() else 0.01)
@@ -248,11 +251,13 @@ class LabHelpers:
 
 def wait_until_available(rds: Any, name: str) -> None:
     """Wait until a DB instance is available, printing the reason. Raise StillWaitingError on a timeout."""
-    started_at, is_new = time.monotonic(), _describe_instance(rds, name)["DBInstanceStatus"] == "creating"
+    started_at = time.monotonic()
+    is_new = _describe_instance(rds, name)["DBInstanceStatus"] == "creating"
 
     def pending_reason() -> str:
         instance = _describe_instance(rds, name)
-        status, instance_zone = instance["DBInstanceStatus"], instance.get("AvailabilityZone")
+        status = instance["DBInstanceStatus"]
+        instance_zone = instance.get("AvailabilityZone")
         if status == "available":
             return ""
         message = f"{name} is still {status}."

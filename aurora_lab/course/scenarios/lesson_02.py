@@ -8,7 +8,9 @@ from aurora_lab.course.scenarios.global_database import Document
 from aurora_lab.course.scenarios.helpers import QUERY_RETRY_SECONDS, ZONES, wait_until_available
 from aurora_lab.course.scenarios.waiting import query_with_retry
 
-PRIMARY, REPLICA, REPLICA_ZONE = "rds-shop", "rds-copy", "us-west-2c"
+PRIMARY = "rds-shop"
+REPLICA = "rds-copy"
+REPLICA_ZONE = "us-west-2c"
 
 
 class TwoShopsScenario(Scenario):

@@ -7,7 +7,8 @@ import time
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.cluster import LabCluster
 
-RENAMED_CLUSTER, SPARE_READER = "boxoffice", "tickets-5"
+RENAMED_CLUSTER = "boxoffice"
+SPARE_READER = "tickets-5"
 CREATE_SEATS_SQL = "drop table if exists seats; create table seats as select 500 as free"
 
 

@@ -25,7 +25,8 @@ from aurora_lab.models.quorum import AURORA_QUORUM
 RUN_TITLES = {"well": "all six healthy", "one_slow": "b1 slow", "no_spare": "b1 slow, c1 and c2 paused"}
 SEGMENT_SIZES_GB = (1, 10, 100, 1000, 10000)
 MAX_RISK = 1e-8
-AZ_OUTAGE_HOURS, HOURS_PER_YEAR = 6, 8766
+AZ_OUTAGE_HOURS = 6
+HOURS_PER_YEAR = 8766
 TRIAL_COUNT = 20
 WATCH_SECONDS = 2.0
 """How long a commit without a write quorum is watched, and how long a probe's state stays on the live map."""

@@ -138,8 +138,10 @@ class ServerlessScenario(Scenario):
     async def _connect_and_give_up(self) -> str:
         import psycopg  # noqa: PLC0415
 
-        writer, host = self.cluster.writer(), self.cluster.describe()["Endpoint"]
-        event_count, started_at = len(self.cluster.events(writer)), datetime.now(UTC)
+        writer = self.cluster.writer()
+        host = self.cluster.describe()["Endpoint"]
+        event_count = len(self.cluster.events(writer))
+        started_at = datetime.now(UTC)
         attempt = asyncio.create_task(psycopg.AsyncConnection.connect(host=host))
         while not attempt.done() and len(self.cluster.events(writer)) == event_count:
             await asyncio.wait([attempt], timeout=0.02)
@@ -181,7 +183,8 @@ class ServerlessScenario(Scenario):
         """Plot the capacity of these instances (by default, all) since `began`, one line per instance."""
         figure, axes = plot_style.subplots()
         minute_seconds = self.cluster.lab_minute_seconds
-        instances, peaks = self.cluster.instances(), []
+        instances = self.cluster.instances()
+        peaks = []
         # CloudWatch has one point per lab minute, and fewer on a busy machine. The region has every step.
         history = self._capacity_history()
         for index, name in enumerate(names or sorted(instances)):
@@ -216,7 +219,8 @@ class ServerlessScenario(Scenario):
     def plot_range(self, needed: Sequence[float]) -> None:
         """Plot the ACUs that a day's load needs in each hour, and what is billed with the cluster's range."""
         scaling = self.cluster.describe()["ServerlessV2ScalingConfiguration"]
-        minimum, maximum = scaling["MinCapacity"], scaling["MaxCapacity"]
+        minimum = scaling["MinCapacity"]
+        maximum = scaling["MaxCapacity"]
         billed = [min(max(acus, minimum), maximum) for acus in needed]
         figure, axes = plot_style.subplots()
         axes.stairs(billed, fill=True, color=plot_style.GOOD, alpha=0.35, label="billed ACU-hours")

@@ -86,7 +86,8 @@ class AutoScalingScenario(Scenario):
         connection with one to the reader endpoint. The pool then gets its former size back, so that the mistake
         doesn't trigger scaling.
         """
-        readers, size = set(self.cluster.readers()), len(self.pool)
+        readers = set(self.cluster.readers())
+        size = len(self.pool)
         host = self.cluster.describe()["ReaderEndpoint"]
         for calls in range(1, MAX_RENEWALS + 1):
             before = list(self.pool)
@@ -186,13 +187,14 @@ class AutoScalingScenario(Scenario):
                 minutes = min(minutes, UNCHANGED_MINUTES)
             else:
                 number = limit.readers
-        samples, stable_polls, minute, alarms = list[ReaderSample](), 0, 0.0, dict[str, Document]()
+        samples = list[ReaderSample]()
+        stable_polls = 0
+        minute = 0.0
+        alarms = dict[str, Document]()
         self.alarms()  # the first call loads CloudWatch, which mustn't count as lab time
         # Alarms are evaluated at most once a second.
-        started_at, minute_seconds = (
-            time.monotonic(),
-            max(1.0, self.cluster.lab_minute_seconds),
-        )
+        started_at = time.monotonic()
+        minute_seconds = max(1.0, self.cluster.lab_minute_seconds)
         timeout = StallTimeout(AUTO_SCALING_SECONDS)
         while True:
             readers = self.cluster.readers()

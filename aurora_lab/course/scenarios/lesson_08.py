@@ -57,7 +57,8 @@ MEASUREMENT_TABLES_SQL = """create table if not exists payment (
 create table if not exists measurement (gate text, story text)"""
 IS_COMMIT_SENT_BY_CAR = {601: True, 602: False, 603: False, 604: True}
 """Fixed, so that an answer that lists the cars is also right in the grader's region."""
-LOST_REPLY_PAYMENT, CRASH_PAYMENT = 6, 16
+LOST_REPLY_PAYMENT = 6
+CRASH_PAYMENT = 16
 
 
 class FailoverScenario(Scenario):
@@ -85,8 +86,10 @@ class FailoverScenario(Scenario):
         client = ReconnectingClient(connect, "insert into payment (gate) values (%s)", name)
         _require_first_success(client)
         print_line(f"{name}: the client is inserting payments ...")
-        attempts, earlier_fault_count = Attempts(), len(injected_faults)
-        has_ended, is_cancelled = Event(), Event()
+        attempts = Attempts()
+        earlier_fault_count = len(injected_faults)
+        has_ended = Event()
+        is_cancelled = Event()
         pool = ThreadPoolExecutor(1)
         recording = pool.submit(self._record, client, attempts, lambda: not has_ended.is_set(), is_cancelled)
         try:
@@ -156,7 +159,8 @@ class FailoverScenario(Scenario):
 
         endpoint = self.cluster.describe()["Endpoint"]
         params = {"host": endpoint, **(settings or {})}
-        host, cache_seconds = params.pop("host"), params.pop("dns_cache_seconds", 0)
+        host = params.pop("host")
+        cache_seconds = params.pop("dns_cache_seconds", 0)
         if not isinstance(host, str):
             raise ValueError(f"`host` must be one string, with commas between the names, not {host!r}.")
         if not isinstance(cache_seconds, int | float):
@@ -164,7 +168,8 @@ class FailoverScenario(Scenario):
         hosts = [name.strip() for name in host.split(",")]
         # The lab's names aren't in the machine's DNS, and libpq wants one address for each name.
         params["hostaddr"] = ",".join([os.environ["PGHOSTADDR"]] * len(hosts))
-        cached_writer, expires_at = endpoint, 0.0
+        cached_writer = endpoint
+        expires_at = 0.0
 
         def connect() -> Any:
             nonlocal cached_writer, expires_at
@@ -219,13 +224,15 @@ class FailoverScenario(Scenario):
         is_cancelled: Event,
     ) -> None:
         """Add the client's attempts to `attempts` until it has recovered, has stalled, or has seen no error."""
-        successes, has_failed = 0, False
+        successes = 0
+        has_failed = False
         incident_at = time.monotonic() + INCIDENT_DELAY_SECONDS
         no_error_deadline = incident_at + NO_ERROR_SECONDS
         timeout = StallTimeout(INCIDENT_DELAY_SECONDS + OUTAGE_STALL_SECONDS)
         progress = cluster_progress_probe(self.cluster.rds, self.cluster.name)
         timeout.expired(progress())
-        quiet_since, reported = time.monotonic(), set[str]()
+        quiet_since = time.monotonic()
+        reported = set[str]()
         while successes < RECOVERED_ATTEMPTS and not is_cancelled.is_set():
             if attempts and not has_failed and (now := time.monotonic()) >= no_error_deadline:
                 if not is_incident_running() and self.cluster.describe()["Status"] == "available":

@@ -25,7 +25,9 @@ from aurora_lab.emulator.client import client
 Sell = Callable[[str, str], int]
 """The lesson's `sell(host, fan)`, which returns the seat."""
 
-GLOBAL_CLUSTER, HOME_CLUSTER, HOME_REGION = "tickets", "oregon", "us-west-2"
+GLOBAL_CLUSTER = "tickets"
+HOME_CLUSTER = "oregon"
+HOME_REGION = "us-west-2"
 FANS = ("Brigid", "Cormac", "Deirdre", "Eoin", "Fiadh")
 HIGH_LAG_MS = 1000
 """The replication lag to the other Region while a scenario simulates high lag."""
@@ -51,7 +53,9 @@ class GlobalShopScenario:
     """Lesson 10's clients and outage, on a global database. `sell(host, fan)` sells a seat, and returns its number."""
 
     def __init__(self, oregon: LabCluster, ireland: LabCluster, sell: Sell) -> None:
-        self._oregon, self._ireland, self._sell = oregon, ireland, sell
+        self._oregon = oregon
+        self._ireland = ireland
+        self._sell = sell
 
     def __repr__(self) -> str:
         return "GlobalShopScenario on the global database tickets. help(...) lists its methods."
@@ -78,8 +82,11 @@ class GlobalShopScenario:
         if not new.instances():
             new.add_instance(size="db.r6g.large")
         _wait_until_all_available([old, new])
-        host, target = old.describe()["Endpoint"], new.describe()
-        fan, receipts, closed = f"rehearsal {time.time()}", list[int](), Event()
+        host = old.describe()["Endpoint"]
+        target = new.describe()
+        fan = f"rehearsal {time.time()}"
+        receipts = list[int]()
+        closed = Event()
 
         def sell_until_closed() -> None:
             while not closed.wait(ATTEMPT_PAUSE_SECONDS):
@@ -214,7 +221,8 @@ def _selling_during_block(
         "create table if not exists shifts (at timestamptz); insert into shifts select now()",
     )
     clients = [SalesClient(name, host) for name, host in hosts.items()]
-    closed, started_at = Event(), time.monotonic()
+    closed = Event()
+    started_at = time.monotonic()
     print_line("The clients are selling. Waiting for the switchover ...")
     with ThreadPoolExecutor(len(clients)) as pool:
         futures = [pool.submit(item.sell_until_closed, sell, closed) for item in clients]
@@ -297,7 +305,8 @@ def sell_until_region_outage(cluster: LabCluster, sell: Sell) -> dict[int, str]:
     Raise ScenarioError unless Oregon has the writer.
     """
     cluster.wait_until_available()
-    global_cluster, home = _describe_global_cluster(cluster), Home(default_home())
+    global_cluster = _describe_global_cluster(cluster)
+    home = Home(default_home())
     if _primary_cluster_name(global_cluster) != HOME_CLUSTER:
         raise ScenarioError(
             f"This cell needs `oregon` as the primary, but the primary is `{_primary_cluster_name(global_cluster)}`. "

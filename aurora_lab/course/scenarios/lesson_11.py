@@ -22,7 +22,9 @@ from aurora_lab.course.scenarios.replays import format_steps, register_replay
 Sale = Callable[[Any, str], object]
 Sell = Callable[[Any, Sale, str], object]
 
-CUSTOMERS, CLIENTS, EXISTING_CUSTOMERS = 24, 8, 10_000
+CUSTOMERS = 24
+CLIENTS = 8
+EXISTING_CUSTOMERS = 10_000
 COMPARED_CLIENTS = (1, 4, CLIENTS)
 GUARDS = ("Ann", "Ben")
 SEEDS = range(1, 21)
@@ -73,7 +75,9 @@ class ConflictTrials:
     """Runs a learner's `sell` for one customer per seed, and provokes write conflicts."""
 
     def __init__(self, sell: Sell, sale: Sale, connect: Callable[..., Any]) -> None:
-        self._sell, self._sale, self._connect = sell, sale, connect
+        self._sell = sell
+        self._sale = sale
+        self._connect = connect
         self.steps: list[str] = []
         """The steps of the last sale, one sentence each."""
 
@@ -86,7 +90,8 @@ class ConflictTrials:
 
     def run_trial(self, seed: int) -> str:
         """Sell to this seed's customer. Return what is wrong with the result, or "". Raise EndlessRetryError."""
-        customer, conflicts_left = f"trial {seed}", seed % (MAX_CONFLICTS + 1)
+        customer = f"trial {seed}"
+        conflicts_left = seed % (MAX_CONFLICTS + 1)
         self.steps = []
         attempts_left = conflicts_left + 1 + MAX_EXTRA_ATTEMPTS
         rival = self._rival
@@ -165,7 +170,8 @@ def run_conflict_trials(sell: Sell, sale: Sale, connect: Callable[..., Any]) -> 
     with closing(ConflictTrials(sell, sale, connect)) as trials:
         for seed in SEEDS:
             problem = trials.run_trial(seed)
-            total, passed = total + 1, passed + (not problem)
+            total = total + 1
+            passed = passed + (not problem)
             if problem:
                 first_failure = first_failure or (seed, problem)
             overwrite_line(f"{passed} of {total} trials passed.")

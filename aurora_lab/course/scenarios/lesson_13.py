@@ -149,7 +149,8 @@ class BikeRentalScenario(Scenario):
         self.cluster.query(f"insert into past select number, {self._vehicle}, at, taken_by from report")
         self.cluster.query("truncate report")
         ((first,),) = self._rows("insert into ride default values returning first")
-        stop, errors = Event(), list[tuple[int, str]]()
+        stop = Event()
+        errors = list[tuple[int, str]]()
         # Never joined, because a learner's function may retry forever.
         Thread(target=_send_reports, args=(report, first, stop, errors), daemon=True).start()
         try:

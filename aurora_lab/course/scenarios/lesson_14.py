@@ -148,7 +148,8 @@ class FlowerShopScenario(Scenario):
         """
         import psycopg  # noqa: PLC0415
 
-        all_connected, writer_slots = Barrier(CLIENTS), BoundedSemaphore(MAX_CONCURRENT_WRITERS)
+        all_connected = Barrier(CLIENTS)
+        writer_slots = BoundedSemaphore(MAX_CONCURRENT_WRITERS)
         insert = "insert into visits (name, client, host) values (%s, %s, %s)"
 
         def run_client(number: int) -> None:
@@ -199,7 +200,8 @@ class FlowerShopScenario(Scenario):
                 errors[summarize_error(error)] += 1
         if errors:
             print_line(_format_error_counts(errors).strip())
-        alive, proxied = len(distinct) - errors.total(), sum(".proxy-" in host for host in hosts)
+        alive = len(distinct) - errors.total()
+        proxied = sum(".proxy-" in host for host in hosts)
         self.cluster.query(CREATE_CONNECTION_COUNTS_SQL)
         self.cluster.query(
             "insert into connection_counts values (%s, %s, %s)", len(hosts) - proxied, proxied, alive

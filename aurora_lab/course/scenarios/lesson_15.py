@@ -198,7 +198,8 @@ class ParcelDepotScenario(Scenario):
 
         With `until`, wait for that status (such as AVAILABLE) and print the progress. `gone` waits for the deletion.
         """
-        reported, timeout = "", StallTimeout(CHANGE_SECONDS)
+        reported = ""
+        timeout = StallTimeout(CHANGE_SECONDS)
         while True:
             deployment = self._find_deployment()
             status = deployment.get("Status", GONE)
@@ -269,13 +270,16 @@ class ParcelDepotScenario(Scenario):
         )
         if client.attempt_query() and client.last_error and is_permanent_error(client.last_error):
             raise client.last_error
-        attempts, changed, aborted = Attempts(), Event(), Event()
+        attempts = Attempts()
+        changed = Event()
+        aborted = Event()
         change_at = time.monotonic() + INCIDENT_DELAY_SECONDS
         if client.last_error is None:
             attempts.append((-INCIDENT_DELAY_SECONDS, ""))
 
         def scan() -> None:
-            successes, timeout = 0, StallTimeout(SHORT_STALL_SECONDS)
+            successes = 0
+            timeout = StallTimeout(SHORT_STALL_SECONDS)
             while successes < RECOVERED_ATTEMPTS and not aborted.wait(ATTEMPT_PAUSE_SECONDS):
                 error = client.attempt_query()
                 attempts.append((time.monotonic() - change_at, error))

@@ -67,7 +67,9 @@ LOGICAL_PARAMETERS = {
 AUTOVACUUM_STALL_SECONDS = 20.0
 PAGER = "on-call"
 """The name of the SNS topic, and of the SQS queue that stands in for a phone."""
-LOGICAL_GROUP, ALARM, SUBSCRIPTION = "pizza-logical", "slot-lag", "pizza-events"
+LOGICAL_GROUP = "pizza-logical"
+ALARM = "slot-lag"
+SUBSCRIPTION = "pizza-events"
 MAX_TABLE_CHARS = 90
 """The maximum width of a printed table, because JupyterLab wraps longer lines."""
 TERMINATE_SESSIONS_SQL = """select pg_terminate_backend(pid, 5000) from pg_stat_activity
@@ -134,8 +136,10 @@ class PizzeriaScenario(Scenario):
 
     def create_pager(self) -> tuple[str, str]:
         """Create an SNS topic with an SQS queue as its subscriber. Return the topic's ARN and the queue's URL."""
-        sns, sqs = self.cluster.client("sns"), self.cluster.client("sqs")
-        topic, queue = sns.create_topic(Name=PAGER)["TopicArn"], sqs.create_queue(QueueName=PAGER)["QueueUrl"]
+        sns = self.cluster.client("sns")
+        sqs = self.cluster.client("sqs")
+        topic = sns.create_topic(Name=PAGER)["TopicArn"]
+        queue = sqs.create_queue(QueueName=PAGER)["QueueUrl"]
         queue_arn = sqs.get_queue_attributes(QueueUrl=queue, AttributeNames=["QueueArn"])["Attributes"][
             "QueueArn"
         ]

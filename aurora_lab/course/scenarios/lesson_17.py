@@ -32,7 +32,8 @@ STANDBY_DELAY_PARAMETER = "max_standby_streaming_delay"
 STANDBY_DELAY_MS = "3000"
 """Shorter than Aurora's 14 seconds, which is too long to wait in a lesson (FACTS 7.53)."""
 PARAMETER_SECONDS = 10.0
-FEEDBACK_SECONDS, FEEDBACK_INTERVAL_SECONDS = 15.0, 1.2
+FEEDBACK_SECONDS = 15.0
+FEEDBACK_INTERVAL_SECONDS = 1.2
 REPORT_SECONDS, CHANGE_DELAY_SECONDS, VISIT_INTERVAL_SECONDS = 6.0, 0.7, 0.15
 """The report's duration, the time from its start to the schema change, and the time between visitors."""
 PRICE, OLD_PRICE = 100, 90
@@ -195,7 +196,8 @@ class AuctionScenario(Scenario):
     ) -> int:
         """Return how many bids were accepted although they were too low."""
         last = self.cluster.query("select greatest(100, max(lot)) from bids") or [(100,)]
-        first, readers = last[0][0] + 1, list[str]()
+        first = last[0][0] + 1
+        readers = list[str]()
         self.cluster.query("delete from rounds")  # first, since `bid` may raise
         with self._connect(self.cluster.writer()) as writer:
             for lot in range(first, first + ROUNDS):
@@ -274,7 +276,9 @@ class AuctionScenario(Scenario):
             )
             return
         self.cluster.wait_until_available()
-        last_instance, report_started, report_ended = max(self.cluster.instances()), Event(), Event()
+        last_instance = max(self.cluster.instances())
+        report_started = Event()
+        report_ended = Event()
         self._wait_for_standby_delay(last_instance)
         visits: list[tuple[float, float, str]] = []
         started_at = time.monotonic()
@@ -288,7 +292,8 @@ class AuctionScenario(Scenario):
                 if change_future is None and now > change_at:
                     change_future = executor.submit(self._add_gift_column)
                 executor.submit(self._record_visit, host, now, visits)
-            outcome, seconds = report_future.result(), time.monotonic() - started_at
+            outcome = report_future.result()
+            seconds = time.monotonic() - started_at
         rows = self.cluster.query(
             "insert into reports (ended, seconds) values (%s, %s) returning id", outcome, seconds
         )

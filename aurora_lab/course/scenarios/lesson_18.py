@@ -52,7 +52,8 @@ EXAM_SCHEMA_SQL = (
 
 Instead, each exam uses new answer numbers: 101 to 110, then 201 to 210, and so on."""
 LAST_NUMBER_SQL = "select max(number) from (select number from answers union select number from outcomes) n"
-ANSWERS_BEFORE_FAILOVER, TOTAL_ANSWERS = 5, 10
+ANSWERS_BEFORE_FAILOVER = 5
+TOTAL_ANSWERS = 10
 STALE_DNS_ATTEMPTS, MAX_ATTEMPTS = 2, 5
 """A student's attempts while DNS still resolves to the old writer, and in total."""
 MAX_STALE_DNS_SECONDS = 4.0

@@ -28,13 +28,18 @@ from aurora_lab.course.views import plot_style
 if TYPE_CHECKING:
     from psycopg import Connection
 
-OLD_INSTANCE, TRIAL_CLUSTER, NEW_GROUPS, ALARM = "shop-old", "shop-trial", "shop-aurora", "shop-old-in-use"
-VPC_NAME, VPC_RANGE = "shop", "10.20.0.0/16"
+OLD_INSTANCE = "shop-old"
+TRIAL_CLUSTER = "shop-trial"
+NEW_GROUPS = "shop-aurora"
+ALARM = "shop-old-in-use"
+VPC_NAME = "shop"
+VPC_RANGE = "10.20.0.0/16"
 PAST_ORDERS = 400_000
 """Enough for a dump and restore to take clearly longer than a promotion."""
 FIRST_PHONE_ORDER = 9_000_001
 """The forgotten client has its own range of numbers."""
-QUERY_SECONDS, FIRST_ORDER_SECONDS = 30.0, 15.0
+QUERY_SECONDS = 30.0
+FIRST_ORDER_SECONDS = 15.0
 STEADY_SECONDS = 1.0
 """How long a measurement watches the shop before and after the move."""
 ALARM_WAIT_MINUTES = 3
@@ -156,7 +161,8 @@ class ShopMoveScenario(Scenario):
             _query(self.old_host, DROP_APP_ROLE_SQL)
         if all_tables and self._find_new_cluster() is None:
             _query(self.old_host, GIFT_CARDS_SQL)
-        _checkout.login, _checkout.next_order = {}, 0
+        _checkout.login = {}
+        _checkout.next_order = 0
         self.resume(self._current_host())
 
     def describe_old_instance(self) -> dict[str, Any]:
@@ -340,7 +346,8 @@ class ShopMoveScenario(Scenario):
     def delete_everything(self) -> None:
         """Stop the shop, and delete the lesson's databases, alarm and network, without final snapshots."""
         _checkout.stop()
-        _checkout.host, _checkout.next_order = "", 0
+        _checkout.host = ""
+        _checkout.next_order = 0
         self._close_forgotten_client()
         rds = self.cluster.rds
         self.cluster.cloudwatch.delete_alarms(AlarmNames=[ALARM])
@@ -389,7 +396,8 @@ class ShopMoveScenario(Scenario):
             _query(self.old_host, REFILL_CARDS_SQL)
         if clients is None:
             return
-        _checkout.host, _checkout.login = clients.host, clients.login
+        _checkout.host = clients.host
+        _checkout.login = clients.login
         if clients.is_selling:
             self.resume(clients.host)
         if clients.has_forgotten_client:
@@ -504,7 +512,8 @@ class ShopMoveScenario(Scenario):
             )
 
     def _delete_network(self) -> None:
-        ec2, rds = self._ec2, _silent_client("rds")
+        ec2 = self._ec2
+        rds = _silent_client("rds")
         for name in (NEW_GROUPS, OLD_INSTANCE):
             with suppress(rds.exceptions.DBSubnetGroupNotFoundFault):
                 rds.delete_db_subnet_group(DBSubnetGroupName=name)

@@ -9,7 +9,8 @@ from typing import Any
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.views import plot_style
 
-MAX_WAIT_EVENTS, MAX_STATEMENTS = 6, 5
+MAX_WAIT_EVENTS = 6
+MAX_STATEMENTS = 5
 MAX_STATEMENT_CHARS = 90
 LONG_PLOT_SECONDS = 300.0
 """A plot that covers more than this many seconds is labeled in minutes."""

@@ -36,7 +36,10 @@ LearnerFunctions = Mapping[str, Callable[..., Any]]
 """The notebook's functions, by the name of the program that uses each."""
 DISTRICTS = 4
 """Each district has one connection for its scooters."""
-SALE_PAUSE_SECONDS, LOOKUP_PAUSE_SECONDS, SUM_PAUSE_SECONDS, HOT_PAUSE_SECONDS = 0.06, 0.1, 0.005, 0.001
+SALE_PAUSE_SECONDS = 0.06
+LOOKUP_PAUSE_SECONDS = 0.1
+SUM_PAUSE_SECONDS = 0.005
+HOT_PAUSE_SECONDS = 0.001
 LOCK_STOCK_SQL = "update stock set remaining = remaining - 1"
 READ_STOCK_SQL = "select sum(remaining) from stock"
 PLAN_FLIP, SLOT_LEAK = 7, 8

@@ -61,7 +61,8 @@ class Program(Thread):
 
     def run(self) -> None:
         """Work until stopped, and reconnect after each error."""
-        complaint, timeout = "", StallTimeout(self.max_disconnected_seconds)
+        complaint = ""
+        timeout = StallTimeout(self.max_disconnected_seconds)
         while not (self.stop_event.is_set() or timeout.expired(complaint)):
             try:
                 with self._connect() as session:

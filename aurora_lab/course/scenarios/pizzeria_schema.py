@@ -51,7 +51,8 @@ alter table orders alter {column} reset (n_distinct)"""
 CONSUME_TRANSACTION_IDS_SQL = (
     "do $$ begin for n in 1..{count} loop perform pg_current_xact_id(); commit; end loop; end $$"
 )
-LIVE_SLOT, ABANDONED_SLOT = "warehouse", "search"
+LIVE_SLOT = "warehouse"
+ABANDONED_SLOT = "search"
 CREATE_SLOT_SQL = "select pg_create_logical_replication_slot(%s, 'pgoutput')"
 CREATE_PUBLICATION_SQL = (
     f"drop publication if exists {LIVE_SLOT}; create publication {LIVE_SLOT} for table orders"

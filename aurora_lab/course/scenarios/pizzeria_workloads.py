@@ -198,7 +198,8 @@ def build_report_work(is_migration_waiting: Callable[[], bool]) -> Work:
     """
 
     def work(session: Session, stop_event: Event) -> None:
-        longest, started_at = 0.0, time.monotonic()
+        longest = 0.0
+        started_at = time.monotonic()
         with session.transaction():
             session.execute("declare pages cursor for select * from orders")
             while not stop_event.wait(POLL_SECONDS):

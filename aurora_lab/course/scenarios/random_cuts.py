@@ -43,7 +43,8 @@ class RelayedCluster(ProgramCluster):
 
     def __init__(self, cluster: ProgramCluster, relay: CutRelay) -> None:
         super().__init__(cluster.home, cluster.name, cluster.login)
-        self._relay, self._endpoints = relay, cluster.endpoint_addresses()
+        self._relay = relay
+        self._endpoints = cluster.endpoint_addresses()
 
     @property
     def port(self) -> int:
@@ -74,12 +75,10 @@ class RandomCuts:
     def __init__(
         self, relay: CutRelay, program: ProgramUnderTest, seeds: Sequence[int], recovery_seconds: float
     ) -> None:
-        self._relay, self._program, self._seeds, self._recovery_seconds = (
-            relay,
-            program,
-            seeds,
-            recovery_seconds,
-        )
+        self._relay = relay
+        self._program = program
+        self._seeds = seeds
+        self._recovery_seconds = recovery_seconds
         self.passed_by_seed: dict[int, bool] = {}
         """For each seed that was tried, whether the program recovered without a missing or duplicate row."""
         self.steps: tuple[str, ...] = ()
@@ -92,7 +91,8 @@ class RandomCuts:
         return Incident("random cuts", description, self._inject_cuts)
 
     def _inject_cuts(self, scene: IncidentContext) -> Iterator[None]:
-        cluster, writer = scene.cluster, scene.cluster.writer_and_readers()[0]
+        cluster = scene.cluster
+        writer = scene.cluster.writer_and_readers()[0]
         # If numbers repeat without any cut, they don't identify the program's rows.
         has_unique_numbers = triggers.query_recorder(cluster, writer, REPEATED_NUMBERS_SQL) == [[0]]
         ((since,),) = triggers.query_recorder(cluster, writer, LATEST_WRITE_TIME_SQL)

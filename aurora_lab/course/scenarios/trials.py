@@ -112,7 +112,8 @@ class ConnectionCutScenario(Scenario):
                 result = runner.run_trial(seed, started_at)
                 if result.is_inconclusive:
                     break
-                total, passed = total + 1, passed + result.passed
+                total = total + 1
+                passed = passed + result.passed
                 if not result.passed:
                     first_failure = first_failure or (seed, result)
                 overwrite_line(f"{passed} of {total} trials passed.")
@@ -165,7 +166,10 @@ class _TrialRunner:
     """Calls a function whose connections go through a relay."""
 
     def __init__(self, call: Callable[[int], object], count: str, relay: CutRelay, session: Any) -> None:
-        self._function, self._count_query, self._relay, self._session = call, count, relay, session
+        self._function = call
+        self._count_query = count
+        self._relay = relay
+        self._session = session
         self._statement_count = 1
 
     def fetch_rows(self, query: str, *values: Any) -> list[tuple[Any, ...]]:

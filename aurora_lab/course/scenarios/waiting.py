@@ -54,7 +54,10 @@ def poll_while_pending(
     Return "" as soon as nothing is pending, or the last message after `seconds` without progress. After a
     LastingCauseError, return its message at once.
     """
-    timeout, last_progress, heartbeat, reported = StallTimeout(seconds), None, 0.0, ""
+    timeout = StallTimeout(seconds)
+    last_progress = None
+    heartbeat = 0.0
+    reported = ""
     started_at = probed_at = monotonic()
     silent_seconds = REPORT_AFTER_SECONDS if report_after is None else report_after
     bar = ProgressLine(sys.stderr)

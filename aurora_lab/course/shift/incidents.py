@@ -83,7 +83,8 @@ def inject_stale_connection(shop: Shop, program: str) -> Iterator[None]:
 def inject_stale_endpoint(shop: Shop, program: str) -> Iterator[None]:
     """A program uses a custom endpoint for one instance, which is no longer the writer after a failover."""
     (seller,) = shop.sellers_named(program)
-    rds, name = shop.cluster.rds, {"DBClusterEndpointIdentifier": f"{program}-orders"}
+    rds = shop.cluster.rds
+    name = {"DBClusterEndpointIdentifier": f"{program}-orders"}
     endpoint = rds.create_db_cluster_endpoint(
         DBClusterIdentifier=shop.cluster.name, EndpointType="ANY", StaticMembers=[shop.writer_id()], **name
     )

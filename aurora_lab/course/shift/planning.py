@@ -23,7 +23,8 @@ class PlannedIncident:
 
 def plan_shift(seed: int, edition: int = EDITION) -> list[PlannedIncident]:
     """Return the incidents for a seed, in order."""
-    rng, variant_rng = Random(seed), Random(f"variants {seed}")
+    rng = Random(seed)
+    variant_rng = Random(f"variants {seed}")
     lessons = [*REQUIRED_LESSONS]
     rng.shuffle(lessons)
     hard = rng.sample(lessons, HARD_INCIDENTS_PER_SHIFT)

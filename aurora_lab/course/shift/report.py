@@ -51,10 +51,8 @@ def _remedy_section(missed: Sequence[Outcome]) -> list[str]:
     lines = ["", "## What would have fixed it"] if missed else []
     for outcome in missed:
         incident = INCIDENTS_BY_NAME[outcome.name]
-        root_cause, diagnosis = (
-            incident.root_cause.format(outcome.program),
-            f"{outcome.program} {incident.cause}",
-        )
+        root_cause = incident.root_cause.format(outcome.program)
+        diagnosis = f"{outcome.program} {incident.cause}"
         lines += ["", f"At {format_elapsed(outcome.began)}, {root_cause} (`{diagnosis}`):", ""]
         lines += [f"    {line}" for line in remedy_commands(outcome.name, outcome.program)]
     return lines

@@ -135,7 +135,8 @@ class ShiftRunner:
         )
 
     def _run_incident(self, planned: PlannedIncident, limit_seconds: float) -> Outcome:
-        shop, program = self.shop, planned.program
+        shop = self.shop
+        program = planned.program
         if shop.restore_cluster():
             self._print_line(
                 "(A transaction of yours was still open. It was terminated, so that the night can continue.)"
@@ -231,10 +232,8 @@ class ShiftRunner:
 
     def _report_interval(self, now: float) -> None:
         """Print and save the income of the interval that just ended."""
-        earned, expected = (
-            self._earned_income(self._interval_start, now),
-            self._expected_income(self._interval_start, now),
-        )
+        earned = self._earned_income(self._interval_start, now)
+        expected = self._expected_income(self._interval_start, now)
         fraction = min(1.0, earned / expected) if expected else 0.0
         bar = "█" * round(fraction * BAR_WIDTH)
         self._print_line(

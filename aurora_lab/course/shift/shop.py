@@ -29,11 +29,13 @@ from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.testing.cluster import DEFAULT_INSTANCE_CLASS, Login, ProgramCluster, create_cluster
 from aurora_lab.testing.temporary_region import aws_client
 
-CLUSTER, DATABASE = "pizzeria", "pizza"
+CLUSTER = "pizzeria"
+DATABASE = "pizza"
 TABLETS = "tablets"
 """The program that reads from the reader, and sells through the writer."""
 SELLERS = ("till", "till", *pizzeria_schema.LOOKUP_COLUMNS, TABLETS)
-ACCOUNTANT, KITCHEN = "accountant", "kitchen"
+ACCOUNTANT = "accountant"
+KITCHEN = "kitchen"
 PROGRAMS = (*dict.fromkeys(SELLERS), *pizzeria_schema.IDLE_TRANSACTION_PROGRAMS, ACCOUNTANT, KITCHEN)
 DISHES = 60
 RECOVERY_TIMEOUT_SECONDS = 30.0
@@ -44,8 +46,10 @@ MIN_SERVED_FRACTION = 0.6
 
 A busy machine loses some customers, but an incident loses over half.
 """
-SCAN_SAMPLES, SLOW_SALE_SECONDS = 5, 1.0
-MIN_GUESTS, MAX_GUESTS = 200, 1000
+SCAN_SAMPLES = 5
+SLOW_SALE_SECONDS = 1.0
+MIN_GUESTS = 200
+MAX_GUESTS = 1000
 
 EXTRA_SCHEMA_SQL = f"""
 alter table orders add column program text default current_setting('application_name');

@@ -63,7 +63,8 @@ def build_submission_notebook(seed: int, login: str = "", outcomes: Sequence[Out
     notebook.cells.append(notebooks.new_markdown_cell(intro, "about"))
     notebook.cells.append(_marked_code_cell(SETUP_TEMPLATE.format(login=login), "given", "tools", ""))
     for call in range(1, INCIDENT_COUNT + 1):
-        exercise, answer = f"{SHIFT_LESSON_NUMBER}.{call}", ANSWER_PLACEHOLDER
+        exercise = f"{SHIFT_LESSON_NUMBER}.{call}"
+        answer = ANSWER_PLACEHOLDER
         title = f"## {call} · The phone rings"
         if call <= len(outcomes):
             outcome = outcomes[call - 1]

@@ -21,8 +21,10 @@ from aurora_lab.models.break_even import BreakEven
 from aurora_lab.models.money import format_money
 
 WIDTH = 760
-LEFT_MARGIN, RIGHT_MARGIN = 130, 110
-BAR_HEIGHT, BAR_GAP = 26, 14
+LEFT_MARGIN = 130
+RIGHT_MARGIN = 110
+BAR_HEIGHT = 26
+BAR_GAP = 14
 CHAR_WIDTH = 7
 """The approximate width of a letter in the legend."""
 CHART_HEIGHT = 220
@@ -42,7 +44,8 @@ SECTION_COLORS: Final[Mapping[str, str]] = MappingProxyType(
 
 def bill_svg(bills: Sequence[Bill], comparison: BreakEven | None = None) -> str:
     """Draw a bar for each bill on a common scale. With `comparison`, add a chart of both storage types' costs."""
-    parts, top = [*_draw_bars(bills)], 44.0 + len(bills) * (BAR_HEIGHT + BAR_GAP) + 34
+    parts = [*_draw_bars(bills)]
+    top = 44.0 + len(bills) * (BAR_HEIGHT + BAR_GAP) + 34
     if comparison is not None and comparison.io_spend:
         parts.append(f"<g transform='translate(0 {top:g})'>{''.join(_draw_break_even_chart(comparison))}</g>")
         top += CHART_HEIGHT + 90
@@ -111,11 +114,13 @@ def _draw_break_even_chart(comparison: BreakEven) -> Iterator[str]:
 
     Standard's cost rises with the number of I/Os, while I/O-Optimized's is constant.
     """
-    optimized_cost, spent = comparison.io_optimized.total, comparison.standard_io_cost
+    optimized_cost = comparison.io_optimized.total
+    spent = comparison.standard_io_cost
     fixed = comparison.standard.total - spent
     max_spend = max(comparison.io_spend * X_AXIS_FACTOR, spent * Fraction(11, 10))
     max_cost = max(fixed + max_spend, optimized_cost) * Fraction(21, 20)
-    plot_width, axis_y = WIDTH - LEFT_MARGIN - RIGHT_MARGIN, CHART_HEIGHT + 30.0
+    plot_width = WIDTH - LEFT_MARGIN - RIGHT_MARGIN
+    axis_y = CHART_HEIGHT + 30.0
 
     def to_point(spend: Fraction, cost: Fraction) -> tuple[float, float]:
         return LEFT_MARGIN + float(spend / max_spend) * plot_width, axis_y - float(
@@ -136,7 +141,8 @@ def _draw_break_even_chart(comparison: BreakEven) -> Iterator[str]:
         ("I/O-Optimized", optimized_cost, optimized_cost),
     )
     for name, first, last in lines:
-        (x1, y1), (x2, y2) = to_point(Fraction(0), first), to_point(max_spend, last)
+        (x1, y1) = to_point(Fraction(0), first)
+        (x2, y2) = to_point(max_spend, last)
         dashes = " stroke-dasharray='7 4'" if name != "Standard" else ""
         yield (
             f"<line x1='{x1:.1f}' y1='{y1:.1f}' x2='{x2:.1f}' y2='{y2:.1f}' stroke='{TEXT_COLOR}' stroke-width='2.5'"

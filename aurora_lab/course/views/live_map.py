@@ -41,7 +41,9 @@ class MapUpdater(threading.Thread):
 
     def __init__(self, fetch_state: FetchState, frames: FrameSequence, show: Callable[[Frame], None]) -> None:
         super().__init__(name="aurora-lab live map", daemon=True)
-        self._fetch_state, self._frames, self._show = fetch_state, frames, show
+        self._fetch_state = fetch_state
+        self._frames = frames
+        self._show = show
         self._stop_event = threading.Event()
         self._lock = threading.Lock()
 

@@ -9,7 +9,9 @@ from aurora_lab.course.views.cluster_map import ClusterMap, render_map, select_r
 from aurora_lab.course.views.map_changes import describe_changes
 from aurora_lab.course.views.text_map import LiveState
 
-LIVE, UNREACHABLE, STOPPED = "live", "unreachable", "still"
+LIVE = "live"
+UNREACHABLE = "unreachable"
+STOPPED = "still"
 MAX_CHANGE_LINES = 3
 """How many lines of recent changes a frame keeps. One wouldn't do, because a failover causes several changes within a
 second.

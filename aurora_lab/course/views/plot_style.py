@@ -8,7 +8,9 @@ from __future__ import annotations
 
 from typing import Any
 
-GOOD, BAD, NEUTRAL = "#0072b2", "#d55e00", "#6b6b6b"
+GOOD = "#0072b2"
+BAD = "#d55e00"
+NEUTRAL = "#6b6b6b"
 COLORS = (GOOD, BAD, "#009e73", "#cc79a7", "#e69f00", "#56b4e9")
 """From Okabe and Ito's palette for color-blind readers."""
 LINE_STYLES = ("-", "--", "-.", ":", (0, (5, 1, 1, 1, 1, 1)), (0, (8, 2)))

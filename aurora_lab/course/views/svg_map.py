@@ -30,14 +30,18 @@ WIDTH = 820
 NARROW_WIDTH = 560
 """For a panel beside a notebook. Below WIDTH, text is wrapped and storage nodes are stacked, at the same font size."""
 STYLE_ATTRIBUTE = f'style="max-width:100%;height:auto;{THEME_CSS}"'
-MARGIN, GAP = 12, 8
-PILL_TOP, PILL_HEIGHT = 38, 42
+MARGIN = 12
+GAP = 8
+PILL_TOP = 38
+PILL_HEIGHT = 42
 LANE_WIDTH = 9
-BOX_GAP, LINE_HEIGHT = 8, 15
+BOX_GAP = 8
+LINE_HEIGHT = 15
 NODE_HEIGHT = 42
 ROLE_COLORS = {WRITER: "#d4682a", READER: "#4a84d8", CUSTOM: "#9a72d8"}
 DASHES = {WRITER: "", READER: " stroke-dasharray='7 4'", CUSTOM: " stroke-dasharray='2 3'"}
-ERROR_COLOR, NEUTRAL_COLOR = "#d64560", "#8a919c"
+ERROR_COLOR = "#d64560"
+NEUTRAL_COLOR = "#8a919c"
 HIGHLIGHT = "fill='none' stroke='#e6b800' stroke-opacity='0.55' stroke-width='11'"
 """A halo around what a failover's step is about."""
 STANDBY = "standby"
@@ -84,7 +88,8 @@ def render_svg_volume(volume: LiveState, caption: Sequence[str]) -> str:
 
 
 def _stack_sections(sections: Iterable[tuple[str, float]], map_width: int) -> str:
-    parts, top = [], 0.0
+    parts = []
+    top = 0.0
     for markup, height in sections:
         parts.append(f"<g transform='translate(0 {top:g})'>{markup}</g>")
         top += height
@@ -207,8 +212,10 @@ def _draw_endpoint(layout: _ClusterLayout, number: int, endpoint: EndpointRoute,
     The line runs down the left edge of the instance's AZ, where each endpoint has its own lane, and ends in an arrow.
     """
     step = (layout.map_width - 2 * MARGIN) / len(layout.endpoints)
-    middle, width = MARGIN + step * (number + 0.5), min(step - 8, 270)
-    color, dashes = ROLE_COLORS[endpoint.kind], DASHES[endpoint.kind]
+    middle = MARGIN + step * (number + 0.5)
+    width = min(step - 8, 270)
+    color = ROLE_COLORS[endpoint.kind]
+    dashes = DASHES[endpoint.kind]
     line = f"fill='none' stroke='{color}' stroke-width='2'{dashes}"
     bus = PILL_TOP + PILL_HEIGHT + 10 + number * 7
     markup = ""
@@ -216,7 +223,8 @@ def _draw_endpoint(layout: _ClusterLayout, number: int, endpoint: EndpointRoute,
     for member in endpoint.instances:
         if member in layout.boxes:
             left, top = layout.boxes[member]
-            lane, arrow_y = layout.lane_x(left, number), top + 12 + number * LANE_WIDTH
+            lane = layout.lane_x(left, number)
+            arrow_y = top + 12 + number * LANE_WIDTH
             trunks[lane] = max(trunks.get(lane, 0.0), arrow_y)
             markup += (
                 f"<path class='al-{endpoint.kind} al-arrow' data-to='{escape(member)}' "
@@ -229,7 +237,8 @@ def _draw_endpoint(layout: _ClusterLayout, number: int, endpoint: EndpointRoute,
     left = middle - width / 2
     if is_highlighted:
         markup += _draw_highlight((left, PILL_TOP, width, PILL_HEIGHT), 12)
-    label, target = endpoint.label, endpoint.target_text
+    label = endpoint.label
+    target = endpoint.target_text
     if len(label) > chars_that_fit(width - 12, 13, bold=True):
         label = label.removesuffix(" endpoint").removeprefix("custom: ")
     if len(endpoint.instances) > 1 and len(target) + 2 > chars_that_fit(width - 12, 12):
@@ -291,8 +300,10 @@ def _wrap_name(text: str, max_chars: float) -> list[str]:
 
 
 def _draw_instance(item: LiveState, layout: _ClusterLayout, max_connections: int) -> str:
-    role, (left, top) = item["role"], layout.boxes[item["id"]]
-    width, height = layout.box_width, layout.box_height
+    role = item["role"]
+    (left, top) = layout.boxes[item["id"]]
+    width = layout.box_width
+    height = layout.box_height
     share = min(1.0, int(item.get("connections") or 0) / max_connections)
     bar = (
         f"<rect x='{left + 14:g}' y='{top + height - 8:g}' width='{(width - 28) * share:g}' height='3' "
@@ -308,9 +319,11 @@ def _draw_instance(item: LiveState, layout: _ClusterLayout, max_connections: int
 def _draw_box(rect: Rect, text: _BoxText, role: str, *, is_healthy: bool) -> str:
     """Draw an instance's symbol and name above lines of text. The outline is dashed unless it is healthy."""
     left, top, width, height = rect
-    color, stroke_width = ROLE_COLORS.get(role, NEUTRAL_COLOR), 3 if role == WRITER else 1.5
+    color = ROLE_COLORS.get(role, NEUTRAL_COLOR)
+    stroke_width = 3 if role == WRITER else 1.5
     dashes = "" if is_healthy else " stroke-dasharray='6 4'"
-    x, y = left + 17, top + 17
+    x = left + 17
+    y = top + 17
     hollow = f"fill='none' stroke='{color}' stroke-width='2.5'"
     symbol = {
         WRITER: f"<path d='M {x:g} {y - 7:g} l 7 7 l -7 7 l -7 -7 z' fill='{color}'/>",
@@ -335,7 +348,9 @@ def _draw_box(rect: Rect, text: _BoxText, role: str, *, is_healthy: bool) -> str
 
 
 def _draw_volume(volume: LiveState | None, top: float, map_width: int) -> tuple[str, float]:
-    middle, max_width, is_narrow = map_width / 2, map_width - 60, map_width < WIDTH
+    middle = map_width / 2
+    max_width = map_width - 60
+    is_narrow = map_width < WIDTH
     if not volume or not volume["nodes"]:
         label = svg_text(
             middle, top + 23, "cluster volume, spread over the three AZs", 13, TEXT_COLOR, anchor="middle"
@@ -386,7 +401,8 @@ def _draw_volume_frame(top: float, height: float, map_width: int, *, has_lost_qu
 
 
 def _draw_storage_node(node: LiveState, left: float, top: float, width: float) -> str:
-    is_healthy, state = node["state"] == text_map.IN_SYNC, str(node["state"])
+    is_healthy = node["state"] == text_map.IN_SYNC
+    state = str(node["state"])
     symbol = "✓" if is_healthy else "…" if state in text_map.TRANSIENT_NODE_STATES else "✗"
     line = (
         f"stroke='{NEUTRAL_COLOR}'"
@@ -441,7 +457,8 @@ def _draw_rds_instances(
         for boxes in boxes_by_zone.values()
         for name, lines, _, _ in boxes
     }
-    top, height = 34, 20 + LINE_HEIGHT * max(text.line_count for text in texts.values())
+    top = 34
+    height = 20 + LINE_HEIGHT * max(text.line_count for text in texts.values())
     max_per_zone = max(map(len, boxes_by_zone.values()))
     bottom = top + 30 + max_per_zone * (height + BOX_GAP)
     markup = svg_text(map_width / 2, 22, "RDS DB instances", 15, TEXT_COLOR, bold=True, anchor="middle")

@@ -11,7 +11,9 @@ from aurora_lab.models.quorum import AURORA_QUORUM
 
 LiveState = Mapping[str, Any]
 """The response to `GET /_lab/live`, or a part of it such as a cluster or an instance."""
-WRITER, READER, CUSTOM = "writer", "reader", "custom"
+WRITER = "writer"
+READER = "reader"
+CUSTOM = "custom"
 IN_SYNC = "in-sync"
 IDLE = "idle"
 UP_TO_DATE_NODE_STATES = frozenset({IN_SYNC, IDLE, "starting"})

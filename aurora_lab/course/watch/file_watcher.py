@@ -66,7 +66,9 @@ class LessonFileWatcher:
             notebook = notebooks.read(self.path)
             for cell in notebook.cells:
                 if notebooks.cell_mark(cell).get("id") == cell_id:
-                    cell.source, cell.outputs, cell.execution_count = answers[cell_id].source, [], None
+                    cell.source = answers[cell_id].source
+                    cell.outputs = []
+                    cell.execution_count = None
             write_atomically(self.path, notebooks.dumps(notebook))
         self.read_changes()
 
@@ -93,7 +95,8 @@ def _notebook_cells(notebook: Notebook) -> list[SavedCell]:
         if cell.cell_type == "code":
             mark = notebooks.cell_mark(cell)
             last_run = json.dumps([cell.get("execution_count"), cell.get("outputs")], sort_keys=True)
-            role, exercise = str(mark.get("role", ADDED)), str(mark.get("exercise", ""))
+            role = str(mark.get("role", ADDED))
+            exercise = str(mark.get("exercise", ""))
             cells.append(SavedCell(role, exercise, cell.source, last_run))
     return cells
 

@@ -301,7 +301,9 @@ def _send_request(info: RegionInfo, route: str, body: dict[str, Any] | None, sec
 class _Subprocess:
     def __init__(self, process: subprocess.Popen[bytes]) -> None:
         self._process = process
-        self.stdout, self.wait, self.kill = process.stdout, process.wait, process.kill
+        self.stdout = process.stdout
+        self.wait = process.wait
+        self.kill = process.kill
 
     def detach(self) -> None:
         self._process.returncode = 0
@@ -341,7 +343,8 @@ def _launch_and_wait(
     with stderr:
         process = launcher(arguments, home.folder, environment, stderr)
     assert process.stdout is not None
-    startup_done, step = threading.Event(), ""
+    startup_done = threading.Event()
+    step = ""
 
     def watchdog() -> None:
         """Kill a region that stalls during its start, so that the caller doesn't hang with it."""

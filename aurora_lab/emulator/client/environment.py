@@ -175,7 +175,8 @@ def _reversible_change(
 ) -> EnvironmentChange:
     """Build a change that also saves the user's original values, and which `folders` it adds to the PATH."""
     unset = tuple(name for name in dropped if name not in values)
-    already_saved, original = _read_saved_environment(environ), user_environment(environ)
+    already_saved = _read_saved_environment(environ)
+    original = user_environment(environ)
     touched = {*values, *unset, *already_saved.get("variables", {}), *already_saved.get("added", [])} - {
         "PATH"
     }

@@ -208,7 +208,10 @@ class _MetricCurves:
     def __init__(
         self, metrics: MetricSource, lab_time: LabTimeConverter, begin: datetime, end: datetime
     ) -> None:
-        self._metrics, self._lab_time, self._begin, self._end = metrics, lab_time, begin, end
+        self._metrics = metrics
+        self._lab_time = lab_time
+        self._begin = begin
+        self._end = end
         self.assumptions: list[str] = []
         self.unmeasured: list[str] = []
 
@@ -243,7 +246,8 @@ class _MetricCurves:
 
     def serverless_capacity(self, entry: Mapping[str, Any]) -> Curve | None:
         """Return an instance's ACUs while serverless. Each span's first sample is assumed to hold from its start."""
-        name, metric = entry["instance"], "ServerlessDatabaseCapacity"
+        name = entry["instance"]
+        metric = "ServerlessDatabaseCapacity"
         samples = self._samples(metric, "DBInstanceIdentifier", name)
         if not samples:
             return None
@@ -251,10 +255,8 @@ class _MetricCurves:
         for span in entry["spans"]:
             if span["class"] != SERVERLESS_CLASS:
                 continue
-            start, end = (
-                _to_lab_hours(span["start"], self._lab_time),
-                _to_lab_hours(span["end"] or iso_timestamp(self._end), self._lab_time),
-            )
+            start = _to_lab_hours(span["start"], self._lab_time)
+            end = _to_lab_hours(span["end"] or iso_timestamp(self._end), self._lab_time)
             span_samples = [(hour, acus) for hour, acus in samples if start <= hour < end]
             if span_samples:
                 self._record_assumption(f"{metric} of {name}", span_samples[0][0] - start)

@@ -68,8 +68,10 @@ MIN_MAJOR_VERSION = 17
 MAX_BRANCHES_PER_CLUSTER = 50
 TTL_RANGE, DAY_SECONDS = range(3600, 7_776_001), 86_400
 """The allowed values of TtlSeconds, and its default."""
-MAX_CAPACITY_BOUNDS, DEFAULT_MAX_CAPACITY = (1.0, 64.0), 16.0
-AUTO_PAUSE_RANGE, DEFAULT_AUTO_PAUSE_SECONDS = range(300, DAY_SECONDS + 1), 300
+MAX_CAPACITY_BOUNDS = (1.0, 64.0)
+DEFAULT_MAX_CAPACITY = 16.0
+AUTO_PAUSE_RANGE = range(300, DAY_SECONDS + 1)
+DEFAULT_AUTO_PAUSE_SECONDS = 300
 
 PRODUCT = "Aurora"
 CREATE_BRANCH = RequestRules(
@@ -166,8 +168,10 @@ class BranchController(ReconcilingComponent):
         from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions  # noqa: PLC0415 - speeds up startup
         from aurora_lab.emulator.controlplane.clusters.restores import CLONE, ClusterRestoreActions  # noqa: PLC0415 - speeds up startup
 
-        region, private = self.region, branch["_lab"]
-        name, scaling = private["cluster"], branch["ScalingConfiguration"]
+        region = self.region
+        private = branch["_lab"]
+        name = private["cluster"]
+        scaling = branch["ScalingConfiguration"]
         source_branch = region.store.get(BRANCH, private["source"])
         source = (
             region.store.get(CLUSTER, source_branch["_lab"]["cluster"])

@@ -51,7 +51,8 @@ if __name__ == "__main__":
     gc.disable()  # until the region is ready, because almost all startup objects are long-lived
 MIN_FREE_BYTES = 64 << 20
 """Roughly what one cluster needs: about 30 MB for its volume, and another 30 MB per instance."""
-MAX_LOG_BYTES, LOG_BACKUP_COUNT = 5_000_000, 2
+MAX_LOG_BYTES = 5_000_000
+LOG_BACKUP_COUNT = 2
 HOME_CHECK_SECONDS = 1.0
 """The interval between checks that the region still owns its home."""
 

@@ -122,7 +122,8 @@ def next_rotation_time(region: RegionState, secret: ManagedSecret) -> datetime:
 
 
 def _build_managed_secret(cluster: Cluster) -> ManagedSecret:
-    private, secret = cluster["_lab"], cluster["MasterUserSecret"]
+    private = cluster["_lab"]
+    secret = cluster["MasterUserSecret"]
     rotated_at = private.get("rotated_at") or cluster["ClusterCreateTime"]
     days = private.get("rotation_days", DEFAULT_ROTATION_DAYS)
     return ManagedSecret(
@@ -166,7 +167,8 @@ def modify_password_management(region: RegionState, cluster: Cluster, params: di
 
     Raises InvalidParameterCombination or KMSKeyNotAccessibleFault.
     """
-    manage, password = params.get("ManageMasterUserPassword"), params.get("MasterUserPassword")
+    manage = params.get("ManageMasterUserPassword")
+    password = params.get("MasterUserPassword")
     is_managed = "MasterUserSecret" in cluster
     if password and (manage or (is_managed and manage is None)):
         raise invalid_parameter_combination(
@@ -224,7 +226,8 @@ class PasswordRotator(ReconcilingComponent):
 
     def rotate(self, cluster: str) -> bool:
         """Start a rotation. Return False instead if the cluster is stopped or in transition."""
-        region, started = self.region, False
+        region = self.region
+        started = False
 
         def begin(item: Cluster) -> None:
             nonlocal started
@@ -242,7 +245,8 @@ class PasswordRotator(ReconcilingComponent):
         def change(item: Cluster) -> None:
             item["_lab"]["rotates"] = days is not None
             if days is not None:
-                item["_lab"]["rotation_days"], item["_lab"]["rotation_rules"] = days, dict(rules)
+                item["_lab"]["rotation_days"] = days
+                item["_lab"]["rotation_rules"] = dict(rules)
 
         self.region.update_document(CLUSTER, secret.cluster, change)
         self.wake()

@@ -146,7 +146,8 @@ class Region(ManagedRegion):
             authority.ensure_in_subprocess()
         else:
             authority.ensure_certificates()
-        self.certificate, self.key = authority.certificate, authority.key
+        self.certificate = authority.certificate
+        self.key = authority.key
         self.paused_instances = PausedInstances(self._wake_existing_controller)
         self.frontend = first.frontend if first else Frontend(LabClock(scale), authority, published)
         self.controllers = self.add_component(ControllerRegistry(self._create_controller))

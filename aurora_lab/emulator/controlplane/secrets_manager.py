@@ -74,7 +74,8 @@ def _sync_managed_secret(region: RegionState, backend: Any, secret: ManagedSecre
             version_id=vars(moto_secret).pop("pending_version_id", None),
             kms_key_id=secret.key_arn,
         )
-    moto_secret.rotation_requested, moto_secret.rotation_enabled = True, secret.rotation_enabled
+    moto_secret.rotation_requested = True
+    moto_secret.rotation_enabled = secret.rotation_enabled
     # moto can describe only a schedule in days.
     moto_secret.to_dict = lambda: {
         **type(moto_secret).to_dict(moto_secret),

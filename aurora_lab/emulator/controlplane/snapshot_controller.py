@@ -78,7 +78,8 @@ class BaseSnapshotController(ReconcilingComponent, Generic[S]):
 
     def _try_create_image(self, snapshot: S) -> bool:
         """Create the image, or mark the snapshot as failed. Return False if the step has to be retried."""
-        name, arn = self.kind.name(snapshot), self.kind.arn(snapshot)
+        name = self.kind.name(snapshot)
+        arn = self.kind.arn(snapshot)
         try:
             self.create_image(snapshot)
         except Exception as error:

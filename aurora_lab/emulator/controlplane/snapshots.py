@@ -119,10 +119,12 @@ def store_new_snapshot(
 
     Call this in a transaction. Raises AlreadyExistsFault, SnapshotQuotaExceededFault or InvalidParameterValue.
     """
-    name, store = kind.name(snapshot), region.store
+    name = kind.name(snapshot)
+    store = region.store
     if store.get(kind.store_kind, name):
         raise aws_error(f"{kind.api_prefix}AlreadyExistsFault", kind.exists_message.format(name=name))
-    quota, existing = QUOTAS["ManualSnapshots"], store.view(kind.store_kind).values()
+    quota = QUOTAS["ManualSnapshots"]
+    existing = store.view(kind.store_kind).values()
     if sum(item["SnapshotType"] == "manual" for item in existing) >= quota:
         raise aws_error(
             "SnapshotQuotaExceededFault", f"Cannot create more than {quota} {kind.plural}: delete some first."

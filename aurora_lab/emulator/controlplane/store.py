@@ -140,7 +140,8 @@ class Store:
                 return
             self._db.execute("BEGIN IMMEDIATE")
             before = self._views
-            self._uncommitted_views, self._transaction_thread = dict(before), threading.get_ident()
+            self._uncommitted_views = dict(before)
+            self._transaction_thread = threading.get_ident()
             try:
                 yield
                 self._db.execute("COMMIT")
@@ -150,7 +151,8 @@ class Store:
                     self._db.execute("ROLLBACK")
                 raise
             finally:
-                self._uncommitted_views, self._transaction_thread = None, 0
+                self._uncommitted_views = None
+                self._transaction_thread = 0
                 self._after_commit.clear()
             changes = _diff_views(before, self._views)
         if changes:

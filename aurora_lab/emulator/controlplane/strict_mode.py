@@ -43,7 +43,8 @@ class StrictModeNotifier(Component):
                     self._notify_once(cluster)
 
     def _notify_once(self, cluster: Cluster) -> None:
-        region, name = self.region, cluster["DBClusterIdentifier"]
+        region = self.region
+        name = cluster["DBClusterIdentifier"]
         layout = ClusterLayout(
             region.runtime, region.home.data / "clusters" / cluster["DbClusterResourceId"].lower()
         )

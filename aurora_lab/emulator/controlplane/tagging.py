@@ -233,7 +233,8 @@ def _has_resource_type(arn: str, types: Sequence[str]) -> bool:
 
 def _matches_tag_filter(tags: Tags, tag_filter: Mapping[str, Any]) -> bool:
     """Return whether `tags` has the filter's key, with one of its values if it lists any."""
-    key, values = tag_filter.get("Key"), tag_filter.get("Values") or ()
+    key = tag_filter.get("Key")
+    values = tag_filter.get("Values") or ()
     return key in tags and (not values or tags[key] in values)
 
 

@@ -99,7 +99,9 @@ class GlobalPlane(PostgreSqlPlane):
         Raise ToolError, ServerStartError or ClusterError.
         """
         with self._lock:
-            layout, servers, name = self.layout, self.servers, spec.name
+            layout = self.layout
+            servers = self.servers
+            name = spec.name
             layout.create_folders()
             servers.install_secrets()
             servers.runtime.write(layout.passfile, source.passfile)
@@ -213,7 +215,8 @@ class GlobalPlane(PostgreSqlPlane):
         self.nodes.disconnect_faulty_nodes(name)
         self.servers.stop(name, "fast", seconds)
         self.servers.kill(name)
-        runtime, layout = self.servers.runtime, self.layout
+        runtime = self.servers.runtime
+        layout = self.layout
         data = str(layout.data_dir(name))
         control = runtime.run_tool(layout.folder, "pg_controldata", "-D", data, env={"LC_ALL": "C"})
         high, low = parse_controldata_field(control, "Latest checkpoint location").split("/")
@@ -225,7 +228,9 @@ class GlobalPlane(PostgreSqlPlane):
         Raise ClusterError, NotReachableError or ServerStartError.
         """
         with self._lock:
-            layout, servers, name = self.layout, self.servers, storage.name
+            layout = self.layout
+            servers = self.servers
+            name = storage.name
             if not layout.seed.exists() or layout.data_dir(name).exists():
                 self._promote_and_stop(storage)
                 servers.remove_data_dir(layout.seed)
@@ -247,7 +252,8 @@ class GlobalPlane(PostgreSqlPlane):
         self.servers.kill(storage.name)
 
     def _copy_from_primary(self, name: str, source: ReplicationSource) -> None:
-        layout, runtime = self.layout, self.servers.runtime
+        layout = self.layout
+        runtime = self.servers.runtime
         self.servers.remove_stale_files(*layout.stale_files(layout.data_dir(name)))
         temp_dir = layout.temp_path(layout.data_dir(name))
         options = ["--checkpoint=fast", "--wal-method=stream", "--no-sync", "--no-manifest"]

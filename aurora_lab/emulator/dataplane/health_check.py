@@ -116,7 +116,8 @@ def run_health_check(
     if brief:
         return Measurement(is_reader, lsn, lag_ms, 0, 0, stuck=replication_error, apply_delay_ms=delay_ms)
     # Read the memory first, because the queries below increase it.
-    memory, cpu = server.memory_bytes(), server.cpu_seconds()
+    memory = server.memory_bytes()
+    cpu = server.cpu_seconds()
     writes_sql = _WAL_WRITES_SQL if servers.template.metadata().major < 18 else _WAL_WRITES_SINCE_18_SQL
     ((connections, cpu_bound_queries, pages, wal_writes, wal_bytes),) = servers.sessions.query(
         name, _METRICS_SQL.format(writes=writes_sql), seconds=HEALTH_CHECK_TIMEOUT_SECONDS
@@ -150,7 +151,9 @@ def run_idle_health_check(servers: PostgreSqlServers, lag_tracker: LagTracker, n
     Reusing the result saves the server the 20 ms that a new session takes.
     """
     server = servers.require_running(name)
-    measured_at, marker, sample = time(), server.activity_marker(), lag_tracker.last_sample
+    measured_at = time()
+    marker = server.activity_marker()
+    sample = lag_tracker.last_sample
     previous_marker, measurement = lag_tracker.idle_measurements.get(name, (None, None))
     if measurement is None or marker is None or marker != previous_marker or sample is None:
         measurement = run_health_check(servers, lag_tracker, name, brief=False)

@@ -227,10 +227,8 @@ class ClusterLayout:
         After a change, readers are no longer copied from the template, because they would replay both the old and the
         new limits. PostgreSQL pauses a standby at limits above its own, even if later WAL lowers them.
         """
-        bootstrap, previous = (
-            self.bootstrap_record(),
-            _read_json(self.volume / "limits.json").get("now", current),
-        )
+        bootstrap = self.bootstrap_record()
+        previous = _read_json(self.volume / "limits.json").get("now", current)
         if bootstrap is not None and dict(previous) != dict(current):
             self.set_bootstrap_record(replace(bootstrap, first_segment=""))
         highest = {name: max(value, current[name]) for name, value in self.writer_limits().highest.items()}

@@ -66,10 +66,8 @@ _WARNING_TRIGGER_SQL = """
     WHEN TAG IN ('GRANT', 'REVOKE', 'ALTER DEFAULT PRIVILEGES') EXECUTE FUNCTION pg_catalog.{0}()
 """
 
-SCHEMA_FINGERPRINT_SQL, GRANTS_FINGERPRINT_SQL = (
-    read_sql_file("schema_mark.sql"),
-    read_sql_file("grants_mark.sql"),
-)
+SCHEMA_FINGERPRINT_SQL = read_sql_file("schema_mark.sql")
+GRANTS_FINGERPRINT_SQL = read_sql_file("grants_mark.sql")
 VIEWS_FINGERPRINT_SQL = """
     SELECT md5(string_agg(format('%s %s', oid, relfilenode), ',' ORDER BY oid)) FROM pg_class
     WHERE relkind = 'm' AND relpersistence <> 't'
@@ -96,8 +94,10 @@ class LogicalReplication:
     ) -> None:
         """`name` is used for the publications and subscriptions, and as the prefix of the slot names."""
         self.name = name
-        self._source, self._source_writer = source, source_writer
-        self._target, self._target_writer = target, target_writer
+        self._source = source
+        self._source_writer = source_writer
+        self._target = target
+        self._target_writer = target_writer
 
     def slot_name(self, oid: int) -> str:
         """Return the name of the replication slot for a database of the source."""
@@ -200,10 +200,8 @@ class LogicalReplication:
         """Point the target's subscriptions at the source's current writer."""
         for database in _list_databases(self._target, self._target_writer):
             with _connect(self._target, self._target_writer, database) as connection:
-                cursor, dsn = (
-                    connection.execute(_SUBSCRIPTION_SQL.encode(), (self.name,)),
-                    self._source_conninfo(database),
-                )
+                cursor = connection.execute(_SUBSCRIPTION_SQL.encode(), (self.name,))
+                dsn = self._source_conninfo(database)
                 if any(current_dsn != dsn for _, _, current_dsn in cursor.fetchall()):
                     self._alter_subscription(connection, "CONNECTION {}", dsn)
 

@@ -24,7 +24,8 @@ def reload_parameters(servers: PostgreSqlServers, spec: InstanceSpec) -> frozens
 
     Raise NotReachableError or ParameterError. After a ParameterError, no parameter has changed.
     """
-    name, layout = spec.name, servers.layout
+    name = spec.name
+    layout = servers.layout
     parameters, errors = filter_parameters(servers.template.metadata(), spec.parameters)
     if errors:
         raise ParameterError(*next(iter(errors.items())))

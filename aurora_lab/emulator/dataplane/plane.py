@@ -399,7 +399,8 @@ class ClusterPlane(ABC):
 
     def abort_operation(self, reader: str | None = None) -> None:
         """Abort another thread's operation on `reader` or, if that is None, a running restore or base backup."""
-        layout, runtime = self.layout, self.servers.runtime
+        layout = self.layout
+        runtime = self.servers.runtime
         if reader is not None:
             kill_processes_on_path(runtime, layout.data_dir(reader.lower()))
             return

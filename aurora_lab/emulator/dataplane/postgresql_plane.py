@@ -115,7 +115,8 @@ class PostgreSqlPlane(ClusterPlane):
         """
         self._abort_starting_readers()
         with self._lock:
-            servers, name = self.servers, spec.name
+            servers = self.servers
+            name = spec.name
             needs_rebuild = power_cut.invalidate_after_reboot(servers, self.nodes, self.backup)
             if needs_rebuild or self.layout.writer_state().successor == name:
                 messages = replica_promotion.promote_replica(

@@ -39,7 +39,8 @@ def has_rebooted(servers: PostgreSqlServers) -> bool:
     Return False if the boot id is unknown. Earlier releases didn't record it, so their volumes are trusted on first
     use.
     """
-    recorded, current = _read_boot_file(servers).get("boot"), processes.boot_id()
+    recorded = _read_boot_file(servers).get("boot")
+    current = processes.boot_id()
     return bool(recorded and current and recorded != current)
 
 
@@ -109,7 +110,8 @@ def _recreate_seed(servers: PostgreSqlServers) -> None:
 
     A restored volume is left alone, because its files were flushed.
     """
-    layout, bootstrap = servers.layout, servers.layout.bootstrap_record()
+    layout = servers.layout
+    bootstrap = servers.layout.bootstrap_record()
     if bootstrap is None or not bootstrap.first_segment or not bootstrap.template.is_dir():
         return
     temp_dir = layout.temp_path(layout.seed)

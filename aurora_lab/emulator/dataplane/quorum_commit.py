@@ -14,7 +14,8 @@ from aurora_lab.models.quorum import AURORA_QUORUM
 
 NODE_NAMES = ("a1", "a2", "b1", "b2", "c1", "c2")
 """Two storage nodes in each of three AZs; the letter names the AZ."""
-WRITE_QUORUM, READ_QUORUM = AURORA_QUORUM.write, AURORA_QUORUM.read
+WRITE_QUORUM = AURORA_QUORUM.write
+READ_QUORUM = AURORA_QUORUM.read
 QUORUM_COMMIT_STANDBYS = f"ANY {WRITE_QUORUM} ({', '.join(NODE_NAMES)})"
 """`synchronous_standby_names` of every instance. A commit waits until a write quorum has flushed it."""
 

@@ -84,7 +84,8 @@ class RdsWalArchiver:
     def retain_wal(self, servers: Sequence[str], lsn: int = 0) -> None:
         """Make these servers retain their WAL, starting with the segment of `lsn`. Skip unreachable servers."""
         lsn -= lsn % SEGMENT_BYTES
-        sessions, lsn_text = self._plane.servers.sessions, wal.format_lsn(lsn)
+        sessions = self._plane.servers.sessions
+        lsn_text = wal.format_lsn(lsn)
         for server in map(str.lower, servers):
             if self._slot_lsns.get(server, -1) >= lsn:
                 continue
@@ -215,7 +216,8 @@ class RdsWalArchiver:
 
     def _archive_wal_offline(self, server: str) -> bool:
         """Like `_archive_wal`, without querying the server. Raise NotReachableError if a standby has taken over."""
-        layout, started_at = self._plane.layout, time()
+        layout = self._plane.layout
+        started_at = time()
         if layout.writer_state() != WriterState(server):
             raise NotReachableError(f"{server} is not the primary, so the backup waits for the failover.")
         timeline, page_lsn = wal.last_written_page(layout.data_dir(server) / "pg_wal")
@@ -231,8 +233,10 @@ class RdsWalArchiver:
         bases = self.archive.manifest().bases
         if not bases and not first_segment:
             return False
-        pg_wal, current = self._plane.layout.data_dir(server) / "pg_wal", wal.segment_name(timeline, lsn)
-        archived, available = set(self.archive.segment_names()), {file.name for file in pg_wal.iterdir()}
+        pg_wal = self._plane.layout.data_dir(server) / "pg_wal"
+        current = wal.segment_name(timeline, lsn)
+        archived = set(self.archive.segment_names())
+        available = {file.name for file in pg_wal.iterdir()}
         unarchived = [
             name
             for name in wal.segments_between(pg_wal, first_segment or bases[0].first_log, current)
@@ -265,7 +269,8 @@ class RdsWalArchiver:
     def _take_base_backup(
         self, server: str, *, replace_all: bool, should_abort: Callable[[], bool] = lambda: False
     ) -> None:
-        servers, layout = self._plane.servers, self._plane.layout
+        servers = self._plane.servers
+        layout = self._plane.layout
         servers.remove_stale_files(*layout.stale_files(layout.volume / "backup-base"))
         work_dir = layout.temp_path(layout.volume / "backup-base")
         try:

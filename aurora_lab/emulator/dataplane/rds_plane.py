@@ -115,7 +115,9 @@ class RdsInstancePlane(PostgreSqlPlane):
         The primary is stopped first: cleanly if `planned`, so that it sends all its WAL, and otherwise by a kill. The
         standby has every acknowledged commit. Raise ClusterError, NotReachableError or ServerStartError.
         """
-        name, layout, servers = standby.name, self.layout, self.servers
+        name = standby.name
+        layout = self.layout
+        servers = self.servers
         if not planned and layout.writer_state() != WriterState(name):
             # Kill the primary before taking the lock. A thread that is copying a replica from it may hold the lock.
             servers.kill(primary.name)
@@ -148,7 +150,9 @@ class RdsInstancePlane(PostgreSqlPlane):
                 self._promote_standby(replica)
                 self.servers.stop(name)
                 self.servers.kill(name)
-                runtime, source_layout, target_layout = self.servers.runtime, self.layout, target.layout
+                runtime = self.servers.runtime
+                source_layout = self.layout
+                target_layout = target.layout
                 target_layout.create_folders()
                 # The target's future replicas must log in with the password that is already stored in the data.
                 runtime.write(target_layout.passfile, source_layout.passfile.read_text(encoding="utf-8"))
@@ -181,7 +185,9 @@ class RdsInstancePlane(PostgreSqlPlane):
 
     def _promote_with_slots(self, spec: InstanceSpec, primary: str) -> EventMessages:
         """If either server has logical replication slots, promote the standby with the primary's."""
-        name, layout, servers = spec.name, self.layout, self.servers
+        name = spec.name
+        layout = self.layout
+        servers = self.servers
         has_slots = any(read_logical_slots(layout.data_dir(server)) for server in (primary, name))
         if not has_slots or not layout.is_standby(name):
             return ()

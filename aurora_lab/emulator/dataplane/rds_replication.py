@@ -31,14 +31,16 @@ class RdsSource:
     """The primary server of an RDS instance. All methods raise NotReachableError if it doesn't respond."""
 
     def __init__(self, plane: PostgreSqlPlane, server_id: str) -> None:
-        self._plane, self._name = plane, server_id.lower()
+        self._plane = plane
+        self._name = server_id.lower()
 
     def address(self) -> Address:
         """Return the address at which other servers reach the source. It changes in a Multi-AZ failover."""
         return self._plane.servers.require_running(self._name).peer_address
 
     def describe(self) -> ReplicationSource:
-        layout, address = self._plane.layout, self.address()
+        layout = self._plane.layout
+        address = self.address()
         passfile = layout.passfile.read_text(encoding="utf-8")
         return ReplicationSource(address, address, passfile, layout.writer_limits().highest, SLOT_NAME)
 

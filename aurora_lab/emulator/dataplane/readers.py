@@ -67,7 +67,8 @@ def start_reader(servers: PostgreSqlServers, spec: InstanceSpec, writer: str) ->
 
     Raise ServerStartError, NotReachableError, NotTheWriterError or ToolError.
     """
-    name, layout = spec.name, servers.layout
+    name = spec.name
+    layout = servers.layout
     _validate_writer_role(servers, name, writer)
     if not servers.is_compatible_data_dir(layout.data_dir(name)):
         servers.kill(name)  # Its data is from before an upgrade.
@@ -307,7 +308,8 @@ def _wait_for_streaming(
             return servers.sessions.query(name, _REPLAY_LSN_SQL)[0]
         return None
 
-    reason, timeout = f"no progress for {STREAM_STALL_SECONDS:g} s", StallTimeout(STREAM_STALL_SECONDS)
+    reason = f"no progress for {STREAM_STALL_SECONDS:g} s"
+    timeout = StallTimeout(STREAM_STALL_SECONDS)
     while not timeout.expired(replay_lsn):
         # One positive check is enough, because streaming pauses briefly when the reader reaches the writer's
         # timeline.
@@ -351,7 +353,8 @@ def _rewind_former_writer(servers: PostgreSqlServers, name: str, writer: str) ->
     The directory has a temporary name during the rewind, because an interrupted rewind leaves it unusable. If the
     rewind fails, the data directory is removed, and the caller creates a new one.
     """
-    layout, runtime = servers.layout, servers.runtime
+    layout = servers.layout
+    runtime = servers.runtime
     # pg_rewind reads the new writer's control file, which names the new timeline only after a checkpoint.
     servers.sessions.query(writer, "CHECKPOINT", seconds=60.0)
     temp_dir = layout.temp_path(layout.data_dir(name))
@@ -390,7 +393,8 @@ def _copy_template(servers: PostgreSqlServers, name: str, writer: str) -> bool:
 
     In a young cluster this is several times faster than a base backup. Raise ToolError.
     """
-    layout, runtime = servers.layout, servers.runtime
+    layout = servers.layout
+    runtime = servers.runtime
     bootstrap = layout.bootstrap_record()
     if bootstrap is None or not bootstrap.first_segment or not bootstrap.template.is_dir():
         return False
@@ -411,7 +415,8 @@ def _copy_writer(servers: PostgreSqlServers, name: str, writer: str) -> None:
 
     The old data stays until the copy is complete, because it may be the only copy left if the writer dies meanwhile.
     """
-    layout, runtime = servers.layout, servers.runtime
+    layout = servers.layout
+    runtime = servers.runtime
     temp_dir = layout.temp_path(layout.data_dir(name))
     source = servers.primary_conninfo(name, writer)
     options = ["--checkpoint=fast", "--wal-method=stream", "--no-sync", "--no-manifest"]
@@ -425,7 +430,8 @@ def _copy_writer(servers: PostgreSqlServers, name: str, writer: str) -> None:
     except ToolError:
         runtime.remove_tree(temp_dir)
         raise
-    data, trash = layout.data_dir(name), layout.temp_path(layout.data_dir(name))
+    data = layout.data_dir(name)
+    trash = layout.temp_path(layout.data_dir(name))
     if data.exists():
         data.rename(trash)
     servers.install_data_dir(temp_dir, data)

@@ -84,7 +84,8 @@ def promote_replica(
     With `reinitialize`, or if the target has no data, it is rebuilt from the volume. Raise NoReadQuorumError
     before changing anything, or ClusterError, NotReachableError or ServerStartError.
     """
-    name, layout = target.name, servers.layout
+    name = target.name
+    layout = servers.layout
     power_cut.invalidate_after_reboot(servers, nodes, backup)
     state = layout.writer_state()
     if state == WriterState(name):
@@ -255,7 +256,8 @@ def catch_up_and_promote(
     """Request a running standby's promotion, after it has replayed `sources`. It gets the dead writer's slots."""
     from aurora_lab.emulator.dataplane.replication_slots import promote_with_slots, read_logical_slots  # noqa: PLC0415 - speeds up startup
 
-    name, writer_data = target.name, servers.layout.data_dir(writer)
+    name = target.name
+    writer_data = servers.layout.data_dir(writer)
     has_slots = writer != name and bool(read_logical_slots(writer_data))
     # A consumer may have read commits that weren't durable, and would skip what a new timeline wrote at their LSNs.
     sources = [writer_data / "pg_wal", *sources] if has_slots else sources
@@ -338,7 +340,8 @@ def rebuild_standby_from_volume(servers: PostgreSqlServers, backup: WalArchiver,
     Call it after fencing the volume. Restartable, because the last step is a rename. Raise BackupError,
     NoReadQuorumError, NotReachableError or ToolError.
     """
-    layout, runtime = servers.layout, servers.runtime
+    layout = servers.layout
+    runtime = servers.runtime
     servers.remove_stale_files(*layout.stale_files(layout.data_dir(name)))
     work_dir = layout.temp_path(layout.data_dir(name))
     image, linked_wal, copied_wal, data = (

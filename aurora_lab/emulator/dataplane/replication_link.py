@@ -33,7 +33,8 @@ class _RelayedConnection:
     """A standby's connection to the writer."""
 
     def __init__(self, standby: socket.socket, writer: socket.socket) -> None:
-        self.standby, self.writer = standby, writer
+        self.standby = standby
+        self.writer = writer
         for sock in (standby, writer):
             sock.setblocking(False)
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

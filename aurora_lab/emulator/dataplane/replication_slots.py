@@ -56,7 +56,8 @@ def promote_with_slots(
     If they can't be copied, it is promoted without them. Restartable, because `source` doesn't change. Raise
     NotReachableError or ServerStartError.
     """
-    name, slots = target.name, read_logical_slots(source)
+    name = target.name
+    slots = read_logical_slots(source)
     data = servers.layout.data_dir(name)
 
     def replay_lsn() -> int:
@@ -89,7 +90,8 @@ def promote_with_slots(
 
 def _copy_slots(servers: PostgreSqlServers, source: Path, target: Path, needed_lsns: range) -> None:
     """Copy the slots last, so that none exists without the files that it needs. Raise OSError or ToolError."""
-    runtime, layout = servers.runtime, servers.layout
+    runtime = servers.runtime
+    layout = servers.layout
     segments = [
         file
         for file in wal_files.complete_segments(source / "pg_wal")
@@ -103,7 +105,8 @@ def _copy_slots(servers: PostgreSqlServers, source: Path, target: Path, needed_l
     if segments and shutil.disk_usage(target).free < len(segments) * wal_files.SEGMENT_BYTES + MIN_FREE_BYTES:
         raise OSError(errno.ENOSPC, "There is no space for a copy of their WAL")
     # Only `copy_tree` keeps the server user as the owner. Links won't do, because servers recycle their segments.
-    links, copies = layout.temp_path(target), layout.temp_path(target)
+    links = layout.temp_path(target)
+    copies = layout.temp_path(target)
     try:
         runtime.make_folder(links)
         for file in (*files, *(folder / "state" for folder in slot_folders)):

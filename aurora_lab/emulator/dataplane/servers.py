@@ -156,7 +156,8 @@ class PostgreSqlServers(ClusterServers):
             fsync=self.fsync,
             major=metadata.major,
         )
-        file, text = data / "postgresql.conf", configuration.render()
+        file = data / "postgresql.conf"
+        text = configuration.render()
         if file.exists() and file.read_text(encoding="utf-8", errors="replace") == text:
             return False
         self.runtime.write(file, text)
@@ -329,7 +330,8 @@ def data_dir_major_version(data: Path) -> int | None:
 
 def require_matching_version(runtime: Runtime, data: Path) -> None:
     """Raise VersionMismatchError if the runtime's PostgreSQL can't read a data directory."""
-    data_major, runtime_version = data_dir_major_version(data), runtime.version()
+    data_major = data_dir_major_version(data)
+    runtime_version = runtime.version()
     if data_major not in (None, parse_major_version(runtime_version)):
         raise VersionMismatchError(
             f"The data directory is from PostgreSQL {data_major}, and the installed PostgreSQL {runtime_version} "

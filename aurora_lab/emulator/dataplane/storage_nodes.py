@@ -248,7 +248,8 @@ class StorageNodes(BaseStorageNodes):
 
     def status(self, writer: str | None, with_memory: bool = True) -> tuple[NodeStatus, ...]:
         """Return each node's status. `writer` is the running writer, if any. Memory is 0 unless `with_memory`."""
-        faults, rebuilding = self.records.faults(), self.records.rebuilding_nodes()
+        faults = self.records.faults()
+        rebuilding = self.records.rebuilding_nodes()
         attached: dict[str, tuple[bool, int]] = {}
         if writer is not None:
             with suppress(ClusterError):
@@ -357,7 +358,8 @@ class StorageNodes(BaseStorageNodes):
 
     def _attach(self, nodes: Sequence[str], writer: str) -> None:
         """Start the processes of the nodes that don't stream from this writer in this epoch."""
-        writer_address, epoch = self._servers.require_running(writer).peer_address, self.records.epoch()
+        writer_address = self._servers.require_running(writer).peer_address
+        epoch = self.records.epoch()
 
         def desired_state(node: str) -> dict[str, Any]:
             host, port = self._source_overrides.get((node, writer), writer_address)

@@ -149,7 +149,8 @@ class PostgreSqlTemplate(BaseTemplate):
     def import_from(self, templates_dir: Path) -> None:
         """Copy this template from another folder of templates, if it is there. That is faster than creating it."""
         with self._lock:
-            source, target = templates_dir / self._folder_name(), self.folder / self._folder_name()
+            source = templates_dir / self._folder_name()
+            target = self.folder / self._folder_name()
             if target.is_dir() or not source.is_dir():
                 return
             with self._creation_lock():
@@ -183,7 +184,8 @@ class PostgreSqlTemplate(BaseTemplate):
         or snapshot keeps its template's password until its first instance starts. Meanwhile an update of aurora-lab
         or PostgreSQL may have created another template.
         """
-        current, seen = self.ensure_data_dir().parent, set()
+        current = self.ensure_data_dir().parent
+        seen = set()
         # Also look it up by name, because the home may have moved.
         preferred = [] if origin is None else [origin.parent, self.folder / origin.parent.name]
         for folder in (*preferred, current, *self.folder.glob("*")):
@@ -221,7 +223,8 @@ class PostgreSqlTemplate(BaseTemplate):
         return f"{version}-{digest[:12]}"
 
     def _create(self, target: Path) -> None:
-        runtime, temp_dir = self.runtime, self._new_temp_path(target)
+        runtime = self.runtime
+        temp_dir = self._new_temp_path(target)
         runtime.make_folder(temp_dir)
         data = temp_dir / "data"
         password = secrets.token_urlsafe(24)

@@ -143,7 +143,8 @@ def try_fetch_postgis(servers: PostgreSqlServers, runtime: Runtime) -> list[str]
 def find_disk_space_problems(servers: ClusterServers, folder: Path) -> list[str]:
     """Return an error message unless the disk has room for two copies of `folder`, one of them for the backup."""
     sizes = (file_size(Path(parent, name)) for parent, _, names in os.walk(folder) for name in names)
-    needed, free = 2 * sum(sizes), shutil.disk_usage(servers.layout.folder).free
+    needed = 2 * sum(sizes)
+    free = shutil.disk_usage(servers.layout.folder).free
     if needed < free:
         return []
     return [

@@ -48,7 +48,8 @@ def _parse_restore_error(text: str) -> str:
         return ""
     reason = error[1].strip().rstrip(".")
     preceding = text[: error.start()]
-    databases, created_objects = _DATABASE_LINE.findall(preceding), _CREATING_LINE.findall(preceding)
+    databases = _DATABASE_LINE.findall(preceding)
+    created_objects = _CREATING_LINE.findall(preceding)
     if not databases or not created_objects:
         return reason
     failed_object = created_objects[-1].replace('"', "")

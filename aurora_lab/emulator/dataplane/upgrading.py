@@ -112,7 +112,8 @@ def create_target_data_dir(servers: PostgreSqlServers, runtime: Runtime) -> Path
 def _init_target(servers: PostgreSqlServers, runtime: Runtime, temp_dir: Path) -> Path:
     layout = servers.layout
     runtime.make_folder(temp_dir)
-    data, password_file = temp_dir / "data", temp_dir / "password"
+    data = temp_dir / "data"
+    password_file = temp_dir / "password"
     runtime.write(password_file, servers.password + "\n")
     options = initdb_options(parse_major_version(runtime.version()))
     old_data = layout.data_dir(layout.writer_state().writer or "")
@@ -166,7 +167,8 @@ def run_pg_upgrade(
     the writer ran. Raise UpgradeError on failure, on cancellation, or if the old server hangs. Nothing has changed in
     that case.
     """
-    finished, old_data = threading.Event(), servers.layout.data_dir(writer)
+    finished = threading.Event()
+    old_data = servers.layout.data_dir(writer)
 
     def is_old_server_frozen() -> bool:
         server = processes.find_postmaster(old_data)
@@ -243,7 +245,9 @@ def switch_to_upgraded_volume(servers: PostgreSqlServers, nodes: StorageNodes, b
 
     All arguments belong to the new version. Raise ToolError, ClusterError or OSError.
     """
-    layout, runtime, upgraded = servers.layout, servers.runtime, servers.layout.upgraded
+    layout = servers.layout
+    runtime = servers.runtime
+    upgraded = servers.layout.upgraded
     if not upgraded.is_dir():
         return
     # The nodes' WAL and epochs belong to the old version.

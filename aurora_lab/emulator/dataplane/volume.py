@@ -57,12 +57,14 @@ def create_volume(servers: PostgreSqlServers, master: MasterUser, database: str 
 
     Restartable, because the volume exists only after the final rename.
     """
-    layout, runtime = servers.layout, servers.runtime
+    layout = servers.layout
+    runtime = servers.runtime
     if has_volume(servers):
         return
     if master.username.lower() in RESERVED_USERNAMES or master.username.lower().startswith(("pg_", "rds")):
         raise ClusterError(f"{master.username!r} is a reserved name and cannot be used for the master user.")
-    template, metadata = servers.template.ensure_data_dir(), servers.template.metadata()
+    template = servers.template.ensure_data_dir()
+    metadata = servers.template.metadata()
     layout.create_folders()
     servers.install_secrets()
     stale = layout.stale_files(layout.seed)
@@ -265,7 +267,8 @@ def _reset_admin_password(servers: PostgreSqlServers, writer: str) -> AdminConne
     This is needed if the password was lost together with the template, as in a home that was copied without its
     templates. Raise ToolError, ServerStartError or ClusterError.
     """
-    layout, password = servers.layout, secrets.token_urlsafe(24)
+    layout = servers.layout
+    password = secrets.token_urlsafe(24)
     record = layout.instance_record(writer)
     assert record is not None, "the writer has been started, so it has a record"
     servers.stop(writer)
@@ -360,7 +363,8 @@ def restore_volume(
     """
     from aurora_lab.emulator.dataplane.logical_replication import drop_deployment_objects  # noqa: PLC0415 - speeds up startup
 
-    layout, runtime = servers.layout, servers.runtime
+    layout = servers.layout
+    runtime = servers.runtime
     if has_volume(servers):
         return
     layout.create_folders()

@@ -61,7 +61,8 @@ class PostgreSqlVolumeMonitor(VolumeMonitor):
         For a clone, run a checkpoint first, so that changed pages are on disk when they are compared with the source's.
         Raise ClusterError.
         """
-        layout, sessions = self._servers.layout, self._servers.sessions
+        layout = self._servers.layout
+        sessions = self._servers.sessions
         writer = self._servers.active_writer()
         data = layout.seed if writer is None else layout.data_dir(writer)
         if writer is not None:

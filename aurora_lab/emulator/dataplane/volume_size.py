@@ -61,7 +61,8 @@ class PageCounter:
 
     def unshared_bytes(self, data: Path) -> int:
         """Return the size of a data directory's unshared pages. Changes that are only in memory don't count."""
-        total, root = 0, str(data)
+        total = 0
+        root = str(data)
         for name in _list_volume_files(data):
             try:
                 stat = os.stat(f"{root}/{name}")  # noqa: PTH116 - os.stat is faster than building a Path for each of 1,000 files

@@ -16,7 +16,8 @@ from aurora_lab.emulator.dataplane.wal_files import HISTORY_PATTERN, PARTIAL_SUF
 PAGE_BYTES = 8192
 _PAGE_HEADER = struct.Struct("=8xQI")
 """`xlp_pageaddr` and `xlp_rem_len`."""
-_SHORT_HEADER_BYTES, _LONG_HEADER_BYTES = 24, 40
+_SHORT_HEADER_BYTES = 24
+_LONG_HEADER_BYTES = 40
 _RECORD_LENGTH = struct.Struct("=I")
 
 
@@ -83,7 +84,8 @@ def last_written_page(pg_wal: Path) -> tuple[int, int]:
     for file in reversed(wal_files.complete_segments(pg_wal)):
         if parse_timeline(file.name) != timeline:
             continue
-        content, start = file.read_bytes(), segment_start(file.name)
+        content = file.read_bytes()
+        start = segment_start(file.name)
         offset = 0
         while offset < len(content) and _PAGE_HEADER.unpack_from(content, offset)[0] == start + offset:
             offset += PAGE_BYTES

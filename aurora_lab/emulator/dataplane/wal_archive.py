@@ -155,7 +155,8 @@ class BackupArchive:
 
     def base_backup_bytes(self) -> int:
         """Return the size of the newest base backup, or 0 if there is none."""
-        bases, cached = self.manifest().bases, self._base_size_cache
+        bases = self.manifest().bases
+        cached = self._base_size_cache
         if not bases:
             return 0
         if cached[0] != bases[-1]:
@@ -215,7 +216,8 @@ class BackupArchive:
                 previous, latest=max(latest, previous.latest), limits=dict(limits), end_lsn=end_lsn
             )
             # The file may lag a little. After a restart the restore window is then shorter, never longer.
-            self._manifest, self._archived_latest = updated, updated.latest
+            self._manifest = updated
+            self._archived_latest = updated.latest
             if (
                 updated.limits != previous.limits
                 or abs(latest - self._persisted_latest) > PERSIST_INTERVAL_SECONDS
@@ -358,7 +360,8 @@ class BackupArchive:
         restore_pending = self.has_pending_restore()
         with self.lock:
             manifest = self.manifest()
-            bases, shrink_reason = list(manifest.bases), manifest.shrink_reason
+            bases = list(manifest.bases)
+            shrink_reason = manifest.shrink_reason
             while (
                 len(bases) > 1
                 and not restore_pending

@@ -80,7 +80,8 @@ IDLE_BASE_REFLINK_BYTES = 4 << 20
 """The same threshold for a file system with reflinks, where a copy is cheap."""
 RETRY_SECONDS = 30.0
 """The delay before a failed base backup is retried."""
-CHECKPOINT_TIMEOUT_SECONDS, WAL_SWITCH_TIMEOUT_SECONDS = 60.0, 5.0
+CHECKPOINT_TIMEOUT_SECONDS = 60.0
+WAL_SWITCH_TIMEOUT_SECONDS = 5.0
 _SWITCH_WAL_SQL = "SELECT pg_walfile_name(l - 1), (l - '0/0')::bigint FROM pg_switch_wal() AS l"
 _CLOCK_TICK_SECONDS = 0.02
 _TOO_FEW_NODES = "The next base backup is postponed, because too few storage nodes have its WAL."
@@ -284,7 +285,8 @@ class WalArchiver:
 
     def _take_base_from_seed(self) -> None:
         """Copy the seed. It was shut down cleanly, so it needs no WAL but its own."""
-        layout, runtime = self._servers.layout, self._servers.runtime
+        layout = self._servers.layout
+        runtime = self._servers.runtime
         work_dir = layout.temp_path(layout.volume / "base")
         try:
             runtime.copy_tree(layout.seed, work_dir)
@@ -312,7 +314,8 @@ class WalArchiver:
 
     def _roll_base_forward(self) -> None:
         """Roll the only base backup forward in place, until the WAL archive is three quarters full."""
-        archive, layout = self.archive, self._servers.layout
+        archive = self.archive
+        layout = self._servers.layout
         (base,) = archive.manifest().bases
         last_number = segment_number(self._last_durable_segment(archive.segment_dir)) - (
             MAX_ARCHIVE_BYTES * 3 // 4 >> 20
@@ -353,7 +356,8 @@ class WalArchiver:
         if len(intact_nodes) < READ_QUORUM:
             raise NoReadQuorumError(len(intact_nodes))
         copies = {node: self._nodes.wal_dir(node) for node in intact_nodes}
-        runtime, root = self._servers.runtime, self._servers.layout.folder
+        runtime = self._servers.runtime
+        root = self._servers.layout.folder
         longest = wal_files.find_longest_copy(runtime, root, copies)
         return copies[longest or intact_nodes[0]]
 
@@ -398,7 +402,8 @@ class WalArchiver:
 
     def _archive_writer_wal(self, writer: str | None) -> None:
         """Archive the WAL from before the storage nodes attached, out of the writer's `pg_wal`."""
-        layout, bases = self._servers.layout, self.archive.manifest().bases
+        layout = self._servers.layout
+        bases = self.archive.manifest().bases
         if not bases:
             return
         missing = set(self.archive.missing_segments(bases[-1].first_log))
@@ -414,9 +419,12 @@ class WalArchiver:
 
         If `min_lsn`, the end of a record, lies in that segment, replay at least that far.
         """
-        archive, servers = self.archive, self._servers
-        layout, runtime = servers.layout, servers.runtime
-        started_at, base = time(), archive.manifest().bases[-1]
+        archive = self.archive
+        servers = self._servers
+        layout = servers.layout
+        runtime = servers.runtime
+        started_at = time()
+        base = archive.manifest().bases[-1]
         work_dir = layout.temp_path(layout.volume / "base")
         runtime.make_folder(work_dir)
         try:
@@ -465,7 +473,8 @@ class WalArchiver:
             servers.runtime.remove_tree(work_dir)
 
     def _install_base(self, data: Path, base: BaseBackup, *, replace_all: bool = False) -> None:
-        archive, layout = self.archive, self._servers.layout
+        archive = self.archive
+        layout = self._servers.layout
         with archive.lock:
             if not layout.folder.exists():
                 raise ClusterError("The cluster was deleted while a base backup was being created.")

@@ -171,7 +171,8 @@ def rebuild_copy(runtime: Runtime, peer: Path, target: Path, segments: Collectio
     `segments` selects the complete segments, by default all.
     """
     suffix = token_hex(4)
-    staging, temp_dir = target.with_name(f"staging-{suffix}"), target.with_name(f"{target.name}.new-{suffix}")
+    staging = target.with_name(f"staging-{suffix}")
+    temp_dir = target.with_name(f"{target.name}.new-{suffix}")
     try:
         link_for_replay(runtime, peer, staging, segments)
         # Mark the newest segment as partial, so that the receiver requests it from the writer again, from its
@@ -345,7 +346,8 @@ def copy_wal_for_lagging_nodes(
     if not to_copy:
         return
     suffix = token_hex(4)
-    staging, temp_dir = target.with_name(f"staging-{suffix}"), target.with_name(f"copied-{suffix}")
+    staging = target.with_name(f"staging-{suffix}")
+    temp_dir = target.with_name(f"copied-{suffix}")
     runtime.make_folder(staging)
     try:
         for file in to_copy:

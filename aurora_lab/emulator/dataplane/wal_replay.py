@@ -95,7 +95,8 @@ def require_complete_replay(image: Path, pg_wal: Path) -> None:
 
     PostgreSQL treats a missing or damaged segment as the end of the WAL, and opens without the later commits.
     """
-    wal_dir, required_lsn = image / "log", read_image_manifest(image).end_lsn
+    wal_dir = image / "log"
+    required_lsn = read_image_manifest(image).end_lsn
     timeline_ends = wal_files.read_timeline_ends(max(pg_wal.glob("*.history")))
     timeline = max(timeline_ends)
     replayed_lsn = timeline_ends[timeline]
@@ -161,7 +162,8 @@ def roll_forward_in_place(
 def _replay_to_lsn(servers: PostgreSqlServers, spec: ServerSpec, target_lsn: int) -> str:
     """Run a standby until it has replayed to `target_lsn`. Return the segment in which the next replay begins."""
     data = spec.data
-    server, replayed_lsn = servers.runtime.start(spec, REPLAY_STALL_SECONDS), 0
+    server = servers.runtime.start(spec, REPLAY_STALL_SECONDS)
+    replayed_lsn = 0
     try:
 
         def has_reached_target() -> bool:
@@ -245,7 +247,8 @@ def try_connect_as_admin(servers: PostgreSqlServers, server: Server) -> tuple[Ad
 
 def _copy_base_and_wal(servers: PostgreSqlServers, image: Path, data: Path) -> dict[str, str]:
     """Copy an image's base backup, and link its WAL into it. Return the limits that the replay needs."""
-    runtime, manifest = servers.runtime, read_image_manifest(image)
+    runtime = servers.runtime
+    manifest = read_image_manifest(image)
     require_matching_version(runtime, image / "base")
     runtime.copy_tree(image / "base", data)
     wal_dir = data.with_name(f"{data.name}.wal")

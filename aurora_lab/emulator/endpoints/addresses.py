@@ -99,7 +99,8 @@ class EndpointListeners:
         self, on_open: Callable[[socket.socket, str], None], on_close: Callable[[socket.socket], None]
     ) -> None:
         """`on_open(listener, name)` is called for each new listener, and `on_close(socket)` before any is closed."""
-        self._on_open, self._on_close = on_open, on_close
+        self._on_open = on_open
+        self._on_close = on_close
         self._dedicated: dict[str, DedicatedAddress] = {}
 
     def sync(self, ports_by_name: Mapping[str, Set[int]], router: SocketAddress) -> None:

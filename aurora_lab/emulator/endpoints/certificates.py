@@ -149,12 +149,14 @@ class CertificateAuthority:
             created = False
             ca_period = self._read_usable_period(self.ca_file, self.ca_key, frozenset(PERMITTED_DOMAINS))
             if now not in ca_period:
-                created, ca_period = True, self._create_ca(now)
+                created = True
+                ca_period = self._create_ca(now)
             server_period = self._read_usable_period(
                 self.certificate, self.key, frozenset(self.server_names())
             )
             if created or now not in server_period:
-                created, server_period = True, self._create_server_certificate(now)
+                created = True
+                server_period = self._create_server_certificate(now)
                 self._contexts.clear()
             self._record_verified(
                 UsablePeriod(
@@ -220,7 +222,8 @@ class CertificateAuthority:
             return create_refusal_context(self.certificate, self.key)
         # OpenSSL reads certificates from files only.
         with tempfile.TemporaryDirectory(prefix="aurora-lab-") as folder:
-            certificate_file, key_file = Path(folder) / "crt", Path(folder) / "key"
+            certificate_file = Path(folder) / "crt"
+            key_file = Path(folder) / "key"
             certificate_file.write_bytes(pair.certificate)
             key_file.write_bytes(pair.key)
             return create_refusal_context(certificate_file, key_file)

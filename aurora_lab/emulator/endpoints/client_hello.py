@@ -95,7 +95,8 @@ def parse_client_hello(body: bytes) -> ClientHello:
     if hello.has_more():  # before TLS 1.3 the extensions may be missing
         extensions = _Cursor(hello.read_vector(2))
         while extensions.has_more():
-            kind, content = extensions.read_int(2), _Cursor(extensions.read_vector(2))
+            kind = extensions.read_int(2)
+            content = _Cursor(extensions.read_vector(2))
             if kind == SERVER_NAME_EXTENSION:
                 server_name = _parse_server_name(content)
             elif kind == ALPN_EXTENSION:
@@ -106,7 +107,8 @@ def parse_client_hello(body: bytes) -> ClientHello:
 def _parse_server_name(content: _Cursor) -> str | None:
     names = _Cursor(content.read_vector(2))
     while names.has_more():
-        kind, name = names.read_int(1), names.read_vector(2)
+        kind = names.read_int(1)
+        name = names.read_vector(2)
         if kind == 0:  # host_name, the only kind there is
             # The name is quoted in messages, so it may only have visible ASCII characters.
             if not 0 < len(name) <= 255 or not all(0x21 <= byte <= 0x7E for byte in name):

@@ -214,7 +214,8 @@ class Connector:
         Return the socket and the instance's name. Raise _RefusedError or _BlackholedError. The task is canceled if
         the client disconnects.
         """
-        port, requested_port = self.resolver.endpoint_port(name), client.getsockname()[1]
+        port = self.resolver.endpoint_port(name)
+        requested_port = client.getsockname()[1]
         # Refuse a client that uses the wrong port, but only if both ports are the router's. If the endpoint's port
         # isn't, another program holds it, so any of the router's ports may reach the endpoint. If the requested port
         # isn't, it is a port dedicated to this endpoint.
@@ -326,7 +327,8 @@ async def _send_cancel(address: tuple[str, int], packet: bytes) -> None:
 @contextlib.contextmanager
 def _cancel_on_disconnect(client: socket.socket) -> Iterator[None]:
     """Cancel the current task if the client disconnects. None of the client's bytes are consumed."""
-    loop, task = asyncio.get_running_loop(), asyncio.current_task()
+    loop = asyncio.get_running_loop()
+    task = asyncio.current_task()
 
     def on_readable() -> None:
         try:

@@ -142,7 +142,8 @@ class Resolver:
         with self._lock:
             if cached := self._cached_target(name):
                 return cached
-            now, ttl = self._now(), self._ttl()
+            now = self._now()
+            ttl = self._ttl()
             record = self.zone.find_record(name)
             if record is not None and record.targets:
                 target = self._rng.choice(record.targets)

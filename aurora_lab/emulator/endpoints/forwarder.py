@@ -111,8 +111,10 @@ class Forwarder:
 
     def add_connection(self, client: socket.socket, server: socket.socket, label: str) -> None:
         """Take over two connected, non-blocking sockets. The connection is counted under `label`."""
-        to_server, to_client = Flow(client, server, label), Flow(server, client, label)
-        to_server.back, to_client.back = to_client, to_server
+        to_server = Flow(client, server, label)
+        to_client = Flow(server, client, label)
+        to_server.back = to_client
+        to_client.back = to_server
         to_client.is_counted = True
         self._open_counts[label] += 1
         for flow in (to_server, to_client):
@@ -155,9 +157,11 @@ class Forwarder:
 
         When it returns False, close all connections and return.
         """
-        control_fd, flows = control.fileno(), self._flows
+        control_fd = control.fileno()
+        flows = self._flows
         wait = self._relay_and_wait if self._relay else self._poller.wait
-        buffer, view = self._buffer, self._view
+        buffer = self._buffer
+        view = self._view
         self._poller.set_events(control_fd, 0, READ)
         running = True
         while running:

@@ -35,8 +35,10 @@ from aurora_lab.emulator.endpoints.forwarder import Forwarder, ForwarderThread
 MAX_MESSAGE_BYTES = 64 * 1024
 EXIT_TIMEOUT_SECONDS = 5.0
 IDLE_SECONDS = 10.0
-_COUNT_CONNECTIONS, _IS_IDLE = b"?", b"."
-_BLACKHOLE, _END_BLACKHOLE = b"!", b"~"
+_COUNT_CONNECTIONS = b"?"
+_IS_IDLE = b"."
+_BLACKHOLE = b"!"
+_END_BLACKHOLE = b"~"
 _DROP_REQUESTS = b"#"
 
 
@@ -115,7 +117,8 @@ class ForwarderProcess:
                 start_new_session=True,  # so Ctrl-C doesn't reach it; it exits with the region
             )
             on_failure.pop_all()
-        self._control, self._stopped = control, threading.Event()
+        self._control = control
+        self._stopped = threading.Event()
         threading.Thread(
             target=self._stop_when_idle, args=[self._stopped], name="forwarder", daemon=True
         ).start()

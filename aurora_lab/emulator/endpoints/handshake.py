@@ -203,7 +203,8 @@ class HandshakeParser:
         self.state = state
 
     def _read_hello(self) -> HandshakeEvent | None:
-        data, direct = bytes(self._packet), self.state is HandshakeState.DIRECT_TLS
+        data = bytes(self._packet)
+        direct = self.state is HandshakeState.DIRECT_TLS
         self._packet.clear()
         try:
             hello = self._hello_reader.receive(data)

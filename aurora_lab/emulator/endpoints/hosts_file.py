@@ -17,7 +17,8 @@ from pathlib import Path
 from aurora_lab.emulator.endpoints.names import is_aws_database_host
 
 HOSTS_PATH = Path("/etc/hosts")
-BEGIN_MARKER, END_MARKER = "# aurora-lab begin", "# aurora-lab end"
+BEGIN_MARKER = "# aurora-lab begin"
+END_MARKER = "# aurora-lab end"
 DEFAULT_MODE = 0o644
 
 
@@ -67,7 +68,8 @@ def read_hosts(file: Path) -> str:
 
 def write_hosts(file: Path, text: str) -> None:
     """Replace the file's text atomically. Raise OSError."""
-    file, data = file.resolve(), text.encode("utf-8", "surrogateescape")
+    file = file.resolve()
+    data = text.encode("utf-8", "surrogateescape")
     handle, name = tempfile.mkstemp(dir=file.parent, prefix=f".{file.name}.")
     temporary = Path(name)
     try:

@@ -21,8 +21,10 @@ CLOSED_PEER_UID = -1
 
 NETLINK_SOCK_DIAG, SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST = 4, 20, 1
 """See sock_diag(7)."""
-_NLMSGHDR, _INET_DIAG_REQ_HEAD = struct.Struct("=LHHLL"), struct.Struct("=BBBBL")
-_SOCKID_PORTS, _SOCKID_TAIL = struct.Struct("!HH"), struct.Struct("=LLL")
+_NLMSGHDR = struct.Struct("=LHHLL")
+_INET_DIAG_REQ_HEAD = struct.Struct("=BBBBL")
+_SOCKID_PORTS = struct.Struct("!HH")
+_SOCKID_TAIL = struct.Struct("=LLL")
 _INET_DIAG_MSG_TAIL = struct.Struct("=LLLLL")
 """The fields after the socket id: expiry, receive queue, send queue, user id and inode."""
 _SOCKID_BYTES = 48

@@ -235,7 +235,8 @@ class Router:
     def statistics(self) -> RouterStatistics:
         """Return the connection counts. Any thread may call this while the router runs."""
         with self._lock:
-            accepted, refused = self._accepted, dict(self._refused)
+            accepted = self._accepted
+            refused = dict(self._refused)
         return RouterStatistics(
             self._forwarder.count_connections() if self._forwarder else {},
             len(self._handshakes),
@@ -317,7 +318,8 @@ class Router:
         """Open and close dedicated listeners to match the zone's endpoints."""
         if self._loop is None:
             return
-        ports, records = self.ports(), self._resolver.zone.records()
+        ports = self.ports()
+        records = self._resolver.zone.records()
         ports_by_name = {
             name: {port for port in ports if port == record.port} for name, record in records.items()
         }

@@ -81,7 +81,8 @@ def create_server_certificate(
     It uses an elliptic-curve key. An RSA key takes a thousand times as long to generate, and twenty times as long to
     sign each TLS handshake.
     """
-    authority, ca_key = x509.load_pem_x509_certificate(ca.certificate), _load_private_key(ca.key)
+    authority = x509.load_pem_x509_certificate(ca.certificate)
+    ca_key = _load_private_key(ca.key)
     key = ec.generate_private_key(ec.SECP256R1())
     alt_names = [*map(x509.DNSName, names), *map(x509.IPAddress, addresses)]
     subject = x509.Name([x509.NameAttribute(NameOID.ORGANIZATION_NAME, "Aurora Lab")])

@@ -51,7 +51,8 @@ class CondaForge:
         sys.path.insert(0, str(staging / "library"))
         self._rattler = rattler = import_module("rattler")
         self._streaming = import_module("rattler.package_streaming")
-        self._staging, self._downloads = staging, downloads
+        self._staging = staging
+        self._downloads = downloads
         self._config = config = rattler.Config.load_from_default_locations("pixi")
         export_proxy_settings(config.proxy_http, config.proxy_https, config.proxy_non_proxy_hosts)
         alias = os.environ.get("CONDA_CHANNEL_ALIAS")
@@ -106,10 +107,12 @@ class CondaForge:
         # Only a client can have headers. Requests without any share one, and with it a connection.
         client = self._rattler.Client.from_config(self._config, headers=headers) if headers else self._client
         request = asyncio.create_task(self._streaming.download_to_writer(client, url, writer))
-        received, received_at = 0, monotonic()
+        received = 0
+        received_at = monotonic()
         while not request.done():
             if writer.received != received:
-                received, received_at = writer.received, monotonic()
+                received = writer.received
+                received_at = monotonic()
             elif monotonic() - received_at > transfer.READ_TIMEOUT_SECONDS:
                 raise RequestError("timed out")  # `asyncio.run` cancels the request
             await asyncio.wait([request], timeout=POLL_SECONDS)

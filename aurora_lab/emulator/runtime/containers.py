@@ -303,7 +303,8 @@ class ContainerRuntime(files.ServerFiles):
     def _server_from_container(self, container: dict[str, Any]) -> ContainerServer:
         """Build a server handle from an entry in the engine's container list."""
         labels = container["Labels"]
-        name, port = labels[f"{LABEL_PREFIX}name"], int(labels[f"{LABEL_PREFIX}port"])
+        name = labels[f"{LABEL_PREFIX}name"]
+        port = int(labels[f"{LABEL_PREFIX}port"])
         spec = ServerSpec(
             name, Path(labels[f"{LABEL_PREFIX}root"]), Path(labels[f"{LABEL_PREFIX}data"]), port
         )

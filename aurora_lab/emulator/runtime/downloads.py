@@ -121,7 +121,8 @@ def _format_bar(title: str, folder: Path, temporary: Path) -> str:
     try:
         sizes = json.loads((folder / MANIFEST_FILE).read_text(encoding="utf-8"))
     except (OSError, ValueError):  # the child is reading an index, or is pip or uv
-        received, total = stored_bytes(temporary), 0
+        received = stored_bytes(temporary)
+        total = 0
     else:
         archives = [folder / ARCHIVES_FOLDER / name for name in sizes]
         received, total = sum(file.stat().st_size for file in archives if file.exists()), sum(sizes.values())

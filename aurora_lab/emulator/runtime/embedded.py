@@ -363,7 +363,8 @@ def _remove_stale_pid_file(data: Path) -> None:
     PostgreSQL only checks whether some process has that id. That check can give a false positive, because ids are
     reused, and because a zombie keeps its id in a container without an init process.
     """
-    pid_file, stale_file = data / "postmaster.pid", data / "postmaster.pid.stale"
+    pid_file = data / "postmaster.pid"
+    stale_file = data / "postmaster.pid.stale"
     with contextlib.suppress(FileNotFoundError):
         content = pid_file.read_bytes()
         if processes.find_postmaster(data) is None:

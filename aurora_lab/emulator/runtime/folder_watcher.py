@@ -32,7 +32,8 @@ class FolderWatcher:
             return
         libc = ctypes.CDLL(None, use_errno=True)
         if self._inotify_fd is None:
-            self._wakeup_fd, self._inotify_fd = os.eventfd(0), libc.inotify_init1(os.O_CLOEXEC)
+            self._wakeup_fd = os.eventfd(0)
+            self._inotify_fd = libc.inotify_init1(os.O_CLOEXEC)
         if libc.inotify_add_watch(self._inotify_fd, os.fsencode(folder), _IN_CREATE) < 0:
             self._must_poll = ctypes.get_errno() != errno.ENOENT  # watches per user are limited
         os.eventfd_write(self._wakeup_fd, 1)

@@ -137,7 +137,8 @@ def ensure_image_for_version(client: Any, version: str) -> NodeImage:
                 f"`docker build -t {name} --build-arg MAJOR={name.partition(':')[2]} docker/postgres`."
             )
         return NodeImage(image.id, name, _read_postgres_version(client, image))
-    binaries, default = ensure_binaries(version), find_binaries()
+    binaries = ensure_binaries(version)
+    default = find_binaries()
     older = default if default.major < binaries.major else None
     return _build_if_outdated(client, f"{REPOSITORY}:{binaries.version}", binaries, older)
 
@@ -146,7 +147,8 @@ def _build_if_outdated(
     client: Any, name: str, binaries: Binaries, older: Binaries | None = None
 ) -> NodeImage:
     """Return the image for these binaries, and build it unless the engine has a current one."""
-    image, digest = _get_docker_image(client, name), _content_digest(binaries, older)
+    image = _get_docker_image(client, name)
+    digest = _content_digest(binaries, older)
     outdated = image is None or image.labels.get(BUILD_LABEL) != digest
     if outdated:
         _build_image(client, binaries, name, digest, older)
@@ -226,15 +228,18 @@ def _write_root_filesystem(archive: tarfile.TarFile, binaries: Binaries) -> None
         image_path = str(library).lstrip("/") if is_system_library else f"{INSTALL_PREFIX}/lib/{library.name}"
         archive.add(library.resolve(), image_path, filter=_normalize_permissions)
     link = tarfile.TarInfo("bin")
-    link.type, link.linkname = tarfile.SYMTYPE, "usr/bin"
+    link.type = tarfile.SYMTYPE
+    link.linkname = "usr/bin"
     archive.addfile(link)
     for folder, mode in (("tmp", 0o1777), ("etc", 0o755), ("run", 0o755)):
         entry = tarfile.TarInfo(folder)
-        entry.type, entry.mode = tarfile.DIRTYPE, mode
+        entry.type = tarfile.DIRTYPE
+        entry.mode = mode
         archive.addfile(entry)
     for path, text in _GENERATED_FILES.items():
         entry = tarfile.TarInfo(path)
-        entry.size, entry.mode = len(text), 0o755 if text.startswith("#!") else 0o644
+        entry.size = len(text)
+        entry.mode = 0o755 if text.startswith("#!") else 0o644
         archive.addfile(entry, io.BytesIO(text.encode()))
     with tempfile.TemporaryDirectory() as folder:
         locales.unpack_bundled_locale(Path(folder))

@@ -67,7 +67,9 @@ def download_package(package: str, folder: Path, downloads: Path | None = None, 
     An interrupted download is resumed by the next call with the same `downloads` folder. `title` replaces the
     package in progress bars and errors.
     """
-    installer, staging, downloads = _installer_command(), folder.parent, downloads or download_folder(folder)
+    installer = _installer_command()
+    staging = folder.parent
+    downloads = downloads or download_folder(folder)
     run = partial(
         run_download,
         title=title or package,

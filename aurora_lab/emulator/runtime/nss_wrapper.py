@@ -24,7 +24,8 @@ def user_name_environment(lib_folder: Path, folder: Path, uid: int | None = None
     uid = os.geteuid() if uid is None else uid
     if _has_passwd_entry(uid) or not (lib_folder / LIBRARY).exists():
         return {}
-    passwd_file, group_file = folder / f"passwd-{uid}", folder / f"group-{uid}"
+    passwd_file = folder / f"passwd-{uid}"
+    group_file = folder / f"group-{uid}"
     passwd_file.write_text(f"{USER_NAME}:x:{uid}:{uid}::/:/bin/sh\n", encoding="utf-8")
     group_file.write_text(f"{USER_NAME}:x:{uid}:\n", encoding="utf-8")
     return {

@@ -190,7 +190,8 @@ def staging_folder(target: Path) -> Iterator[Path]:
     """
     for stale in target.parent.glob(f".{target.name}.new-*"):  # left by killed processes
         shutil.rmtree(stale, ignore_errors=True)
-    staging, partial = ownership.staging_path(target), download_folder(target)
+    staging = ownership.staging_path(target)
+    partial = download_folder(target)
     staging.mkdir()
     is_resumable = False
     try:
@@ -207,7 +208,8 @@ def staging_folder(target: Path) -> Iterator[Path]:
 
 def _download_postgres(version: str, target: Path) -> Path:
     with staging_folder(target) as staging:
-        tree, errors = staging / "tree", []
+        tree = staging / "tree"
+        errors = []
         for install_step, packages in zip(
             (install_conda_packages, _overlay_pypi_postgres),
             POSTGRES_SOURCES.get(version, ((), ())),
@@ -243,7 +245,8 @@ def _version_output(tree: Path) -> str:
     if not program.exists():
         return ""
     try:
-        command, environment = [str(program), "--version"], {"PATH": "/usr/bin:/bin"}
+        command = [str(program), "--version"]
+        environment = {"PATH": "/usr/bin:/bin"}
         result = subprocess.run(
             command, env=environment, capture_output=True, text=True, timeout=20, check=False
         )

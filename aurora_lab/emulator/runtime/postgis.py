@@ -154,7 +154,8 @@ def ensure_postgis(major: int) -> Path:
 def _download_postgis(major: int, target: Path) -> None:
     with package_cache.staging_folder(target) as staging:
         _install_packages(major, staging, target)
-        full_tree, pruned_tree = staging / "tree", staging / "kept"
+        full_tree = staging / "tree"
+        pruned_tree = staging / "kept"
         for file in [path for pattern in _REQUIRED_FILES for path in full_tree.glob(pattern)]:
             destination = pruned_tree / file.relative_to(full_tree)
             destination.parent.mkdir(parents=True, exist_ok=True)

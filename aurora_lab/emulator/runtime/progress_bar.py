@@ -55,7 +55,8 @@ class ProgressLine:
     """The last line of a terminal or a cell, which each progress bar overwrites."""
 
     def __init__(self, stream: TextIO) -> None:
-        self._stream, self._shown = stream, ""
+        self._stream = stream
+        self._shown = ""
 
     def draw(self, bar: str) -> None:
         """Replace the line. With "", erase it."""

@@ -33,7 +33,8 @@ READ_TIMEOUT_SECONDS = 30.0
 """When a silent connection is replaced with a new one."""
 RETRY_SECONDS = 60.0
 """How long to reconnect without getting any further."""
-MIN_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS = 0.05, 5.0
+MIN_BACKOFF_SECONDS = 0.05
+MAX_BACKOFF_SECONDS = 5.0
 FIRST_ATTEMPTS = 2
 """The attempts before anything has arrived. They are few, so that a machine without a network fails quickly."""
 CHUNK_BYTES = 1 << 16
@@ -68,7 +69,8 @@ class ResponseWriter:
     def __init__(self, file: BinaryIO) -> None:
         self._file = file
         file.seek(0)
-        self._file_head, self._response_head = file.read(HEAD_BYTES), b""
+        self._file_head = file.read(HEAD_BYTES)
+        self._response_head = b""
         if len(self._file_head) < HEAD_BYTES:
             self._file_head = b""
             file.truncate(0)
@@ -105,7 +107,8 @@ class Downloader:
     """Fetches archives into a download folder, one at a time."""
 
     def __init__(self, folder: Path, transport: Transport) -> None:
-        self._folder, self._transport = folder, transport
+        self._folder = folder
+        self._transport = transport
         self._has_received = False
 
     def fetch(self, archives: Sequence[Archive]) -> list[Path]:
@@ -138,7 +141,9 @@ class Downloader:
 
         Some firewalls refuse or reset range requests. So the last attempt before giving up asks for the whole file.
         """
-        furthest, advanced_at, failures = file.seek(0, os.SEEK_END), monotonic(), 0
+        furthest = file.seek(0, os.SEEK_END)
+        advanced_at = monotonic()
+        failures = 0
         use_range = True
         while True:
             writer = ResponseWriter(file)

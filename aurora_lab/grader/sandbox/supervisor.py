@@ -32,22 +32,33 @@ from typing import Any
 Spec = dict[str, Any]
 EntryPoint = Callable[[Spec], int]
 
-EXIT_MEMORY_LIMIT, EXIT_PROCESS_LIMIT, EXIT_FILE_LIMIT = 120, 121, 122
+EXIT_MEMORY_LIMIT = 120
+EXIT_PROCESS_LIMIT = 121
+EXIT_FILE_LIMIT = 122
 POLL_SECONDS = 0.2
 FILE_SCAN_SECONDS = 1.0
 KILL_TIMEOUT_SECONDS = 5.0
 MAX_FILE_DESCRIPTORS = 1 << 16
-PR_SET_PDEATHSIG, PR_SET_DUMPABLE, PR_SET_NO_NEW_PRIVS, PR_SET_CHILD_SUBREAPER = 1, 4, 38, 36
-CLONE_NEWNS, CLONE_NEWUTS, CLONE_NEWIPC, CLONE_NEWPID, CLONE_NEWNET = (
-    0x20000,
-    0x4000000,
-    0x8000000,
-    0x20000000,
-    0x40000000,
-)
-MS_RDONLY, MS_NOSUID, MS_NODEV, MS_REMOUNT, MS_BIND, MS_REC, MS_PRIVATE = 1, 2, 4, 32, 4096, 16384, 1 << 18
+PR_SET_PDEATHSIG = 1
+PR_SET_DUMPABLE = 4
+PR_SET_NO_NEW_PRIVS = 38
+PR_SET_CHILD_SUBREAPER = 36
+CLONE_NEWNS = 0x20000
+CLONE_NEWUTS = 0x4000000
+CLONE_NEWIPC = 0x8000000
+CLONE_NEWPID = 0x20000000
+CLONE_NEWNET = 0x40000000
+MS_RDONLY = 1
+MS_NOSUID = 2
+MS_NODEV = 4
+MS_REMOUNT = 32
+MS_BIND = 4096
+MS_REC = 16384
+MS_PRIVATE = 1 << 18
 MNT_DETACH = 2
-SIOCGIFFLAGS, SIOCSIFFLAGS, IFF_UP = 0x8913, 0x8914, 1
+SIOCGIFFLAGS = 0x8913
+SIOCSIFFLAGS = 0x8914
+IFF_UP = 1
 DEVICES = ("null", "zero", "full", "random", "urandom", "tty")
 
 
@@ -119,7 +130,9 @@ def _enforce_limits(child: int, spec: Spec, list_pids: Callable[[], list[int]], 
 
 def exceeds_file_limits(folders: list[str], limits: dict[str, Any]) -> bool:
     """Return whether `folders` contain more files or more bytes than `limits` allows."""
-    files_left, bytes_left, unvisited = limits["files"], limits["stored"], list(folders)
+    files_left = limits["files"]
+    bytes_left = limits["stored"]
+    unvisited = list(folders)
     while unvisited:
         try:
             with os.scandir(unvisited.pop()) as entries:
@@ -347,7 +360,8 @@ def _descendant_pids(root: int) -> list[int]:
                 children.setdefault(int(file.read().rpartition(b")")[2].split()[1]), []).append(pid)
         except (OSError, ValueError, IndexError):
             continue
-    descendants, generation = [], [root]
+    descendants = []
+    generation = [root]
     while generation:
         generation = [child for parent in generation for child in children.get(parent, [])]
         descendants += generation
@@ -397,7 +411,8 @@ def _call_libc(name: str, *arguments: Any) -> None:
     libc = ctypes.CDLL(None, use_errno=True)
     if name == "pivot_root":  # libc has no wrapper for it
         syscall_numbers = {"x86_64": 155, "aarch64": 41}
-        arguments, name = (syscall_numbers[os.uname().machine], *arguments), "syscall"
+        arguments = (syscall_numbers[os.uname().machine], *arguments)
+        name = "syscall"
     c_arguments = [ctypes.c_ulong(item) if isinstance(item, int) else item for item in arguments]
     if getattr(libc, name)(*c_arguments) != 0:
         errno = ctypes.get_errno()

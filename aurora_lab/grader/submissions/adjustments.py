@@ -25,7 +25,8 @@ from aurora_lab.grader.submissions.csv_tables import CsvTable, TableError, read_
 from aurora_lab.grader.submissions.learners import Learner, LearnerIndex
 
 ADJUSTMENTS_FILE = "adjustments.csv"
-EVERYBODY_WORDS, LATE_WORD = frozenset({"everybody", "everyone", "all"}), "late"
+EVERYBODY_WORDS = frozenset({"everybody", "everyone", "all"})
+LATE_WORD = "late"
 ON_TIME_WORDS = frozenset({"ontime", "intime", "extension"})
 MONTHS = (
     *("jan", "feb", "mar mrz mär", "apr", "may mai", "jun"),
@@ -86,7 +87,8 @@ def read_adjustments(path: Path, learners: LearnerIndex, get_max_points: MaxPoin
         raise TableError(
             f"{path} has no header line. Add this one at the top: learner,exercise,points,reason"
         )
-    lines, errors = [], []
+    lines = []
+    errors = []
     for number, cells in table.rows:
         try:
             lines.append(
@@ -125,7 +127,8 @@ def _parse_adjustment(
     cells: Mapping[str, str], learners: LearnerIndex, get_max_points: MaxPointsLookup
 ) -> Adjustment:
     """Parse one row. Raise ValueError with the reason if it is invalid."""
-    learner_text, reason = cells.get("learner", ""), cells.get("reason", "")
+    learner_text = cells.get("learner", "")
+    reason = cells.get("reason", "")
     lesson, exercise = _parse_exercise_id(cells.get("exercise", ""), get_max_points)
     adjustment = Adjustment(
         0, lesson, exercise, reason, is_for_late=normalize_text(learner_text) == LATE_WORD
@@ -182,7 +185,8 @@ def _parse_exercise_id(text: str, get_max_points: MaxPointsLookup) -> tuple[str,
     match = re.search(r"(?<!\d)(\d{1,2})(?!\d)(?:[.,]0?(\d{1,2})(?!\d))?", without_year)
     if match is None:
         raise ValueError(f"“{text}” names no exercise. Write an exercise as 05.4, or a lesson as 05.")
-    lesson, exercise = match[1].zfill(2), match[2]
+    lesson = match[1].zfill(2)
+    exercise = match[2]
     if date := re.search(r"\d[. -]+([^\W\d]{3})", without_year):
         exercise = next(
             (str(month_number) for month_number, month in enumerate(MONTHS, 1) if date[1].lower() in month),

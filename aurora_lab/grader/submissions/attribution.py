@@ -91,7 +91,9 @@ def identify_other_files(
 
     `submitters` are those of the notebooks. They are identified first, so that a stray file can't change them.
     """
-    notebooks, skipped, companions = collected.files, collected.skipped_files, collected.companions
+    notebooks = collected.files
+    skipped = collected.skipped_files
+    companions = collected.companions
     if not skipped and not companions:
         return []
     by_folder = {

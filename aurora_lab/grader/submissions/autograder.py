@@ -110,7 +110,8 @@ def autograder_results_path(platform: str) -> Path:
 
 def write_autograder_results(platform: str, submissions: Sequence[Submission]) -> Path:
     """Write the platform's results file and return its path. Raise OSError."""
-    path, build_report = autograder_results_path(platform), AUTOGRADER_FORMATS[platform][1]
+    path = autograder_results_path(platform)
+    build_report = AUTOGRADER_FORMATS[platform][1]
     submissions = submissions or [Submission("notebook", trouble="No lesson notebook was found.")]
     path.write_text(
         json.dumps(build_report(_select_submissions(submissions), os.environ), indent=1) + "\n",

@@ -84,10 +84,15 @@ def read_csv_table(path: Path, count_known_columns: Callable[[Sequence[list[str]
     `count_known_columns` is called with a candidate header row followed by the rows below it. It returns how many of
     the header's cells it recognizes.
     """
-    (text, dialect), separators, line_offset = _read_and_decode(path), SEPARATORS, 0
+    (text, dialect) = _read_and_decode(path)
+    separators = SEPARATORS
+    line_offset = 0
     if separator_line := SEPARATOR_LINE_PATTERN.match(text):
-        separators, text, line_offset = separator_line[1], text[separator_line.end() :], 1
-    best_score, best_reading = (0, 0, 0), None
+        separators = separator_line[1]
+        text = text[separator_line.end() :]
+        line_offset = 1
+    best_score = (0, 0, 0)
+    best_reading = None
     try:
         for candidate, separator in product(_candidate_texts(text, separators), separators):
             sample = [
@@ -101,7 +106,8 @@ def read_csv_table(path: Path, count_known_columns: Callable[[Sequence[list[str]
                 wider_row_count = sum(len(row) > len(cells) for row in sample[header_index:])
                 score = (count_known_columns(sample[header_index:]), sum(map(bool, cells)), -wider_row_count)
                 if score[0] and score > best_score:
-                    best_score, best_reading = score, (candidate, separator, header_index)
+                    best_score = score
+                    best_reading = (candidate, separator, header_index)
         if best_reading is None:
             return None
         candidate, separator, header_index = best_reading

@@ -46,7 +46,9 @@ IGNORED_SUFFIXES = frozenset(
 GENERIC_SUFFIXES = frozenset({"", "bin", "dat", "txt", "download"})
 """Suffixes that say nothing about a file's contents."""
 SNIFF_BYTES = 4096
-IPYNB, TEXT, ZIP = "ipynb", "py", "zip"
+IPYNB = "ipynb"
+TEXT = "py"
+ZIP = "zip"
 JUNK_NAMES = frozenset({"__macosx", "thumbs.db", "desktop.ini", "node_modules", "__pycache__"})
 WORKSPACE_FOLDER, REGION_FOLDER = "aurora-lab", "region"
 """The folders in a learner's home directory on a workshop's hub."""
@@ -232,7 +234,8 @@ class _Collector:
     def _collect_zip_member(
         self, archive: ZipFile, member: ZipInfo, file: SubmittedFile, *, nested: bool
     ) -> None:
-        name, suffix = file.name, file.path.suffix.lower().removeprefix(".")
+        name = file.name
+        suffix = file.path.suffix.lower().removeprefix(".")
         if member.flag_bits & 1:
             if (
                 NOTEBOOK_NAME_PATTERN.search(name)

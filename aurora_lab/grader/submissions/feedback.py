@@ -173,7 +173,8 @@ def _lesson_title(lesson: str) -> str:
 
 def _render_lesson_summary(grade: FinalGrade, mark: str) -> str:
     """Render a lesson's points, its mark, what counts, and the teacher's adjustments."""
-    lesson, earned = grade.attempt.lesson, grade.attempt.exercises
+    lesson = grade.attempt.lesson
+    earned = grade.attempt.exercises
     text = _lesson_title(lesson)
     max_points = _max_points(grade)
     suffix = format_breakdown(grade.exercise_points, max_points, grade.counted)

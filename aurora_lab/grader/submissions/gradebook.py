@@ -43,7 +43,8 @@ def write_grades_csv(path: Path, grades: Sequence[FinalGrade]) -> None:
     """Write a row for each learner and exercise, with the reasons for adjustments. Raise OSError."""
     rows = [["student", "lesson", "exercise", "points", "tries", "reason", "extra", "counted"]]
     for grade in grades:
-        lesson, earned = grade.attempt.lesson, grade.exercise_points
+        lesson = grade.attempt.lesson
+        earned = grade.exercise_points
         reasons = {change.target: change.reason for change in grade.changes}
         entries = [(exercise, points, reasons.get(exercise, "")) for exercise, points in earned.items()]
         entries += [

@@ -247,7 +247,8 @@ def _best_matches(names: Collection[str], lesson: str) -> list[str]:
 
 def _score_by_title(name: str, title: str) -> int:
     """Score how well a column's name matches a lesson's title. 0 means no match."""
-    words, title_words = _column_words(name), _column_words(title)
+    words = _column_words(name)
+    title_words = _column_words(title)
     offsets = range(len(words) - len(title_words) + 1)
     start = next(
         (

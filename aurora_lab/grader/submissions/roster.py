@@ -28,10 +28,8 @@ KEY_ID_COLUMNS = frozenset(
     }
 )
 KEY_FULL_NAME_COLUMNS = frozenset({"student", "name", "fullname", "studentname", "learner"})
-KEY_FIRST_NAME_COLUMNS, KEY_LAST_NAME_COLUMNS = (
-    frozenset({"firstname", "givenname"}),
-    frozenset({"lastname", "surname", "familyname"}),
-)
+KEY_FIRST_NAME_COLUMNS = frozenset({"firstname", "givenname"})
+KEY_LAST_NAME_COLUMNS = frozenset({"lastname", "surname", "familyname"})
 
 LOGIN_COLUMNS = ("username", "login", "displayid", "benutzername", "anmeldename")
 Key = TypeVar("Key")
@@ -117,7 +115,9 @@ class Roster:
         `head` is the header as it is written, and the rows above it.
         """
         self.head = head or [header]
-        self.header, self.rows, self.dialect = header, rows, dialect
+        self.header = header
+        self.rows = rows
+        self.dialect = dialect
         self.roles = detect_column_roles(header) if roles is None else list(roles)
         self._by_id: dict[str, set[int]] = {}
         self._by_exact_id: dict[tuple[int, str], set[int]] = {}
@@ -357,7 +357,8 @@ def read_roster(path: Path) -> Roster:
 
 def _infer_roles_from_cells(lines: Sequence[Sequence[str]]) -> list[ColumnRole | None]:
     """Infer the roles of columns with unknown names from their cells, such as a column of email addresses."""
-    header, rows = lines[0], lines[1:]
+    header = lines[0]
+    rows = lines[1:]
     columns = [
         [row[number].strip() for row in rows if number < len(row) and row[number].strip()]
         for number in range(len(header))

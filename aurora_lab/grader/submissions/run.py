@@ -272,7 +272,8 @@ def grade_submissions(
         elif item.copy is None:
             store_result(item.submission, item.is_cached)
         else:
-            submissions[item.file.name], to_grade[str(item.copy)] = item.submission, item
+            submissions[item.file.name] = item.submission
+            to_grade[str(item.copy)] = item
 
     if to_grade and scheduler_address:
         grade_on_dask(scheduler_address, [Path(path) for path in to_grade], options, on_graded, notify)

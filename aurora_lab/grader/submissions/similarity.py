@@ -151,7 +151,8 @@ def _connected_groups(pairs: Iterable[Pair]) -> Iterator[list[str]]:
         neighbors[first_owner].add(second_owner)
         neighbors[second_owner].add(first_owner)
     for first in sorted(neighbors):
-        group, stack = set(), [first]
+        group = set()
+        stack = [first]
         while stack:
             if (owner := stack.pop()) in neighbors:
                 group.add(owner)

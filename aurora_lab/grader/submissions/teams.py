@@ -56,7 +56,8 @@ class Teams:
 
     def __init__(self, folder: Path | None, roster: Roster | None) -> None:
         """Load the teams stored in `folder`. Raise RosterError if they can't be read."""
-        self._folder, self._roster = folder, roster
+        self._folder = folder
+        self._roster = roster
         self._members: dict[str, TeamMembers] = {}
         self._by_row: dict[tuple[str, int | None], str] = {}
         self._by_name: dict[tuple[str, str], str] = {}
@@ -99,7 +100,8 @@ class Teams:
             )
             submission = replace(submission, platform="")  # the members have the roster's ids
         elif submission.partners:
-            team, members = "group", [(submission.student, submission.student_id), *submission.partners]
+            team = "group"
+            members = [(submission.student, submission.student_id), *submission.partners]
         else:
             return [submission]
         return [

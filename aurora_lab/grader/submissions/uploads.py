@@ -71,7 +71,8 @@ def _paths_from_zip(path: Path, roster: Roster) -> dict[int, str]:
 
 
 def _paths_from_worksheet(path: Path, roster: Roster) -> dict[int, str]:
-    sheet, upload_paths = read_roster(path), {}
+    sheet = read_roster(path)
+    upload_paths = {}
     for number in sheet.person_rows():
         name = sheet.display_name(number)
         row = roster.find_row(Submitter(name, sheet.stable_id(number)))

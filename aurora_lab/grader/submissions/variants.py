@@ -112,7 +112,8 @@ class ClassVariants:
 
     def validate_shift_owner(self, submitter: Any, seed: int, notebook: Notebook) -> None:
         """Raise NotebookError unless the shift is the one assigned to this learner."""
-        row, keys = self._roster.find_row(submitter), self._owners_by_metadata(notebook)
+        row = self._roster.find_row(submitter)
+        keys = self._owners_by_metadata(notebook)
         if row is None or row not in keys or derive_shift_seed(keys[row]) != seed:
             raise NotebookError(OTHER_SHIFT_MESSAGE)
 

@@ -107,7 +107,8 @@ def parse_transactions(lines: Iterable[str]) -> Iterator[Transaction]:
     """Yield each complete transaction in the output of `mysqlbinlog --verbose`."""
     events: list[RowEvent] = []
     values: list[str] = []
-    commit_timestamp, session = "", 0
+    commit_timestamp = ""
+    session = 0
     for line in lines:
         if match := COLUMN_VALUE_LINE.match(line):
             values.append(match[1])
@@ -126,7 +127,8 @@ def parse_transactions(lines: Iterable[str]) -> Iterator[Transaction]:
                 )
             )
         elif match := GTID_EVENT.match(line):
-            commit_timestamp, events = match[1], []
+            commit_timestamp = match[1]
+            events = []
         elif match := QUERY_EVENT.match(line):
             session = int(match[1])
         elif match := XID_EVENT.match(line):
@@ -158,7 +160,8 @@ class BinlogRecorder(Recorder):
         self._cluster = cluster
         self._password = secrets.token_hex(12)
         self._events: list[RowEvent] = []
-        self._file, self._position = Path(), FIRST_EVENT_POSITION
+        self._file = Path()
+        self._position = FIRST_EVENT_POSITION
         self._last_ddl_time = 0.0
         """The latest time at which a table's columns may have changed."""
 
@@ -202,7 +205,8 @@ class BinlogRecorder(Recorder):
         """Read any new part of the binlog and return all events so far. May raise RegionError."""
         for file in [entry for entry in list_binlog_files(self._file.parent) if entry >= self._file]:
             if file != self._file:
-                self._file, self._position = file, FIRST_EVENT_POSITION
+                self._file = file
+                self._position = FIRST_EVENT_POSITION
             options = ["--no-defaults", "--verbose", "--base64-output=decode-rows"]
             command = [str(self._mysqlbinlog_path), *options, f"--start-position={self._position}", str(file)]
             # Ignore the exit code: mysqlbinlog fails on a last event that is still being written.
@@ -330,7 +334,9 @@ class BinlogRecorder(Recorder):
             for qualified_name, table_columns in self._fetch_columns().items()
             if qualified_name[1].lower() == table.lower()
         }
-        stored_keys, events, last_ddl_time = set[str](), self._read_events(), self._last_ddl_time
+        stored_keys = set[str]()
+        events = self._read_events()
+        last_ddl_time = self._last_ddl_time
         for event in events:
             if event.table.lower() == table.lower():
                 names = [table_column.name for table_column in tables.get((event.schema, event.table), [])]
@@ -347,10 +353,8 @@ class BinlogRecorder(Recorder):
         missing = [key for key in keys if key not in stored_keys]
         for qualified_name, table_columns in tables.items():  # rows from before the drill have no events
             if missing and column in (table_column.name for table_column in table_columns):
-                column_sql, table_sql = (
-                    _quote_identifier(column),
-                    ".".join(map(_quote_identifier, qualified_name)),
-                )
+                column_sql = _quote_identifier(column)
+                table_sql = ".".join(map(_quote_identifier, qualified_name))
                 query = f"SELECT CAST({column_sql} AS CHAR) FROM {table_sql} WHERE CAST({column_sql} AS CHAR) IN %s"
                 stored_keys |= {key for (key,) in self._query_writer(query, missing)}
         return stored_keys & set(keys)
@@ -392,7 +396,9 @@ class BinlogRecorder(Recorder):
 
         A waiting commit is already in the binlog, so a new writer completes it.
         """
-        cluster, writer, started_at = self._cluster, self._cluster.writer_and_readers()[0], time.time()
+        cluster = self._cluster
+        writer = self._cluster.writer_and_readers()[0]
+        started_at = time.time()
         waiting: set[int] = set()
 
         def find_waiting_sessions() -> set[int]:
@@ -464,7 +470,8 @@ class _MySqlProbe(DrillProbe):
         super().__init__(self._heartbeat_session, errors=(OSError, pymysql.Error, RegionError))
 
     def _heartbeat_session(self) -> ProbeSession:
-        seconds, previous_gtids = 2 * PROBE_TIMEOUT_SECONDS * load_factor(), None
+        seconds = 2 * PROBE_TIMEOUT_SECONDS * load_factor()
+        previous_gtids = None
         with (
             closing(self._connect(connect_timeout=seconds, read_timeout=seconds)) as connection,
             connection.cursor() as cursor,

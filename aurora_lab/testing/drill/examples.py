@@ -23,16 +23,12 @@ DRIVER_MARKERS = {
     },
 }
 """Matches a file of each driver, or its name in a stack trace. A runtime proves nothing: each has several drivers."""
-NO_TIMEOUT, KEEPS_BAD_CONNECTION, NO_ERROR_LISTENER = (
-    "waits without a limit",
-    "keeps a bad connection",
-    "hears no error",
-)
-CONFIRMS_TOO_EARLY, STORES_TWICE, WRITES_TO_READER = (
-    "confirms too early",
-    "stores twice",
-    "writes to a reader",
-)
+NO_TIMEOUT = "waits without a limit"
+KEEPS_BAD_CONNECTION = "keeps a bad connection"
+NO_ERROR_LISTENER = "hears no error"
+CONFIRMS_TOO_EARLY = "confirms too early"
+STORES_TWICE = "stores twice"
+WRITES_TO_READER = "writes to a reader"
 LONG_BACKOFF = "pauses"
 ANY_DRIVER = "any driver"
 

@@ -16,7 +16,8 @@ CONNECTION_ERROR_PATTERN = re.compile(
     r"|read.only|\bECONN",
     re.IGNORECASE,
 )
-MAX_QUOTED_CHARACTERS, MAX_QUOTED_LINES = 240, 10
+MAX_QUOTED_CHARACTERS = 240
+MAX_QUOTED_LINES = 10
 NODE_UNHANDLED_ERROR = "'error' event"
 CRASH_SIGNALS = (signal.SIGSEGV, signal.SIGILL, signal.SIGFPE)
 NOTICEABLE_SECONDS = 0.5
@@ -300,7 +301,8 @@ def _new_error_filter(baseline: Sequence[str]) -> Callable[[str], bool]:
 
 def output_excerpt(lines: Sequence[str]) -> list[str]:
     """Return the last few lines, preceded by the last error if that is further up, above a long stack trace."""
-    last, error = list(dict.fromkeys(lines))[-MAX_QUOTED_LINES:], last_error_line(lines)
+    last = list(dict.fromkeys(lines))[-MAX_QUOTED_LINES:]
+    error = last_error_line(lines)
     return last if not error or error in map(str.strip, last) else [error, "…", *last]
 
 

@@ -82,7 +82,8 @@ class IncidentContext:
     def has_reader_session(self) -> bool:
         """Return whether the program has a session on a reader."""
         query = "SELECT count(*) FROM pg_stat_activity WHERE usename = %s"
-        user, readers = self.cluster.login.user, self.cluster.writer_and_readers()[1]
+        user = self.cluster.login.user
+        readers = self.cluster.writer_and_readers()[1]
         return any(self.cluster.execute_as_admin(reader, query, user) != [[0]] for reader in readers)
 
     def require_readers(self) -> list[str]:
@@ -135,7 +136,8 @@ def _request_failover(context: IncidentContext) -> None:
 
 
 def _fail_over_writer(context: IncidentContext) -> Iterator[None]:
-    cluster, writer = context.cluster, context.cluster.writer_and_readers()[0]
+    cluster = context.cluster
+    writer = context.cluster.writer_and_readers()[0]
     _request_failover(context)
     # The API call is asynchronous. Until the failover happens, even a broken program keeps writing.
     cluster.wait_for(lambda: cluster.writer_and_readers()[0] != writer, "another instance is the writer")
@@ -173,7 +175,8 @@ def _fail_over_with_stale_dns(context: IncidentContext) -> Iterator[None]:
 
 def _blackhole_writer(context: IncidentContext) -> Iterator[None]:
     """Simulate the loss of the writer's machine: connections stay open, but get no response."""
-    cluster, writer = context.cluster, context.cluster.writer_and_readers()[0]
+    cluster = context.cluster
+    writer = context.cluster.writer_and_readers()[0]
     try:
         with context.during_commit():
             cluster.inject_fault("instance", writer, "vanish")
@@ -250,7 +253,8 @@ def _upgrade_minor_version(context: IncidentContext) -> Iterator[None]:
 
 def _switch_over_blue_green(context: IncidentContext) -> Iterator[None]:
     """Switch over to a green cluster, and afterwards delete the blue cluster's instances."""
-    cluster, rds = context.cluster, context.cluster.rds
+    cluster = context.cluster
+    rds = context.cluster.rds
     source = rds.describe_db_clusters(DBClusterIdentifier=cluster.name)["DBClusters"][0]["DBClusterArn"]
     try:
         response = rds.create_blue_green_deployment(

@@ -43,7 +43,8 @@ class ReadMonitor:
     """Samples the servers' statement counts to find out which tables the program reads."""
 
     def __init__(self, cluster: ProgramCluster, recorder: Recorder) -> None:
-        self._cluster, self._recorder = cluster, recorder
+        self._cluster = cluster
+        self._recorder = recorder
 
     def find_steadily_read_tables(self) -> set[str]:
         """Watch the program briefly and return the tables that it reads continuously."""
@@ -61,8 +62,10 @@ class ReadMonitor:
 
         The timeout restarts while all readers are down.
         """
-        unread, before = set(tables), self._fetch_read_counts()
-        program_timeout, reader_timeout = StallTimeout(seconds), StallTimeout(READY_TIMEOUT_SECONDS)
+        unread = set(tables)
+        before = self._fetch_read_counts()
+        program_timeout = StallTimeout(seconds)
+        reader_timeout = StallTimeout(READY_TIMEOUT_SECONDS)
         while unread and not program_timeout.expired():
             before, read_tables = self._sample_reads(before)
             unread -= read_tables

@@ -94,7 +94,8 @@ def _merge_outcomes(outcomes: Sequence[Outcome]) -> Outcome:
     worst.strikes = len(outcomes)
     # Compare the session count before the first injection with the count after the last. A pool may shrink briefly,
     # but workers that have exited stay missing.
-    worst.sessions_before, worst.sessions_after = outcomes[0].sessions_before, outcomes[-1].sessions_after
+    worst.sessions_before = outcomes[0].sessions_before
+    worst.sessions_after = outcomes[-1].sessions_after
     worst.has_indistinct_transactions = any(outcome.has_indistinct_transactions for outcome in outcomes)
     worst.is_retry_untested = all(outcome.is_retry_untested for outcome in outcomes)
     worst.unchecked = sorted({table for outcome in outcomes for table in outcome.unchecked})
@@ -171,10 +172,8 @@ class Drill:
         self._recorder = create_recorder(cluster)
         self._duplicate_detector = duplicates.DuplicateDetector(self._recorder)
         self._unfinished_work_detector = UnfinishedWorkDetector(self._recorder)
-        self._lost_write_detector, self._checked_write_count = (
-            lost_writes.LostWriteDetector(self._recorder),
-            0,
-        )
+        self._lost_write_detector = lost_writes.LostWriteDetector(self._recorder)
+        self._checked_write_count = 0
         self._read_monitor = ReadMonitor(cluster, self._recorder) if check_reads else None
         self._recorder.start()
 
@@ -209,7 +208,8 @@ class Drill:
         if self._is_shared and not self._has_other_writer:
             self._has_other_writer = self._detect_other_writer(probe)
         self._progress("waiting for the program's first write")
-        started_at, timeout = time.time(), StallTimeout(self._first_write_timeout)
+        started_at = time.time()
+        timeout = StallTimeout(self._first_write_timeout)
         self._started_at = started_at
         try:
             self._program.start()
@@ -275,16 +275,16 @@ class Drill:
 
     def _inject_and_measure(self, incident: Incident, number: int, probe: DrillProbe) -> Outcome:
         """Inject an incident once. May raise `UnsupportedIncidentError` or one of `INFRASTRUCTURE_ERRORS`."""
-        cluster, program, recorder = self._cluster, self._program, self._recorder
+        cluster = self._cluster
+        program = self._program
+        recorder = self._recorder
         baseline_start, write_interval = self._ensure_steady_writes(probe)
         recorder.prepare_for_fault()
         read_tables = self._read_monitor.find_steadily_read_tables() if self._read_monitor else set()
         loaded_files = program.loaded_files
         outcome = self._create_outcome(incident, write_interval)
-        count_refusals, baseline_output = (
-            recorder.start_refusal_counter(),
-            program.recent_output(baseline_start),
-        )
+        count_refusals = recorder.start_refusal_counter()
+        baseline_output = program.recent_output(baseline_start)
         context = self._create_context(incident, number, baseline_start, write_interval)
         record_lookups = self._watch_lookups(outcome)
         self._progress(incident.description)
@@ -297,30 +297,24 @@ class Drill:
                 count_refusals if incident.hangs_connections else recorder.start_refusal_counter()
             )
             recovered_at = self._wait_for_program_recovery(probe, context, outcome.held_downtime)
-            begin, end = context.started_at, time.time()
+            begin = context.started_at
+            end = time.time()
             allowed_delay = self._limits.allowed_delay(probe.longest_downtime(begin, end))
             if recovered_at is not None:
-                # A worker that exited at its first refusal is gone by now, so later refusals come from a live worker.
-                count_latest_refusals = (
-                    None if incident.hangs_connections else recorder.start_refusal_counter()
+                self._find_stuck_workers(
+                    outcome, read_tables, (baseline_start, begin, recovered_at), allowed_delay, write_interval
                 )
-                outcome.silent = self._find_unwritten_tables(
-                    baseline_start, begin, recovered_at, allowed_delay
-                )
-                outcome.refusals_go_on = count_latest_refusals is not None and count_latest_refusals()[0] > 0
-                if read_tables and self._read_monitor and not outcome.silent:
-                    outcome.unread = self._read_monitor.find_unread_tables(
-                        read_tables, allowed_delay + write_interval
-                    )
-                if incident.hangs_connections:
-                    outcome.waiting = self._count_hung_connections()
                 idle_seconds = time.time() - probe.last_program_write
                 if (outcome.silent or outcome.unread) and idle_seconds > self._limits.gap + write_interval:
                     # The program only finished its work in progress. All of it has stopped, not just one part.
-                    recovered_at, end, outcome.silent, outcome.unread = None, time.time(), [], []
+                    recovered_at = None
+                    end = time.time()
+                    outcome.silent = []
+                    outcome.unread = []
             outcome.wrote_again = recovered_at is not None
             # Read these now, because undoing the fault may break a connection that only hung.
-            outcome.exit_code, output = program.exit_code, program.recent_output(begin)
+            outcome.exit_code = program.exit_code
+            output = program.recent_output(begin)
             outcome.errors_go_on = has_recurring_errors(
                 program.timestamped_output(max(begin, probe.up_since)), baseline_output, time.time()
             )
@@ -356,6 +350,26 @@ class Drill:
             )
         record_mistakes(outcome, self._limits)
         return outcome
+
+    def _find_stuck_workers(
+        self,
+        outcome: Outcome,
+        read_tables: set[str],
+        times: tuple[float, float, float],
+        allowed_delay: float,
+        write_interval: float,
+    ) -> None:
+        """Record the parts of a program that haven't recovered. `times` are those of baseline, fault and recovery."""
+        # A worker that exited at its first refusal is gone by now, so later refusals come from a live worker.
+        count_latest_refusals = None if outcome.hangs_connections else self._recorder.start_refusal_counter()
+        outcome.silent = self._find_unwritten_tables(*times, allowed_delay)
+        outcome.refusals_go_on = count_latest_refusals is not None and count_latest_refusals()[0] > 0
+        if read_tables and self._read_monitor and not outcome.silent:
+            outcome.unread = self._read_monitor.find_unread_tables(
+                read_tables, allowed_delay + write_interval
+            )
+        if outcome.hangs_connections:
+            outcome.waiting = self._count_hung_connections()
 
     def _watch_lookups(self, outcome: Outcome) -> Callable[[], None]:
         """Return a function that records whether the program has since reached a new writer without a lookup."""
@@ -420,7 +434,9 @@ class Drill:
 
         `recovered_at` is None if the program didn't recover.
         """
-        program, recorder, begin = self._program, self._recorder, context.started_at
+        program = self._program
+        recorder = self._recorder
+        begin = context.started_at
         outcome.gap = recorder.longest_write_gap(begin, end)
         counts = recorder.transactions_per_bucket(begin - STEADY_SECONDS, end, BUCKET_SECONDS)
         bucket_count = max(1, int((end - begin + STEADY_SECONDS) / BUCKET_SECONDS))
@@ -433,7 +449,8 @@ class Drill:
             outcome.sessions_after = len(recorder.transactions_per_session(recovered_at, time.time()))
         confirmed_writes = program.confirmed_writes[self._checked_write_count :]
         self._checked_write_count += len(confirmed_writes)
-        outcome.confirmed, outcome.unanswered = len(confirmed_writes), len(context.unacknowledged)
+        outcome.confirmed = len(confirmed_writes)
+        outcome.unanswered = len(context.unacknowledged)
         outcome.lost, outcome.unchecked = self._lost_write_detector.find_lost_rows(confirmed_writes)
         outcome.lost += context.lost_rows
         outcome.note = context.note
@@ -482,7 +499,8 @@ class Drill:
         if not self._is_program_healthy:
             self._program.stop()
             self._start_program(probe)
-        baseline_start, write_interval = time.time(), self._measure_write_interval(probe)
+        baseline_start = time.time()
+        write_interval = self._measure_write_interval(probe)
         # It may only have paused during start-up.
         if write_interval is not None and write_interval > STEADY_SECONDS:
             second_interval = self._measure_write_interval(probe)
@@ -512,15 +530,14 @@ class Drill:
 
     def _measure_write_interval(self, probe: DrillProbe) -> float | None:
         """Watch the program and return the longest interval between two writes, or None if it stops writing."""
-        previous_write, write_interval, timeout = (
-            probe.last_program_write,
-            0.0,
-            StallTimeout(self._first_write_timeout),
-        )
+        previous_write = probe.last_program_write
+        write_interval = 0.0
+        timeout = StallTimeout(self._first_write_timeout)
         deadline = time.time() + STEADY_SECONDS
         while previous_write < deadline:
             latest_write = probe.last_program_write
-            write_interval, previous_write = max(write_interval, latest_write - previous_write), latest_write
+            write_interval = max(write_interval, latest_write - previous_write)
+            previous_write = latest_write
             if not self._keep_program_running() or timeout.expired(previous_write):
                 return None
             time.sleep(POLL_SECONDS)

@@ -179,7 +179,8 @@ class RecordableCluster(Protocol):
 
 def install_recorder(cluster: RecordableCluster) -> str:
     """Install the recording triggers in the program's database. Return the password of the recorder's role."""
-    password, folder = secrets.token_hex(12), files(__package__)
+    password = secrets.token_hex(12)
+    folder = files(__package__)
 
     def run_scripts(*file_names: str) -> None:
         text = "\n".join(folder.joinpath(file_name).read_text(encoding="utf-8") for file_name in file_names)
@@ -238,7 +239,8 @@ class TriggerRecorder(Recorder):
 
     def __init__(self, cluster: RecordableCluster, conninfo: str = "") -> None:
         """`conninfo` is the connection string of the writer endpoint. A local cluster doesn't need it."""
-        self._cluster, self._conninfo = cluster, conninfo
+        self._cluster = cluster
+        self._conninfo = conninfo
         self._has_pg_stat_statements = False
         self._checkpointed_sequences: set[int] = set()
 
@@ -386,7 +388,8 @@ class TriggerRecorder(Recorder):
         self, unacknowledged: set[str], seconds: float, table: str = "", skip: int = 0
     ) -> Iterator[None]:
         """Pause three storage nodes. Commits then reach only the other three, one short of the write quorum."""
-        cluster, writer = self._local_cluster, self._cluster.writer_and_readers()[0]
+        cluster = self._local_cluster
+        writer = self._cluster.writer_and_readers()[0]
 
         def find_waiting_commits() -> list[str]:
             return [str(row[0]) for row in cluster.execute_as_admin(writer, UNACKNOWLEDGED_COMMITS_SQL)]

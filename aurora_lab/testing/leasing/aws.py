@@ -48,9 +48,11 @@ def parse_endpoint_host(url: str) -> names.HostName:
 
 class AwsLease(Lease):
     def __init__(self, url: str, cleanup: ExitStack) -> None:
-        parts, self._host = urlsplit(url), parse_endpoint_host(url)
+        parts = urlsplit(url)
+        self._host = parse_endpoint_host(url)
         super().__init__(url, unquote(parts.path[1:]), cleanup)
-        self.endpoint, self._port = parts.hostname or "", parts.port or POSTGRESQL_PORT
+        self.endpoint = parts.hostname or ""
+        self._port = parts.port or POSTGRESQL_PORT
         writer_prefix = names.LABEL_PREFIXES[names.EndpointKind.WRITER]
         reader_prefix = names.LABEL_PREFIXES[names.EndpointKind.READER]
         self.reader_endpoint = self.endpoint.replace(f".{writer_prefix}", f".{reader_prefix}", 1)
@@ -193,7 +195,8 @@ class AwsLeaseProvider:
 
     def __init__(self, url: str) -> None:
         """Raise ValueError if `url` doesn't name an RDS endpoint."""
-        self._url, host = urlsplit(url), parse_endpoint_host(url)
+        self._url = urlsplit(url)
+        host = parse_endpoint_host(url)
         file = Path(tempfile.gettempdir()) / f"aurora-lab-{getuser()}-{host.name}.{host.dns_id}.lock"
         self._lock = FileLock(file, thread_local=False)
 

@@ -28,7 +28,9 @@ class Lease(ABC):
 
     def __init__(self, url: str, database: str, cleanup: ExitStack) -> None:
         """`cleanup` is closed when the lease ends."""
-        self.url, self.database, self.cleanup = url, database, cleanup
+        self.url = url
+        self.database = database
+        self.cleanup = cleanup
 
     @abstractmethod
     def reader_url(self) -> str:
@@ -90,8 +92,6 @@ class Lease(ABC):
             begin = time.time()
             yield results
             end = time.time()
-        results["away"], results["gap"] = (
-            probe.longest_downtime(begin, end),
-            self._recorder.longest_write_gap(begin, end),
-        )
+        results["away"] = probe.longest_downtime(begin, end)
+        results["gap"] = self._recorder.longest_write_gap(begin, end)
         results["refused"] = count_refusals()[0] if count_refusals else None

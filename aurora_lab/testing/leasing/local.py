@@ -61,7 +61,8 @@ class LocalLease(Lease):
         self._addresses = addresses
         self._is_dns_frozen = False
         self.may_be_broken = False
-        self.endpoint, self.reader_endpoint = cluster.endpoint, cluster.reader_endpoint
+        self.endpoint = cluster.endpoint
+        self.reader_endpoint = cluster.reader_endpoint
 
     def reader_url(self) -> str:
         wait_or_raise(lambda: self._can_connect(self.reader_endpoint), "the reader has the test's database")
@@ -94,7 +95,8 @@ class LocalLease(Lease):
 
     def token_user(self) -> str:
         self._require_supported("token")
-        cluster, params = self._cluster, {"DBClusterIdentifier": self._cluster.name, "ApplyImmediately": True}
+        cluster = self._cluster
+        params = {"DBClusterIdentifier": self._cluster.name, "ApplyImmediately": True}
         self.cleanup.callback(cluster.rds.modify_db_cluster, **params, EnableIAMDatabaseAuthentication=False)
         cluster.rds.modify_db_cluster(**params, EnableIAMDatabaseAuthentication=True)
         cluster.wait_until_healthy()
@@ -114,7 +116,8 @@ class LocalLease(Lease):
     @contextmanager
     def lag(self, milliseconds: int) -> Iterator[None]:
         self._require_supported("lag")
-        home, original_lag = self._cluster.home, client.region_status(self._cluster.home)["replica_lag_ms"]
+        home = self._cluster.home
+        original_lag = client.region_status(self._cluster.home)["replica_lag_ms"]
         client.call_lab_api(home, "replica-lag", {"milliseconds": milliseconds})
         try:
             yield
@@ -218,7 +221,8 @@ class LocalLeaseProvider:
                 "An earlier test broke the cluster beyond repair, so the database that the tests share was "
                 "lost. Run that test separately."
             )
-        cluster, cleanup = copy(self._cluster), ExitStack()
+        cluster = copy(self._cluster)
+        cleanup = ExitStack()
         cluster.login = replace(cluster.login, database=database)
         lease = LocalLease(cluster, self._addresses, cleanup)
         yield lease

@@ -64,7 +64,8 @@ class LeaseServer:
         # start.
         from aurora_lab.testing.leasing.local import LocalLeaseProvider  # noqa: PLC0415
 
-        home, self._step = wait_for_region(), "making a cluster"
+        home = wait_for_region()
+        self._step = "making a cluster"
         self._providers[engine] = self._stack.enter_context(closing(LocalLeaseProvider(home, engine)))
 
     def acquire(self, engine: str, database: str | None, for_test: bool) -> dict[str, Any]:
@@ -107,7 +108,8 @@ class LeaseServer:
         )
 
     def _register_context(self, context: Any, parent: ExitStack) -> int:
-        handle, stack = next(self._handles), ExitStack()
+        handle = next(self._handles)
+        stack = ExitStack()
         self._open_contexts[handle] = stack.enter_context(context), stack
         stack.callback(self._open_contexts.pop, handle)
         parent.callback(stack.close)

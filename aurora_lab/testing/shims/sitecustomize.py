@@ -14,7 +14,8 @@ def _read_hosts_file() -> dict[str, str]:
     return addresses
 
 
-_ADDRESSES, _original_getaddrinfo = _read_hosts_file(), socket.getaddrinfo
+_ADDRESSES = _read_hosts_file()
+_original_getaddrinfo = socket.getaddrinfo
 
 
 def _getaddrinfo(host: Any, *args: Any, **kwargs: Any) -> Any:

@@ -28,7 +28,7 @@ DEFERRED_MODULES = {
     "aurora_lab.emulator.runtime.mysql.server",
     "aurora_lab.models.billing",
 }
-MAX_STATEMENTS = 22_000
+MAX_EXPRESSIONS = 119_270
 """The limit on the lab's own code that is imported at start-up. To add more, defer something else."""
 PRINT_MODULES = """
 import json, os, signal, sys
@@ -52,12 +52,10 @@ def modules_at_startup(home: Home) -> dict[str, str]:
     return dict(json.loads(result.stdout))
 
 
-def count_statements(file: str) -> int:
-    """Count a file's statements other than imports, so that splitting a file doesn't change the sum."""
+def count_expressions(file: str) -> int:
+    """Tuples don't count, so that splitting a file, or an assignment of several values, doesn't change the sum."""
     nodes = ast.walk(ast.parse(Path(file).read_text(encoding="utf-8")))
-    return sum(
-        isinstance(node, ast.stmt) and not isinstance(node, ast.Import | ast.ImportFrom) for node in nodes
-    )
+    return sum(isinstance(node, ast.expr) and not isinstance(node, ast.Tuple) for node in nodes)
 
 
 @pytest.mark.slow(ci=True)
@@ -68,4 +66,4 @@ def test_startup_defers_heavy_imports_and_stays_within_code_limit(server_folder:
     assert "aurora_lab.emulator.controlplane.lab_api.api" in modules
     assert not DEFERRED_MODULES & modules.keys()
     lab_files = [file for name, file in modules.items() if name.startswith("aurora_lab")]
-    assert sum(map(count_statements, lab_files)) <= MAX_STATEMENTS
+    assert sum(map(count_expressions, lab_files)) <= MAX_EXPRESSIONS

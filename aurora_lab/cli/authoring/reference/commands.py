@@ -67,7 +67,8 @@ def render() -> Iterator[str]:
 
 
 def _render_subcommand(group: click.Group, name: str, group_path: str) -> Iterator[str]:
-    context, path = click.Context(group), f"{group_path} {name}"
+    context = click.Context(group)
+    path = f"{group_path} {name}"
     command = group.get_command(context, name)
     if command is None or command.hidden:
         return

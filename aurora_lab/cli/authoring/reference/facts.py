@@ -58,7 +58,8 @@ def _format_row(header: list[str], row: list[str]) -> str:
     if header[0] != "#":
         key, source, date = row
         return f"**{key}**: {source}<br>*{header[2]}:* {date}"
-    texts, details = [], []
+    texts = []
+    details = []
     for column, cell in zip(header[1:], row[1:], strict=True):
         label = _DETAIL_LABELS.get(column.lower().split()[0])
         if cell and label:

@@ -40,7 +40,8 @@ def write_pages(folder: Path) -> list[str]:
     """Write the pages that are missing or stale, and return their names."""
     changed = []
     for name in PAGES:
-        file, content = folder / name, render_page(name).encode()
+        file = folder / name
+        content = render_page(name).encode()
         if not file.is_file() or file.read_bytes() != content:
             file.write_bytes(content)
             changed.append(name)

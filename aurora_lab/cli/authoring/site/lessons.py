@@ -157,7 +157,8 @@ def _split_cell(cell: Any) -> Iterator[Block]:
         if not is_fenced and (HEADING.match(line) or (starts_paragraph and line.startswith(QUESTION_START))):
             if any(lines):
                 yield Block(kind, "\n".join(lines).rstrip())
-            kind, lines = "heading" if HEADING.match(line) else "question", []
+            kind = "heading" if HEADING.match(line) else "question"
+            lines = []
         lines.append(line)
     if any(lines):
         yield Block(kind, "\n".join(lines).rstrip())
@@ -170,10 +171,12 @@ def _find_spoilers(blocks: Sequence[Block]) -> list[str]:
     after the exercise's check. Headings, questions and tasks always stay visible.
     """
     spoilers: list[str] = []
-    exercise, is_checked = "", False
+    exercise = ""
+    is_checked = False
     for index, block in enumerate(blocks):
         if block.kind == "prediction":
-            exercise, is_checked = block.exercise, False
+            exercise = block.exercise
+            is_checked = False
         elif block.kind == "check":
             is_checked = True
         elif block.kind == "heading" and is_checked:

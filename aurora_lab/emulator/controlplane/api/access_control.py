@@ -80,7 +80,8 @@ class AccessControl:
         )
 
     def _browser_denial_reason(self, request: HttpRequest) -> str:
-        origin, referer = request.header("origin"), request.header("referer")
+        origin = request.header("origin")
+        referer = request.header("referer")
         site = request.header("sec-fetch-site")
         if not (origin or referer or site or request.header("user-agent").startswith("Mozilla/")):
             return ""

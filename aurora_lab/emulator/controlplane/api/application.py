@@ -132,9 +132,11 @@ class ApiApplication:
         self._access_control = AccessControl(guests or GuestList())
 
     def __call__(self, environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
-        path, is_head = environ.get("PATH_INFO", ""), environ["REQUEST_METHOD"] == "HEAD"
+        path = environ.get("PATH_INFO", "")
+        is_head = environ["REQUEST_METHOD"] == "HEAD"
         is_lab_request = self._lab_api is not None and f"{path}/".startswith(LAB_API_PREFIX)
-        request, request_id = read_request_head(environ), str(uuid.uuid4())
+        request = read_request_head(environ)
+        request_id = str(uuid.uuid4())
         try:
             self._access_control.authorize(request, environ.get(UNAUTHORIZED_UID_KEY))
         except AwsError as error:

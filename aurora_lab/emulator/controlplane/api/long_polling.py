@@ -84,7 +84,8 @@ def long_poll(is_done: Callable[[], bool], changed: threading.Condition, seconds
     Code that changes what `is_done` reads must notify `changed`. Neither the caller nor `is_done` may hold its lock.
     The default timeout is below the clients' read timeout of 60 s.
     """
-    done, slots = is_done(), WAITER_SLOTS.get()
+    done = is_done()
+    slots = WAITER_SLOTS.get()
     if done or slots is None:
         return done
     deadline = time.monotonic() + seconds

@@ -101,7 +101,8 @@ def find_paginator(service: str, operation: str) -> Paginator | None:
         config = _infer_paginator_config(model) if config is None else None
     if config is None:
         return None
-    marker_param, items_key = _first(config["input_token"]), _first(config["result_key"])
+    marker_param = _first(config["input_token"])
+    items_key = _first(config["result_key"])
     limit_param = config.get("limit_key", "")
     low, high, default = _page_sizes(service, model, limit_param)
     next_marker_path = tuple(_first(config["output_token"]).split("."))

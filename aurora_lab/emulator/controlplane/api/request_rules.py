@@ -34,8 +34,10 @@ class RequestRules:
         service: str = "rds",
     ) -> None:
         """`applied` and `recorded` are space-separated names. `refused` maps names to reasons."""
-        self.operation, self.service = operation, service
-        self.applied, self.recorded = frozenset(applied.split()), frozenset(recorded.split())
+        self.operation = operation
+        self.service = service
+        self.applied = frozenset(applied.split())
+        self.recorded = frozenset(recorded.split())
         self.refused = dict(refused or {})
 
     def reject_unsupported(self, params: Mapping[str, Any]) -> None:

@@ -56,7 +56,8 @@ ERRORS_BY_STATUS = {
 
 
 class _InsufficientStorageError(InternalServerError):  # type: ignore[misc]
-    code, reason = 507, "Insufficient Storage"
+    code = 507
+    reason = "Insufficient Storage"
 
 
 class _Parser(HTTPRequestParser):  # type: ignore[misc]
@@ -67,7 +68,8 @@ class _Parser(HTTPRequestParser):  # type: ignore[misc]
             consumed = int(super().received(data))
         except OSError as error:  # long bodies are kept in a file until they are complete
             log.warning("could not buffer a request's body: %s", error)
-            self.error, self.completed = _InsufficientStorageError(str(error)), True
+            self.error = _InsufficientStorageError(str(error))
+            self.completed = True
             return len(data)
         if self.completed:
             # After "100 Continue", waitress would wait for a body forever, as for boto3's upload of an empty object.
@@ -124,7 +126,8 @@ class _Task(WSGITask):  # type: ignore[misc]
             and not self.wrote_header
         ):
             self.channel.write_soon(self.build_response_header() + data)
-            self.wrote_header, self.content_bytes_written = True, len(data)
+            self.wrote_header = True
+            self.content_bytes_written = len(data)
         else:
             super().write(data)
 

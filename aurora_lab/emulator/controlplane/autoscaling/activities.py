@@ -157,7 +157,8 @@ def count_autoscaled_readers(region: RegionState, resource_id: str, cluster: Clu
 
 def read_scaling_history(region: RegionState, target: Target) -> ScalingHistory:
     """Return the last scaling by the target's policies, with ages in lab seconds."""
-    past, now = target["_lab"]["past"], datetime.now(UTC).timestamp()
+    past = target["_lab"]["past"]
+    now = datetime.now(UTC).timestamp()
 
     def age(key: str) -> float | None:
         return None if past.get(key) is None else (now - past[key]) * region.clock.scale
@@ -225,12 +226,15 @@ def _finish_if_fulfilled(region: RegionState, cluster: Cluster, activity: Activi
 
 
 def _finish_activity(region: RegionState, activity: Activity, failure: str | None = None) -> None:
-    private, now = activity["_lab"], datetime.now(UTC).timestamp()
+    private = activity["_lab"]
+    now = datetime.now(UTC).timestamp()
     description = f"set read replica count to {private['to']}."
     if failure is None:
-        status, message = "Successful", f"Successfully {description} Change successfully fulfilled by rds."
+        status = "Successful"
+        message = f"Successfully {description} Change successfully fulfilled by rds."
     else:
-        status, message = "Failed", f"Failed to {description} Reason: {failure}"
+        status = "Failed"
+        message = f"Failed to {description} Reason: {failure}"
     activity.update({"StatusCode": status, "StatusMessage": message, "EndTime": region.now()})
     with region.store.transaction():
         store_activity(region, activity)

@@ -140,10 +140,8 @@ def _format_state_reason(
 
 def _build_cloudwatch_alarm(policy: Policy, side: str, names: Mapping[str, str]) -> Document:
     configuration = policy["TargetTrackingScalingPolicyConfiguration"]
-    tracking_policy, (metric, statistic, unit) = (
-        parse_tracking_policy(configuration),
-        tracked_metric(configuration),
-    )
+    tracking_policy = parse_tracking_policy(configuration)
+    (metric, statistic, unit) = tracked_metric(configuration)
     private = policy["_lab"]["alarms"][side]
     high = side == "High"
     dimensions = {"DBClusterIdentifier": parse_cluster_name(policy["ResourceId"]), "Role": "READER"}

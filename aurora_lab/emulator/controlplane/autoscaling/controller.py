@@ -81,7 +81,8 @@ class AutoScalingController(ReconcilingComponent):
         if cluster is None:
             remove_target(region, resource_id)
             return
-        now, policies = datetime.now(UTC), list_policies(region, resource_id)
+        now = datetime.now(UTC)
+        policies = list_policies(region, resource_id)
         changed = [policy for policy in policies if collect_datapoints(region, policy, now)]
         for policy in changed:
             store_policy(region, policy)
@@ -94,7 +95,8 @@ class AutoScalingController(ReconcilingComponent):
             apply_scaling_decision(region, cluster, policies, decision)
 
     def _fleet_state(self, target: Target, cluster: Cluster) -> ReaderFleet:
-        region, suspended = self.region, target["SuspendedState"]
+        region = self.region
+        suspended = target["SuspendedState"]
         return ReaderFleet(
             readers=len(list_readers(region, cluster)),
             removable=count_autoscaled_readers(region, target["ResourceId"], cluster),

@@ -43,13 +43,15 @@ def build_deployment(region: RegionState, name: str, blue: Cluster, green_spec: 
 
 def format_deployment(region: RegionState, deployment: Deployment) -> dict[str, Any]:
     """Return a deployment in the API's format, with the current ARNs of its members."""
-    private, status = deployment["_lab"], deployment["Status"]
+    private = deployment["_lab"]
+    status = deployment["Status"]
     clusters = {item["DbClusterResourceId"]: item["DBClusterArn"] for item in region.store.all(CLUSTER)}
     instances = {item["DbiResourceId"]: item["DBInstanceArn"] for item in region.store.all(INSTANCE)}
     arns = clusters | instances
     details = []
     for blue, green in {private["blue"]: private["green"], **private["pairs"]}.items():
-        source, target = arns.get(blue), arns.get(green or "")
+        source = arns.get(blue)
+        target = arns.get(green or "")
         missing = "MISSING_SOURCE" if source is None else "MISSING_TARGET" if green and not target else None
         detail = {"SourceMember": source, "TargetMember": target, "Status": missing or _member_status(status)}
         details.append({name: value for name, value in detail.items() if value})

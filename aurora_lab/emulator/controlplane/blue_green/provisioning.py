@@ -90,7 +90,8 @@ class ClusterApi(ClusterRestoreActions, ClusterActions, InstanceActions):
 
 def create_green_cluster(region: RegionState, deployment: Deployment, blue: Cluster) -> bool:
     """Clone the blue cluster and create the clone's writer."""
-    private, api = deployment["_lab"], ClusterApi(region)
+    private = deployment["_lab"]
+    api = ClusterApi(region)
     green = load_cluster(region, private["green"])
     if green is None and private["green"] is not None:
         raise ProvisioningError("the green cluster was deleted")
@@ -152,7 +153,8 @@ def create_green_cluster(region: RegionState, deployment: Deployment, blue: Clus
 def upgrade_green_cluster(region: RegionState, deployment: Deployment, _blue: Cluster) -> bool:
     """Upgrade the clone to the target version. Raises ProvisioningError if that fails."""
     private = deployment["_lab"]
-    green, green_spec = load_cluster(region, private["green"]), private["wanted"]
+    green = load_cluster(region, private["green"])
+    green_spec = private["wanted"]
     if green is None:
         raise ProvisioningError("the green cluster was deleted")
     if green["Status"] != "available" or not _all_instances_available(region, green):
@@ -247,7 +249,8 @@ def _add_green_instances(
     region: RegionState, deployment: Deployment, green: Cluster, blue_instances: list[Instance]
 ) -> None:
     """Create a counterpart in the green cluster for each of `blue_instances`."""
-    private, api = deployment["_lab"], ClusterApi(region)
+    private = deployment["_lab"]
+    api = ClusterApi(region)
     pairs = dict(private["pairs"])
     for blue_instance in blue_instances:
         name = f"{_instance_name(blue_instance)}-{private['suffix']}"
@@ -274,7 +277,8 @@ def _add_green_instances(
 
 def _green_parameter_group(deployment: Deployment, green: Cluster, blue_instance: Instance) -> str | None:
     """Return a new green instance's DB parameter group, or None for the default. A group fits one major version."""
-    green_spec, major = deployment["_lab"]["wanted"], major_version(green["EngineVersion"])
+    green_spec = deployment["_lab"]["wanted"]
+    major = major_version(green["EngineVersion"])
     requested: str | None = green_spec["groups"]["DBInstanceParameterGroupName"]
     if requested and major == major_version(green_spec["EngineVersion"]):
         return requested

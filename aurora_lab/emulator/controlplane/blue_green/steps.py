@@ -170,7 +170,8 @@ class DeploymentSteps:
             self.region.add_event(DEPLOYMENT_SOURCE, deployment_id(deployment), ["notification"], details)
 
     def _delete_deployment(self, deployment: Deployment) -> None:
-        region, private = self.region, deployment["_lab"]
+        region = self.region
+        private = deployment["_lab"]
         blue, green = blue_and_green_clusters(region, deployment)
         if not private.get("switched") and private["green"] and blue and load_cluster_instances(region, blue):
             # Without a green writer, the slots still have to go: they would keep blue's WAL forever.
@@ -203,7 +204,8 @@ class DeploymentSteps:
             self.region.add_event(DEPLOYMENT_SOURCE, deployment_id(deployment), ["notification"], message)
 
     def _delete_cluster(self, cluster: Cluster) -> None:
-        region, name = self.region, cluster["DBClusterIdentifier"]
+        region = self.region
+        name = cluster["DBClusterIdentifier"]
         region.update_document(CLUSTER, name, lambda item: item.update({"DeletionProtection": False}))
         writer = cluster["_lab"]["writer"]
         # Delete the readers first, because deleting a writer that has readers causes a failover.

@@ -216,10 +216,8 @@ def _stop_writes_and_catch_up(
             raise SwitchoverCanceledError(
                 f"sessions on {cluster['DBClusterIdentifier']} could not be terminated"
             )
-    final_lsn, replication = (
-        logical_copy.current_wal_lsn(*source),
-        build_logical_replication(region, deployment, blue, green),
-    )
+    final_lsn = logical_copy.current_wal_lsn(*source)
+    replication = build_logical_replication(region, deployment, blue, green)
 
     def has_caught_up() -> bool:
         lag_bytes = replication.lag_bytes(final_lsn)
@@ -234,7 +232,8 @@ def _stop_writes_and_catch_up(
 
 def _swap_names(region: RegionState, deployment: Deployment, blue: Cluster, green: Cluster) -> str:
     """Give the blue names to the green cluster and its instances. Return the blue cluster's new name."""
-    name, store = blue["DBClusterIdentifier"], region.store
+    name = blue["DBClusterIdentifier"]
+    store = region.store
     suffix = next(f"old{number}" for number in count(1) if store.get(CLUSTER, f"{name}-old{number}") is None)
     endpoints = find_custom_endpoints(store, name)
     instances = {

@@ -202,10 +202,8 @@ class ClusterActions(Actions):
                 cluster["_lab"]["new_password"] = password
                 cluster["PendingModifiedValues"]["MasterUserPassword"] = "****"
                 cluster["Status"] = "modifying"
-            new_identifier, apply_immediately = (
-                params.get("NewDBClusterIdentifier"),
-                params.get("ApplyImmediately"),
-            )
+            new_identifier = params.get("NewDBClusterIdentifier")
+            apply_immediately = params.get("ApplyImmediately")
             if apply_immediately:  # ApplyImmediately also applies earlier pending changes (API reference).
                 pending_identifier = cluster["PendingModifiedValues"].get("DBClusterIdentifier")
                 new_identifier = new_identifier or (

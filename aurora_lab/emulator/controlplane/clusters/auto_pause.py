@@ -159,7 +159,8 @@ def _resume(controller: ClusterController, instances: Iterable[Instance]) -> Non
 
 
 def _mark_resuming(region: RegionState, instance: Instance) -> None:
-    pause, now = instance["_lab"].get("pause"), time.time()
+    pause = instance["_lab"].get("pause")
+    now = time.time()
     if pause is None or pause["state"] == RESUMING:
         return
     paused_lab_seconds = (now - pause["at"]) * region.clock.scale
@@ -256,7 +257,9 @@ def _update_and_emit(
     controller: ClusterController, instance: Instance, event: str, change: Callable[[Instance], bool]
 ) -> None:
     """Apply `change` to an instance's document, and emit the event if it returns True."""
-    region, identifier, results = controller.region, instance["DBInstanceIdentifier"], []
+    region = controller.region
+    identifier = instance["DBInstanceIdentifier"]
+    results = []
     with region.store.transaction():
         region.update_document(INSTANCE, identifier, lambda document: results.append(change(document)))
         if any(results):

@@ -78,7 +78,8 @@ class BacktrackActions(Actions):
                     f"Binary logging is enabled for the DB cluster {name}. A backtrack breaks replication "
                     "from its binary log: set Force to backtrack anyway."
                 )
-            target_time, now = BacktrackTo, datetime.now(UTC)
+            target_time = BacktrackTo
+            now = datetime.now(UTC)
             target_time = target_time if target_time.tzinfo else target_time.replace(tzinfo=UTC)
             earliest_time = datetime.fromisoformat(earliest)
             if target_time > now:

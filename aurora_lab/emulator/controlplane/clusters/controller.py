@@ -193,7 +193,8 @@ class ClusterController(Controller[Cluster]):
         A reader that has stopped replicating fails the check, and a later step repoints or rebuilds it. Without a
         writer, readers keep serving (FACTS 7.23).
         """
-        resource_id, cluster = instance["DbiResourceId"], self.current_target()
+        resource_id = instance["DbiResourceId"]
+        cluster = self.current_target()
         if resource_id not in self.started_servers or self.background.is_running(resource_id):
             return resource_id in self.serving_servers()
         writer = self.writer(cluster) if cluster is not None else None

@@ -34,10 +34,8 @@ def build_dns_records(store: Store, identity: Identity, is_serving: IsServing) -
     """Return the records of all endpoints of clusters and RDS instances, by host name."""
     records: dict[str, Record] = {}
     for cluster in store.view(CLUSTER).values():
-        identifier, server_speaks_first = (
-            cluster["DBClusterIdentifier"],
-            get_engine(cluster).server_speaks_first,
-        )
+        identifier = cluster["DBClusterIdentifier"]
+        server_speaks_first = get_engine(cluster).server_speaks_first
         instances = cluster_members(store, identifier)
         custom_endpoints = find_custom_endpoints(store, identifier)
         for record in _cluster_records(cluster, instances, custom_endpoints, identity, is_serving):
@@ -57,7 +55,8 @@ def _rds_instance_record(instance: Instance, identity: Identity, is_serving: IsS
     The standby has no record of its own, and takes this one over in a failover (FACTS 4.2).
     """
     name = names.instance_endpoint(instance["DBInstanceIdentifier"], identity.dns_id, identity.region)
-    status, port = instance["DBInstanceStatus"], instance["Endpoint"]["Port"]
+    status = instance["DBInstanceStatus"]
+    port = instance["Endpoint"]["Port"]
     is_down = status in KEY_INACCESSIBLE_STATUSES | {"creating", "stopping", "stopped", "starting"}
     if is_down or instance["_lab"].get("is_closed"):
         return Record(name, (), f"DB instance {instance['DBInstanceIdentifier']} is {status}", port)
@@ -86,7 +85,8 @@ def _cluster_records(
     ]
     reader_ids = {item["DBInstanceIdentifier"] for item in readers}
     empty_reason = _explain_empty_endpoint(cluster, instances)
-    dns_suffix, port = (identity.dns_id, identity.region), cluster["Port"]
+    dns_suffix = (identity.dns_id, identity.region)
+    port = cluster["Port"]
     yield Record(names.cluster_endpoint(identifier, *dns_suffix), tuple(writer_targets), empty_reason, port)
     # Without readers, the reader endpoint resolves to the writer, and writes succeed through it (FACTS 3.11). A
     # secondary cluster has no writer, so it falls back to all instances.

@@ -121,9 +121,11 @@ def begin_failover(
 
 def promote_replica(controller: ClusterController, cluster: Cluster) -> bool:
     """Continue the failover in the cluster's document: promote the target, then repoint the other readers."""
-    region, record = controller.region, cluster["_lab"]["failover"]
+    region = controller.region
+    record = cluster["_lab"]["failover"]
     store = region.store
-    old_writer, target = store.get(INSTANCE, record["old"]), store.get(INSTANCE, record["target"])
+    old_writer = store.get(INSTANCE, record["old"])
+    target = store.get(INSTANCE, record["target"])
     if not record["promoted"]:
         if target is None:
             return _try_next_target(controller, cluster)
@@ -222,7 +224,8 @@ def _was_restarted_for_slots(controller: ClusterController, target: Instance, ol
 
 def _adopt_boot(old_writer: Instance, target: Instance) -> None:
     """Give the target the cluster parameters that the old writer had started with."""
-    old, new = old_writer["_lab"], target["_lab"]
+    old = old_writer["_lab"]
+    new = target["_lab"]
     if "booted_groups" in old and "booted_groups" in new:
         new["booted_groups"]["cluster"] = old["booted_groups"]["cluster"]
         new["booted_at"] = max(old["booted_at"], new["booted_at"])
@@ -256,7 +259,8 @@ def _find_promoted_instance(controller: ClusterController, cluster: Cluster) -> 
 
 def _try_next_target(controller: ClusterController, cluster: Cluster) -> bool:
     """Choose the next reader as the target. If none is left, fall back to the old writer (FACTS 7.1)."""
-    region, record = controller.region, cluster["_lab"]["failover"]
+    region = controller.region
+    record = cluster["_lab"]["failover"]
     failed = [*record["failed"], record["target"]]
     controller.failover_recorder.record("not-promoted", record["target"])
     target = (
@@ -264,7 +268,8 @@ def _try_next_target(controller: ClusterController, cluster: Cluster) -> bool:
     )
     if target is None and (promoted := _find_promoted_instance(controller, cluster)) is not None:
         # The old writer can't continue, because this instance has already started a new timeline.
-        target, failed = promoted, []
+        target = promoted
+        failed = []
     identifier = cluster["DBClusterIdentifier"]
     if target is not None:
         name = target["DBInstanceIdentifier"]

@@ -59,7 +59,8 @@ class InjectedFault:
 
     def wal_delay_seconds(self) -> float:
         """Return how long to delay WAL that arrives now. A failure blocks the first part of each second."""
-        now, fraction = time(), self.percentage / 100
+        now = time()
+        fraction = self.percentage / 100
         if self.delay_ms is None:
             seconds = fraction - now % 1
         else:
@@ -123,7 +124,8 @@ class FaultInjector:
         ):
             return False  # The cluster's folder is being removed, so nothing may be written there.
         stopping = self._stop_requested.is_set()
-        active, requests = self._read_active(), [] if stopping else self._list_request_files()
+        active = self._read_active()
+        requests = [] if stopping else self._list_request_files()
         try:
             for request in requests:
                 self._accept_request(request, active)
@@ -156,7 +158,9 @@ class FaultInjector:
         ):
             # The session has given up, or a power cut has truncated the file.
             return
-        percentage, seconds, targets = params["percentage"], params["seconds"], params["targets"]
+        percentage = params["percentage"]
+        seconds = params["seconds"]
+        targets = params["targets"]
         active.update(dict.fromkeys(targets, InjectedFault(percentage, time() + seconds, params["delay_ms"])))
         self._write_active(active)
         names = {resource.lower(): name for resource, name in self._controller.instance_names().items()}
@@ -174,7 +178,8 @@ class FaultInjector:
 
         Never pause a reader that is being started, promoted or repointed, since it needs WAL.
         """
-        controller, servers = self._controller, self._plane.servers
+        controller = self._controller
+        servers = self._plane.servers
         cluster_stable = cluster["Status"] == "available" and servers.active_writer() is not None
         serving = any(
             resource_id.lower() == name and not controller.background.is_running(resource_id)

@@ -74,7 +74,8 @@ A new certificate needs no restart (DescribeDBEngineVersions: SupportsCertificat
 
 
 def _cluster_filter_values(instance: Instance) -> list[str]:
-    cluster, name = instance.get("DBClusterIdentifier"), instance["DBInstanceIdentifier"]
+    cluster = instance.get("DBClusterIdentifier")
+    name = instance["DBInstanceIdentifier"]
     return (
         [cluster, instance["DBInstanceArn"].replace(f":db:{name}", f":cluster:{cluster}")] if cluster else []
     )
@@ -305,7 +306,8 @@ def apply_pending_values(region: RegionState, instance: Instance) -> Instance:
     if (authority := pending.get("CACertificateIdentifier")) is not None:
         instance["CACertificateIdentifier"] = authority
         instance["CertificateDetails"] = {"CAIdentifier": authority}
-    new_name, old_name = pending.get("DBInstanceIdentifier"), instance["DBInstanceIdentifier"]
+    new_name = pending.get("DBInstanceIdentifier")
+    old_name = instance["DBInstanceIdentifier"]
     if new_name in (None, old_name) or region.store.get(INSTANCE, new_name) is not None:
         # Another instance may have taken the name since the request.
         return instance

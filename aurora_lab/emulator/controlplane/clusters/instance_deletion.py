@@ -52,7 +52,8 @@ def delete_next_if_all_deleting(controller: ClusterController, cluster: Cluster)
 
 def delete_instance(controller: ClusterController, cluster: Cluster, instance: Instance) -> bool:
     """Remove an instance. If it is the writer and readers remain, fail over first."""
-    identifier, resource_id = instance["DBInstanceIdentifier"], instance["DbiResourceId"]
+    identifier = instance["DBInstanceIdentifier"]
+    resource_id = instance["DbiResourceId"]
     other_instances = [
         item for item in controller.instances(cluster) if item["DBInstanceIdentifier"] != identifier
     ]

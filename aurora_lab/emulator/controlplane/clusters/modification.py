@@ -130,7 +130,8 @@ def _set_cluster_monitoring(region: RegionState, cluster: Cluster, params: dict[
 
 
 def _set_windows(cluster: Cluster, params: dict[str, Any]) -> None:
-    backup, maintenance = params.get("PreferredBackupWindow"), params.get("PreferredMaintenanceWindow")
+    backup = params.get("PreferredBackupWindow")
+    maintenance = params.get("PreferredMaintenanceWindow")
     if backup is not None or maintenance is not None:
         cluster["PreferredBackupWindow"], cluster["PreferredMaintenanceWindow"] = validation.choose_windows(
             backup or cluster["PreferredBackupWindow"], maintenance or cluster["PreferredMaintenanceWindow"]
@@ -183,17 +184,16 @@ def rename_cluster(region: RegionState, cluster: Cluster, new_identifier: str) -
 
     Call this in a transaction. Raise the same errors as `_validate_new_identifier`.
     """
-    old_identifier, identifier = (
-        cluster["DBClusterIdentifier"],
-        _validate_new_identifier(region, cluster, new_identifier),
-    )
+    old_identifier = cluster["DBClusterIdentifier"]
+    identifier = _validate_new_identifier(region, cluster, new_identifier)
     cluster["PendingModifiedValues"].pop("DBClusterIdentifier", None)
     if identifier == old_identifier:
         region.store.put(CLUSTER, old_identifier, cluster)
         return cluster
     if cluster["HttpEndpointEnabled"]:
         cluster["_lab"]["renamed"] = True
-    dns_suffix, instances = (region.dns_id, region.name), load_cluster_instances(region, cluster)
+    dns_suffix = (region.dns_id, region.name)
+    instances = load_cluster_instances(region, cluster)
     move_tags(region.store, cluster["DBClusterArn"], region.arn("cluster", identifier))
     cluster.update(
         {

@@ -20,7 +20,8 @@ from aurora_lab.emulator.controlplane.store import pick_fields
 
 MONITORING_INTERVALS = (0, 1, 5, 10, 15, 30, 60)
 INSIGHTS_RETENTION_DAYS = frozenset({7, 731, *(31 * months for months in range(1, 24))})
-DEFAULT_INSIGHTS_RETENTION_DAYS, MIN_ADVANCED_RETENTION_DAYS = 7, 465
+DEFAULT_INSIGHTS_RETENTION_DAYS = 7
+MIN_ADVANCED_RETENTION_DAYS = 465
 INHERITED_MONITORING_FIELDS = (
     "MonitoringInterval",
     "MonitoringRoleArn",
@@ -44,7 +45,8 @@ def set_enhanced_monitoring(document: Cluster | Instance, params: Mapping[str, A
 
     Raise InvalidParameterValue or InvalidParameterCombination.
     """
-    interval, role = params.get("MonitoringInterval"), params.get("MonitoringRoleArn")
+    interval = params.get("MonitoringInterval")
+    role = params.get("MonitoringRoleArn")
     if interval is None and not role:
         return
     if interval not in (None, *MONITORING_INTERVALS):
@@ -78,8 +80,10 @@ def set_performance_insights(
 
     Raise InvalidParameterValue or InvalidParameterCombination.
     """
-    enabled, mode = params.get("EnablePerformanceInsights"), params.get("DatabaseInsightsMode")
-    days, key = params.get("PerformanceInsightsRetentionPeriod"), params.get("PerformanceInsightsKMSKeyId")
+    enabled = params.get("EnablePerformanceInsights")
+    mode = params.get("DatabaseInsightsMode")
+    days = params.get("PerformanceInsightsRetentionPeriod")
+    key = params.get("PerformanceInsightsKMSKeyId")
     if (enabled, mode, days, key) == (None, None, None, None):
         return
     if days is not None and days not in INSIGHTS_RETENTION_DAYS:
@@ -108,7 +112,8 @@ def set_performance_insights(
 
 def merge_log_exports(document: Cluster | Instance, configuration: Mapping[str, Any]) -> list[str]:
     """Return the exported log types after a CloudwatchLogsExportConfiguration. Raise InvalidParameterCombination."""
-    enabled, disabled = configuration.get("EnableLogTypes") or [], configuration.get("DisableLogTypes") or []
+    enabled = configuration.get("EnableLogTypes") or []
+    disabled = configuration.get("DisableLogTypes") or []
     get_engine(document).validate_log_types(document["EngineVersion"], [*enabled, *disabled])
     log_types = dict.fromkeys([*document.get("EnabledCloudwatchLogsExports", []), *enabled])
     return [name for name in log_types if name not in disabled]

@@ -27,7 +27,8 @@ class MySqlUpgrade(EngineUpgrade):
         return self._plane.layout.upgraded.is_dir()
 
     def find_blockers(self, cluster: Cluster, writer: Instance) -> list[str]:  # noqa: ARG002 - unused: no cluster setting blocks a MySQL upgrade
-        servers, name = self._plane.servers, writer["DbiResourceId"].lower()
+        servers = self._plane.servers
+        name = writer["DbiResourceId"].lower()
         return [
             *major_upgrade.run_upgrade_prechecks(servers, name),
             *find_disk_space_problems(servers, servers.data_directory(name)),

@@ -49,7 +49,8 @@ from aurora_lab.emulator.controlplane.state.validation import normalize_identifi
 from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.runtime.versions import parse_version
 
-FULL_COPY, CLONE = "full-copy", "copy-on-write"
+FULL_COPY = "full-copy"
+CLONE = "copy-on-write"
 MAX_CLONES = 15
 """The limit on copy-on-write clones of one volume. Further clones are full copies (FACTS 11.8)."""
 RESTORABLE_STATUSES = frozenset({"available", "stopped", "failing-over", "modifying", "starting", "stopping"})

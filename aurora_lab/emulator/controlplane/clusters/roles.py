@@ -23,7 +23,8 @@ class ClusterRoleActions(Actions):
     ) -> dict[str, Any]:
         with self.region.store.transaction():
             cluster = get_cluster(self.region, DBClusterIdentifier)
-            name, roles = cluster["DBClusterIdentifier"], cluster["AssociatedRoles"]
+            name = cluster["DBClusterIdentifier"]
+            roles = cluster["AssociatedRoles"]
             require_cluster_available(cluster)
             if not _ROLE_ARN.fullmatch(RoleArn):
                 raise invalid_parameter_value(
@@ -55,7 +56,8 @@ class ClusterRoleActions(Actions):
     ) -> dict[str, Any]:
         with self.region.store.transaction():
             cluster = get_cluster(self.region, DBClusterIdentifier)
-            name, roles = cluster["DBClusterIdentifier"], cluster["AssociatedRoles"]
+            name = cluster["DBClusterIdentifier"]
+            roles = cluster["AssociatedRoles"]
             require_cluster_available(cluster)
             cluster["AssociatedRoles"] = [
                 role

@@ -68,7 +68,8 @@ class ClusterSnapshotController(BaseSnapshotController[ClusterSnapshot]):
 
     def reconcile(self) -> float:
         """Continue all unfinished snapshots, and create or expire automated ones."""
-        failed, in_use = self.advance_snapshots(), False
+        failed = self.advance_snapshots()
+        in_use = False
         for cluster in self.region.store.view(CLUSTER).values():
             if cluster["Status"] == "available" and cluster["_lab"]["writer"] is not None:
                 self._reconcile_automated(cluster)
@@ -92,7 +93,8 @@ class ClusterSnapshotController(BaseSnapshotController[ClusterSnapshot]):
         cluster = find_cluster(self.region.store, snapshot["DbClusterResourceId"])
         if cluster is None:
             raise BackupError("Its cluster no longer exists.")
-        plane, name = self.region.cluster_data_plane(cluster), snapshot["DBClusterSnapshotIdentifier"]
+        plane = self.region.cluster_data_plane(cluster)
+        name = snapshot["DBClusterSnapshotIdentifier"]
         is_final = cluster["Status"] == "deleting" and cluster["_lab"].get("final_snapshot") == name
         if is_final and cluster_members(self.region.store, cluster["DBClusterIdentifier"]):
             return  # An instance may still acknowledge commits. Deleting the last one wakes this controller.
@@ -110,7 +112,8 @@ class ClusterSnapshotController(BaseSnapshotController[ClusterSnapshot]):
         self.region.wake_cluster(cluster["DBClusterIdentifier"])
 
     def _finish_copy(self, snapshot: ClusterSnapshot) -> None:
-        target, source_arn = self.image_folder(snapshot), parse_arn(snapshot["SourceDBClusterSnapshotArn"])
+        target = self.image_folder(snapshot)
+        source_arn = parse_arn(snapshot["SourceDBClusterSnapshotArn"])
         source_region = self.region.regions.get(source_arn.region) if source_arn is not None else None
         if source_arn is None or source_region is None or is_region_down(source_region):
             # The source Region may not be open yet, because at startup the lab opens its first Region before the
@@ -125,7 +128,8 @@ class ClusterSnapshotController(BaseSnapshotController[ClusterSnapshot]):
 
     def export_image(self, snapshot: ClusterSnapshot, target: Path) -> None:
         """Write the image of a snapshot in this Region to `target`. Raise BackupError, ClusterError or OSError."""
-        runtime, snapshot_time = self.region.runtime, snapshot["_lab"].get("at")
+        runtime = self.region.runtime
+        snapshot_time = snapshot["_lab"].get("at")
         runtime.make_folder(target.parent)
         if snapshot["SnapshotType"] != "automated":
             copy_image(runtime, self.image_folder(snapshot), target)
@@ -135,13 +139,15 @@ class ClusterSnapshotController(BaseSnapshotController[ClusterSnapshot]):
             self.retained_archive(snapshot["DbClusterResourceId"]).export_image(target, snapshot_time)
 
     def _reconcile_automated(self, cluster: Cluster) -> None:
-        region, resource_id = self.region, cluster["DbClusterResourceId"]
+        region = self.region
+        resource_id = cluster["DbClusterResourceId"]
         window = region.cluster_data_plane(cluster).backup.archive.restore_window()
         snapshot_times = [item["_lab"]["at"] for item in self.list_automated(resource_id)]
         self.delete_automated(
             resource_id, max(window[0] if window else 0.0, retention_start_time(region, cluster))
         )
-        created_at, backup_window = cluster["ClusterCreateTime"], cluster["PreferredBackupWindow"]
+        created_at = cluster["ClusterCreateTime"]
+        backup_window = cluster["PreferredBackupWindow"]
         if is_automated_snapshot_due(region, created_at, backup_window, snapshot_times):
             self._start_automated_snapshot(cluster, datetime.now(UTC))
 

@@ -157,7 +157,8 @@ def _finish_start(controller: ClusterController, cluster: Cluster) -> bool:
 def _apply_master_password(controller: ClusterController, cluster: Cluster) -> bool:
     """Finish the status `modifying`: set the master user's new password and authentication type, if a writer runs."""
     writer = controller.writer(cluster)
-    password, uses_iam = cluster["_lab"].get("new_password"), cluster["_lab"].get("new_master_iam")
+    password = cluster["_lab"].get("new_password")
+    uses_iam = cluster["_lab"].get("new_master_iam")
     password_set = iam_set = False
     if _has_master_change(cluster) and writer and controller.plane.is_running(writer["DbiResourceId"]):
         try:
@@ -421,14 +422,14 @@ def _sync_parameters(controller: ClusterController, cluster: Cluster) -> bool:
         if instance["DBInstanceStatus"] != "available" or pause_state(instance) is not None:
             continue
         spec = controller.instance_spec(cluster, instance)
-        parameters, private = dict(spec.parameters), instance["_lab"]
-        needs_restart, failed = (
-            private.get("waiting_for_restart", False),
-            private.get("parameters_failed", False),
-        )
+        parameters = dict(spec.parameters)
+        private = instance["_lab"]
+        needs_restart = private.get("waiting_for_restart", False)
+        failed = private.get("parameters_failed", False)
         if parameters != private.get("parameters"):
             try:
-                needs_restart, failed = bool(controller.plane.apply_parameters(spec)), False
+                needs_restart = bool(controller.plane.apply_parameters(spec))
+                failed = False
             except ParameterError:
                 log.exception("parameters of %s were not applied", instance["DBInstanceIdentifier"])
                 failed = True
@@ -477,8 +478,10 @@ def _parameter_apply_statuses(
     """Return the apply statuses of the cluster parameter group and the DB parameter group on one instance."""
     if failed:
         return "failed-to-apply", "failed-to-apply"
-    store, private = controller.region.store, instance["_lab"]
-    booted_at, booted_groups = private.get("booted_at"), private.get("booted_groups") or {}
+    store = controller.region.store
+    private = instance["_lab"]
+    booted_at = private.get("booted_at")
+    booted_groups = private.get("booted_groups") or {}
     current_groups = {
         "cluster": (CLUSTER_PARAMETER_GROUP, cluster["DBClusterParameterGroup"]),
         "instance": (INSTANCE_PARAMETER_GROUP, instance["DBParameterGroups"][0]["DBParameterGroupName"]),

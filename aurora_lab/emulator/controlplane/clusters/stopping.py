@@ -64,7 +64,8 @@ def stop_cluster(controller: ClusterController, cluster: Cluster) -> bool:
 
 def apply_key_loss_or_timeout(controller: ClusterController, cluster: Cluster) -> bool:
     """Change the status if the KMS key is lost or a 7-day limit has expired. Return False if neither applies."""
-    status, now = cluster["Status"], controller.region.now()
+    status = cluster["Status"]
+    now = controller.region.now()
     if status in ("available", "stopped") and has_inaccessible_key(controller.region, cluster):
         message = (
             "The cluster has lost its KMS key. Within 7 days, enable the key and start the cluster. Key: "

@@ -159,7 +159,8 @@ class EngineUpgrade:
     precheck_log_name = "pg_upgrade_precheck.log"
 
     def __init__(self, controller: ClusterController, record: Document) -> None:
-        self.controller, self.record = controller, record
+        self.controller = controller
+        self.record = record
 
     def has_upgraded_volume(self) -> bool:
         """Return whether a volume of the new major version exists."""
@@ -167,8 +168,10 @@ class EngineUpgrade:
 
     def find_blockers(self, cluster: Cluster, writer: Instance) -> list[str]:
         """Return the problems that prevent a major upgrade, each as a message that says how to fix it."""
-        controller, record = self.controller, self.record
-        servers, resource_id = as_postgresql_plane(controller.plane).servers, writer["DbiResourceId"].lower()
+        controller = self.controller
+        record = self.record
+        servers = as_postgresql_plane(controller.plane).servers
+        resource_id = writer["DbiResourceId"].lower()
         blockers = find_upgrade_blockers(servers, resource_id)
         if slots := list_logical_slots(servers, resource_id):
             groups: list[DBParameterGroupStatus] = [{"DBParameterGroupName": record["groups"]["instance"]}]
@@ -195,7 +198,9 @@ class EngineUpgrade:
 
     def check_minor_upgrade(self, writer: Instance) -> None:
         """Check that the new version has all collations in use. Raise UpgradeAbortedError or NotReachableError."""
-        controller, version, resource_id = self.controller, self.record["to"], writer["DbiResourceId"]
+        controller = self.controller
+        version = self.record["to"]
+        resource_id = writer["DbiResourceId"]
         if controller.region.engines.get_or_install(
             version
         ).template.metadata().has_icu or not controller.plane.is_running(resource_id):
@@ -217,14 +222,10 @@ class EngineUpgrade:
     def upgrade_volume(self, cluster: Cluster, resource_id: str, prepared_directory: Path) -> None:
         """Stop the writer, and convert the volume to the new version."""
         controller = self.controller
-        servers, runtime = (
-            as_postgresql_plane(controller.plane).servers,
-            controller.region.engines.get_or_install(self.record["to"]).runtime,
-        )
-        log_folder, is_canceled = (
-            _upgrade_log_folder(controller, resource_id),
-            partial(_is_canceled, controller),
-        )
+        servers = as_postgresql_plane(controller.plane).servers
+        runtime = controller.region.engines.get_or_install(self.record["to"]).runtime
+        log_folder = _upgrade_log_folder(controller, resource_id)
+        is_canceled = partial(_is_canceled, controller)
         extensions = upgrade_checks.list_extensions(servers, resource_id.lower())
         self.stop_writer(cluster, resource_id)
         upgrading.run_pg_upgrade(
@@ -275,10 +276,8 @@ def _run_precheck(engine_upgrade: EngineUpgrade, cluster: Cluster, writer: Insta
 
 def _start_preupgrade_snapshot(controller: ClusterController, cluster: Cluster, record: Document) -> None:
     """Start the pre-upgrade snapshot, named as on AWS (FACTS 16.6). Raise UpgradeAbortedError if that fails."""
-    region, versions = (
-        controller.region,
-        [record[name].replace(".", "-").replace("_", "-") for name in ("from", "to")],
-    )
+    region = controller.region
+    versions = [record[name].replace(".", "-").replace("_", "-") for name in ("from", "to")]
     now = datetime.now(UTC).strftime("%Y-%m-%d-%H-%M")
     name = f"preupgrade-{cluster['DBClusterIdentifier']}-{versions[0]}-to-{versions[1]}-{now}"
     try:

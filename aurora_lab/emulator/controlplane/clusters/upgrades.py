@@ -34,7 +34,8 @@ def resolve_target_version(region: RegionState, cluster: Cluster, params: dict[s
 
     This installs the version if necessary, so don't call it in a transaction. Raise InvalidParameterCombination.
     """
-    version, current = params.get("EngineVersion"), cluster["EngineVersion"]
+    version = params.get("EngineVersion")
+    current = cluster["EngineVersion"]
     if version in (None, current, major_version(current)):
         if params.get("DBInstanceParameterGroupName"):
             raise rules.invalid_parameter_combination(
@@ -53,7 +54,8 @@ def build_upgrade_record(
     region: RegionState, cluster: Cluster, target_version: str, params: dict[str, Any]
 ) -> Document:
     """Validate an upgrade, and return its versions and parameter groups. Raise AwsError if it isn't possible."""
-    current, name = cluster["EngineVersion"], cluster["DBClusterIdentifier"]
+    current = cluster["EngineVersion"]
+    name = cluster["DBClusterIdentifier"]
     require_not_replica(cluster, "An upgrade")
     if find_global_database(region, cluster) is not None:
         raise aws_error(

@@ -132,7 +132,8 @@ def resolve_availability_zones(region: RegionState, requested: Sequence[str] | N
 
     Raise InvalidParameterValue or InvalidVPCNetworkStateFault.
     """
-    available, zone_names = availability_zones(region.name), list(requested or ())
+    available = availability_zones(region.name)
+    zone_names = list(requested or ())
     if len(zone_names) > MAX_ZONES:
         raise rules.invalid_parameter_value(f"You cannot specify more than {MAX_ZONES} availability zones.")
     unknown = [zone for zone in zone_names if zone not in available]

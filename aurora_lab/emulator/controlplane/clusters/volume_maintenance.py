@@ -66,7 +66,8 @@ class VolumeMaintenance:
     def start_if_due(self, idle: bool = False) -> None:
         """Start maintenance if there is new WAL, no WAL sample, a lagging storage node, or a full check is due."""
         controller = self._controller
-        wal_sample, archive = controller.plane.last_wal_sample(), controller.plane.backup.archive
+        wal_sample = controller.plane.last_wal_sample()
+        archive = controller.plane.backup.archive
         up_to_date = wal_sample is not None and all(
             self._last_success.get(step) == wal_sample for step in VOLUME_STEPS
         )
@@ -132,10 +133,12 @@ class VolumeMaintenance:
         Nothing is pruned while a restore uses the backup.
         """
         controller = self._controller
-        region, cluster = controller.region, controller.current_target()
+        region = controller.region
+        cluster = controller.current_target()
         if cluster is None or cluster["Status"] in ("creating", "deleting"):
             return False
-        backup, earliest = controller.plane.backup, retention_start_time(region, cluster)
+        backup = controller.plane.backup
+        earliest = retention_start_time(region, cluster)
         backup.archive.has_pending_restore = self._is_backup_in_use
         try:
             done = backup.reconcile(earliest)
@@ -153,7 +156,8 @@ class VolumeMaintenance:
 
     def _is_backup_in_use(self) -> bool:
         """Return whether a backtrack, or a restore that hasn't exported its image yet, needs this cluster's backup."""
-        region, resource_id = self._controller.region, self._controller.resource_id
+        region = self._controller.region
+        resource_id = self._controller.resource_id
         for item in region.store.view(CLUSTER).values():
             if item["DbClusterResourceId"] == resource_id and item["Status"] == "backtracking":
                 return True
@@ -164,7 +168,8 @@ class VolumeMaintenance:
 
     def _record_size_metric(self, at: datetime) -> None:
         """Record VolumeBytesUsed with the timestamp `at`, at most once per lab minute."""
-        region, cluster = self._controller.region, self._controller.current_target()
+        region = self._controller.region
+        cluster = self._controller.current_target()
         if cluster is None or monotonic() < self._next_metric_at:
             return
         self._next_metric_at = monotonic() + region.clock.to_real_seconds(SAMPLE_INTERVAL_LAB_SECONDS)

@@ -109,7 +109,8 @@ def _is_deleting(controller: ClusterController) -> bool:
 
 def delete_cluster(controller: ClusterController, cluster: Cluster) -> bool:
     """Remove a cluster once its instances are gone, its final snapshot is complete, and no restore needs it."""
-    region, store = controller.region, controller.region.store
+    region = controller.region
+    store = controller.region.store
     resource_id = cluster["DbClusterResourceId"]
     if controller.instances(cluster) or controller.background.is_running("backup"):
         return False
@@ -196,7 +197,8 @@ def _prepare_restore_image(
     if "folder" in restore:
         # This is a snapshot of an RDS instance that is being migrated to Aurora.
         return controller.region.home.bucket / restore["folder"], restore.get("until")
-    region, until = controller.region, restore.get("until")
+    region = controller.region
+    until = restore.get("until")
     if "resource" not in restore:
         snapshot = region.store.get(CLUSTER_SNAPSHOT, restore["snapshot"])
         if snapshot is None:

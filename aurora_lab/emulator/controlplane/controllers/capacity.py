@@ -122,32 +122,34 @@ class ServerlessScaler:
             if self._last_tick is not None
             else 0.0
         )
-        self._last_tick, self._fractional_second = now, elapsed % 1.0
+        self._last_tick = now
+        self._fractional_second = elapsed % 1.0
         return int(elapsed)
 
     def _adjust_instance(
         self, plane: ClusterPlane, cluster: Cluster, instance: Instance, writer: Instance | None, seconds: int
     ) -> None:
-        resource_id, name, scale = (
-            instance["DbiResourceId"],
-            instance["DBInstanceIdentifier"],
-            self._region.clock.scale,
-        )
+        resource_id = instance["DbiResourceId"]
+        name = instance["DBInstanceIdentifier"]
+        scale = self._region.clock.scale
         server = plane.find_server(resource_id)
         before = self._states.get(resource_id) or CapacityState(
             self.capacity_log.last_acus(resource_id) or 0.0
         )
-        after, changes = before, list[tuple[int, float]]()
+        after = before
+        changes = list[tuple[int, float]]()
         if is_paused(instance) or instance["DBInstanceStatus"] in KEY_INACCESSIBLE_STATUSES | {
             "creating",
             "stopped",
         }:
             self._loads.pop(resource_id, None)
-            after, changes = CapacityState(0.0), [(seconds, 0.0)]
+            after = CapacityState(0.0)
+            changes = [(seconds, 0.0)]
         elif server is not None:
             bounds = self._capacity_bounds(cluster, instance, writer)
             if before.acus == 0:  # The instance is starting or resuming.
-                after, changes = CapacityState(bounds.floor), [(seconds, bounds.floor)]
+                after = CapacityState(bounds.floor)
+                changes = [(seconds, bounds.floor)]
             else:
                 needed_acus = serverless.required_acus(self._loads.get(resource_id, Load()), before.acus)
                 after, changes = serverless.simulate_scaling(before, needed_acus, bounds, seconds)
@@ -195,7 +197,8 @@ class ServerlessScaler:
         if statistics is None or not statistics.count:
             return
         maximum = float((cluster.get("ServerlessV2ScalingConfiguration") or {}).get("MaxCapacity", 1.0))
-        record, dimensions = self._region.metrics.record, instance_dimensions(self._region, cluster, instance)
+        record = self._region.metrics.record
+        dimensions = instance_dimensions(self._region, cluster, instance)
         record("ServerlessDatabaseCapacity", statistics.average, "Count", *dimensions, statistics=statistics)
         utilization = statistics.scaled_by(100 / maximum)
         record("ACUUtilization", utilization.average, "Percent", *dimensions, statistics=utilization)

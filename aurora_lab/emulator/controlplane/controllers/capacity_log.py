@@ -48,7 +48,8 @@ class CapacityLog:
 
     def __init__(self, store: Store, cluster: str) -> None:
         """`cluster` is the cluster's resource id."""
-        self._store, self._cluster = store, cluster
+        self._store = store
+        self._cluster = cluster
         self._lock = threading.Lock()
         self._document_ids: dict[str, list[str]] = {}
         self._newest: dict[str, Document] = {}
@@ -121,10 +122,8 @@ class CapacityLog:
         return document
 
     def _drop_oldest(self, oldest_id: str, next_id: str) -> None:
-        oldest, next_document = (
-            self._store.get(CAPACITY_CURVE, oldest_id),
-            self._store.get(CAPACITY_CURVE, next_id),
-        )
+        oldest = self._store.get(CAPACITY_CURVE, oldest_id)
+        next_document = self._store.get(CAPACITY_CURVE, next_id)
         if oldest is not None and next_document is not None:
             next_document["forgotten"] = _build_curve([oldest]).acu_seconds()
             with self._store.transaction():

@@ -360,11 +360,9 @@ class Controller(threading.Thread, ABC, Generic[TargetT]):
         target = self.current_target()
         self._measured_documents = self.target_documents(target) if target else []
         servers = self.servers_to_measure(target) if target else []
-        sample_due, is_idle, idle_count = (
-            self.metrics_collector.is_sample_due(),
-            self._slept_idle and self.idle_detector.is_idle(),
-            0,
-        )
+        sample_due = self.metrics_collector.is_sample_due()
+        is_idle = self._slept_idle and self.idle_detector.is_idle()
+        idle_count = 0
         self._slept_idle = False
         for server in servers:
             resource = server["DbiResourceId"]

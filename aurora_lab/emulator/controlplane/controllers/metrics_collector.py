@@ -83,7 +83,8 @@ class MetricsCollector:
         """Once per lab minute, record CloudWatch metrics for the servers that were just measured."""
         if not self.is_sample_due():
             return
-        now, at = monotonic(), datetime.now(UTC)
+        now = monotonic()
+        at = datetime.now(UTC)
         self._next_sample = now + self._region.clock.to_real_seconds(SAMPLE_INTERVAL_LAB_SECONDS)
         # Drop the servers that weren't measured, so that their intervals start over.
         self._latest = {
@@ -106,7 +107,8 @@ class MetricsCollector:
         now, measurement = self._latest[resource_id]
         since, before = self._last_sampled.get(resource_id, (now, measurement))
         usage = _cpu_usage(now - since, before, measurement)
-        record, dimensions = self._region.metrics.record, instance_dimensions(self._region, cluster, instance)
+        record = self._region.metrics.record
+        dimensions = instance_dimensions(self._region, cluster, instance)
         if usage.seconds:
             percent = min(100.0, 100 * usage.vcpus / effective_vcpus(cluster, instance))
             record("CPUUtilization", percent, "Percent", *dimensions, at=at)

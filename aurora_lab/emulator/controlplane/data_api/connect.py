@@ -58,7 +58,8 @@ def open_data_api_session(
         host, port = region.router.socket_addresses()[cluster["Endpoint"]]
     elif cluster.get("InternetAccessGatewayEnabled"):
         # The gateway accepts no passwords, but the Data API doesn't go through it (FACTS 13.30).
-        host, port = "127.0.0.1", get_instance(region, cluster["_lab"]["writer"] or "")["_lab"]["port"]
+        host = "127.0.0.1"
+        port = get_instance(region, cluster["_lab"]["writer"] or "")["_lab"]["port"]
     elif cluster["Port"] in region.router.ports():
         port = cluster["Port"]
     database = database or cluster.get("DatabaseName") or engine.default_database

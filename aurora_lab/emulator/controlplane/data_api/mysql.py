@@ -123,8 +123,10 @@ class MySqlStatement(Statement):
 
     def bind_parameters(self, parameters: Sequence[Mapping[str, Any]]) -> tuple[str, list[ParameterValue]]:
         """Return the SQL with a `%s` for each use of a parameter, and a value for each `%s`."""
-        values_by_name, values = parse_parameters(parameters), []
-        pieces, end = [], 0
+        values_by_name = parse_parameters(parameters)
+        values = []
+        pieces = []
+        end = 0
         for start, name in self._find_placeholders():
             if name in values_by_name:
                 pieces.append(self.sql[end:start])
@@ -151,7 +153,8 @@ class MySqlSession(DataApiSession):
     def execute(
         self, text: str, values: Sequence[ParameterValue], *, is_read_only: bool = False
     ) -> StatementResult:
-        sql, started_at = text % tuple(map(self._format_literal, values)), monotonic()
+        sql = text % tuple(map(self._format_literal, values))
+        started_at = monotonic()
         # MySQL's timeout applies only to SELECT, so use the read timeout. PyMySQL has no public way to change it.
         vars(self._connection).update(_read_timeout=self.timeout_seconds or None)
         try:
@@ -169,7 +172,8 @@ class MySqlSession(DataApiSession):
 
     def _fetch_result(self, sql: str, *, can_abort: bool) -> StatementResult:
         """Run `sql` and return its first result. A procedure's further results are discarded."""
-        cursor, result = SSCursor(self._connection), StatementResult()
+        cursor = SSCursor(self._connection)
+        result = StatementResult()
         cursor.execute(sql)
         raw_result = vars(cursor)["_result"]  # `description` lacks flags, tables and character sets
         try:
@@ -177,7 +181,8 @@ class MySqlSession(DataApiSession):
                 result.changed_rows = cursor.rowcount
                 result.generated_fields = [{"longValue": cursor.lastrowid}] if cursor.lastrowid else []
             else:
-                result.columns, result.is_query = raw_result.fields, True
+                result.columns = raw_result.fields
+                result.is_query = True
                 for row in cursor.fetchall_unbuffered():
                     if not result.add_row(row) and can_abort:
                         self.close()  # Closing cancels the statement, which is the only one in its session.
@@ -265,7 +270,9 @@ class MySqlSession(DataApiSession):
 def _connect(connection_params: ConnectionParams) -> Connection[Any]:
     """Open a connection that returns values as bytes. Raises pymysql.Error."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # the region connects to itself
+    # The region connects to itself.
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
     return pymysql.connect(
         host=connection_params.address,
         port=connection_params.port,
@@ -293,7 +300,8 @@ def _translate_mysql_error(error: pymysql.Error) -> AwsError:
 
 
 def _type_name(column: Any) -> str:
-    code, unsigned = column.type_code, column.flags & FLAG.UNSIGNED
+    code = column.type_code
+    unsigned = column.flags & FLAG.UNSIGNED
     if code == FIELD_TYPE.TINY and column.length == 1 and not unsigned:
         return "BIT"  # BOOLEAN is TINYINT(1)
     if code in _NUMERIC_TYPE_NAMES:
@@ -313,7 +321,8 @@ def _to_postgresql_text(raw: bytes | None, column_type: ColumnType, column: Any)
 
 
 def _describe_column(column: Any) -> dict[str, Any]:
-    name, precision = _type_name(column), column.length
+    name = _type_name(column)
+    precision = column.length
     is_signed = column.type_code in _NUMERIC_TYPE_NAMES and name != "BIT" and not column.flags & FLAG.UNSIGNED
     scale = column.scale if column.scale < NOT_FIXED_DEC else 0
     if column.type_code in _STRING_TYPE_NAMES and column.charsetnr != BINARY_CHARSET:

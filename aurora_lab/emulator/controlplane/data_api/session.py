@@ -78,7 +78,8 @@ class DataApiSession(ABC):
 
     def __init__(self, connection_params: ConnectionParams, timeout_seconds: float) -> None:
         """`timeout_seconds` limits each statement; 0 means no limit."""
-        self.connection_params, self.timeout_seconds = connection_params, timeout_seconds
+        self.connection_params = connection_params
+        self.timeout_seconds = timeout_seconds
 
     @abstractmethod
     def execute(

@@ -13,13 +13,19 @@ from aurora_lab.emulator.controlplane.pgwire.sql_lexer import Token, tokenize_sq
 PARAMETER_NAME_PATTERN = re.compile("[A-Za-z0-9_]+")
 READ_ONLY_KEYWORDS = frozenset({"select", "values", "table", "show", "explain"})
 """The first words of read-only statements, which may return any number of rows."""
-BOOL, BYTEA, INT8, TEXT, FLOAT8, UNKNOWN = 16, 17, 20, 25, 701, 0
+BOOL = 16
+BYTEA = 17
+INT8 = 20
+TEXT = 25
+FLOAT8 = 701
+UNKNOWN = 0
 TYPE_HINT_OIDS = {"DATE": 1082, "DECIMAL": 1700, "JSON": 3802, "TIME": 1083, "TIMESTAMP": 1114, "UUID": 2950}
 """The PostgreSQL type for each typeHint.
 
 A string without a hint is sent as `text`, which PostgreSQL doesn't implicitly cast to types such as `date` or `uuid`.
 """
-DATE_REGEX, TIME_REGEX = r"\d{4}-\d\d-\d\d", r"\d\d:\d\d:\d\d(\.\d{1,9})?"
+DATE_REGEX = r"\d{4}-\d\d-\d\d"
+TIME_REGEX = r"\d\d:\d\d:\d\d(\.\d{1,9})?"
 TYPE_HINT_FORMATS = {
     "DATE": ("YYYY-MM-DD", re.compile(DATE_REGEX)),
     "TIME": ("HH:MM:SS[.FFF]", re.compile(TIME_REGEX)),
@@ -73,7 +79,8 @@ class Statement:
         if any(value.oid != BYTEA and b"\0" in (value.data or b"") for value in values.values()):
             raise database_error('ERROR: invalid byte sequence for encoding "UTF8": 0x00; SQLState: 22021')
         numbers: dict[str, int] = {}
-        pieces, end = [], 0
+        pieces = []
+        end = 0
         for start, name in self._find_placeholders():
             if name not in values:
                 previous_char = self.sql[start - 1 : start]
@@ -90,7 +97,8 @@ class Statement:
         for token, next_token in pairwise(self._tokens):
             if not _is_symbol(":", token):
                 continue
-            is_cast, after_colon = after_colon == token.start, token.end
+            is_cast = after_colon == token.start
+            after_colon = token.end
             if (
                 not is_cast
                 and next_token.start == token.end

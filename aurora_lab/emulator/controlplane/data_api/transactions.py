@@ -109,7 +109,8 @@ class DataApiTransactions(ReconcilingComponent):
 
     def reconcile(self) -> float | None:
         """Roll back transactions that were unused for three minutes, or open for a day."""
-        to_real_seconds, now = self.region.clock.to_real_seconds, monotonic()
+        to_real_seconds = self.region.clock.to_real_seconds
+        now = monotonic()
         for transaction_id, transaction in list(self._open.items()):
             is_expired = now - transaction.last_used > to_real_seconds(
                 MAX_IDLE_SECONDS

@@ -11,7 +11,8 @@ from aurora_lab.emulator.controlplane.pgwire.messages import RefusedError
 from aurora_lab.emulator.controlplane.pgwire.sigv4 import parse_auth_token
 
 ADMIN_USER = "admin"
-ADMIN_ACTION, USER_ACTION = "DbConnectAdmin", "DbConnect"
+ADMIN_ACTION = "DbConnectAdmin"
+USER_ACTION = "DbConnect"
 MAX_TOKEN_LIFETIME = timedelta(days=7)
 SERVICE = "dsql"
 NEW_TOKEN_HINT = (

@@ -15,7 +15,9 @@ from aurora_lab.emulator.dataplane.connections import Address
 
 ISOLATION_OPTION = "-c default_transaction_isolation=repeatable\\ read"
 """Sets DSQL's only isolation level (FACTS 10.7). It is appended after the client's options, to override them."""
-IDLE, IN_TRANSACTION, FAILED = b"I", b"T", b"E"
+IDLE = b"I"
+IN_TRANSACTION = b"T"
+FAILED = b"E"
 
 
 class BackendConnection:
@@ -34,7 +36,8 @@ class BackendConnection:
             self.channel, messages = open_session(address, startup, password, encrypted=False)
         except (ClosedError, OSError) as error:
             raise RefusedError("57P03", "the cluster is not accepting connections", str(error)) from error
-        self.address, self._cancel_key = address, messages[b"K"][0]
+        self.address = address
+        self._cancel_key = messages[b"K"][0]
         self.parameters = messages.get(b"S", [])
         """The bodies of the ParameterStatus messages to forward to the client."""
         self.pid = int.from_bytes(self._cancel_key[:4], "big")

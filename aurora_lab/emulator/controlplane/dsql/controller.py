@@ -140,7 +140,8 @@ class DsqlComponent(Component):
 
     def close(self, stop_servers: bool) -> None:
         with self._lock:
-            self._closed, controller = True, self._controller
+            self._closed = True
+            controller = self._controller
         if controller is not None:
             controller.stop_and_close(stop_servers)
 
@@ -168,7 +169,8 @@ class DsqlComponent(Component):
 
     def transaction_outcomes(self, identifier: str) -> list[Document]:
         """Return a cluster's latest `TransactionOutcome` records as dictionaries, oldest first."""
-        cluster, controller = self.region.store.get(DSQL_CLUSTER, identifier), self._controller
+        cluster = self.region.store.get(DSQL_CLUSTER, identifier)
+        controller = self._controller
         if cluster is None or controller is None:
             return []
         return [asdict(outcome) for outcome in controller.relay.transaction_outcomes(cluster["endpoint"])]
@@ -206,7 +208,8 @@ class DsqlComponent(Component):
         addresses = self.backend_addresses()
         records = {}
         for cluster in self.region.store.all(DSQL_CLUSTER):
-            name, reason = cluster["endpoint"], unavailable_reason(self.region, cluster)
+            name = cluster["endpoint"]
+            reason = unavailable_reason(self.region, cluster)
             targets = (
                 tuple(Target(cluster["identifier"], *address) for address in addresses) if not reason else ()
             )
@@ -307,8 +310,10 @@ class _DsqlController(Reconciler):
         return self._get_data_plane(cluster).is_running(server_resource_id(cluster["identifier"]))
 
     def _start_server(self, cluster: DsqlCluster) -> None:
-        identifier, lab_fields = cluster["identifier"], cluster["_lab"]
-        plane, server_id = self._get_data_plane(cluster), server_resource_id(identifier)
+        identifier = cluster["identifier"]
+        lab_fields = cluster["_lab"]
+        plane = self._get_data_plane(cluster)
+        server_id = server_resource_id(identifier)
         if "restore" in lab_fields and not self._try_restore(cluster):
             return
         # Do this even if a server is running, because a killed region may have left the volume unfinished.
@@ -367,7 +372,8 @@ class _DsqlController(Reconciler):
         return True
 
     def _delete_cluster(self, cluster: DsqlCluster) -> None:
-        identifier, store = cluster["identifier"], self._region.store
+        identifier = cluster["identifier"]
+        store = self._region.store
         self.relay.disconnect_clients(cluster["endpoint"])
         if owns_server(cluster):
             self.backups.record_deletion_time(cluster)
@@ -388,10 +394,8 @@ class _DsqlController(Reconciler):
 
         for cluster in self._region.store.all(DSQL_CLUSTER):
             if cluster["endpoint"] == host:
-                reason, owner = (
-                    unavailable_reason(self._region, cluster),
-                    find_server_owner(self._region, cluster),
-                )
+                reason = unavailable_reason(self._region, cluster)
+                owner = find_server_owner(self._region, cluster)
                 if reason or owner is None:
                     # The client may have cached the endpoint's address.
                     raise RefusedError("57P03", "the cluster is not accepting connections", reason)
@@ -414,5 +418,6 @@ def _mark_active(cluster: DsqlCluster) -> None:
 
 def _mark_failed(cluster: DsqlCluster, reason: str) -> None:
     if cluster["status"] == "CREATING":
-        cluster["status"], cluster["statusReason"] = "FAILED", {"error": "INTERNAL_ERROR"}
+        cluster["status"] = "FAILED"
+        cluster["statusReason"] = {"error": "INTERNAL_ERROR"}
         cluster["_lab"]["failure"] = f"The cluster could not be restored: {reason}"

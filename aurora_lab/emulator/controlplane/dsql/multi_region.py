@@ -46,7 +46,8 @@ def find_server_owner(region: RegionState, cluster: DsqlCluster) -> tuple[Region
 def unavailable_reason(region: RegionState, cluster: DsqlCluster) -> str:
     """Return why a cluster's endpoint is unavailable, as a clause for a message, or "" if it is available."""
     first_region = region.regions.first
-    down_regions, cut_off_regions = set(failed_regions(first_region)), set(isolated_regions(first_region))
+    down_regions = set(failed_regions(first_region))
+    cut_off_regions = set(isolated_regions(first_region))
     if region.name in down_regions:
         return f"the Region {region.name} is down, until `aurora-lab fault region {region.name} --undo`"
     if len(linked_cluster_arns(cluster)) > 1:

@@ -73,7 +73,9 @@ class DsqlProvider:
     ) -> dict[str, Any]:
         """Create a cluster, empty or from a `source`. A retry with the same client token returns the same cluster."""
         CREATE_CLUSTER_RULES.reject_unsupported(without_default_kms_key(other_params))
-        region, store, component = self.region, self.region.store, self.region.component(DsqlComponent)
+        region = self.region
+        store = self.region.store
+        component = self.region.component(DsqlComponent)
         with component.link_lock:
             clusters = store.all(DSQL_CLUSTER)
             for existing in clusters:
@@ -108,7 +110,8 @@ class DsqlProvider:
                 },
             }
             if multi_region is not None:
-                cluster["status"], cluster["multiRegionProperties"] = "PENDING_SETUP", multi_region
+                cluster["status"] = "PENDING_SETUP"
+                cluster["multiRegionProperties"] = multi_region
             if restore_point is not None:
                 source_cluster, target_time = restore_point
                 cluster["source"] = {"pointInTime": {"sourceClusterArn": source_cluster["arn"]}}

@@ -65,7 +65,8 @@ def resolve_restore_source(region: RegionState, params: dict[str, Any]) -> tuple
     point_in_time = params.get("pointInTime")
     if not point_in_time:
         raise validation_error("The parameter source must contain pointInTime.")
-    source_id, target = str(point_in_time["sourceClusterIdentifier"]), point_in_time["target"]
+    source_id = str(point_in_time["sourceClusterIdentifier"])
+    target = point_in_time["target"]
     for source in [*region.store.all(DSQL_CLUSTER), *region.store.all(DELETED_DSQL_CLUSTER)]:
         if source_id in (source["identifier"], source["arn"]):
             break
@@ -126,12 +127,14 @@ class DsqlBackups:
     def __init__(
         self, region: RegionState, get_data_plane: Callable[[DsqlCluster], RdsInstancePlane]
     ) -> None:
-        self._region, self._get_data_plane = region, get_data_plane
+        self._region = region
+        self._get_data_plane = get_data_plane
         self._backups: dict[str, RdsWalArchiver] = {}
 
     def reconcile(self, cluster: DsqlCluster) -> None:
         """Update a running cluster's backup, or delete the backup if the recovery period is 0."""
-        backup, cluster_id = self._get_backup(cluster), cluster["identifier"]
+        backup = self._get_backup(cluster)
+        cluster_id = cluster["identifier"]
         if recovery_period_days(cluster):
             earliest = (datetime.now(UTC) - _real_recovery_period(self._region, cluster)).timestamp()
             backup.reconcile(server_resource_id(cluster_id), earliest)
@@ -144,10 +147,13 @@ class DsqlBackups:
 
     def restore(self, cluster: DsqlCluster) -> None:
         """Create a new cluster's volume from its source cluster's backup. Raises BackupError."""
-        request, region, plane = cluster["_lab"]["restore"], self._region, self._get_data_plane(cluster)
+        request = cluster["_lab"]["restore"]
+        region = self._region
+        plane = self._get_data_plane(cluster)
         if plane.has_volume():
             return
-        source_id, target_time = request["source"], request["until"]
+        source_id = request["source"]
+        target_time = request["until"]
         image = region.home.bucket / "dsql-restores" / server_resource_id(cluster["identifier"])
         region.runtime.make_folder(image.parent)
         try:

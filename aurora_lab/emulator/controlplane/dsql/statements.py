@@ -109,7 +109,8 @@ class Statement:
     def redirect_to_temp_schema(self, tables: Iterable[TableName]) -> str:
         """Return the text with these tables' schemas replaced by `pg_temp`, which has their private copies."""
         redirected = set(tables)
-        pieces, copied_until = [], 0
+        pieces = []
+        copied_until = 0
         for position, token in enumerate(self.tokens[:-2]):
             if (
                 self.words[position + 1] != "."
@@ -172,6 +173,7 @@ def _split_at_semicolons(tokens: Iterable[Token]) -> Iterator[list[Token]]:
 
 
 def _build_statement(sql: str, tokens: Sequence[Token]) -> Statement:
-    start, end = tokens[0].start, tokens[-1].end
+    start = tokens[0].start
+    end = tokens[-1].end
     shifted = (Token(token.kind, token.value, token.start - start, token.end - start) for token in tokens)
     return Statement(sql[start:end], tuple(shifted))

@@ -22,7 +22,8 @@ from aurora_lab.emulator.controlplane.dsql.statements import Statement, Statemen
 from aurora_lab.emulator.controlplane.pgwire.messages import RefusedError
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 
-DATA_CONFLICT, SCHEMA_CONFLICT = "OC000", "OC001"
+DATA_CONFLICT = "OC000"
+SCHEMA_CONFLICT = "OC001"
 CONFLICT_MESSAGES = {
     DATA_CONFLICT: "change conflicts with another transaction, please retry: (OC000)",
     SCHEMA_CONFLICT: "schema has been updated by another transaction, please retry: (OC001)",
@@ -69,11 +70,9 @@ class Transaction:
         proceed.
         """
         self._backend = backend
-        self._max_age_seconds, self._preempt_sessions, self._on_outcome = (
-            max_age_seconds,
-            preempt_sessions,
-            on_outcome,
-        )
+        self._max_age_seconds = max_age_seconds
+        self._preempt_sessions = preempt_sessions
+        self._on_outcome = on_outcome
         self._was_preempted = False
         self._generation = 0
         self._uses_sql_prepare = False
@@ -84,7 +83,8 @@ class Transaction:
         self._generation += 1
         self.is_implicit = False
         """Whether the relay opened the block itself, around a statement that the client sent outside a block."""
-        self._began_monotonic, self._began_at = monotonic(), iso_timestamp()
+        self._began_monotonic = monotonic()
+        self._began_at = iso_timestamp()
         self._changed_rows = 0
         self._has_dml = self._has_ddl = self._has_row_locks = self._is_recorded = False
         self._private_copies: dict[int, tuple[TableName, str]] = {}
@@ -193,7 +193,8 @@ class Transaction:
             # The dry run succeeded. Undo it, since no other session may see the change before COMMIT.
             self._altered_tables |= self._existing_relations(statement)
             self._backend.execute("ROLLBACK TO SAVEPOINT lab")
-            self._is_ddl_dry_run, self._deferred_ddl = False, (statement, server_sql)
+            self._is_ddl_dry_run = False
+            self._deferred_ddl = (statement, server_sql)
         elif statement.kind is StatementKind.DDL:
             self._defer_foreign_keys(statement)
         elif statement.kind is StatementKind.WRITE and (match := _ROW_COUNT_TAG.match(tag)):

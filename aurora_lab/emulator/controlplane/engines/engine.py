@@ -114,10 +114,8 @@ class Engine(ABC):
 
     def find_versions(self, version_manager: VersionManager, version: str | None) -> Sequence[str]:
         """Return the offered versions, and the one that `version` names if the region runs it without listing it."""
-        offered, named = (
-            self.offered_versions(version_manager),
-            self.latest_version(version_manager, version) or version,
-        )
+        offered = self.offered_versions(version_manager)
+        named = self.latest_version(version_manager, version) or version
         if (
             named
             and named not in offered
@@ -200,10 +198,8 @@ class Engine(ABC):
 
         `secrets` holds the TLS certificate, its key, and the administrator's password.
         """
-        template, plane_class = (
-            self.volume_template(version_manager, version, folder),
-            resolve_name(self.data_plane_class),
-        )
+        template = self.volume_template(version_manager, version, folder)
+        plane_class = resolve_name(self.data_plane_class)
         data_plane: ClusterPlane = plane_class(template.runtime, folder, template, *secrets, backup_folder)
         return data_plane
 

@@ -32,7 +32,8 @@ if TYPE_CHECKING:
     from aurora_lab.emulator.dataplane.mysql.template import MySqlTemplate
 
 # The first versions that scale to 256 ACUs, and that pause at 0 (FACTS 5.2). No version here supports 384.
-_MIN_VERSION_FOR_256_ACUS, _MIN_VERSION_FOR_AUTO_PAUSE = (3, 6), (3, 8)
+_MIN_VERSION_FOR_256_ACUS = (3, 6)
+_MIN_VERSION_FOR_AUTO_PAUSE = (3, 8)
 _MIN_VERSION_FOR_256_TIB = (3, 10)
 # The reserved words of MySQL 8.0 and 8.4 (`information_schema.KEYWORDS`): as names, they would need backquotes.
 _WORDS = """accessible add all alter analyze and as asc asensitive before between bigint binary blob both by call

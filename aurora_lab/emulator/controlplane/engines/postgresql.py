@@ -110,7 +110,8 @@ where state = 'active' and backend_type in ('client backend', 'parallel worker')
         return f"Aurora PostgreSQL (compatible with PostgreSQL {version})"
 
     def capacity_limits(self, version: str) -> dict[str, Any]:
-        major_number, minor = int(self.major_version(version)), int(f"{version}.0".split(".")[1])
+        major_number = int(self.major_version(version))
+        minor = int(f"{version}.0".split(".")[1])
 
         def is_at_least(first_minors: Mapping[int, int]) -> bool:
             return major_number > max(first_minors) or minor >= first_minors.get(major_number, minor + 1)

@@ -136,7 +136,8 @@ class GlobalClusterActions(Actions):
     ) -> dict[str, Any]:
         """Rename a global database and its writer endpoint, or set its deletion protection."""
         del AllowMajorVersionUpgrade  # The emulator doesn't upgrade global databases.
-        region, first_region = self.region, self.region.regions.first
+        region = self.region
+        first_region = self.region.regions.first
         global_database = get_global_database(region, GlobalClusterIdentifier)
         require_global_available(global_database)
         if EngineVersion not in (None, global_database["EngineVersion"]):
@@ -159,7 +160,8 @@ class GlobalClusterActions(Actions):
         return {"GlobalCluster": format_global_database(region, global_database)}
 
     def delete_global_cluster(self, *, GlobalClusterIdentifier: str) -> dict[str, Any]:
-        region, first_region = self.region, self.region.regions.first
+        region = self.region
+        first_region = self.region.regions.first
         global_database = get_global_database(region, GlobalClusterIdentifier)
         identifier = global_database["GlobalClusterIdentifier"]
         response = format_global_database(region, global_database)
@@ -269,7 +271,8 @@ class GlobalAwareClusterActions(ClusterActions):
         **params: Any,
     ) -> dict[str, Any]:
         """Create a cluster. If it joins a global database, it inherits settings from the primary."""
-        region, create_cluster = self.region, super().create_db_cluster
+        region = self.region
+        create_cluster = super().create_db_cluster
         if GlobalClusterIdentifier is None:
             return create_cluster(DBClusterIdentifier=DBClusterIdentifier, Engine=Engine, **params)
         normalize_identifier(DBClusterIdentifier, "DBClusterIdentifier")

@@ -77,7 +77,8 @@ class GlobalLagMonitor:
 
     def _enforce_rpo(self, controller: ClusterController, lags_ms: list[int]) -> None:
         """Block commits while every secondary lags by more than `rds.global_db_rpo` (FACTS 9.12)."""
-        cluster, plane = controller.load_cluster(), controller.plane
+        cluster = controller.load_cluster()
+        plane = controller.plane
         writer = controller.writer(cluster) if cluster is not None else None
         assert isinstance(plane, GlobalPlane)
         if writer is None:

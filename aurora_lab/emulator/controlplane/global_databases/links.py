@@ -61,7 +61,8 @@ class ReplicationLinks(Component):
 
         storage = secondary_storage_server(cluster)
         assert storage is not None, "a secondary cluster has a storage server"
-        name, resource_id = storage["resource"], cluster["DbClusterResourceId"]
+        name = storage["resource"]
+        resource_id = cluster["DbClusterResourceId"]
         with self._lock:
             if name not in self._links:
                 host = region.runtime.region_host()

@@ -35,7 +35,8 @@ PRIMARY_ONLY_PARAMS = {
 
 def get_global_database(region: RegionState, identifier: str) -> GlobalDatabase:
     """Return a global database by identifier or ARN. Raise GlobalClusterNotFoundFault if there is none."""
-    store, name = region.regions.first.store, resolve_resource_name(region, "global-cluster", identifier)
+    store = region.regions.first.store
+    name = resolve_resource_name(region, "global-cluster", identifier)
     message = f"Global cluster {identifier} not found"
     return require_document(store, GLOBAL_DATABASE, name, "GlobalClusterNotFoundFault", message)
 
@@ -137,7 +138,8 @@ def _reject_gateway(params: dict[str, Any]) -> None:
 
 def add_global_member(region: RegionState, global_database: GlobalDatabase, cluster: Cluster) -> None:
     """Add a cluster as a secondary, or as the primary if there is none. Call this in the transaction that stores it."""
-    resource_id, is_primary = cluster["DbClusterResourceId"], global_database["_lab"]["primary"] is None
+    resource_id = cluster["DbClusterResourceId"]
+    is_primary = global_database["_lab"]["primary"] is None
     storage = None if is_primary else allocate_storage_server(region)
     cluster["_lab"]["global"] = {"id": global_database["GlobalClusterResourceId"], "storage": storage}
     region.store.put(CLUSTER, cluster["DBClusterIdentifier"], cluster)

@@ -126,10 +126,8 @@ def _finish_removal(controller: ClusterController, cluster: Cluster) -> bool | N
 def _reconcile_secondary(
     controller: ClusterController, cluster: Cluster, global_database: GlobalDatabase | None
 ) -> bool | None:
-    cluster_id, change = (
-        cluster["DbClusterResourceId"],
-        global_database["_lab"]["change"] if global_database else None,
-    )
+    cluster_id = cluster["DbClusterResourceId"]
+    change = global_database["_lab"]["change"] if global_database else None
     if global_database is None:
         _promote_secondary(controller, cluster)
         return True
@@ -151,7 +149,9 @@ def _replicate_from_primary(
     controller: ClusterController, cluster: Cluster, global_database: GlobalDatabase
 ) -> bool:
     """Make the storage server replicate from the primary. Return False if it already does, or can't yet."""
-    region, plane, spec = controller.region, get_global_plane(controller), storage_server_spec(cluster)
+    region = controller.region
+    plane = get_global_plane(controller)
+    spec = storage_server_spec(cluster)
     running = plane.is_running(spec.resource_id)
     is_up = running and spec.resource_id in controller.started_servers
     if is_up and plane.has_primary(spec.resource_id):
@@ -193,7 +193,8 @@ def _use_storage_server(controller: ClusterController, cluster: Cluster) -> None
 
 def _promote_secondary(controller: ClusterController, cluster: Cluster) -> None:
     """Turn the storage server into the cluster's volume, and restart the instances, one of them as the writer."""
-    region, storage = controller.region, storage_server_spec(cluster)
+    region = controller.region
+    storage = storage_server_spec(cluster)
     controller.background.wait_for_all()
     # Choose the writer now, because once the volume is open, there is nothing to compare the readers with.
     target = choose_failover_target(controller, cluster) or next(iter(controller.instances(cluster)), None)
@@ -223,7 +224,8 @@ def _reconcile_primary(
     controller: ClusterController, cluster: Cluster, global_database: GlobalDatabase
 ) -> bool | None:
     cluster_id = cluster["DbClusterResourceId"]
-    change, primary = global_database["_lab"]["change"], global_database["_lab"]["primary"]
+    change = global_database["_lab"]["change"]
+    primary = global_database["_lab"]["primary"]
     if change is not None and change["target"] == cluster_id:
         return _become_primary(controller, cluster, global_database)
     if primary != cluster_id:
@@ -247,7 +249,8 @@ def _become_primary(
     controller: ClusterController, cluster: Cluster, global_database: GlobalDatabase
 ) -> bool | None:
     """Record the promoted target as the primary, once its writer is available."""
-    region, change = controller.region, global_database["_lab"]["change"]
+    region = controller.region
+    change = global_database["_lab"]["change"]
     identifier = cluster["DBClusterIdentifier"]
     if change["phase"] == "following":
         return None
@@ -272,18 +275,18 @@ def _become_primary(
 
 def _drain_primary(controller: ClusterController, cluster: Cluster, global_database: GlobalDatabase) -> bool:
     """Stop writes once the target has nearly all WAL, and allow its promotion when it has the rest."""
-    region, change = controller.region, global_database["_lab"]["change"]
+    region = controller.region
+    change = global_database["_lab"]["change"]
     members = member_clusters(region, global_database)
     target = next((pair for pair in members if pair[1]["DbClusterResourceId"] == change["target"]), None)
     writer = controller.writer(cluster)
     if target is None or writer is None or secondary_storage_server(target[1]) is None:
         return _cancel_switchover(controller, cluster, global_database)
     target_region, target_cluster = target
-    target_plane, storage_id = (
-        get_global_plane(get_cluster_controller(target_region, target_cluster)),
-        storage_server_spec(target_cluster).resource_id,
-    )
-    resource_id, lag_seconds = writer["DbiResourceId"], get_global_lag_ms(region.regions.first) / 1000
+    target_plane = get_global_plane(get_cluster_controller(target_region, target_cluster))
+    storage_id = storage_server_spec(target_cluster).resource_id
+    resource_id = writer["DbiResourceId"]
+    lag_seconds = get_global_lag_ms(region.regions.first) / 1000
 
     def is_nearly_caught_up() -> bool:
         try:
@@ -334,7 +337,8 @@ def _cancel_switchover(
     for member_region, member in member_clusters(region, global_database):
         if member["DbClusterResourceId"] in (change["target"], change["old"]):
             member_region.update_document(CLUSTER, member["DBClusterIdentifier"], complete_transition)
-    name, region_name = change["name"], change["region"]
+    name = change["name"]
+    region_name = change["region"]
     emit_rds_event(region, "RDS-EVENT-0186", cluster["DBClusterIdentifier"], name=name, region=region_name)
     modify_global_database(region, global_database, _clear_primary_change)
     return True
@@ -342,12 +346,14 @@ def _cancel_switchover(
 
 def _clear_primary_change(global_database: GlobalDatabase) -> None:
     """Record that no switchover or failover is in progress."""
-    global_database["_lab"]["change"], global_database["Status"] = None, "available"
+    global_database["_lab"]["change"] = None
+    global_database["Status"] = "available"
 
 
 def _demote_primary(controller: ClusterController, cluster: Cluster, data_lost: bool) -> None:
     """Discard a former primary's data, and make it a secondary of the new primary."""
-    region, plane = controller.region, get_global_plane(controller)
+    region = controller.region
+    plane = get_global_plane(controller)
     for instance in controller.instances(cluster):
         controller.set_serving(instance["DbiResourceId"], False)
         plane.kill(instance["DbiResourceId"])
@@ -372,7 +378,8 @@ def _demote_primary(controller: ClusterController, cluster: Cluster, data_lost: 
 
 def _ensure_failover_snapshot(controller: ClusterController, cluster: Cluster) -> bool:
     """Start a snapshot of the old volume, which has the data lost in the failover. Return whether it has finished."""
-    region, store = controller.region, controller.region.store
+    region = controller.region
+    store = controller.region.store
     name = cluster["_lab"].get("kept")
     snapshot = store.get(CLUSTER_SNAPSHOT, name or "")
     if snapshot is None and name is None:
@@ -393,7 +400,8 @@ def _finish_primary_change(
     controller: ClusterController, cluster: Cluster, global_database: GlobalDatabase
 ) -> None:
     """Finish a switchover or failover, now that the old primary replicates from the new one."""
-    region, change = controller.region, global_database["_lab"]["change"]
+    region = controller.region
+    change = global_database["_lab"]["change"]
     identifier = cluster["DBClusterIdentifier"]
     if cluster["_lab"].get("kept"):
 

@@ -107,7 +107,8 @@ class IamAuthentication(Component):
         """Close the listeners, their connections and the token servers."""
         with self._lock:
             self._closed, listeners = True, list(self._listeners.values())
-            token_servers, self._token_servers = list(self._token_servers.values()), {}
+            token_servers = list(self._token_servers.values())
+            self._token_servers = {}
         for listener in listeners:
             listener.close()
         for token_server in token_servers:

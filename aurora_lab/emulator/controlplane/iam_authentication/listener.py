@@ -24,7 +24,8 @@ from aurora_lab.emulator.controlplane.pgwire.login import (
 from aurora_lab.emulator.controlplane.pgwire.messages import Channel, RefusedError
 from aurora_lab.emulator.dataplane.connections import Address
 
-CANNOT_CONNECT_NOW, INVALID_AUTHORIZATION = "57P03", "28000"
+CANNOT_CONNECT_NOW = "57P03"
+INVALID_AUTHORIZATION = "28000"
 POST_LOGIN_MESSAGES = (b"S", b"N", b"K", b"Z")
 """ParameterStatus, NoticeResponse, BackendKeyData and ReadyForQuery."""
 

@@ -11,7 +11,8 @@ from pathlib import Path
 from socketserver import StreamRequestHandler, ThreadingUnixStreamServer
 
 SOCKET_NAME = "tokens.sock"
-MAX_REQUEST_BYTES, MAX_RESPONSE_BYTES = 32 << 10, 1000
+MAX_REQUEST_BYTES = 32 << 10
+MAX_RESPONSE_BYTES = 1000
 
 
 class TokenValidationServer(ThreadingUnixStreamServer):

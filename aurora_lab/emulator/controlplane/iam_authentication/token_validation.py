@@ -16,7 +16,8 @@ from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind
 
 EXPIRED_TOKENS_KEY = "expired-tokens"
-TOKEN_SERVICE, TOKEN_ACTION = "rds-db", "connect"
+TOKEN_SERVICE = "rds-db"
+TOKEN_ACTION = "connect"
 EARLIEST_TIME = datetime.min.replace(tzinfo=UTC)
 MAX_TOKEN_LIFETIME = timedelta(minutes=15)
 """Measured on the lab clock. AWS rejects older tokens, even if they specify a longer lifetime."""
@@ -47,7 +48,8 @@ class TokenAudience:
 
 def build_token_audience(region: RegionState, accepts_host: Callable[[str], bool]) -> TokenAudience:
     expired_before = (region.store.get(REGION, EXPIRED_TOKENS_KEY) or {}).get("before", 0)
-    valid_from, secrets = datetime.fromtimestamp(expired_before, UTC), partial(active_access_keys, region)
+    valid_from = datetime.fromtimestamp(expired_before, UTC)
+    secrets = partial(active_access_keys, region)
     return TokenAudience(region.name, accepts_host, region.clock.to_real_seconds, valid_from, secrets)
 
 

@@ -67,7 +67,8 @@ def session_dimensions(row: tuple[str, ...]) -> Dimensions:
 
 def normalize_sql(sql: str) -> str:
     """Return the statement with each literal replaced by a question mark."""
-    pieces, end = [], 0
+    pieces = []
+    end = 0
     for token in tokenize_sql(sql):
         if token.kind == "string" or token.value[:1].isdigit():
             pieces += [sql[end : token.start], "?"]

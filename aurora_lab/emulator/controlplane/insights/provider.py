@@ -270,7 +270,8 @@ def _parse_filter(requested: Mapping[str, str] | None) -> Mapping[str, str]:
 
 def _align_to_period(start: datetime, end: datetime, period: int | None) -> tuple[float, float, int]:
     """Return the start and end, extended to whole periods, and the period."""
-    begin, until = start.timestamp(), end.timestamp()
+    begin = start.timestamp()
+    until = end.timestamp()
     if begin >= until:
         raise _invalid_argument_error("StartTime must be earlier than EndTime.")
     if period is None:

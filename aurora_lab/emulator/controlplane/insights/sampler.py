@@ -38,16 +38,15 @@ class SessionSampler(ReconcilingComponent):
             self.wake()
 
     def reconcile(self) -> float | None:
-        started_at, self._is_sleeping = time.monotonic(), True
+        started_at = time.monotonic()
+        self._is_sleeping = True
         enabled_instances = [
             instance
             for instance in self.region.store.view(INSTANCE).values()
             if instance.get("PerformanceInsightsEnabled")
         ]
-        resource_ids, self._is_sleeping = (
-            {instance["DbiResourceId"] for instance in enabled_instances},
-            not enabled_instances,
-        )
+        resource_ids = {instance["DbiResourceId"] for instance in enabled_instances}
+        self._is_sleeping = not enabled_instances
         for removed in self.samples.keys() - resource_ids:
             del self.samples[removed]
         for instance in enabled_instances:

@@ -114,16 +114,15 @@ class LabApi:
             log.warning("a lab API request failed: %s", error)
             status, payload = 500, {"error": str(error)}
         except AwsError as error:
-            status, payload = error.status, {"error": error.message}
+            status = error.status
+            payload = {"error": error.message}
         except Exception as error:
             log.exception("a lab API request failed")
             disk_full_reason = (
                 disk_full_message(self._region.home.folder) if is_disk_full_error(error) else ""
             )
-            status, payload = (
-                500,
-                {"error": disk_full_reason or "The region had an internal error. See its log."},
-            )
+            status = 500
+            payload = {"error": disk_full_reason or "The region had an internal error. See its log."}
         if isinstance(payload, bytes):
             response = HttpResponse(status, payload, {"Content-Type": "application/x-pem-file"})
         else:
@@ -134,11 +133,13 @@ class LabApi:
 
     def _answer(self, request: HttpRequest) -> tuple[int, Any]:
         """Route a request to its handler, and return the HTTP status and the payload."""
-        path, query = unquote(request.path), dict(parse_qsl(request.query, keep_blank_values=True))
+        path = unquote(request.path)
+        query = dict(parse_qsl(request.query, keep_blank_values=True))
         region_name = query.get("region", self._region.name)
         if region_name != self._region.name:
             return self._require_region_api(region_name)._answer(request)
-        region, route = self._region, path.removeprefix("/_lab/")
+        region = self._region
+        route = path.removeprefix("/_lab/")
         if request.method == "GET":
             get_routes: dict[str, Callable[[], Any]] = {
                 "status": self.status,
@@ -177,7 +178,8 @@ class LabApi:
             if route in get_routes:
                 return 200, get_routes[route]()
             return 404, {"error": f"There is no route {path}."}
-        token, presented_token = self._region.identity.token, request.header(TOKEN_HEADER.lower())
+        token = self._region.identity.token
+        presented_token = request.header(TOKEN_HEADER.lower())
         valid_tokens = [token, derive_fault_key(token)] if route in ("fault", "global-lag") else [token]
         if not any(
             hmac.compare_digest(presented_token.encode(), valid_token.encode())
@@ -382,7 +384,8 @@ class LabApi:
     def _run_mysql_sql(self, body: dict[str, Any]) -> dict[str, Any]:
         """Run one statement on a MySQL instance. No database is selected, so table names must be qualified."""
         instance = self._require_instance(body)
-        plane, statement = instance_controller(self._region, instance).plane, str(body.get("sql", ""))
+        plane = instance_controller(self._region, instance).plane
+        statement = str(body.get("sql", ""))
         try:
             rows = plane.query_mysql(active_server_id(instance), statement, body.get("parameters") or ())
         except ClusterError as error:

@@ -54,7 +54,9 @@ if TYPE_CHECKING:
     from aurora_lab.emulator.controlplane.clusters.controller import ClusterController
 
 FAULT_KINDS = ("storage-node", "az", "instance", "network", "region", "dns", "downtime")
-UNDO, KEEP, VANISH = "undo", "keep", "vanish"
+UNDO = "undo"
+KEEP = "keep"
+VANISH = "vanish"
 HOLD = "hold"
 
 
@@ -73,7 +75,8 @@ def apply_fault(region: RegionState, params: dict[str, Any]) -> dict[str, Any]:
 
 
 def _dispatch_fault(region: RegionState, params: dict[str, Any]) -> dict[str, Any]:
-    kind, name = str(params.get("kind", "")), str(params.get("name", "")).lower()
+    kind = str(params.get("kind", ""))
+    name = str(params.get("name", "")).lower()
     action = str(params.get("action", ""))
     if kind not in FAULT_KINDS:
         raise FaultError(f"The kind of fault must be one of {', '.join(FAULT_KINDS)}.")
@@ -108,7 +111,8 @@ def _apply_region_fault(region: RegionState, name: str, kind: str, action: str) 
     if target is None:
         names = ", ".join(other_region.name for other_region in region.regions.all())
         raise FaultError(f"The lab has no Region {name!r}. Available Regions: {names}.")
-    is_outage, store = kind == "region", region.regions.first.store
+    is_outage = kind == "region"
+    store = region.regions.first.store
     if is_outage and action not in ("kill", UNDO):
         raise FaultError(
             "A Region can only be killed or brought back. To cut it off, use the fault `network`."

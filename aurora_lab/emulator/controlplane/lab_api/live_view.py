@@ -109,7 +109,8 @@ class LiveView:
             # A cluster is being created or deleted. The next request measures again.
             log.debug("measuring for the live map failed", exc_info=True)
         else:
-            self._server_measurements, self._volumes = servers, volumes
+            self._server_measurements = servers
+            self._volumes = volumes
 
     def _measure_server(
         self, controller: Controller[Any], server_id: str, servers: dict[str, Measurement]
@@ -131,7 +132,9 @@ class _CachedMetrics:
         volumes: Mapping[str, VolumeStatus | None],
         open_connections: Mapping[str, int],
     ) -> None:
-        self._servers, self._volumes, self._open_connections = servers, volumes, open_connections
+        self._servers = servers
+        self._volumes = volumes
+        self._open_connections = open_connections
 
     def server_metrics(
         self, controller: Controller[Any], server_id: str, identifier: str, is_running: bool, _is_frozen: bool

@@ -92,7 +92,8 @@ def _blocked_proxy_reasons(region: RegionState, target_id: str, instances: list[
     reasons = []
     for proxy in region.store.view(PROXY).values():
         if proxy["_lab"]["target"] == target_id:
-            name, source = proxy["DBProxyName"], proxy_traffic_source(region, proxy)
+            name = proxy["DBProxyName"]
+            source = proxy_traffic_source(region, proxy)
             endpoints = [proxy, *region.store.group_by(PROXY_ENDPOINT, "DBProxyName").get(name, ())]
             blocked = (proxy_blocked_reason(region, item, PROXY_PORT) for item in endpoints)
             reasons += [f"Proxy {name}: {reason}" for reason in blocked if reason]
@@ -102,7 +103,8 @@ def _blocked_proxy_reasons(region: RegionState, target_id: str, instances: list[
 
 def explain_blocked_instances(region: RegionState) -> dict[str, str]:
     """Return the missing inbound rules on the way to each blocked instance, directly or through a proxy."""
-    explanations, direct = {}, find_blocked_instances(region)
+    explanations = {}
+    direct = find_blocked_instances(region)
     for name, instance in region.store.view(INSTANCE).items():
         cluster = region.store.view(CLUSTER).get(instance.get("DBClusterIdentifier", ""))
         reasons = _blocked_proxy_reasons(region, resource_id(cluster or instance), [instance])
@@ -203,7 +205,8 @@ def _summarize_aurora_instance(
     region: RegionState, metrics_source: MetricsSource, cluster: Cluster, instance: Instance
 ) -> dict[str, Any]:
     controller = get_cluster_controller(region, cluster)
-    server_id, identifier = instance["DbiResourceId"], instance["DBInstanceIdentifier"]
+    server_id = instance["DbiResourceId"]
+    identifier = instance["DBInstanceIdentifier"]
     is_running = controller.plane.is_running(server_id)
     is_frozen = is_running and server_id not in controller.serving_servers() and pause_state(instance) is None
     endpoint = (instance.get("Endpoint") or {}).get("Address")
@@ -243,7 +246,8 @@ def _summarize_serverless(
     "pause" is pausing, paused, resuming, or None while the instance runs. "idle_lab_seconds" counts from the last
     connection. "enforced" says whether the server is limited to its capacity.
     """
-    scaling, server_id = cluster.get("ServerlessV2ScalingConfiguration", {}), instance["DbiResourceId"]
+    scaling = cluster.get("ServerlessV2ScalingConfiguration", {})
+    server_id = instance["DbiResourceId"]
     return {
         "acus": controller.scaling.current_acus(server_id),
         "min": scaling.get("MinCapacity"),
@@ -268,7 +272,8 @@ def summarize_rds_instances(region: RegionState, metrics_source: MetricsSource) 
 def _summarize_rds_instance(
     region: RegionState, metrics_source: MetricsSource, instance: Instance
 ) -> dict[str, Any]:
-    lab_fields, source = instance["_lab"], replica_source(instance)
+    lab_fields = instance["_lab"]
+    source = replica_source(instance)
     standby = lab_fields["standby"]
     summary = {
         "id": instance["DBInstanceIdentifier"],

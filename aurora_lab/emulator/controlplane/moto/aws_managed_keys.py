@@ -46,10 +46,12 @@ def patch_aws_managed_keys(backend: Any) -> None:
             description = (
                 f"Default key that protects my {alias.rpartition('/')[2]} data when no other key is defined"
             )
-            account, region = backend.account_id, backend.region_name
+            account = backend.account_id
+            region = backend.region_name
             key = models.Key(None, "ENCRYPT_DECRYPT", "SYMMETRIC_DEFAULT", description, account, region)
             key.id, key.arn = key_id, key.arn.replace(key.id, key_id)
-            key.key_manager, key.key_rotation_status = "AWS", True
+            key.key_manager = "AWS"
+            key.key_rotation_status = True
             key.aliases[alias] = models.Alias(account, region, alias, key)
             backend.keys[key_id] = key
         return str(key_id)
@@ -71,6 +73,7 @@ def patch_aws_managed_keys(backend: Any) -> None:
 
         return guarded
 
-    backend._generate_default_keys, backend.get_key_id = ensure_key, get_key_id
+    backend._generate_default_keys = ensure_key
+    backend.get_key_id = get_key_id
     for name in DENIED_ACTIONS:
         setattr(backend, name, deny_for_managed_keys(getattr(backend, name), name.title().replace("_", "")))

@@ -95,7 +95,8 @@ class MotoMount:
         """
         self._account = account
         self._region = region
-        self._before_hooks, self._after_hooks = before_hooks or {}, after_hooks or {}
+        self._before_hooks = before_hooks or {}
+        self._after_hooks = after_hooks or {}
         self._long_poll_slots = long_poll_slots or LongPollSlots()
         self._lock: threading.Condition = (
             share_lock_with._lock if share_lock_with is not None else threading.Condition()

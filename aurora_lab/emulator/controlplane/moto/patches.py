@@ -57,7 +57,8 @@ def patch_vpc_endpoint_services() -> None:
 def patch_vpcs(backend: Any) -> None:
     """Validate a security group's VPC, and give a new default VPC the ids that the RDS API reports."""
     errors = importlib.import_module("moto.ec2.exceptions")
-    create_default_vpc, delete_vpc = backend.create_default_vpc, backend.delete_vpc
+    create_default_vpc = backend.create_default_vpc
+    delete_vpc = backend.delete_vpc
 
     def validate_group_request(params: dict[str, Any]) -> None:
         vpc_id = params.get("vpc_id")
@@ -82,10 +83,8 @@ def patch_vpcs(backend: Any) -> None:
         return vpc
 
     backend.create_security_group = with_validation(validate_group_request, backend.create_security_group)
-    backend.create_default_vpc, backend.delete_vpc = (
-        create_default_vpc_with_fixed_ids,
-        delete_vpc_with_default_acl,
-    )
+    backend.create_default_vpc = create_default_vpc_with_fixed_ids
+    backend.delete_vpc = delete_vpc_with_default_acl
 
 
 def patch_sqs(backend: Any, lock: threading.Condition, long_poll_slots: LongPollSlots) -> None:
@@ -93,7 +92,8 @@ def patch_sqs(backend: Any, lock: threading.Condition, long_poll_slots: LongPoll
 
     A poll returns immediately if too many are already waiting. It takes no message after its client disconnects.
     """
-    original_receive, flask = backend.receive_message, importlib.import_module("flask")
+    original_receive = backend.receive_message
+    flask = importlib.import_module("flask")
 
     @functools.wraps(original_receive)
     def receive_message(

@@ -44,7 +44,8 @@ class ContentFile:
     """Replaces moto's buffer for an object's content. It holds neither the content nor an open file."""
 
     def __init__(self, path: Path, start: int, size: int) -> None:
-        self._content, self._offset = LazyContent(path, start, size), 0
+        self._content = LazyContent(path, start, size)
+        self._offset = 0
 
     def seek(self, offset: int) -> None:
         self._offset = offset

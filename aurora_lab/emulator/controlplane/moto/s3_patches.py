@@ -50,7 +50,8 @@ def _set_value(key: Any, value: bytes | str) -> None:
     """Share the request's bytes until they are stored. moto copies them in memory, and then to a temporary file."""
     content = value.encode() if isinstance(value, str) else value
     key._value_buffer.close()
-    key._value_buffer, key.contentsize = io.BytesIO(content), len(content)
+    key._value_buffer = io.BytesIO(content)
+    key.contentsize = len(content)
     key._etag = key._etag or hashlib.md5(content, usedforsecurity=False).hexdigest()
 
 
@@ -77,7 +78,8 @@ def _copy_object(
     """Make the copy of a multipart object an ordinary one, as on AWS. moto gives it the checksum of the parts."""
     original(backend, source, bucket, name, **params)
     if source.multipart:
-        copy, algorithm = backend.get_object(bucket, name), source.checksum_algorithm
+        copy = backend.get_object(bucket, name)
+        algorithm = source.checksum_algorithm
         forget_parts(copy)
         if algorithm in COMPUTABLE_CHECKSUMS:
             copy.checksum_algorithm = algorithm
@@ -93,7 +95,8 @@ def forget_parts(copy: Any) -> None:
 
 def _decode_chunks(_response: Any, body: bytes) -> bytes:
     """Decode an `aws-chunked` body. moto copies all earlier chunks for each one."""
-    encoded, decoded = io.BytesIO(body or b"0"), io.BytesIO()
+    encoded = io.BytesIO(body or b"0")
+    decoded = io.BytesIO()
     while size := int(encoded.readline(), 16):
         decoded.write(encoded.read(size))
         encoded.readline()

@@ -185,7 +185,8 @@ class SubscriptionActions(Actions):
             subscription["SourceIdsList"].append(source.lower())
 
     def _validate_subscription(self, subscription: EventSubscription) -> None:
-        source_type, topic = subscription["SourceType"], subscription["SnsTopicArn"]
+        source_type = subscription["SourceType"]
+        topic = subscription["SnsTopicArn"]
         if source_type is not None and source_type not in SOURCE_TYPES:
             raise invalid_parameter_value(
                 f"Invalid value {source_type} for parameter SourceType: it must be one of {', '.join(SOURCE_TYPES)}."

@@ -32,7 +32,8 @@ UNESCAPED_QUOTE = re.compile(r'(?<!\\)"')
 
 def patch_eventbridge(backend: Any, get_backend: BackendLookup) -> None:
     """Make moto's EventBridge deliver events through this module, and refuse features that it would silently ignore."""
-    put_rule, put_targets = backend.put_rule, backend.put_targets
+    put_rule = backend.put_rule
+    put_targets = backend.put_targets
     validation_error = importlib.import_module("moto.events.exceptions").ValidationException
 
     @functools.wraps(put_rule)
@@ -66,7 +67,8 @@ def patch_eventbridge(backend: Any, get_backend: BackendLookup) -> None:
     def refuse_archive(*_: Any, **__: Any) -> None:
         raise not_implemented_error("The operation CreateArchive")
 
-    backend.put_rule, backend.put_targets = patched_put_rule, patched_put_targets
+    backend.put_rule = patched_put_rule
+    backend.put_targets = patched_put_targets
     backend.create_archive = refuse_archive
     # moto's TestEventPattern is a stub that returns nothing.
     importlib.import_module("moto.events.responses").EventsHandler.test_event_pattern = _test_event_pattern
@@ -101,7 +103,8 @@ def render_target_input(
 def _test_event_pattern(handler: Any) -> tuple[str, dict[str, Any]]:
     """Implement TestEventPattern as a method of moto's request handler."""
     patterns = importlib.import_module("moto.events.models").EventPattern
-    pattern, event = handler._get_param("EventPattern"), json.loads(handler._get_param("Event"))
+    pattern = handler._get_param("EventPattern")
+    event = json.loads(handler._get_param("Event"))
     return json.dumps({"Result": patterns.load(pattern).matches_event(event)}), handler.response_headers
 
 
@@ -137,7 +140,8 @@ def _send_to_topic(sns: Any, target: Mapping[str, Any], _name: str, text: str) -
 
 
 def _send_to_log_group(logs: Any, _target: Mapping[str, Any], name: str, text: str) -> None:
-    group, stream = name.removesuffix(":*"), str(uuid.uuid4())
+    group = name.removesuffix(":*")
+    stream = str(uuid.uuid4())
     logs.create_log_stream(group, stream)
     logs.put_log_events(group, stream, [{"timestamp": int(time.time() * 1000), "message": text}])
 

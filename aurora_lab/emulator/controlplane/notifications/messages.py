@@ -56,7 +56,8 @@ class SnsMessage:
 
 def build_confirmation_message(subscription: EventSubscription) -> SnsMessage:
     """Return the first message that a new subscription's topic receives. It is plain text, not JSON."""
-    topic, source = subscription["SnsTopicArn"], subscription["SourceType"]
+    topic = subscription["SnsTopicArn"]
+    source = subscription["SourceType"]
     kind = f" of type {source}" if source else ""
     text = f"RDS will attempt to send you event notifications{kind} to the topic {topic}"
     return SnsMessage(topic, f"This is a message to notify that {text}.", SNS_SUBJECT)

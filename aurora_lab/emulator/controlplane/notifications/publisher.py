@@ -82,7 +82,8 @@ class EventPublisher(ReconcilingComponent):
         """Queue messages for new entries of the event log. Calling this inside a transaction could deadlock."""
         with self._read_lock:
             store = self.region.store
-            subscriptions, rules = store.all(SUBSCRIPTION), store.all(EVENT_RULE)
+            subscriptions = store.all(SUBSCRIPTION)
+            rules = store.all(EVENT_RULE)
             for event in store.events(self._last_sequence):
                 self._last_sequence = event["sequence"]
                 topics = [

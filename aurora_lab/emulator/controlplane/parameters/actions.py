@@ -61,7 +61,8 @@ class ParameterActions(Actions):
         TargetDBClusterParameterGroupDescription: str,
         Tags: Tags | None = None,
     ) -> Document:
-        source, target = SourceDBClusterParameterGroupIdentifier, TargetDBClusterParameterGroupIdentifier
+        source = SourceDBClusterParameterGroupIdentifier
+        target = TargetDBClusterParameterGroupIdentifier
         return self._copy_group(CLUSTER_GROUP, source, target, TargetDBClusterParameterGroupDescription, Tags)
 
     def describe_db_cluster_parameter_groups(
@@ -119,7 +120,8 @@ class ParameterActions(Actions):
         TargetDBParameterGroupDescription: str,
         Tags: Tags | None = None,
     ) -> Document:
-        source, target = SourceDBParameterGroupIdentifier, TargetDBParameterGroupIdentifier
+        source = SourceDBParameterGroupIdentifier
+        target = TargetDBParameterGroupIdentifier
         return self._copy_group(INSTANCE_GROUP, source, target, TargetDBParameterGroupDescription, Tags)
 
     def describe_db_parameter_groups(
@@ -136,7 +138,9 @@ class ParameterActions(Actions):
         response = modify_parameters(self.region, INSTANCE_GROUP, DBParameterGroupName, Parameters)
         name = response["DBParameterGroupName"]
         for item in Parameters:
-            parameter, value, method = item["ParameterName"], item["ParameterValue"], item["ApplyMethod"]
+            parameter = item["ParameterName"]
+            value = item["ParameterValue"]
+            method = item["ApplyMethod"]
             emit_rds_event(self.region, "RDS-EVENT-0037", name, name=parameter, value=value, method=method)
         return response
 
@@ -200,7 +204,8 @@ class ParameterActions(Actions):
                 f"You can't copy a default {kind.store_kind}: {kind.name(source_group)}. Create a new group "
                 "instead: it starts with the default values."
             )
-        family_name, changes = source_group["DBParameterGroupFamily"], parameter_changes(source_group)
+        family_name = source_group["DBParameterGroupFamily"]
+        changes = parameter_changes(source_group)
         group = create_parameter_group(
             self.region, kind, target, description, family_name=family_name, tags=tags, changes=changes
         )

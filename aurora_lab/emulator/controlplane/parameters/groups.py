@@ -345,7 +345,8 @@ def require_same_table_name_case(region: RegionState, cluster: Cluster, new_valu
 
     MySQL doesn't allow this setting to change after the server's first start.
     """
-    name, group = cluster["DBClusterIdentifier"], cluster["DBClusterParameterGroup"]
+    name = cluster["DBClusterIdentifier"]
+    group = cluster["DBClusterParameterGroup"]
     current = parameter_group_values(region.store, CLUSTER_PARAMETER_GROUP, group, None).get(
         LOWER_CASE_TABLE_NAMES, "0"
     )

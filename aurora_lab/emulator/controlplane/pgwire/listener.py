@@ -26,7 +26,9 @@ from aurora_lab.emulator.endpoints.router import ACCEPT_RETRY_SECONDS
 log = logging.getLogger(__name__)
 
 LOGIN_TIMEOUT_SECONDS = 30.0
-SSL_REQUEST_CODE, CANCEL_REQUEST_CODE, PROTOCOL_MAJOR_VERSION = 80877103, 80877102, 3
+SSL_REQUEST_CODE = 80877103
+CANCEL_REQUEST_CODE = 80877102
+PROTOCOL_MAJOR_VERSION = 3
 TLS_HANDSHAKE_RECORD = 0x16
 MIN_CANCEL_REQUEST_BYTES = 4 + 4 + 4 + 1
 """The length, the code, the process id and a key of one byte."""
@@ -119,7 +121,8 @@ class PostgresListener(ABC):
         if not is_direct:
             plain_channel = Channel(sock)
             header = plain_channel.read_exactly(8)
-            length, code = int.from_bytes(header[:4], "big"), int.from_bytes(header[4:], "big")
+            length = int.from_bytes(header[:4], "big")
+            code = int.from_bytes(header[4:], "big")
             if code == CANCEL_REQUEST_CODE:
                 if MIN_CANCEL_REQUEST_BYTES <= length <= MAX_CANCEL_REQUEST_BYTES:
                     self.cancel_statement(plain_channel.read_exactly(length - 8))
@@ -142,7 +145,8 @@ class PostgresListener(ABC):
             self._clients[client] = host
         try:
             channel.startup_packet = _read_startup_packet(channel)
-            code, content = int.from_bytes(channel.startup_packet[4:8], "big"), channel.startup_packet[8:]
+            code = int.from_bytes(channel.startup_packet[4:8], "big")
+            content = channel.startup_packet[8:]
             if code == CANCEL_REQUEST_CODE:
                 # Newer clients encrypt cancel requests, too.
                 self.cancel_statement(content)

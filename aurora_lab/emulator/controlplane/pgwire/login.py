@@ -119,7 +119,8 @@ def _negotiate_tls(sock: socket.socket) -> socket.socket:
         return sock
     # No verification is needed, because the server is the lab's, on this machine.
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
     return context.wrap_socket(sock)
 
 
@@ -141,7 +142,8 @@ def log_in_to_server(
         if kind == b"E":
             raise parse_error_response(body)
         if kind == b"R":
-            auth_type, data = body[:4], body[4:]
+            auth_type = body[:4]
+            data = body[4:]
             try:
                 if auth_type == AUTH_SASL:
                     client_first = client.get_client_first().encode()

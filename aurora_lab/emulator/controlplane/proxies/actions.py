@@ -52,7 +52,8 @@ from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
 from aurora_lab.emulator.endpoints.names import proxy_endpoint
 
-MAX_PROXIES, MAX_ENDPOINTS_PER_PROXY = 20, 20
+MAX_PROXIES = 20
+MAX_ENDPOINTS_PER_PROXY = 20
 IDLE_TIMEOUT_RANGE = range(1, 8 * 3600 + 1)
 DEFAULT_IDLE_TIMEOUT_SECONDS = 1800
 ENGINE_FAMILY = "POSTGRESQL"
@@ -64,14 +65,16 @@ class ProxyActions(Actions):
         self, *, DBProxyName: str, EngineFamily: str, RoleArn: str, VpcSubnetIds: Sequence[str], **params: Any
     ) -> dict[str, Any]:
         """Create a proxy, without a target."""
-        region, name = self.region, normalize_identifier(DBProxyName, "DBProxyName")
+        region = self.region
+        name = normalize_identifier(DBProxyName, "DBProxyName")
         if EngineFamily != ENGINE_FAMILY:
             raise invalid_parameter_value(
                 f"This local region supports only the engine family {ENGINE_FAMILY}."
             )
         CREATE_PROXY_RULES.reject_unsupported(without_default_params(params))
         validate_proxy_subnets(VpcSubnetIds)
-        resource_id, now = f"prx-{random_id(17, LOWERCASE_ALNUM)}", region.now()
+        resource_id = f"prx-{random_id(17, LOWERCASE_ALNUM)}"
+        now = region.now()
         proxy: Proxy = {
             "DBProxyName": name,
             "DBProxyArn": region.arn("db-proxy", resource_id),
@@ -160,7 +163,8 @@ class ProxyActions(Actions):
         self, *, DBProxyName: str, DBProxyEndpointName: str, VpcSubnetIds: Sequence[str], **params: Any
     ) -> dict[str, Any]:
         """Create an additional endpoint for a proxy, such as a read-only one."""
-        region, name = self.region, normalize_identifier(DBProxyEndpointName, "DBProxyEndpointName")
+        region = self.region
+        name = normalize_identifier(DBProxyEndpointName, "DBProxyEndpointName")
         CREATE_ENDPOINT_RULES.reject_unsupported(without_default_params(params))
         validate_proxy_subnets(VpcSubnetIds)
         resource_id = f"prx-endpoint-{random_id(17, LOWERCASE_ALNUM)}"

@@ -32,7 +32,9 @@ class BufferedSocket:
     ) -> None:
         """`on_readable` is called when there is data to `receive`. `initial_data` was already read from the socket."""
         connection.setblocking(False)
-        self._loop, self._connection, self._on_readable = loop, connection, on_readable
+        self._loop = loop
+        self._connection = connection
+        self._on_readable = on_readable
         self._fd = connection.fileno()
         self._receive_buffer = bytearray(initial_data)
         self._needed_bytes = 0

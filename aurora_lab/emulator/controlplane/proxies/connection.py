@@ -52,7 +52,8 @@ class PooledConnection:
 
     def __init__(self, pool_key: PoolKey, address: Address, init_query: str) -> None:
         """Log in and run the initialization query. Raises RefusedError, ClosedError, OSError."""
-        self.pool_key, self.address = pool_key, address
+        self.pool_key = pool_key
+        self.address = address
         self.init_query: str | None = init_query
         """The query that initialized the connection, or None if no other client may reuse the connection."""
         startup = {"user": pool_key.user, "database": pool_key.database, **dict(pool_key.settings)}

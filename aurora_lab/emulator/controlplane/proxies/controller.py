@@ -153,7 +153,8 @@ class ProxyController(ReconcilingComponent):
         """
         self.region.publish_changes()
         with self._lock:
-            pool, listener = self._pools.pop(proxy_id, None), self._listener
+            pool = self._pools.pop(proxy_id, None)
+            listener = self._listener
         if listener is not None:
             for host in hosts:
                 listener.disconnect_clients(host)
@@ -163,7 +164,8 @@ class ProxyController(ReconcilingComponent):
     def close(self, stop_servers: bool) -> None:
         super().close(stop_servers)
         with self._lock:
-            listener, pools = self._listener, list(self._pools.values())
+            listener = self._listener
+            pools = list(self._pools.values())
         if listener is not None:
             for pool in pools:
                 pool.loop.call_soon_threadsafe(pool.close)
@@ -176,7 +178,8 @@ class ProxyController(ReconcilingComponent):
         """Return a DNS record for each proxy endpoint. All of them resolve to the listener."""
         records = {}
         for proxy in self.region.store.all(PROXY):
-            name, is_available = proxy["DBProxyName"], proxy["Status"] == "available"
+            name = proxy["DBProxyName"]
+            is_available = proxy["Status"] == "available"
             for endpoint in (proxy, *additional_endpoints(self.region, proxy)):
                 host = endpoint["Endpoint"]
                 is_blocked = bool(proxy_blocked_reason(self.region, endpoint, PROXY_PORT))
@@ -230,7 +233,8 @@ class ProxyController(ReconcilingComponent):
             }
             if host in roles:
                 if proxy["_lab"]["target"] is None:
-                    name, hint = proxy["DBProxyName"], "Register a target with register-db-proxy-targets."
+                    name = proxy["DBProxyName"]
+                    hint = "Register a target with register-db-proxy-targets."
                     raise RefusedError("08006", f"RDS proxy {name} has no target", hint)
                 read_only = roles[host] == "READ_ONLY"
                 cluster, instances = find_proxy_targets(self.region, proxy)
@@ -242,7 +246,8 @@ class ProxyController(ReconcilingComponent):
     def _build_endpoint_config(self, proxy: Proxy, host: str, *, read_only: bool) -> EndpointConfig:
         from aurora_lab.emulator.controlplane.proxies.listener import EndpointConfig  # noqa: PLC0415 - imported lazily, only if there is a proxy
 
-        proxy_id, name = proxy_resource_id(proxy), proxy["DBProxyName"]
+        proxy_id = proxy_resource_id(proxy)
+        name = proxy["DBProxyName"]
 
         def idle_timeout_seconds() -> float:
             cached = self._get_target(proxy_id)
@@ -311,7 +316,8 @@ class ProxyController(ReconcilingComponent):
         cached = self._target_cache.get(proxy_id)
         if cached is not None and monotonic() < cached.expires_at:
             return cached
-        store_version, expires_at = self.region.store.change_count, monotonic() + TARGET_CACHE_SECONDS
+        store_version = self.region.store.change_count
+        expires_at = monotonic() + TARGET_CACHE_SECONDS
         if cached is None or cached.store_version != store_version:
             proxy = self.region.store.get(PROXY, proxy_id)
             if proxy is None:
@@ -320,7 +326,8 @@ class ProxyController(ReconcilingComponent):
             cached = self._target_cache[proxy_id] = CachedTarget(
                 store_version, proxy, *find_proxy_targets(self.region, proxy), expires_at
             )
-        cached.expires_at, cached.pool_config = expires_at, None
+        cached.expires_at = expires_at
+        cached.pool_config = None
         return cached
 
     def _get_pool_config(self, proxy_id: str) -> PoolConfig:
@@ -352,7 +359,8 @@ class ProxyController(ReconcilingComponent):
     def _record_metrics(self, proxy: Proxy) -> None:
         from aurora_lab.emulator.controlplane.proxies.pool import PoolMetrics  # noqa: PLC0415 - imported lazily, like the listener
 
-        pool, listener = self._get_pool(proxy), self._listener
+        pool = self._get_pool(proxy)
+        listener = self._listener
         pool_metrics, pool.metrics = pool.metrics, PoolMetrics()
         hosts = [
             proxy["Endpoint"],
@@ -408,7 +416,9 @@ class ProxyTargetTracker:
                 self._reconcile_proxy(proxy)
 
     def _reconcile_proxy(self, proxy: Proxy) -> None:
-        region, proxy_id, target = self._region, proxy_resource_id(proxy), proxy["_lab"]["target"]
+        region = self._region
+        proxy_id = proxy_resource_id(proxy)
+        target = proxy["_lab"]["target"]
         if target is None:
             return
         cluster, instances = find_proxy_targets(region, proxy)

@@ -23,10 +23,8 @@ from aurora_lab.emulator.controlplane.proxies.pool import ConnectionPool
 from aurora_lab.emulator.controlplane.proxies.session import ProxySession
 
 FEATURE_NOT_SUPPORTED = "0A000"
-TLS_REQUIRED_MESSAGE, IAM_NEEDS_TLS_MESSAGE = (
-    "This RDS Proxy requires TLS connections",
-    "IAM authentication is allowed only with SSL connections.",
-)
+TLS_REQUIRED_MESSAGE = "This RDS Proxy requires TLS connections"
+IAM_NEEDS_TLS_MESSAGE = "IAM authentication is allowed only with SSL connections."
 MISSING_USER_MESSAGE = (
     "A user name is missing from the connection startup packet. Provide a user name for this connection."
 )
@@ -128,7 +126,8 @@ class ProxyListener(PostgresListener):
     def _authenticate(
         self, channel: Channel, host: str, options: dict[str, str]
     ) -> tuple[EndpointConfig, PoolKey, list[bytes]]:
-        endpoint, user = self._resolve_host(host), options.get("user", "")
+        endpoint = self._resolve_host(host)
+        user = options.get("user", "")
         is_plaintext = not isinstance(channel.connection, ssl.SSLSocket)
         if is_plaintext and endpoint.requires_tls:
             raise RefusedError("28000", TLS_REQUIRED_MESSAGE)

@@ -21,7 +21,8 @@ FINAL_RESPONSES = {
 }
 """For each type of client message, the types of server message that complete the response."""
 ERROR, READY, COPY_IN = STATE_CHANGING_RESPONSES = b"EZG"
-READY_IDLE_MESSAGE, SYNC_MESSAGE = b"Z\0\0\0\5I", b"S\0\0\0\4"
+READY_IDLE_MESSAGE = b"Z\0\0\0\5I"
+SYNC_MESSAGE = b"S\0\0\0\4"
 STATEMENT_MARKER = ord("S")
 """A Describe or Close message with this byte refers to a statement, and otherwise to a portal."""
 

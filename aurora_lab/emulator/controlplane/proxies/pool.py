@@ -68,7 +68,9 @@ class ConnectionPool:
         get_addresses: Callable[[bool], Sequence[Address]],
         get_config: Callable[[], PoolConfig],
     ) -> None:
-        self.loop, self._get_addresses, self._get_config = loop, get_addresses, get_config
+        self.loop = loop
+        self._get_addresses = get_addresses
+        self._get_config = get_config
         self._idle: list[PooledConnection] = []
         self._queue: deque[BorrowRequest] = deque()
         self._connecting: Counter[PoolKey] = Counter()

@@ -74,7 +74,10 @@ class ProxySession:
 
         `on_closed(data)` is called when the session ends, with the data that hasn't been sent to the client yet.
         """
-        self._pool, self._pool_key, self._on_pinned, self._on_closed = pool, pool_key, on_pinned, on_closed
+        self._pool = pool
+        self._pool_key = pool_key
+        self._on_pinned = on_pinned
+        self._on_closed = on_closed
         self._server: PooledConnection | None = None
         self._borrow_request: BorrowRequest | None = None
         self._pending: deque[PendingRequest] = deque()
@@ -146,7 +149,8 @@ class ProxySession:
 
     def _process_messages(self, data: bytes) -> None:
         """Process the complete messages in `data`. Stop early if the session has to wait for a connection."""
-        offset, size = 0, len(data)
+        offset = 0
+        size = len(data)
         self._last_active = monotonic()
         # Don't borrow a connection for messages after a Terminate, because it would never be released.
         while size - offset >= MESSAGE_HEADER.size and not self._is_closed:
@@ -184,8 +188,10 @@ class ProxySession:
         return kind in FINAL_RESPONSES and kind != SYNC and not self._skip_until_sync
 
     def _on_borrowed(self, server: PooledConnection) -> None:
-        self._server, server.borrower = server, self
-        server.socket.sender, self._client.sender = self._client, server.socket
+        self._server = server
+        server.borrower = self
+        server.socket.sender = self._client
+        self._client.sender = server.socket
         if self._borrow_request is not None:
             self._borrow_request = None
             self._client.resume_reading()
@@ -236,7 +242,8 @@ class ProxySession:
 
     def _handle_parse(self, message: bytes) -> None:
         end = message.index(0, MESSAGE_HEADER.size)
-        name, definition = message[MESSAGE_HEADER.size : end], message[end + 1 :]
+        name = message[MESSAGE_HEADER.size : end]
+        definition = message[end + 1 :]
         sql = definition[: definition.index(0)].decode("utf-8", "replace")
         if (reason := find_pin_reason(sql)) == PREPARED_STATEMENTS_REASON:
             self._pin_session(reason, sql)
@@ -289,7 +296,8 @@ class ProxySession:
 
         If the server already has the statement, prepare it again, because the tables that it uses may have changed.
         """
-        server, alias = self._held_server, prepared.alias
+        server = self._held_server
+        alias = prepared.alias
         if alias:
             for name in server.register_statement(alias):
                 self._queue_request(
@@ -338,7 +346,8 @@ class ProxySession:
 
     def on_server_data(self, data: bytes) -> None:
         """Forward the server's data to the client, and release the connection once it is idle. Raises ClosedError."""
-        server, pending = self._held_server, self._pending
+        server = self._held_server
+        pending = self._pending
         offset = forwarded_until = 0
         size = len(data)
         outgoing = b""

@@ -162,7 +162,8 @@ def _require_rds_instance(region: RegionState, name: str) -> Instance:
 def describe_targets(region: RegionState, proxy: Proxy) -> list[dict[str, Any]]:
     """Return a proxy's target instances with their health, followed by their cluster, if they have one."""
     cluster, instances = find_proxy_targets(region, proxy)
-    login_failure, targets = _find_login_failure(region, proxy), []
+    login_failure = _find_login_failure(region, proxy)
+    targets = []
     for instance in instances:
         is_writer = cluster is None or cluster["_lab"]["writer"] == instance["DBInstanceIdentifier"]
         target = {

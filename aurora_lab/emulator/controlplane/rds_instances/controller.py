@@ -80,7 +80,8 @@ class RdsInstanceController(Controller[ReplicationGroup]):
     def record_metrics(self, target: ReplicationGroup, instances: list[Instance]) -> None:  # noqa: ARG002
         """Record the latest measurements as metrics, and update the backup unless the primary is idle."""
         self.metrics_collector.sample_if_due(None, instances)
-        wal_sample, (last_sample, due_at) = self.plane.last_wal_sample(), self._last_backup
+        wal_sample = self.plane.last_wal_sample()
+        (last_sample, due_at) = self._last_backup
         if (
             wal_sample is None
             or wal_sample != last_sample
@@ -140,7 +141,8 @@ class RdsInstanceController(Controller[ReplicationGroup]):
         self.backup.archive.emit_shrink_event(retention_start_time(self.region, instance), emit)
 
     def _update_backup(self) -> None:
-        instance, wal_sample = self.primary_instance(), self.plane.last_wal_sample()
+        instance = self.primary_instance()
+        wal_sample = self.plane.last_wal_sample()
         if instance is not None and instance["DBInstanceStatus"] == "stopped":
             self.archive_final_wal(instance)  # Earlier releases didn't archive the final WAL on stop.
         if instance is None or instance["DBInstanceStatus"] != "available" or instance["_lab"]["failover"]:
@@ -166,7 +168,8 @@ class RdsInstanceController(Controller[ReplicationGroup]):
 
         A newly associated parameter group takes effect at the next reboot.
         """
-        region, server_id = self.region, server_id or active_server_id(instance)
+        region = self.region
+        server_id = server_id or active_server_id(instance)
         _, booted = with_boot_time_settings(
             None, instance, lambda _: self.plane.is_running(active_server_id(instance))
         )

@@ -32,7 +32,8 @@ def emit_instance_event(region: RegionState, event_id: str, identifier: str, /, 
 
 def emit_modification_started(region: RegionState, identifier: str, pending: Mapping[str, Any]) -> str:
     """Emit the start events of a modification. Return the kinds of change, for `emit_modification_finished`."""
-    multi_az, days = pending.get("MultiAZ"), pending.get("BackupRetentionPeriod")
+    multi_az = pending.get("MultiAZ")
+    days = pending.get("BackupRetentionPeriod")
     requested = {
         "class": "DBInstanceClass" in pending,
         "storage": "AllocatedStorage" in pending,

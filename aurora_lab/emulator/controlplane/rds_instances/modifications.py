@@ -180,7 +180,8 @@ def _apply_group_params(region: RegionState, instance: Instance, params: Mapping
 
 
 def _apply_placement_params(region: RegionState, instance: Instance, params: Mapping[str, Any]) -> None:
-    name, subnet_group = instance["DBInstanceIdentifier"], str(params.get("DBSubnetGroupName") or "").lower()
+    name = instance["DBInstanceIdentifier"]
+    subnet_group = str(params.get("DBSubnetGroupName") or "").lower()
     if subnet_group and subnet_group != subnet_group_name(instance):
         if get_subnet_group(region, subnet_group)["VpcId"] != resource_vpc_id(region, instance):
             raise validation.unsupported_error("Moving a DB instance to another VPC")
@@ -290,7 +291,8 @@ def _require_unused_identifier(region: RegionState, instance: Instance, new_iden
 def _rename_instance(region: RegionState, instance: Instance, new_identifier: str) -> None:
     """Change an instance's identifier, ARN and endpoint, and schedule a restart."""
     _require_unused_identifier(region, instance, new_identifier)
-    old_identifier, old_arn = instance["DBInstanceIdentifier"], instance["DBInstanceArn"]
+    old_identifier = instance["DBInstanceIdentifier"]
+    old_arn = instance["DBInstanceArn"]
     instance["DBInstanceIdentifier"] = new_identifier
     instance["DBInstanceArn"] = region.arn("db", new_identifier)
     instance["Endpoint"]["Address"] = names.instance_endpoint(new_identifier, region.dns_id, region.name)

@@ -31,7 +31,8 @@ def sync_parameter_groups(controller: RdsInstanceController, instances: Replicat
             active_server_id(instance)
         ):
             continue
-        private, state = instance["_lab"], _reload_parameters(controller, instance)
+        private = instance["_lab"]
+        state = _reload_parameters(controller, instance)
         status = _parameter_apply_status(controller, instance, state)
         groups = [{**group, "ParameterApplyStatus": status} for group in instance["DBParameterGroups"]]
         if groups != instance["DBParameterGroups"] or {**private, **state} != private:
@@ -53,12 +54,15 @@ def _set_parameter_state(instance: Instance, state: InstancePrivate, status: str
 
 def _reload_parameters(controller: RdsInstanceController, instance: Instance) -> InstancePrivate:
     """Reload an instance's parameters if they have changed, and return the private fields to store."""
-    private, spec = instance["_lab"], controller.server_spec(instance)
+    private = instance["_lab"]
+    spec = controller.server_spec(instance)
     parameters = dict(spec.parameters)
-    needs_restart, failed = private.get("waiting_for_restart", False), private.get("parameters_failed", False)
+    needs_restart = private.get("waiting_for_restart", False)
+    failed = private.get("parameters_failed", False)
     if parameters != private.get("parameters"):
         try:
-            needs_restart, failed = bool(controller.plane.apply_parameters(spec)), False
+            needs_restart = bool(controller.plane.apply_parameters(spec))
+            failed = False
             for standby in list(instance_server_ports(instance))[1:]:
                 # An unreachable standby gets the new parameters when it is rebuilt.
                 with suppress(NotReachableError):
@@ -74,7 +78,8 @@ def _parameter_apply_status(
 ) -> str:
     if state["parameters_failed"]:
         return "failed-to-apply"
-    store, private = controller.region.store, instance["_lab"]
+    store = controller.region.store
+    private = instance["_lab"]
     name = instance["DBParameterGroups"][0]["DBParameterGroupName"]
     booted_group = (private.get("booted_groups") or {}).get("instance", name)
     current_values = parameter_group_values(store, INSTANCE_PARAMETER_GROUP, name, None)

@@ -12,7 +12,8 @@ from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
 
 def promote_read_replica(controller: RdsInstanceController, replica: Instance) -> None:
     """Promote a read replica to a standalone instance. It gets its own controller, which restarts it."""
-    server, plane_id = active_server_id(replica), replica["DbiResourceId"]
+    server = active_server_id(replica)
+    plane_id = replica["DbiResourceId"]
     controller.set_serving(server, False)
     controller.started_servers.discard(server)
     new_plane = controller.region.build_data_plane(plane_id)
@@ -47,9 +48,11 @@ def record_failover(region: RegionState, instance: Instance, *, planned: bool) -
 
 def run_multi_az_failover(controller: RdsInstanceController, instance: Instance) -> bool:
     """Run or resume the recorded failover: promote the standby, then point the endpoint to it."""
-    identifier, record = instance["DBInstanceIdentifier"], instance["_lab"]["failover"]
+    identifier = instance["DBInstanceIdentifier"]
+    record = instance["_lab"]["failover"]
     if not record["promoted"]:
-        old_primary, new_primary = active_server_id(instance), instance["_lab"]["standby"]["resource"]
+        old_primary = active_server_id(instance)
+        new_primary = instance["_lab"]["standby"]["resource"]
         controller.set_serving(old_primary, False)
         messages = controller.rds_plane.fail_over(
             controller.server_spec(instance, new_primary),
@@ -77,10 +80,8 @@ def run_multi_az_failover(controller: RdsInstanceController, instance: Instance)
 def _swap_primary_and_standby(instance: Instance) -> None:
     """Update the document after a promotion. The old primary's server is later rebuilt as the standby."""
     private = instance["_lab"]
-    old_primary, new_primary = (
-        {"resource": active_server_id(instance), "port": private["port"]},
-        private["standby"],
-    )
+    old_primary = {"resource": active_server_id(instance), "port": private["port"]}
+    new_primary = private["standby"]
     private.update(
         {
             "server": new_primary["resource"],

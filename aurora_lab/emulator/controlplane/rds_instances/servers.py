@@ -121,7 +121,8 @@ def start_primary_if_down(controller: RdsInstanceController, instance: Instance)
 
 def start_standby(controller: RdsInstanceController, instance: Instance) -> None:
     """Start the standby streaming from the primary, then turn on synchronous replication."""
-    server_id, standby = active_server_id(instance), instance["_lab"]["standby"]["resource"]
+    server_id = active_server_id(instance)
+    standby = instance["_lab"]["standby"]["resource"]
     _require_zone_up(controller, instance, standby)
     with _reassign_port_on_failure(controller, instance, standby):
         controller.plane.start_reader(

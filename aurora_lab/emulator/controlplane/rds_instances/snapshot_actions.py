@@ -110,7 +110,8 @@ class RdsSnapshotActions(Actions):
             source = get_db_snapshot(region, SourceDBSnapshotIdentifier)
             require_snapshot_status(INSTANCE_SNAPSHOT_KIND, source, "available")
             require_accessible_key(region, source)
-            name, private = source["DBSnapshotIdentifier"], source["_lab"]
+            name = source["DBSnapshotIdentifier"]
+            private = source["_lab"]
             copy: InstanceSnapshot = {
                 **source,
                 "DBSnapshotIdentifier": identifier,

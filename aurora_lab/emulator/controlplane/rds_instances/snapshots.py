@@ -131,7 +131,8 @@ def take_base_backup(plane: RdsInstancePlane, server_id: str, target: Path) -> N
     """
     if target.exists():
         return
-    servers, layout = plane.servers, plane.layout
+    servers = plane.servers
+    layout = plane.layout
     temp_folder = layout.temp_path(layout.volume / "base")
     conninfo = servers.primary_conninfo("snapshot", server_id.lower())
     try:
@@ -183,7 +184,8 @@ class RdsSnapshotController(BaseSnapshotController[InstanceSnapshot]):
 
     def reconcile(self) -> float | None:
         """Advance unfinished snapshots and manage automated ones. Return None if there is nothing to watch."""
-        busy, has_instances = self.advance_snapshots(), False
+        busy = self.advance_snapshots()
+        has_instances = False
         for instance in self.region.store.view(INSTANCE).values():
             if is_rds_instance(instance) and replica_source(instance) is None:
                 has_instances = True
@@ -206,10 +208,8 @@ class RdsSnapshotController(BaseSnapshotController[InstanceSnapshot]):
         if snapshot["Status"] == "copying":
             self._copy_snapshot(snapshot)
             return
-        instance, name = (
-            find_instance(self.region.store, snapshot["DbiResourceId"]),
-            snapshot["DBSnapshotIdentifier"],
-        )
+        instance = find_instance(self.region.store, snapshot["DbiResourceId"])
+        name = snapshot["DBSnapshotIdentifier"]
         if instance is None:
             raise BackupError("The snapshot's DB instance no longer exists.")
         if snapshot["SnapshotType"] == "automated":
@@ -220,7 +220,8 @@ class RdsSnapshotController(BaseSnapshotController[InstanceSnapshot]):
         elif _awaits_closing(instance, name):
             return
         else:
-            plane, event = instance_controller(self.region, instance).plane, "RDS-EVENT-0042"
+            plane = instance_controller(self.region, instance).plane
+            event = "RDS-EVENT-0042"
             assert isinstance(plane, RdsInstancePlane)
             self.region.runtime.make_folder(self.image_folder(snapshot).parent)
             take_base_backup(plane, active_server_id(instance), self.image_folder(snapshot))
@@ -231,7 +232,8 @@ class RdsSnapshotController(BaseSnapshotController[InstanceSnapshot]):
         self.region.wake_controller(instance["_lab"]["plane"])
 
     def _copy_snapshot(self, snapshot: InstanceSnapshot) -> None:
-        private, target = snapshot["_lab"], self.image_folder(snapshot)
+        private = snapshot["_lab"]
+        target = self.image_folder(snapshot)
         name = private["copy_of"]
         source = self.region.store.get(INSTANCE_SNAPSHOT, name)
         if "at" in private and (source is None or source["SnapshotType"] == "automated"):
@@ -256,7 +258,8 @@ class RdsSnapshotController(BaseSnapshotController[InstanceSnapshot]):
         elif (window := instance_restore_window(self.region, instance)) is not None:
             snapshot_times = [item["_lab"]["at"] for item in self.list_automated(resource_id)]
             self.delete_automated(resource_id, window[0])
-            created, backup_window = instance["InstanceCreateTime"], instance["PreferredBackupWindow"]
+            created = instance["InstanceCreateTime"]
+            backup_window = instance["PreferredBackupWindow"]
             due = is_automated_snapshot_due(self.region, created, backup_window, snapshot_times)
             if due and instance["DBInstanceStatus"] == "available":
                 self._start_automated_snapshot(instance, datetime.now(UTC))

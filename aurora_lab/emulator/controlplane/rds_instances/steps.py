@@ -144,7 +144,8 @@ def _end_creation(
         return True
     if not controller.failures.is_unrecoverable(error, VOLUME_RETRY_LIMIT_SECONDS, background_step):
         return False
-    name, reason = instance["DBInstanceIdentifier"], describe_failure(error, "Its server").rstrip(".")
+    name = instance["DBInstanceIdentifier"]
+    reason = describe_failure(error, "Its server").rstrip(".")
     emit_instance_event(controller.region, "RDS-EVENT-0035", name, state="failed", message=reason)
     complete_instance_transition(controller, instance, "failed")
     return True
@@ -192,7 +193,8 @@ def _create_replica(controller: RdsInstanceController, instance: Instance) -> No
 
 
 def _delete_instance(controller: RdsInstanceController, instance: Instance) -> bool:
-    region, identifier = controller.region, instance["DBInstanceIdentifier"]
+    region = controller.region
+    identifier = instance["DBInstanceIdentifier"]
     _close_to_clients(controller, instance)
     if keep_running_for_final_snapshot(controller, instance):
         return False
@@ -301,7 +303,8 @@ def _pending_without_password(controller: RdsInstanceController, instance: Insta
 
 
 def _reconcile_available(controller: RdsInstanceController, instance: Instance) -> bool:
-    window, failover = instance["PreferredMaintenanceWindow"], instance["_lab"]["failover"]
+    window = instance["PreferredMaintenanceWindow"]
+    failover = instance["_lab"]["failover"]
     if (
         instance["PendingModifiedValues"]
         and not failover
@@ -319,7 +322,8 @@ def _reconcile_available(controller: RdsInstanceController, instance: Instance) 
 
 
 def _reconcile_primary(controller: RdsInstanceController, instance: Instance) -> bool:
-    private, server_id = instance["_lab"], active_server_id(instance)
+    private = instance["_lab"]
+    server_id = active_server_id(instance)
     if private["failover"]:
         return run_multi_az_failover(controller, instance)
     if not controller.has_server_failed(server_id):
@@ -361,7 +365,8 @@ def _reconcile_standby(controller: RdsInstanceController, instance: Instance) ->
 
 
 def _reconcile_replica(controller: RdsInstanceController, instance: Instance) -> bool:
-    server_id, source = active_server_id(instance), controller.replica_source(instance)
+    server_id = active_server_id(instance)
+    source = controller.replica_source(instance)
     if (
         source is None
         or not controller.plane.is_running(active_server_id(source))

@@ -67,13 +67,16 @@ def auto_start_when_due(controller: RdsInstanceController, instance: Instance) -
 
 def apply_key_loss(controller: RdsInstanceController, instance: Instance) -> bool:
     """Change the status if the KMS key is lost, or has been for 7 days. Return False if neither applies."""
-    region, status, private = controller.region, instance["DBInstanceStatus"], instance["_lab"]
+    region = controller.region
+    status = instance["DBInstanceStatus"]
+    private = instance["_lab"]
     if (
         status in ("available", "stopped")
         and not private["failover"]
         and has_inaccessible_key(region, instance)
     ):
-        new_status, deadline = "stopping", timestamp_after(region, MAX_RECOVERABLE_TIME)
+        new_status = "stopping"
+        deadline = timestamp_after(region, MAX_RECOVERABLE_TIME)
         message = (
             "The DB instance has lost its KMS key. Within 7 days, enable the key and start the instance. Key: "
             f"{instance['KmsKeyId']}."
@@ -83,7 +86,8 @@ def apply_key_loss(controller: RdsInstanceController, instance: Instance) -> boo
         and private["recoverable_until"] <= region.now()
         and find_kms_key(region, instance["KmsKeyId"]) is not None
     ):
-        new_status, deadline = KEY_INACCESSIBLE, private["recoverable_until"]
+        new_status = KEY_INACCESSIBLE
+        deadline = private["recoverable_until"]
         message = "The DB instance was without its KMS key for 7 days, so it can now only be restored from a backup."
     else:
         return False

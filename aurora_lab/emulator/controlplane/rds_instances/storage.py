@@ -54,7 +54,8 @@ def resolve_storage(params: Mapping[str, Any], current: Mapping[str, Any] | None
             f"It must be from {STORAGE_GIB_RANGES[storage_type].start} to "
             f"{STORAGE_GIB_RANGES[storage_type].stop - 1} GiB."
         )
-    iops, throughput = params.get("Iops"), params.get("StorageThroughput")
+    iops = params.get("Iops")
+    throughput = params.get("StorageThroughput")
     fields = {"StorageType": storage_type, "AllocatedStorage": size}
     inherited = previous if storage_type == previous.get("StorageType") else {}
     if storage_type == "gp3":

@@ -12,7 +12,8 @@ from aurora_lab.emulator.controlplane.clusters.documents import (
 from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state import validation
 
-MINUTES_PER_DAY, MINUTES_PER_WEEK = 1440, 10_080
+MINUTES_PER_DAY = 1440
+MINUTES_PER_WEEK = 10_080
 WEEKDAYS = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
 WINDOW_FIELDS = ("PreferredBackupWindow", "PreferredMaintenanceWindow")
 CANDIDATE_WINDOWS = {
@@ -66,10 +67,8 @@ def windows_overlap(backup: str, maintenance: str) -> bool:
         WEEKDAYS.index(boundary[:3]) * MINUTES_PER_DAY + _minute_of_day(boundary[4:])
         for boundary in maintenance.split("-")
     )
-    backup_minutes, maintenance_minutes = (
-        (backup_end - backup_start) % MINUTES_PER_DAY,
-        (end - begin) % MINUTES_PER_WEEK,
-    )
+    backup_minutes = (backup_end - backup_start) % MINUTES_PER_DAY
+    maintenance_minutes = (end - begin) % MINUTES_PER_WEEK
     starts = [day * MINUTES_PER_DAY + backup_start for day in range(len(WEEKDAYS))]
     return any(
         (start - begin) % MINUTES_PER_WEEK < maintenance_minutes

@@ -139,7 +139,8 @@ def _reject_conflicting_params(engine: str, params: dict[str, Any]) -> None:
 
 def _inherited_params(region: RegionState, source: Instance, params: dict[str, Any]) -> dict[str, Any]:
     """Return the settings that come from the source. Raise AwsError if the version or encryption doesn't fit it."""
-    name, source_version = source["DBInstanceIdentifier"], source["EngineVersion"]
+    name = source["DBInstanceIdentifier"]
+    source_version = source["EngineVersion"]
     requested = params.get("EngineVersion")
     if not requested or requested == major_version(source_version):
         requested = source_version

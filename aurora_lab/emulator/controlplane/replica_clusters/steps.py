@@ -146,7 +146,9 @@ def _follow_source(controller: ClusterController, cluster: Cluster) -> bool:
 
 def _replicate(controller: ClusterController, cluster: Cluster, replication: _Replication) -> bool:
     """Make the storage server stream from the source's primary. Return False if it already does, or can't now."""
-    region, plane, spec = controller.region, get_global_plane(controller), storage_server_spec(cluster)
+    region = controller.region
+    plane = get_global_plane(controller)
+    spec = storage_server_spec(cluster)
     source = source_server(region, source_instance(region, cluster))
     is_up = plane.is_running(spec.resource_id) and spec.resource_id in controller.started_servers
     try:
@@ -168,7 +170,8 @@ def _replicate(controller: ClusterController, cluster: Cluster, replication: _Re
         controller.started_servers.discard(spec.resource_id)
     plane.replicate_from_primary(spec, source.describe())
     controller.watch_server(spec.resource_id)
-    replication.address, replication.standby_may_have_slot = address, True
+    replication.address = address
+    replication.standby_may_have_slot = True
     replication.source_history.reset()
     if needs_rebuild or not is_up:
         _repoint_instances(controller, cluster)
@@ -218,8 +221,10 @@ def _detach_when_caught_up(
     controller: ClusterController, cluster: Cluster, replication: _Replication
 ) -> bool:
     """Wait until the storage server has every commit that the source has acknowledged. Return False to retry."""
-    region, plane = controller.region, get_global_plane(controller)
-    source, storage_id = source_instance(region, cluster), storage_server_spec(cluster).resource_id
+    region = controller.region
+    plane = get_global_plane(controller)
+    source = source_instance(region, cluster)
+    storage_id = storage_server_spec(cluster).resource_id
     server = source_server(region, source)
     received_lsn = partial(server.received_lsn, storage_id)
     try:
@@ -261,7 +266,8 @@ def _cancel_promotion_if_stalled(
 
 def _promote_storage(controller: ClusterController, cluster: Cluster) -> None:
     """Turn the storage server into the cluster's volume, and restart the instances, one of them as the writer."""
-    region, storage = controller.region, storage_server_spec(cluster)
+    region = controller.region
+    storage = storage_server_spec(cluster)
     controller.background.wait_for_all()
     get_global_plane(controller).promote_storage_server(storage)
     controller.started_servers.discard(storage.resource_id)

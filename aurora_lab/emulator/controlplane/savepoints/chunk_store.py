@@ -65,11 +65,13 @@ class ChunkStore:
 
     def capture(self, roots: Iterable[Path]) -> Manifest:
         """Copy the folders. Files that change meanwhile are inconsistent, so compare two captures. Raises OSError."""
-        manifest, contents = {}, {}
+        manifest = {}
+        contents = {}
         for path, status in _walk(roots):
             if any(part in os.path.basename(path) for part in SKIPPED_NAMES):  # noqa: PTH119
                 continue
-            content, version = "", _file_version(status)
+            content = ""
+            version = _file_version(status)
             try:
                 if stat.S_ISREG(status.st_mode):
                     is_settled = time.time_ns() - status.st_mtime_ns > RACY_NANOSECONDS

@@ -32,11 +32,9 @@ DEFAULT_GROUP_NAME = "default"
 def install_deletion_guards(region: RegionState, backend: Any) -> None:
     """Patch moto's EC2 backend, so that it refuses to delete security groups, subnets and VPCs that are in use."""
     errors = importlib.import_module("moto.ec2.exceptions")
-    delete_group, delete_subnet, delete_vpc = (
-        backend.delete_security_group,
-        backend.delete_subnet,
-        backend.delete_vpc,
-    )
+    delete_group = backend.delete_security_group
+    delete_subnet = backend.delete_subnet
+    delete_vpc = backend.delete_vpc
 
     def guarded_delete_group(name: str | None = None, group_id: str | None = None) -> None:
         group = backend.get_security_group_by_name_or_id(group_id or name)
@@ -72,11 +70,9 @@ def install_deletion_guards(region: RegionState, backend: Any) -> None:
         finally:
             backend.delete_security_group = guarded_delete_group
 
-    backend.delete_security_group, backend.delete_subnet, backend.delete_vpc = (
-        guarded_delete_group,
-        guarded_delete_subnet,
-        guarded_delete_vpc,
-    )
+    backend.delete_security_group = guarded_delete_group
+    backend.delete_subnet = guarded_delete_subnet
+    backend.delete_vpc = guarded_delete_vpc
 
 
 def security_group_ids_in_use(region: RegionState) -> set[str]:

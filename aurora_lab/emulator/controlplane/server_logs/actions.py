@@ -78,16 +78,12 @@ class ServerLogActions(Actions):
                 f"Marker {Marker} is invalid. Use the marker from an earlier response."
             )
         path, log_file = files[LogFileName]
-        size, max_lines = (
-            log_file.end - log_file.begin,
-            min(NumberOfLines or MAX_PORTION_LINES, MAX_PORTION_LINES),
-        )
+        size = log_file.end - log_file.begin
+        max_lines = min(NumberOfLines or MAX_PORTION_LINES, MAX_PORTION_LINES)
         with path.open("rb") as file:
             if Marker is None:
-                text, end = (
-                    read_last_lines(file, log_file.begin, log_file.end, max_lines, MAX_PORTION_BYTES),
-                    size,
-                )
+                text = read_last_lines(file, log_file.begin, log_file.end, max_lines, MAX_PORTION_BYTES)
+                end = size
             else:
                 offset = min(int(Marker), size)
                 text = read_first_lines(

@@ -56,10 +56,8 @@ def export_new_entries(region: RegionState, backend: Any, positions: ExportPosit
                     log_type, instance, server_log_path(region.home, instance, cluster), positions
                 )
             if log_events:
-                group, stream = (
-                    f"/aws/rds/{owner}/{log_type}",
-                    get_engine(instance).log_stream_template.format(name),
-                )
+                group = f"/aws/rds/{owner}/{log_type}"
+                stream = get_engine(instance).log_stream_template.format(name)
                 backend.ensure_log_group(group)
                 backend.ensure_log_stream(group, stream)
                 events = [

@@ -119,9 +119,12 @@ def split_by_hour(text: bytes) -> list[LogFile]:
     Entries are in chronological order, so a binary search finds the end of each hour.
     """
     files = []
-    entry, newest = ENTRY_START_PATTERN.search(text), _find_last_entry(text, len(text))
+    entry = ENTRY_START_PATTERN.search(text)
+    newest = _find_last_entry(text, len(text))
     while entry is not None and newest is not None:
-        hour, low, high = entry[1][:13], entry.start(), len(text)
+        hour = entry[1][:13]
+        low = entry.start()
+        high = len(text)
         while high - low > 1:
             middle = (low + high) // 2
             match = ENTRY_START_PATTERN.search(text, middle)
@@ -181,7 +184,8 @@ class HourlyLogIndex:
             return [*((self._path, hour) for hour in self._hours), *csv_files]
 
     def _reset(self) -> None:
-        self._fingerprint, self._indexed_bytes = b"", 0
+        self._fingerprint = b""
+        self._indexed_bytes = 0
         self._hours: list[LogFile] = []
         self._csv_logs = _CsvLogConverter(self._path.with_name(f"{self._path.name}.csv"))
 
@@ -199,7 +203,8 @@ class HourlyLogIndex:
                 return
 
     def _index_chunk(self, text: bytes) -> None:
-        hours, offset = split_by_hour(text), self._indexed_bytes
+        hours = split_by_hour(text)
+        offset = self._indexed_bytes
         if self._hours:  # Lines before the chunk's first entry belong to the previous entry.
             self._hours[-1] = replace(self._hours[-1], end=offset + (hours[0].begin if hours else len(text)))
         for hour in hours:
@@ -237,7 +242,8 @@ def read_last_lines(
 ) -> bytes:
     """Return the last lines between two offsets. At least one is returned, even if it exceeds `max_bytes`."""
     blocks: list[bytes] = []
-    offset, newlines = end, 0
+    offset = end
+    newlines = 0
     while offset > begin and newlines <= max_lines and (end - offset <= max_bytes or newlines < 2):
         size = min(TAIL_BLOCK_BYTES, offset - begin)
         offset = file.seek(offset - size)

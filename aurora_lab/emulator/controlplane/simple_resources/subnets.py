@@ -200,7 +200,8 @@ def usable_zones(region: RegionState, subnet_group: str) -> list[str]:
     A made-up subnet could be in any zone. So could one in a zone that only EC2 has, such as us-west-2d, if the group
     would otherwise lack the two zones that it was accepted for. A deleted subnet is in no zone.
     """
-    zones, subnets = availability_zones(region.name), get_subnet_group(region, subnet_group)["Subnets"]
+    zones = availability_zones(region.name)
+    subnets = get_subnet_group(region, subnet_group)["Subnets"]
     subnet_zones = {item["SubnetIdentifier"]: item["SubnetAvailabilityZone"]["Name"] for item in subnets}
     remaining = {item: zone for item, zone in subnet_zones.items() if not is_subnet_deleted(region, item)}
     if not all(known_vpc_id(region, [item]) for item in remaining):

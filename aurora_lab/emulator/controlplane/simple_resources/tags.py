@@ -40,7 +40,8 @@ from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind
 
 MAX_TAGS = 50
-MAX_KEY_LENGTH, MAX_VALUE_LENGTH = 128, 256
+MAX_KEY_LENGTH = 128
+MAX_VALUE_LENGTH = 256
 RESERVED_PREFIXES = ("aws:", "rds:")
 ALLOWED_SYMBOLS = frozenset("_.:/=+-@")
 """Allowed in addition to letters (Unicode L), digits (N) and white space (Z): API `Tag`."""
@@ -145,7 +146,8 @@ class TagActions(Actions):
 def _validate_tags(tags: Sequence[Tag]) -> dict[str, str]:
     result: dict[str, str] = {}
     for tag in tags:
-        key, value = tag.get("Key", ""), tag.get("Value", "")
+        key = tag.get("Key", "")
+        value = tag.get("Value", "")
         if not 1 <= len(key) <= MAX_KEY_LENGTH:
             raise invalid_parameter_value(
                 f"A tag key must have from 1 to {MAX_KEY_LENGTH} characters: '{key}'."

@@ -19,7 +19,9 @@ from time import monotonic
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE, Instance
 from aurora_lab.emulator.controlplane.store import Store
 
-PAUSING, PAUSED, RESUMING = "pausing", "paused", "resuming"
+PAUSING = "pausing"
+PAUSED = "paused"
+RESUMING = "resuming"
 
 
 def pause_state(instance: Instance) -> str | None:
@@ -60,7 +62,8 @@ class PausedInstances:
         """Record a connection attempt, and return whether it can proceed now. If not, request a resume."""
         with self._lock:
             self._last_attempt[instance] = monotonic()
-            cluster, to_wake = self._paused.get(instance), self._idle.pop(instance, None)
+            cluster = self._paused.get(instance)
+            to_wake = self._idle.pop(instance, None)
             if cluster is not None and instance not in self._resume_requested:
                 self._resume_requested.add(instance)
                 to_wake = cluster

@@ -121,7 +121,8 @@ class BillingLedger:
                 if entry["kind"] == "cluster" and entry["cluster"] == identifier and entry["end"] is None:
                     self._store.put(LEDGER_ENTRY, entry["id"], {**entry, "end": iso_timestamp()})
             return
-        resource, storage = cluster["DbClusterResourceId"], cluster.get("StorageType", "aurora")
+        resource = cluster["DbClusterResourceId"]
+        storage = cluster.get("StorageType", "aurora")
         entry = self._store.get(LEDGER_ENTRY, resource) or {
             "kind": "cluster",
             "id": resource,

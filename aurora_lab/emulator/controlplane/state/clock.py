@@ -7,7 +7,8 @@ from collections.abc import Callable
 from datetime import UTC, datetime
 
 DEFAULT_SCALE = 10.0
-MIN_SCALE, MAX_SCALE = 0.1, 1000.0
+MIN_SCALE = 0.1
+MAX_SCALE = 1000.0
 
 
 class LabClock:

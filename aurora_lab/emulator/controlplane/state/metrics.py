@@ -57,11 +57,13 @@ class StatisticSet:
 
         Each `(second, value)` in `changes` sets the value from that second on.
         """
-        since, changes = 1, changes if seconds else ()
+        since = 1
+        changes = changes if seconds else ()
         for second, next_value in (*changes, (seconds + 1, value)):
             if second > since:
                 self.merge(StatisticSet(value * (second - since), value, value, second - since))
-            value, since = next_value, second
+            value = next_value
+            since = second
 
     def merge(self, other: StatisticSet) -> None:
         if other.count:

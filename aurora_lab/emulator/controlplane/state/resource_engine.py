@@ -74,7 +74,8 @@ def record_substitute(region: RegionState, document: Cluster | Instance) -> None
 
     Call this in the transaction that stores the document.
     """
-    engine, version = get_engine(document), document["EngineVersion"]
+    engine = get_engine(document)
+    version = document["EngineVersion"]
     substitute = engine.substitute_version(region.engines, version)
     if substitute is None:
         document["_lab"].pop("has_substitute", None)

@@ -6,14 +6,16 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-MIN_HOURS, MAX_DAYS = 4, 1000
+MIN_HOURS = 4
+MAX_DAYS = 1000
 RATE_PATTERN = re.compile(r"rate\(([0-9]{1,6}) (hour|day)s?\)")
 DURATION_PATTERN = re.compile(r"([0-9]{1,2})h")
 
 
 def days_between_rotations(rules: Mapping[str, Any]) -> float:
     """Return the interval of a schedule. Raises ValueError, with a message for the user."""
-    days, expression = rules.get("AutomaticallyAfterDays"), rules.get("ScheduleExpression")
+    days = rules.get("AutomaticallyAfterDays")
+    expression = rules.get("ScheduleExpression")
     if (days is None) == (expression is None):
         raise ValueError(
             "RotationRules must have either AutomaticallyAfterDays or ScheduleExpression, but not both."

@@ -50,7 +50,9 @@ _DAYS = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
 _MAINTENANCE_WINDOW = re.compile(
     rf"^({'|'.join(_DAYS)}):{_TIME_PATTERN}-({'|'.join(_DAYS)}):{_TIME_PATTERN}$"
 )
-MINUTES_PER_DAY, MINUTES_PER_WEEK, MIN_WINDOW_MINUTES = 1440, 10080, 30
+MINUTES_PER_DAY = 1440
+MINUTES_PER_WEEK = 10080
+MIN_WINDOW_MINUTES = 30
 DEFAULT_BACKUP_HOUR, DEFAULT_MAINTENANCE_HOUR = 9, 10
 """Start hours of the default windows. A later hour is used if they would overlap a requested window."""
 
@@ -196,10 +198,8 @@ def choose_windows(backup: str | None, maintenance: str | None) -> tuple[str, st
 
 def _windows_overlap(backup: str, maintenance: str) -> bool:
     """Return whether either window starts inside the other."""
-    (daily_start, daily_length), (weekly_start, weekly_length) = (
-        parse_backup_window(backup),
-        parse_maintenance_window(maintenance),
-    )
+    (daily_start, daily_length) = parse_backup_window(backup)
+    (weekly_start, weekly_length) = parse_maintenance_window(maintenance)
     return (daily_start - weekly_start) % MINUTES_PER_DAY < weekly_length or (
         weekly_start - daily_start
     ) % MINUTES_PER_DAY < daily_length

@@ -145,7 +145,8 @@ class MySqlBackup:
             started_at = time()
             if not (bases := self.archive.manifest().bases):
                 return
-            generation, end = detect_generation(self._servers, self.archive.binlog_files()), None
+            generation = detect_generation(self._servers, self.archive.binlog_files())
+            end = None
             for file in list_binlog_files(self._servers.layout.seed):
                 target = self.archive.segment_dir / generation.archive_name(file)
                 if target.name < bases[0].first_log:
@@ -180,7 +181,8 @@ class MySqlBackup:
         """
         with self._lock:
             self.archive_commits(None)
-            bases, writer = self.archive.manifest().bases, self._servers.active_writer()
+            bases = self.archive.manifest().bases
+            writer = self._servers.active_writer()
             binlog_bytes = self.archive.archived_bytes(bases[-1].first_log) if bases else 0
             if writer is not None and (
                 not bases or self.archive.is_base_backup_due(binlog_bytes, MIN_BYTES_BETWEEN_BASES)
@@ -194,7 +196,8 @@ class MySqlBackup:
 
     def _purge_writer_binlog(self, writer: str, first: str) -> None:
         """Purge the binlog files that the backup has pruned, unless the writer's retention setting keeps them."""
-        generation, files = current_generation(self._servers), list_binlog_files(self._servers.layout.seed)
+        generation = current_generation(self._servers)
+        files = list_binlog_files(self._servers.layout.seed)
         if files and generation.archive_name(files[0]) < first <= generation.archive_name(files[-1]):
             ((hours,),) = self._servers.sessions.query(writer, _RETENTION_QUERY)
             since = time() - int(hours or 0) * 3600

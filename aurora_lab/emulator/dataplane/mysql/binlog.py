@@ -35,13 +35,15 @@ It is the second event in every file.
 _COMPARED_BYTES = 4096
 _IN_USE_FLAGS = slice(len(MAGIC) + 17, len(MAGIC) + 19)
 """The flags of a file's first event, which say whether the file is still being written."""
-_QUERY_EVENT, _GTID_EVENT = 2, 33
+_QUERY_EVENT = 2
+_GTID_EVENT = 33
 _QUERY_HEADER = struct.Struct("<IIBHH")
 """Thread id, execution time, schema length, error code, and length of the status variables."""
 _CHECKSUM_BYTES = 4
 _STATUS_BYTES = {0: 4, 1: 8, 3: 4}
 """The status variables of a fixed size that precede the character set: flags, `sql_mode`, auto-increment."""
-_Q_CATALOG_NZ_CODE, _Q_CHARSET_CODE = 6, 4
+_Q_CATALOG_NZ_CODE = 6
+_Q_CHARSET_CODE = 4
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,7 +111,8 @@ def read_previous_gtids(file: Path) -> str:
         event_type, content = _read_event(stream) or (0, b"")
     if event_type != _PREVIOUS_GTIDS_EVENT or content[7]:  # that byte is the version of the encoding
         return ""
-    body, sets = BytesIO(content), []
+    body = BytesIO(content)
+    sets = []
     for _ in range(*struct.unpack("<Q", body.read(8))):
         server, count = struct.unpack("<16sQ", body.read(24))
         intervals = struct.iter_unpack("<QQ", body.read(16 * count))
@@ -126,7 +129,8 @@ def read_transactions(file: Path) -> Iterator[Transaction]:
         checksum = _CHECKSUM_BYTES if description and description[1][-_CHECKSUM_BYTES - 1] else 0
         offset = stream.seek(len(MAGIC))
         while offset < size and (event := _read_event(stream)) is not None:
-            (event_type, body), end = event, stream.tell()
+            (event_type, body) = event
+            end = stream.tell()
             if event_type == TAGGED_GTID_EVENT:
                 yield Transaction(
                     offset, _parse_tagged_commit_time(BytesIO(body)) / 1e6, None, is_complete=True
@@ -163,10 +167,8 @@ def _read_event(stream: BinaryIO) -> tuple[int, bytes] | None:
 
 def _parse_gtid_event(body: bytes) -> tuple[float, int]:
     """Return the transaction's commit time and its length, which includes the GTID event."""
-    value, has_original = (
-        int.from_bytes(body[_COMMIT_TIME_OFFSET : _COMMIT_TIME_OFFSET + 7], "little"),
-        1 << 55,
-    )
+    value = int.from_bytes(body[_COMMIT_TIME_OFFSET : _COMMIT_TIME_OFFSET + 7], "little")
+    has_original = 1 << 55
     offset = _COMMIT_TIME_OFFSET + (14 if value & has_original else 7)
     width = {252: 2, 253: 3, 254: 8}.get(body[offset])  # a length-encoded integer
     length = int.from_bytes(body[offset + 1 : offset + 1 + width], "little") if width else body[offset]

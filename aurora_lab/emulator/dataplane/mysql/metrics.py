@@ -27,7 +27,8 @@ def measure_instance(servers: MySqlServers, lag_tracker: LagTracker, name: str, 
 
     Raise NotReachableError if the server doesn't respond.
     """
-    server, query = servers.require_running(name), servers.sessions.query
+    server = servers.require_running(name)
+    query = servers.sessions.query
     sampled_at = time()
     ((is_reader, executed_gtids),) = query(
         name, "SELECT @@global.super_read_only, @@global.gtid_executed", seconds=HEALTH_CHECK_TIMEOUT_SECONDS
@@ -41,7 +42,8 @@ def measure_instance(servers: MySqlServers, lag_tracker: LagTracker, name: str, 
     problem = diagnose_replication(servers, name, lag_ms or 0.0) if is_reader else ""
     if brief:
         return Measurement(bool(is_reader), position, lag_ms, 0, 0, stuck=problem)
-    memory, cpu = server.memory_bytes(), server.cpu_seconds()
+    memory = server.memory_bytes()
+    cpu = server.cpu_seconds()
     ((connections,),) = query(
         name,
         "SELECT COUNT(*) FROM information_schema.processlist WHERE user NOT IN (%s, %s, %s, %s)",
@@ -94,7 +96,8 @@ def gtid_position(gtid_set: str) -> int:
             if interval[0].isdecimal():
                 newest = int(interval.rpartition("-")[2])
             else:  # a tag, whose transactions are numbered separately
-                count, newest = count + newest, 0
+                count = count + newest
+                newest = 0
         count += newest
     return count
 

@@ -33,7 +33,8 @@ def apply_parameters(servers: MySqlServers, spec: InstanceSpec) -> frozenset[str
     """
     record = servers.layout.instance_record(spec.name) or InstanceRecord(spec)
     states = [dict(record.last_good_parameters), dict(record.spec.parameters), dict(spec.parameters)]
-    pending_restart, default_values = set(), default_options(servers.template.version)
+    pending_restart = set()
+    default_values = default_options(servers.template.version)
     with servers.sessions.cached_connection(spec.name) as connection, connection.cursor() as cursor:
         for name in sorted(set().union(*states) - {LOWER_CASE_TABLE_NAMES}):
             at_startup, applied, desired = (state.get(name, default_values.get(name)) for state in states)

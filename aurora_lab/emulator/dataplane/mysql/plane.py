@@ -77,7 +77,8 @@ class MySqlPlane(ClusterPlane):
                 self._copy_template(self.servers.template, master, database)
 
     def _copy_template(self, template: MySqlTemplate, master: MasterUser, database: str | None) -> None:
-        template_path, temp_dir = template.ensure_data_dir(), self.layout.temp_path(self.layout.seed)
+        template_path = template.ensure_data_dir()
+        temp_dir = self.layout.temp_path(self.layout.seed)
         template.copy_to(temp_dir)
         self.layout.set_bootstrap_record(BootstrapRecord(template_path, "", master, database))
         self._record_lenient_sql_mode(temp_dir)
@@ -115,7 +116,8 @@ class MySqlPlane(ClusterPlane):
         before any server is stopped, if the backup doesn't reach back to `until`.
         """
         with self._lock:
-            servers, layout = self.servers, self.layout
+            servers = self.servers
+            layout = self.layout
             servers.remove_stale_files(*layout.stale_files(layout.seed))
             image = layout.volume / f"backtrack-{until:.6f}"
             self.backup.export_image(image, servers.active_writer(), until)
@@ -212,7 +214,8 @@ class MySqlPlane(ClusterPlane):
         return str(self.query_mysql(resource_id, "SELECT @@gtid_executed", ())[0][0])
 
     def _start_writer_on_volume(self, spec: InstanceSpec) -> EventMessages:
-        servers, name = self.servers, spec.name
+        servers = self.servers
+        name = spec.name
         if self.layout.writer_state().writer != name:
             servers.kill(name)
             servers.kill_volume_server()
@@ -237,7 +240,8 @@ class MySqlPlane(ClusterPlane):
 
     def _apply_lower_case_names(self, first_writer: InstanceSpec) -> None:
         """Recreate a still unused volume if its first writer sets `lower_case_table_names` to 1."""
-        default_template, record = self.servers.template, self.layout.bootstrap_record()
+        default_template = self.servers.template
+        record = self.layout.bootstrap_record()
         if (
             first_writer.parameters.get(LOWER_CASE_TABLE_NAMES) != "1"
             or record is None

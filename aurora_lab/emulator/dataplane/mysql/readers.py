@@ -61,7 +61,8 @@ def start_reader(servers: MySqlServers, spec: InstanceSpec, writer: str) -> Even
 
 def clone_reader_data(servers: MySqlServers, writer: str, name: str) -> None:
     """Create the data directory of reader `name` by cloning the running writer."""
-    target, generation = servers.layout.data_dir(name), binlog_generations.current_generation(servers)
+    target = servers.layout.data_dir(name)
+    generation = binlog_generations.current_generation(servers)
     servers.remove_stale_files(*servers.layout.stale_files(target))
     temp_dir = servers.layout.temp_path(target)
     servers.clone_writer(writer, temp_dir)
@@ -74,7 +75,8 @@ def _replicate_and_catch_up(servers: MySqlServers, name: str, writer: str) -> bo
 
     Return False if the reader can't catch up from its current data.
     """
-    query, password = servers.sessions.query, servers.password
+    query = servers.sessions.query
+    password = servers.password
     port = servers.require_running(writer).address[1]
     status = read_replica_status(servers, name)
     is_replicating = (
@@ -83,7 +85,8 @@ def _replicate_and_catch_up(servers: MySqlServers, name: str, writer: str) -> bo
         and status["Replica_IO_Running"] != "No"
         and status["Replica_SQL_Running"] == "Yes"
     )
-    generation, data = binlog_generations.current_generation(servers), servers.layout.data_dir(name)
+    generation = binlog_generations.current_generation(servers)
+    data = servers.layout.data_dir(name)
     if binlog_generations.read_reader_generation(data) != generation.number:
         if not _has_applied_previous_generation(
             status, binlog_generations.read_reader_generation(data), generation
@@ -168,7 +171,8 @@ def read_replica_status(servers: MySqlServers, name: str) -> ReplicaStatus:
 
 def diagnose_replication(servers: MySqlServers, name: str, lag_ms: float) -> str:
     """Return why a reader with this lag isn't replicating, or an empty string if it is healthy."""
-    status, data = read_replica_status(servers, name), servers.layout.data_dir(name)
+    status = read_replica_status(servers, name)
+    data = servers.layout.data_dir(name)
     if (
         binlog_generations.read_reader_generation(data)
         != binlog_generations.current_generation(servers).number

@@ -16,7 +16,9 @@ from pymysql.cursors import Cursor
 from aurora_lab.emulator.dataplane.mysql.server_options import WRITER_SERVER_ID
 from aurora_lab.emulator.dataplane.mysql.sessions import quote_identifier
 
-ENABLED, DISABLED, REPLICA_SIDE_DISABLED = "ENABLED", "DISABLED", "REPLICA_SIDE_DISABLED"
+ENABLED = "ENABLED"
+DISABLED = "DISABLED"
+REPLICA_SIDE_DISABLED = "REPLICA_SIDE_DISABLED"
 _TOKEN = re.compile(
     r"""/\*!\d* | \*/ | /\*.*?\*/ | (?:\#|--\s)[^\n]*  # comments; MySQL executes what is inside /*! */
     | (`(?:[^`]|``)*` | '(?:[^'\\]|\\.|'')*' | "(?:[^"]|"")*" | [\w$\x80-\uffff]+ | \S)""",
@@ -62,7 +64,8 @@ def parse_event_ddl(schema: str, statement: str) -> EventDdl | None:
         "INDEX",
         "USER",
     )
-    kind, previous = "", verb
+    kind = ""
+    previous = verb
     for token in islice(tokens, _MAX_PREFIX_TOKENS):
         if token.upper() in kinds and previous not in ("=", "@"):  # otherwise it is a part of the definer
             kind = token.upper()
@@ -127,7 +130,8 @@ class EventStatusTracker:
         """Update the statuses for a statement that will be replayed."""
         if (ddl := parse_event_ddl(schema, statement)) is None:
             return
-        key, statuses = self._event_key(ddl.schema, ddl.name or ""), self._statuses
+        key = self._event_key(ddl.schema, ddl.name or "")
+        statuses = self._statuses
         if ddl.name is None:
             self._statuses = {event: status for event, status in statuses.items() if event[0] != key[0]}
         elif ddl.verb == "CREATE":

@@ -73,7 +73,8 @@ class MySqlServers(ClusterServers):
     def find(self, name: str) -> Server | None:
         """Return an instance's running server, even if a dead region started it."""
         with self._cache_lock:
-            data, server = self.data_directory(name), self._server_cache.get(name)
+            data = self.data_directory(name)
+            server = self._server_cache.get(name)
             if server is not None and server.spec.data == data and server.is_running():
                 return server
             record = self.layout.instance_record(name)

@@ -64,9 +64,11 @@ class MySqlTemplate(BaseTemplate):
         return f"mysql-{self.runtime.version()}-{digest[:12]}"
 
     def _create(self, target: Path) -> None:
-        runtime, temp_dir = self.runtime, self._new_temp_path(target)
+        runtime = self.runtime
+        temp_dir = self._new_temp_path(target)
         runtime.make_folder(temp_dir)
-        data, password = temp_dir / "data", secrets.token_urlsafe(24)
+        data = temp_dir / "data"
+        password = secrets.token_urlsafe(24)
         runtime.write(temp_dir / "users.sql", _load_users_script().replace("{password}", password))
         case = "1" if self.lower_case else "2" if is_case_insensitive(temp_dir / "users.sql") else "0"
         init_options = {"init-file": str(temp_dir / "users.sql"), LOWER_CASE_TABLE_NAMES: case}

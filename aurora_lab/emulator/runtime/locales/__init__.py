@@ -81,7 +81,8 @@ def _has_locale(name: str) -> bool:
 
 
 def _create_locale_folder(folder: Path) -> None:
-    data, programs = folder / "locales", folder / "bin"
+    data = folder / "locales"
+    programs = folder / "bin"
     data.mkdir(parents=True)
     programs.mkdir()
     if SYSTEM_ARCHIVE.is_file():

@@ -89,7 +89,8 @@ def ensure_mysql_binaries(version: str) -> Binaries:
 
     Raises RuntimeUnavailableError.
     """
-    reasons, has_build = [], True
+    reasons = []
+    has_build = True
     if configured := configured_binaries():
         if parse_version(major_version(configured.version)) >= parse_version(major_version(version)):
             return configured
@@ -190,7 +191,8 @@ def _install_path_in(folder: Path, version: str) -> Path:
 
 def _ensure_downloaded(version: str) -> Path:
     """Return the folder with a version's `bin` and `lib` from conda-forge. Raises RuntimeUnavailableError."""
-    target, mysql_version = _install_path(version), server_version(version)
+    target = _install_path(version)
+    mysql_version = server_version(version)
     if target.is_dir():
         return target
     try:

@@ -180,7 +180,8 @@ def find_mysql_servers(folder: Path) -> Iterator[MySqlServer]:
     """Yield every running MySQL server whose data directory is below `folder`."""
     folder = folder.resolve()
     for pid, command in processes.scan_command_lines("mysqld"):
-        data, port = _parse_option(command, "datadir"), _parse_option(command, "port")
+        data = _parse_option(command, "datadir")
+        port = _parse_option(command, "port")
         if data and port and Path(data).is_relative_to(folder):
             with contextlib.suppress(psutil.Error):
                 yield MySqlServer(

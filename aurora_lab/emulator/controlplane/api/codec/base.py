@@ -92,7 +92,8 @@ def _format_member_path(path: ParamPath) -> str:
 
 
 def _format_constraint(violation: ParamViolation) -> str:
-    low, high = violation.minimum, violation.maximum
+    low = violation.minimum
+    high = violation.maximum
     bounds = {
         "range": ("value greater than or equal to", "value less than or equal to"),
         "length": ("length greater than or equal to", "length less than or equal to"),

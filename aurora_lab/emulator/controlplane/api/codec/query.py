@@ -71,7 +71,8 @@ class QueryCodec:
                 405,
             )
         fields = _read_fields(request)
-        action, version = fields.get("Action"), fields.get("Version") or "NO_VERSION_SPECIFIED"
+        action = fields.get("Action")
+        version = fields.get("Version") or "NO_VERSION_SPECIFIED"
         if not action:
             raise AwsError("MissingAction", "The request must contain the parameter Action")
         operation = find_operation(self.service, action)
@@ -122,7 +123,8 @@ class QueryCodec:
         self, output: dict[str, Any], operation: OperationModel, request_id: str
     ) -> HttpResponse:
         """Return the output in its XML wrapper, with the request id."""
-        name, shape = operation.name, operation.output_shape
+        name = operation.name
+        shape = operation.output_shape
         parts: list[str] = []
         if shape is not None:
             wrapper = shape.serialization.get("resultWrapper", f"{name}Result")
@@ -232,10 +234,12 @@ def _parse_list(shape: Any, node: FieldNode, path: ParamPath) -> list[Any]:
 def _parse_map(shape: Any, node: FieldNode, path: ParamPath) -> dict[str, Any]:
     _reject_scalar_value(shape, node, path)
     container = node if shape.serialization.get("flattened") else node.children.get("entry", FieldNode())
-    key_name, value_name = _wire_name(shape.key, "key"), _wire_name(shape.value, "value")
+    key_name = _wire_name(shape.key, "key")
+    value_name = _wire_name(shape.value, "value")
     parsed = {}
     for position, entry in container.children.items():
-        key, value = entry.children.get(key_name), entry.children.get(value_name)
+        key = entry.children.get(key_name)
+        value = entry.children.get(value_name)
         if not LIST_INDEX_PATTERN.fullmatch(position) or key is None or value is None:
             raise _type_error(shape, position, path)
         name = _parse_value(shape.key, key, (*path, "key"))
@@ -258,7 +262,8 @@ def _wire_name(shape: Shape, name: str) -> str:
 def _type_error(shape: Any, value: str, path: ParamPath) -> InvalidInputError:
     expected = TYPE_DESCRIPTIONS[shape.type_name]
     if shape.type_name == "list" and not shape.serialization.get("flattened"):
-        name, item = _field_name(path), shape.member.serialization.get("name", "member")
+        name = _field_name(path)
+        item = shape.member.serialization.get("name", "member")
         expected = f"a list, written as {name}.{item}.1, {name}.{item}.2"
     return InvalidInputError(ParamViolation(path, "type", value, expected))
 
@@ -268,7 +273,9 @@ def _field_name(path: ParamPath) -> str:
 
 
 def _format_violation(violation: ParamViolation, name: str) -> str:
-    value, low, high = truncate_value(violation.value), violation.minimum, violation.maximum
+    value = truncate_value(violation.value)
+    low = violation.minimum
+    high = violation.maximum
     if low is not None and high is not None:
         bounds = f"between {low} and {high}"
     else:

@@ -69,7 +69,8 @@ class RestJsonCodec(JsonCodec):
     def _build_route(self, name: str) -> Route:
         http = self.service.operation_model(name).http
         path, _, query = http["requestUri"].partition("?")
-        pattern, end = "", 0
+        pattern = ""
+        end = 0
         for label in PATH_LABEL_PATTERN.finditer(path):
             pattern += re.escape(path[end : label.start()])
             pattern += f"(?P<{label[1]}>{'.+' if label[2] else '[^/]+'})"
@@ -194,7 +195,8 @@ class RestJsonCodec(JsonCodec):
         for name, member in shape.members.items():
             if (item := output.get(name)) is None:
                 continue
-            wire_name, location = member.serialization.get("name", name), member.serialization.get("location")
+            wire_name = member.serialization.get("name", name)
+            location = member.serialization.get("location")
             if location == "header":
                 headers[wire_name] = format_scalar(member, item, "rfc822")
             elif location == "headers":
@@ -205,7 +207,8 @@ class RestJsonCodec(JsonCodec):
                 body[wire_name] = encode_value(member, item)
         payload = shape.serialization.get("payload")
         if payload is not None:
-            member, item = shape.members[payload], output.get(payload)
+            member = shape.members[payload]
+            item = output.get(payload)
             if member.type_name in ("blob", "string"):
                 data = item if isinstance(item, bytes) else str(item or "").encode()
                 return HttpResponse(status, data, headers)

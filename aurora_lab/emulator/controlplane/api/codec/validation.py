@@ -99,7 +99,8 @@ def _check_string(shape: Any, value: str, path: ParamPath) -> Iterator[ParamViol
 def _check_bounds(
     rule: str, shape: Any, size: float, value: Any, path: ParamPath
 ) -> Iterator[ParamViolation]:
-    low, high = shape.metadata.get("min"), shape.metadata.get("max")
+    low = shape.metadata.get("min")
+    high = shape.metadata.get("max")
     # Written with `not`, so that NaN is rejected, too.
     if (low is not None and not size >= low) or (high is not None and not size <= high):
         yield ParamViolation(path, rule, value, minimum=low, maximum=high)

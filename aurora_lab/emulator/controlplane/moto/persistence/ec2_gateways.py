@@ -114,7 +114,8 @@ def _dump_internet_gateway(gateway: Any) -> Document:
 
 def _load_internet_gateway(backend: Any, record: Document) -> None:
     gateway = internet_gateways.InternetGateway(backend)
-    gateway.id, gateway.vpc = record["InternetGatewayId"], backend.vpcs.get(record["VpcId"])
+    gateway.id = record["InternetGatewayId"]
+    gateway.vpc = backend.vpcs.get(record["VpcId"])
     backend.internet_gateways[gateway.id] = gateway
 
 
@@ -170,7 +171,8 @@ def _dump_address(address: Any) -> Document:
 def _load_address(backend: Any, record: Document) -> None:
     address = elastic_ip_addresses.ElasticAddress(backend, record["Domain"])
     write_fields(address, record, ADDRESS_FIELDS)
-    address.id, address.eni = address.allocation_id, backend.enis.get(record["NetworkInterfaceId"])
+    address.id = address.allocation_id
+    address.eni = backend.enis.get(record["NetworkInterfaceId"])
     if address.eni is None:
         address.association_id = None
     backend.addresses.append(address)
@@ -193,11 +195,9 @@ def _load_nat_gateway(backend: Any, record: Document) -> None:
     with patch.object(nat_gateways.NatGateway, "__init__", return_value=None):
         gateway: Any = nat_gateways.NatGateway(backend, record["SubnetId"], "")
     write_fields(gateway, record, NAT_GATEWAY_FIELDS)
-    gateway.ec2_backend, gateway._eni, gateway._created_at = (
-        backend,
-        interface,
-        load_time(record["CreateTime"]),
-    )
+    gateway.ec2_backend = backend
+    gateway._eni = interface
+    gateway._created_at = load_time(record["CreateTime"])
     gateway.address_set = [
         {NAT_ADDRESS_KEYS[field]: value for field, value in item.items()} for item in record["Addresses"]
     ]

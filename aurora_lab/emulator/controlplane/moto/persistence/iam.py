@@ -82,7 +82,8 @@ def _dump_policy(_backend: Any, policy: Any) -> Document:
 def _load_policy(backend: Any, record: Document) -> None:
     policy: Any = models.ManagedPolicy(record["PolicyName"], backend.account_id, backend.region_name)
     write_fields(policy, record, POLICY_FIELDS)
-    policy.create_date, policy.update_date = load_time(record["CreateDate"]), load_time(record["UpdateDate"])
+    policy.create_date = load_time(record["CreateDate"])
+    policy.update_date = load_time(record["UpdateDate"])
     policy.versions = [
         models.PolicyVersion(
             policy.arn,

@@ -69,7 +69,9 @@ def _store_replicas(region: RegionState, backend: Any) -> None:
             raise ValidationException(f"ReplicaRegion must be another Region, not '{replica_region}'.")
         replica = replicate(key_id, replica_region)
         # moto's replica is a shallow copy, which would share these with the primary key.
-        replica.aliases, replica.grants, replica.rotations = {}, {}, []
+        replica.aliases = {}
+        replica.grants = {}
+        replica.rotations = []
         if replica.multi_region:
             configuration = copy.deepcopy(replica.multi_region_configuration)
             replica.multi_region_configuration = {**configuration, "MultiRegionKeyType": "REPLICA"}

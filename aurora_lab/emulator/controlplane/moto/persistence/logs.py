@@ -74,11 +74,9 @@ def _dump_stream(_backend: Any, stream: Any) -> Document:
 
 
 def _load_stream(backend: Any, record: Document) -> None:
-    group, name, created = (
-        backend.groups[record["LogGroupName"]],
-        record["LogStreamName"],
-        record["CreationTime"],
-    )
+    group = backend.groups[record["LogGroupName"]]
+    name = record["LogStreamName"]
+    created = record["CreationTime"]
     backend.ensure_log_stream(group.name, name)
     group.streams[name].creation_time = load_time(created, group.streams[name].creation_time)
 

@@ -100,9 +100,13 @@ class RecordPersister:
         them. `implied_names` are handles that requests may leave out. `regional_backends` has the service's backend
         for each Region, if a request can change a Region that it names.
         """
-        self._store, self._home, self._backend = region.store, region.home, backend
-        self._prepare, self._on_save = prepare, on_save
-        self._implied_names, self._regional_backends = frozenset(implied_names), regional_backends
+        self._store = region.store
+        self._home = region.home
+        self._backend = backend
+        self._prepare = prepare
+        self._on_save = on_save
+        self._implied_names = frozenset(implied_names)
+        self._regional_backends = regional_backends
         self._types = {record_type.kind: record_type for record_type in types}
         self._stored: dict[Kind[Document], dict[str, Document]] = {kind: {} for kind in self._types}
         self._by_handle: dict[str, set[RecordKey]] = {}
@@ -116,7 +120,8 @@ class RecordPersister:
             self._restore(record_type)
 
     def _restore(self, record_type: RecordType) -> None:
-        kind, id_field = record_type.kind, next(iter(record_type.handles))
+        kind = record_type.kind
+        id_field = next(iter(record_type.handles))
         for stored in sorted(self._store.all(kind), key=_position):
             self._next_position = max(self._next_position, _position(stored) + 1)
             record = stored
@@ -225,7 +230,9 @@ class RecordPersister:
                 self._on_save(changes)
 
     def _committed(self, changes: Changes) -> None:
-        self._undo, self._is_behind, self._marked = None, False, set()
+        self._undo = None
+        self._is_behind = False
+        self._marked = set()
         for key, (_, record) in changes.items():
             for replaced in self._replaced_by(key, record):
                 del self._unrestored[replaced]

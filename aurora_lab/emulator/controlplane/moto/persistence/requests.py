@@ -29,7 +29,8 @@ class RequestSummary:
 
 def summarize_request(environ: WSGIEnvironment) -> RequestSummary:
     """Summarize a request whose body is JSON, CBOR or form data."""
-    body, path = peek_body(environ), environ.get("PATH_INFO", "")
+    body = peek_body(environ)
+    path = environ.get("PATH_INFO", "")
     action = environ.get("HTTP_X_AMZ_TARGET", "").rpartition(".")[2] or path.partition("/operation/")[2]
     values: list[str] | None = None
     with suppress(ValueError, RecursionError, cbor2.CBORError):
@@ -37,7 +38,8 @@ def summarize_request(environ: WSGIEnvironment) -> RequestSummary:
         values = [text for _, text in iter_strings(parse(body))]
     if values is None:
         fields = parse_qsl(f"{environ.get('QUERY_STRING', '')}&{body.decode(errors='replace')}")
-        action, values = dict(fields).get("Action", action), [value for _, value in fields]
+        action = dict(fields).get("Action", action)
+        values = [value for _, value in fields]
     names = frozenset(name for value in (*values, path) for name in _names_in(value))
     return RequestSummary(action.startswith(READ_PREFIXES), names)
 

@@ -91,7 +91,9 @@ class S3Persister:
     """A `Persister` that sees which buckets and objects a request uses, by wrapping the backend's methods."""
 
     def __init__(self, region: RegionState, backend: Any, app: Any) -> None:
-        self._store, self._home, self._backend = region.store, region.home, backend
+        self._store = region.store
+        self._home = region.home
+        self._backend = backend
         self._folder = region.home.objects_folder
         self._unrestored_buckets: set[str] = set()
         self._unrestored_objects: set[tuple[str, str]] = set()
@@ -149,7 +151,8 @@ class S3Persister:
         write_fields(bucket, record, BUCKET_FIELDS)
         bucket.creation_date = load_time(record["CreationDate"], bucket.creation_date)
         bucket.acl = s3_objects.load_acl(record["Grants"])
-        tags, configurations = record["Tags"], dict(record["Configurations"])
+        tags = record["Tags"]
+        configurations = dict(record["Configurations"])
         self._backend.buckets[bucket.name] = bucket
         self._backend.tagger.tags[bucket.arn] = tags
         self._configurations[bucket.name] = configurations
@@ -248,10 +251,8 @@ class S3Persister:
         return response
 
     def _serve_change(self, environ: WSGIEnvironment, handler: RequestHandler) -> HttpResponse:
-        method, query = (
-            environ["REQUEST_METHOD"],
-            parse_qs(environ.get("QUERY_STRING", ""), keep_blank_values=True),
-        )
+        method = environ["REQUEST_METHOD"]
+        query = parse_qs(environ.get("QUERY_STRING", ""), keep_blank_values=True)
         subresource = next(iter(CONFIGURATIONS & query.keys()), None)
         bucket, _, key = environ.get("PATH_INFO", "").lstrip("/").partition("/")
         if subresource is None or key or method not in ("PUT", "DELETE"):
@@ -327,8 +328,12 @@ class S3Persister:
         self._clear_marks()
 
     def _clear_marks(self) -> None:
-        self._marked_buckets, self._marked_versions, self._previous_versions = {}, {}, {}
-        self._removed_versions, self._deferred, self._undo = set(), [], None
+        self._marked_buckets = {}
+        self._marked_versions = {}
+        self._previous_versions = {}
+        self._removed_versions = set()
+        self._deferred = []
+        self._undo = None
 
     def _save(self) -> None:
         versions = {
@@ -368,7 +373,8 @@ class S3Persister:
             self._ids.pop(version, None)
         self._unrestored_buckets -= self._marked_buckets.keys()
         self._unrestored_objects -= self._previous_versions.keys()
-        self._undo, self._previous_versions = None, {}
+        self._undo = None
+        self._previous_versions = {}
         for version, path in contents.items():
             s3_objects.release_content(version, path)
         for name in removed_ids:

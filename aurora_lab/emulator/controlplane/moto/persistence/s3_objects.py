@@ -132,13 +132,15 @@ def _dump_upload(upload: Any) -> Document:
 
 def load_version(backend: Any, record: Document, path: Path) -> Any:
     """Add a version to its bucket as the newest one, and return it."""
-    versions, name = backend.buckets[record["Bucket"]].keys, record["Key"]
+    versions = backend.buckets[record["Bucket"]].keys
+    name = record["Key"]
     if record["DeleteMarker"]:
         previous: Any = versions.get(name) or SimpleNamespace(name=name)
         version: Any = models.FakeDeleteMarker(previous)
     else:
         version = _load_object(backend, record, path)
-    version._version_id, version.last_modified = record["VersionId"], load_time(record["LastModified"])
+    version._version_id = record["VersionId"]
+    version.last_modified = load_time(record["LastModified"])
     if record.get("Tags"):
         backend.tagger.tags[version.arn] = record["Tags"]
     versions[name] = version
@@ -154,7 +156,8 @@ def _load_object(backend: Any, record: Document, path: Path) -> Any:
     if path.stat().st_size != version.size:
         raise ValueError("The object's file is incomplete.")
     release_content(version, path)
-    version.checksum_value, version.acl = record["Checksum"], load_acl(record["Grants"])
+    version.checksum_value = record["Checksum"]
+    version.acl = load_acl(record["Grants"])
     version.metadata.clear()
     version.metadata.update(record["Headers"])
     version._expiry = record["RestoreExpiryDate"] and load_time(record["RestoreExpiryDate"])
@@ -168,6 +171,7 @@ def _load_object(backend: Any, record: Document, path: Path) -> Any:
 def _load_upload(version: Any, record: Document) -> Any:
     owner: dict[str, Any] = {"account_id": version.account_id, "region_name": version.region_name}
     upload: Any = models.FakeMultipart(version.name, version.metadata, **owner)
-    upload.id, upload.completed_part_sizes = record["UploadId"], record["PartSizes"]
+    upload.id = record["UploadId"]
+    upload.completed_part_sizes = record["PartSizes"]
     upload.partlist = list(range(1, len(record["PartSizes"]) + 1))
     return upload

@@ -20,11 +20,13 @@ def store_uploads_in(folder: Path, backend: Any) -> None:
     """Patch an S3 backend, and remove the parts that the previous run has left."""
     for stale in folder.glob(f"{PART_PREFIX}*"):
         stale.unlink()
-    create, complete = backend.create_multipart_upload, backend.complete_multipart_upload
+    create = backend.create_multipart_upload
+    complete = backend.complete_multipart_upload
 
     def create_upload(*args: Any, **kwargs: Any) -> Any:
         upload = create(*args, **kwargs)
-        upload.__class__, upload.folder = _UploadOnDisk, folder
+        upload.__class__ = _UploadOnDisk
+        upload.folder = folder
         return upload
 
     def complete_upload(*args: Any, **kwargs: Any) -> Any:
@@ -34,7 +36,8 @@ def store_uploads_in(folder: Path, backend: Any) -> None:
         version.contentsize = sum(version.multipart.completed_part_sizes)
         return version
 
-    backend.create_multipart_upload, backend.complete_multipart_upload = create_upload, complete_upload
+    backend.create_multipart_upload = create_upload
+    backend.complete_multipart_upload = complete_upload
 
 
 class _UploadOnDisk(models.FakeMultipart):

@@ -59,7 +59,8 @@ class UndoLog:
         elif hops and _is_model(value):
             self.save_container(vars(value))
             self._followed.add((id(value), hops))
-            items, hops = vars(value).values(), hops - 1
+            items = vars(value).values()
+            hops = hops - 1
         else:
             return
         for item in items:
