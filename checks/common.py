@@ -197,9 +197,10 @@ def verify_trials(run_query: Callable[[str], list[tuple[Any, ...]]], count_query
     )
 
 
-def verify_drill(region: RegionView, first_line: str, table: str) -> Passed:
+def verify_drill(region: RegionView, first_line: str, table: str, first_number: int | None = None) -> Passed:
     """Verify that the program of the latest `%%drill` stored each number in `table` exactly once.
 
+    The numbers start at `first_number`, or else at the lowest one that was stored.
     Raise Mistake `no-drill`, `never-wrote`, `no-numbers`, `stopped`, `missing`, `twice` or `not-each-time`.
     """
     _, cluster_name, *_ = first_line.split()
@@ -222,7 +223,9 @@ def verify_drill(region: RegionView, first_line: str, table: str) -> Passed:
     for _, operation, number in writes:
         row_counts[number] += {"INSERT": 1, "DELETE": -1}.get(operation, 0)
     last_required = max((number for at, _, number in writes if at < last_at - IN_FLIGHT_WINDOW), default=0)
-    missing = [number for number in range(min(row_counts), last_required) if row_counts[number] < 1]
+    missing = [
+        number for number in range(first_number or min(row_counts), last_required) if row_counts[number] < 1
+    ]
     twice = [number for number, count in row_counts.items() if count > 1]
     seen = f"The program wrote to `{table}` {len(writes)} times, {writes_after_failover} of them after the failover."
     if missing:
@@ -308,7 +311,7 @@ def define_failover_exercise(exercise_id: str) -> Exercise:
         ),
     )
     def check_program_survived(region: RegionView, _evidence: Evidence) -> Passed:
-        return verify_drill(region, FAILOVER_DRILL_LINE, "orders")
+        return verify_drill(region, FAILOVER_DRILL_LINE, "orders", first_number=1)
 
     return check_program_survived
 
