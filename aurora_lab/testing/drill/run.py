@@ -85,6 +85,12 @@ def needs_another_injection(outcomes: Sequence[Outcome], repeats: int) -> bool:
     return len(outcomes) - last_loss < repeats
 
 
+def _wait_for_success(probe: DrillProbe, since: float) -> float:
+    """Return the time of the probe's first write after `since`, or `since` if there is none in time."""
+    wait_until(lambda: probe.last_success > since, READY_TIMEOUT_SECONDS)
+    return next((at for at in probe.success_times if at > since), since)
+
+
 def _merge_outcomes(outcomes: Sequence[Outcome]) -> Outcome:
     """Return the worst of an incident's outcomes, updated with the totals of all of them."""
     worst = max(
@@ -275,7 +281,6 @@ class Drill:
 
     def _inject_and_measure(self, incident: Incident, number: int, probe: DrillProbe) -> Outcome:
         """Inject an incident once. May raise `UnsupportedIncidentError` or one of `INFRASTRUCTURE_ERRORS`."""
-        cluster = self._cluster
         program = self._program
         recorder = self._recorder
         baseline_start, write_interval = self._ensure_steady_writes(probe)
@@ -289,7 +294,7 @@ class Drill:
         record_lookups = self._watch_lookups(outcome)
         self._progress(incident.description)
         with (
-            cluster.hold_outage(outcome.held_downtime) if outcome.held_downtime else nullcontext(),
+            self._cluster.hold_outage(outcome.held_downtime) if outcome.held_downtime else nullcontext(),
             incident.inject(context),
         ):
             # A server that has vanished can't be queried, so in that case reuse the counter from before the fault.
@@ -322,7 +327,7 @@ class Drill:
                 wait_until(lambda: probe.is_up, outcome.held_downtime)
             undone_at = time.time()
         self._is_program_healthy = outcome.wrote_again and not outcome.silent and not outcome.unread
-        outcome.driver = detect_driver([*loaded_files, *output], cluster.engine)
+        outcome.driver = detect_driver([*loaded_files, *output], self._cluster.engine)
         outcome.last_line = (
             last_new_error(output, baseline_output)
             if outcome.exit_code is None
@@ -330,7 +335,7 @@ class Drill:
         )
         outcome.refused_writes, outcome.refused_logins = count_refusals()
         outcome.still_refused = outcome.refused_writes > 0 and count_later_refusals()[0] > 0
-        cluster.wait_until_healthy()
+        self._cluster.wait_until_healthy()
         record_lookups()
         if incident.hangs_connections:
             outcome.reported_closed_connections = wait_until(
@@ -338,8 +343,7 @@ class Drill:
                 STEADY_SECONDS if outcome.waiting else 0,
             )
         if outcome.exit_code is not None:  # it may have exited long before the database recovered
-            wait_until(lambda: probe.last_success > end, READY_TIMEOUT_SECONDS)
-            end = next((at for at in probe.success_times if at > end), end)
+            end = _wait_for_success(probe, end)
         outcome.downtime = probe.longest_downtime(begin, end)
         self._analyze_writes(outcome, context, baseline_start, recovered_at, end)
         if outcome.unread:
