@@ -7,6 +7,7 @@ from collections.abc import Collection, Mapping
 from aurora_lab.common.home import Home
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
+from aurora_lab.models.quorum import AURORA_QUORUM
 
 REQUEST_TIMEOUT_SECONDS = 5.0
 DESCRIPTIONS = {
@@ -25,17 +26,31 @@ def outage_rows(
     With `clusters`, the storage nodes of other clusters are left out. `intended` has the kind and name of each fault
     that the exercise is known to need.
     """
+    return [
+        ("Outage", _describe_outage(fault, intended))
+        for fault in _fetch_faults(home)
+        if clusters is None or "cluster" not in fault or fault["cluster"] in clusters
+    ]
+
+
+def describe_lost_read_quorum(home: Home, cluster: str) -> str:
+    """Say why a cluster can't become available while too many of its storage nodes are down, or return ""."""
+    down = [fault for fault in _fetch_faults(home) if fault.get("cluster") == cluster]
+    if AURORA_QUORUM.copies - len(down) >= AURORA_QUORUM.read:
+        return ""
+    return (
+        f"Waiting can't help: {len(down)} storage nodes of {cluster} are down, and a writer needs "
+        f"{AURORA_QUORUM.read} of the six to start. Bring one back with {format_undo_command(down[0])}."
+    )
+
+
+def _fetch_faults(home: Home) -> list[dict[str, str]]:
     try:
         response = client.call_lab_api(home, "outages", seconds=REQUEST_TIMEOUT_SECONDS)
     except RegionError:
         return []
     # A region of an earlier release lists only its AZs.
-    faults = response.get("faults", [{"kind": "az", "name": zone} for zone in response["zones"]])
-    return [
-        ("Outage", _describe_outage(fault, intended))
-        for fault in faults
-        if clusters is None or "cluster" not in fault or fault["cluster"] in clusters
-    ]
+    return list(response.get("faults", [{"kind": "az", "name": zone} for zone in response["zones"]]))
 
 
 def _describe_outage(fault: Mapping[str, str], intended: Collection[tuple[str, str]]) -> str:

@@ -13,6 +13,7 @@ from typing import Any
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.course.display.cards import Status
+from aurora_lab.course.display.outage_advice import describe_lost_read_quorum
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.display.rows import Rows
 from aurora_lab.course.scenarios.global_database import Document, leave_global_database, wait_for_global_sync
@@ -20,6 +21,7 @@ from aurora_lab.course.scenarios.helpers import CREATE_SECONDS, wait_until_avail
 from aurora_lab.course.scenarios.shown_calls import create_client
 from aurora_lab.course.scenarios.unreachable_hosts import STOPPED_STATUSES
 from aurora_lab.course.scenarios.waiting import (
+    StillWaitingError,
     cluster_progress_probe,
     poll_while_pending,
     query_with_retry,
@@ -172,6 +174,8 @@ class LabCluster:
         In a global database, also wait until the cluster is synchronized.
         """
         cluster = self.describe()
+        if reason := describe_lost_read_quorum(Home(default_home()), self.name):
+            raise StillWaitingError(reason)
         is_global = wait_for_global_sync(self.rds, cluster)
         self.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.name)
         if instances := self.instances():

@@ -77,3 +77,15 @@ def test_outage_in_another_region_is_ended_in_a_terminal(kernel):
     (command,) = re.findall(r"end it with `(.*?)` in a terminal", kernel.check("00.4"))
     assert "is back" in kernel.run(f"!{command}").text
     assert "Outage" not in kernel.check("00.4")
+
+
+@pytest.mark.slow
+def test_wait_without_a_read_quorum_says_why_and_an_undo_does_not_wait_for_a_writer():
+    with start_learner_kernel("00") as kernel:
+        kernel.solve_up_to("00.4")
+        kernel.run('for node in ["a1", "a2", "b1", "c1"]: lab.fault("storage-node", node)')
+        answer = 'lab.fault("storage-node", "c2")\nlab.cluster("first").wait_until_available()'
+        assert "5 storage nodes of first are down" in kernel.answer("00.4", answer).text
+        again = kernel.answer("00.4", 'lab.fault("storage-node", "a1", "undo")')
+        assert "Back at the start of 00.4" in again.text
+        assert not again.error
