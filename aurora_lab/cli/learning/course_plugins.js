@@ -275,7 +275,8 @@ class LessonPage {
       className: "aurora-lab-missing-point",
       textContent: actions.length
         ? "Points come from the notebook, and your answer cell doesn't have all that you did in the console."
-        : "Points come from the notebook, and your answer cell is blank. Put your commands into it.",
+        : "Points come from the notebook, and your answer cell is blank. Put your commands into it. If you " +
+          "no longer have them, do the exercise again.",
     });
     notice.dataset.state = state;
     notice.append(
@@ -285,6 +286,10 @@ class LessonPage {
           )
         : createButton(check, "Go to the answer cell", exercise, () => this.#panel.content.scrollToCell(answer)),
     );
+    if (!actions.length) {
+      const call = `lab.set_up("${exercise}")`;
+      notice.append(createButton(check, "Set it up again", call, () => this.#runBelow(check, call)));
+    }
     card.firstElementChild.after(notice);
   }
 
