@@ -217,7 +217,14 @@ class LessonSavepoints:
                 continue
             periods = [(start.positions.get(item.id), end.positions.get(item.id)) for start, end in gaps]
             known = [(start, end) for start, end in periods if start and end and start != end]
-            if not known or (plane := find_plane(self._first_region, item)) is None:
+            if (plane := find_plane(self._first_region, item)) is None:
+                continue
+            last_start, last_end = periods[-1]
+            if last_start and not last_end and plane.nodes.faults():
+                # An outage since the last cell keeps the writer down, and hides what was written before it.
+                yield Change(Verb.WRITTEN, item.rules.noun, item.name, item.region, *UNREADABLE_DATA)
+                continue
+            if not known:
                 continue
             try:
                 written = plane.find_writes(known, ignored_tables)

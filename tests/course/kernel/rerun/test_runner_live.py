@@ -83,6 +83,16 @@ def test_card_names_a_variable_that_is_still_the_placeholder(kernel):
     assert "Replace the `...` in `version`" in kernel.check("00.1")
 
 
+def test_undo_asks_if_an_outage_hides_what_was_written_outside_the_lessons_cells(kernel):
+    kernel.solve_up_to("00.5")
+    kernel.run('lab.query(cluster_endpoint, "create table mine (x int)")')
+    kernel.run('for node in ["a1", "a2", "b1", "c1"]: lab.fault("storage-node", node)')
+    kernel.run('lab.fault("instance", "first-1")')
+    question = kernel.answer("00.4")
+    assert question.error == "CellNotRunError"
+    assert "anything that you wrote to the cluster `first`" in " ".join(question.text.split())
+
+
 def test_table_and_row_from_outside_the_lessons_cells_are_named_before_they_are_lost(kernel):
     kernel.solve_up_to("00.5")
     kernel.run('lab.query(cluster_endpoint, "analyze")')

@@ -14,7 +14,7 @@ from aurora_lab.emulator.controlplane.proxies.controller import ProxyController
 from aurora_lab.emulator.controlplane.savepoints import lesson, rollback, storage
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.dataplane.types import ClusterError
-from aurora_lab.emulator.dataplane.write_history import ANY_DATA
+from aurora_lab.emulator.dataplane.write_history import ANY_DATA, UNREADABLE_DATA
 from support.fakes.clock import FakeClock
 from support.fakes.stored_lab import LESSON, StoredLab, acting_as
 
@@ -308,7 +308,7 @@ def test_each_written_table_is_a_loss_and_so_is_a_history_that_cannot_be_read(la
     zoo = ("cluster", "zoo", WEST)
     assert lab.preview(workload_tables=["load"]).losses == (Change(Verb.WRITTEN, *zoo, "table", "notes"),)
     plane.find_writes.assert_called_once_with([("1", "3")], ["load"])
-    assert lab.preview().losses == (Change(Verb.WRITTEN, *zoo, *ANY_DATA),)
+    assert lab.preview().losses == (Change(Verb.WRITTEN, *zoo, *UNREADABLE_DATA),)
     assert rows.exists()
 
 
