@@ -282,7 +282,7 @@ def test_home_page_offers_shift_when_ready_and_shows_last_result(home: Home, tmp
         if each.number in ("08", "14", "15", "16", "17")
         for name in each.unsolved_required([])
     ]
-    record_solved(home, *required[1:])
+    record_solved(home, *required[:-1])
     assert "aurora-lab shift" not in render_page()
     record_solved(home, *required)
     assert "You're ready for a night on call" in render_page()

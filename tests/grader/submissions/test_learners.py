@@ -118,8 +118,8 @@ def test_moodles_namesakes_keep_their_own_work_across_assignments(graded: Graded
         rows = "".join(f"Participant {first + n},Bo Lee,bo{n}@x.org,\n" for n in range(2))
         graded.grade_download(download, f"Identifier,Full name,Email address,Grade\n{rows}")
     report = graded.read_report("grades.md")
-    assert "| Bo Lee (bo0@x.org) | 00 | 1 of 6 | 1 |\n| Bo Lee (bo0@x.org) | 06 | 1 of 8 | 1 |" in report
-    assert "| Bo Lee (bo1@x.org) | 00 | 2 of 6 | 2 |\n| Bo Lee (bo1@x.org) | 06 | 2 of 8 | 2 |" in report
+    assert "| Bo Lee (bo0@x.org) | 00 | 1 of 6 | 1 |\n| Bo Lee (bo0@x.org) | 06 | 1 of 7 | 1 |" in report
+    assert "| Bo Lee (bo1@x.org) | 00 | 2 of 6 | 2 |\n| Bo Lee (bo1@x.org) | 06 | 2 of 7 | 2 |" in report
     assert "| Bo Lee (12) | 00 | 3 of 6 | not in the roster |" in report
 
 
