@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from support.course.learner_kernel import start_learner_kernel
+from support.waiting import eventually
 
 pytestmark = [
     pytest.mark.slow(ci=True, covers=("aurora_lab/emulator/controlplane/savepoints",)),
@@ -63,8 +64,8 @@ def test_master_user_of_an_instance_that_starts_after_its_cell_is_no_loss(kernel
     kernel.solve_up_to("00.3")
     without_waiter = kernel.solutions["answer-00-3"].partition("rds.get_waiter")[0]
     assert not kernel.answer("00.3", without_waiter).error
+    eventually(lambda: ": passed" in kernel.check("00.3"), "the instance is available")
     card = kernel.check("00.3")
-    assert ": passed" in card
     assert "outside this notebook" not in card
     assert "Back at the start of 00.3" in kernel.answer("00.3").text
 
