@@ -121,6 +121,11 @@ def test_old_mysql_cluster_can_be_backtracked(region: LocalRegion, release: str)
         lambda: any(Path(base["data"]).is_dir() for base in json.loads(index.read_bytes())["bases"]),
         "a new base backup exists",
     )
+    region.wait_available("menu", 120)
+    earliest = eventually(
+        lambda: region.describe_cluster("menu").get("EarliestBacktrackTime"), "the window has a start"
+    )
+    eventually(lambda: datetime.now(UTC) > earliest + timedelta(milliseconds=5), "the window has begun")
     moment = datetime.now(UTC)
     eventually(lambda: datetime.now(UTC) > moment + timedelta(milliseconds=5), "5 ms have passed")
     query(region, "menu", "DELETE FROM item")
