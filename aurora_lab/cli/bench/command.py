@@ -30,7 +30,14 @@ from aurora_lab.cli.bench import (
     volume,
 )
 from aurora_lab.cli.bench.region import BenchRegion
-from aurora_lab.cli.bench.report import MEBIBYTE, JsonReport, ResultRow, TableReport, compare_rates
+from aurora_lab.cli.bench.report import (
+    MEBIBYTE,
+    JsonReport,
+    ResultRow,
+    TableReport,
+    compare_rates,
+    ratio_noise,
+)
 from aurora_lab.cli.options import home_option
 from aurora_lab.testing.temporary_region import temporary_home
 
@@ -220,9 +227,14 @@ def _measure_volume(bench: BenchRegion) -> list[ResultRow]:
         stock, stock_local = volume.measure_stock_commit_rates(bench, clients)
         label = f"commits, 4 of 6 WAL copies, {_format_clients(clients)}, {volume.filesystem_type()}"
         baseline = "one local flush, six copies"
+        # Six senders and six receivers compete with the clients for the processors. On a small machine, that keeps
+        # stock PostgreSQL below the target, too, and then the lab only has to match it.
+        stock_ratio = median(stock) / median(stock_local)
+        target = min(min_ratio, stock_ratio)
+        target_noise = ratio_noise(stock, stock_local) if target < min_ratio else 0.0
         rows += [
-            compare_rates(label, quorum, local, f"{baseline} attached", min_ratio),
-            ResultRow("the same, stock PostgreSQL", stock, "tps", stock_local, baseline),
+            compare_rates(label, quorum, local, f"{baseline} attached", target, target_noise=target_noise),
+            ResultRow("the same, stock PostgreSQL", median(stock), "tps", median(stock_local), baseline),
             ResultRow("the same, one AZ down", median(az_down), "tps", median(quorum), "all six up"),
             ResultRow(
                 "the same, a storage node slow", median(slow_node), "tps", median(quorum), "all six fast"

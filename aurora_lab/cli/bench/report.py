@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
-from math import sqrt
+from math import hypot, sqrt
 from statistics import median, stdev
 
 import click
@@ -47,17 +47,28 @@ class ResultRow:
         return self.value / self.floor if self.floor and self.value is not None else None
 
 
+def ratio_noise(rates: Sequence[float], baselines: Sequence[float]) -> float:
+    """Return twice the standard error of the ratio of two rates that were measured in alternating slices."""
+    ratios = [rate / baseline for rate, baseline in zip(rates, baselines, strict=True)]
+    return 2 * stdev(ratios) / sqrt(len(ratios))
+
+
 def compare_rates(
-    label: str, rates: Sequence[float], baselines: Sequence[float], baseline_label: str, min_ratio: float
+    label: str,
+    rates: Sequence[float],
+    baselines: Sequence[float],
+    baseline_label: str,
+    min_ratio: float,
+    *,
+    target_noise: float = 0.0,
 ) -> ResultRow:
     """Compare rates with baseline rates that were measured in alternating slices.
 
-    The target is `min_ratio` times the baseline.
+    The target is `min_ratio` times the baseline. If that ratio was itself measured, `target_noise` is its noise.
     """
     value = median(rates)
     baseline = median(baselines)
-    ratios = [rate / paired_baseline for rate, paired_baseline in zip(rates, baselines, strict=True)]
-    noise = 2 * stdev(ratios) / sqrt(len(ratios))
+    noise = hypot(ratio_noise(rates, baselines), target_noise)
     shortfall = min_ratio - value / baseline
     limit = f"at least {min_ratio:.2f}"
     target_met = shortfall <= noise

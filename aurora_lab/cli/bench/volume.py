@@ -10,7 +10,6 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
 from pathlib import Path
-from statistics import median
 from typing import TYPE_CHECKING
 
 import psutil
@@ -42,7 +41,8 @@ SLICE_SECONDS = 2
 FAILED_AZ_NODES = ("b1", "b2")
 """The storage nodes of one AZ."""
 SLOW_NODE = "c1"
-PAUSED_SECONDS, RUNNING_SECONDS = 0.2, 0.05
+RUNNING_SECONDS = 0.05
+PAUSED_SECONDS = 0.2
 """The slow node is paused for four fifths of the time."""
 LOCAL_FLUSH_SETTINGS = "fsync = on\nsynchronous_standby_names = ''\n"
 """The writer flushes its WAL locally and waits for no quorum. The storage nodes still receive the WAL."""
@@ -164,8 +164,8 @@ def _slow_node(cluster: ProgramCluster) -> Iterator[None]:
         thread.join()
 
 
-def measure_stock_commit_rates(bench: BenchRegion, clients: int) -> tuple[float, float]:
-    """Return the median rates of `pgbench -N` on stock PostgreSQL, with a quorum and with a local flush.
+def measure_stock_commit_rates(bench: BenchRegion, clients: int) -> tuple[list[float], list[float]]:
+    """Return the rates of `pgbench -N` on stock PostgreSQL, with a quorum and with a local flush.
 
     This is the volume's baseline: default settings and six `pg_receivewal --synchronous`, without a region. It shows
     how much of a quorum's cost comes from this machine: its disk flushes, and the CPU time of six receivers.
@@ -222,4 +222,4 @@ def measure_stock_commit_rates(bench: BenchRegion, clients: int) -> tuple[float,
             receiver.kill()
         server.kill()
         runtime.remove_tree(root)
-    return median(rates[QUORUM_SETTINGS]), median(rates[LOCAL_FLUSH_SETTINGS])
+    return rates[QUORUM_SETTINGS], rates[LOCAL_FLUSH_SETTINGS]

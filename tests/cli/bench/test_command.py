@@ -111,3 +111,24 @@ def test_target_is_missed_only_if_shortfall_exceeds_noise(
 ) -> None:
     row = compare_rates("commits", rates, [100] * 4, "one flush", 1.0)
     assert (row.kept, row.within_noise) == (meets_target, within_noise)
+
+
+@pytest.mark.parametrize(
+    ("lab", "stock", "limit", "is_met"),
+    [
+        ([90] * 4, [90] * 4, "at least 0.90", True),
+        ([80] * 4, [90] * 4, "at least 0.90", False),
+        ([80] * 4, [70, 110, 70, 110], "at least 0.90", True),
+        ([100] * 4, [120] * 4, "at least 1.00", True),
+        ([90] * 4, [80, 160, 80, 160], "at least 1.00", False),
+    ],
+)
+def test_commit_target_is_lowered_only_to_what_stock_postgresql_reaches(
+    monkeypatch, lab, stock, limit, is_met
+):
+    local = [100] * 4
+    monkeypatch.setattr(command.volume, "measure_storage_node_memory", lambda _: 1)
+    monkeypatch.setattr(command.volume, "measure_commit_rates", lambda *_: (lab, local, lab, lab))
+    monkeypatch.setattr(command.volume, "measure_stock_commit_rates", lambda *_: (stock, local))
+    (row,) = [row for row in command._measure_volume(None) if "8 clients" in row.what]
+    assert (row.limit, row.kept) == (limit, is_met)
