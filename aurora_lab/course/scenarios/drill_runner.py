@@ -15,11 +15,13 @@ from pathlib import Path
 from textwrap import indent
 from typing import Any
 
+import psycopg
 from rich.console import Console
 
 from aurora_lab.common.timeouts import wait_or_raise
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.random_cuts import RandomCuts, RelayedCluster, open_relay
+from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.runtime import ownership
 from aurora_lab.testing.cluster import READY_TIMEOUT_SECONDS, ProgramCluster
 from aurora_lab.testing.connection_env import build_program_environment
@@ -69,9 +71,12 @@ class NotebookCluster(ProgramCluster):
         if require_region_info(self.home).token:
             return super().execute_as_admin(instance, sql, *values)
         description = self.rds.describe_db_instances(DBInstanceIdentifier=instance)["DBInstances"][0]
-        with self.connect(description["Endpoint"]["Address"]) as session:
-            cursor = session.execute(sql.encode(), values or None)
-            return [list(row) for row in cursor] if cursor.description else []
+        try:
+            with self.connect(description["Endpoint"]["Address"]) as session:
+                cursor = session.execute(sql.encode(), values or None)
+                return [list(row) for row in cursor] if cursor.description else []
+        except psycopg.OperationalError as error:  # callers expect this error of an instance that is down
+            raise RegionError(str(error)) from error
 
     def wait_until_healthy(self, seconds: float = READY_TIMEOUT_SECONDS) -> None:
         """Wait until there is a writer, without waiting for the old writer to recover. Raise TimeoutError."""

@@ -81,7 +81,7 @@ class IncidentContext:
 
     def has_reader_session(self) -> bool:
         """Return whether the program has a session on a reader."""
-        query = "SELECT count(*) FROM pg_stat_activity WHERE usename = %s"
+        query = "SELECT count(*) FROM pg_stat_activity WHERE usename = %s AND pid <> pg_backend_pid()"
         user = self.cluster.login.user
         readers = self.cluster.writer_and_readers()[1]
         return any(self.cluster.execute_as_admin(reader, query, user) != [[0]] for reader in readers)

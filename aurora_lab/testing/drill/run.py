@@ -335,7 +335,7 @@ class Drill:
         )
         outcome.refused_writes, outcome.refused_logins = count_refusals()
         outcome.still_refused = outcome.refused_writes > 0 and count_later_refusals()[0] > 0
-        self._cluster.wait_until_healthy()
+        self._wait_for_incident_end(probe, allowed_delay + write_interval if outcome.wrote_again else 0)
         record_lookups()
         if incident.hangs_connections:
             outcome.reported_closed_connections = wait_until(
@@ -354,6 +354,17 @@ class Drill:
             )
         record_mistakes(outcome, self._limits)
         return outcome
+
+    def _wait_for_incident_end(self, probe: DrillProbe, write_timeout: float) -> None:
+        """Wait until the cluster is healthy. If a history is kept, also wait for the program's next write.
+
+        A failover is reported as completed some time after the new writer accepts writes. The history has to reach
+        past that event, because the lessons' checks compare the two.
+        """
+        self._cluster.wait_until_healthy()
+        if self._history_table:
+            healthy_at = time.time()
+            wait_until(lambda: probe.last_program_write > healthy_at, write_timeout)
 
     def _find_stuck_workers(
         self,

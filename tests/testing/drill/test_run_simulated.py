@@ -347,6 +347,19 @@ def test_results_of_the_incident_itself_reach_the_outcome(simulate):
     assert (world.recorder.history_table, world.recorder.prune_count) == ("writes", 0)
 
 
+def test_history_has_a_write_after_a_failover_that_completes_late(simulate):
+    world = simulate()
+    completed_at = []
+
+    def complete_failover():
+        world.sleep(3)
+        completed_at.append(world.now)
+
+    world.wait_until_healthy = complete_failover
+    drill(world, history_table="writes")
+    assert world.recorder.rows[-1].at > completed_at[-1]
+
+
 def test_suspected_duplicates_count_from_the_third_of_one_incident(simulate):
     def retry_with_new_values(worker, world):
         reconnect(worker, world)

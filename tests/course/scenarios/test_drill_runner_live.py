@@ -1,0 +1,61 @@
+"""Tests `%%drill` as a notebook runs it while it is graded, which is without the region's token."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+import pytest
+
+from aurora_lab.course.scenarios import drill_runner
+from aurora_lab.course.scenarios.drill_runner import NotebookCluster, run_cell_drill
+from aurora_lab.emulator.client.client import RegionError
+from aurora_lab.testing.cluster import Login
+from aurora_lab.testing.temporary_region import require_region_info
+from support.live.region import MASTER_USERNAME, PASSWORD, start_local_region
+
+pytestmark = pytest.mark.slow(covers="aurora_lab/testing/drill/")
+
+PROGRAM = """
+import time
+import psycopg
+
+session = psycopg.connect(autocommit=True)
+session.execute("create table if not exists orders (number serial primary key)")
+(number,) = session.execute("select count(*) from orders").fetchone()
+while True:
+    try:
+        if session.closed:
+            session = psycopg.connect(autocommit=True)
+        session.execute("insert into orders values (%s) on conflict do nothing", [number])
+        number += 1
+    except psycopg.Error:
+        session.close()
+    time.sleep(0.05)
+"""
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[NotebookCluster]:
+    with start_local_region() as region, pytest.MonkeyPatch.context() as patch:
+        name = region.create_cluster(instances=2)
+        region.query(region.describe_cluster(name)["Endpoint"], "create database drill", autocommit=True)
+        patch.setattr(
+            drill_runner, "require_region_info", lambda home: replace(require_region_info(home), token="")
+        )
+        yield NotebookCluster(region.home, name, Login(MASTER_USERNAME, PASSWORD, "drill"))
+
+
+@pytest.mark.parametrize(
+    "incident", [pytest.param("failover", marks=pytest.mark.slow(ci=True)), "old-names", "cut", "crash"]
+)
+def test_correct_program_survives_each_incident_of_the_lessons(cluster, incident, capsys):
+    run_cell_drill(PROGRAM, cluster, [incident])
+    output = capsys.readouterr().out
+    assert f"✓ {incident} " in output, output
+
+
+def test_broken_connection_raises_the_same_error_as_with_the_token(cluster):
+    cluster.wait_until_healthy()
+    with pytest.raises(RegionError):
+        cluster.execute_as_admin(
+            cluster.writer_and_readers()[0], "SELECT pg_terminate_backend(pg_backend_pid())"
+        )
