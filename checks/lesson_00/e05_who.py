@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need_lines
 from aurora_lab.course.region_view import RegionView
 
-from ..common import describe_variable, require_cluster, require_writer
+from ..common import count_connections, describe_variable, require_cluster, require_writer
 from .common import CLUSTER
 
 
@@ -51,7 +51,7 @@ def check_instance_identifier(region: RegionView, evidence: Evidence) -> Passed:
             lines = need_lines(evidence, "who")
     expected = "The name that `aurora_db_instance_identifier()` returns."
     if lines == [writer := require_writer(cluster)]:
-        if not region.connections(cluster["ReaderEndpoint"]):
+        if not count_connections(region, cluster["ReaderEndpoint"], cluster["ClusterCreateTime"]):
             raise Mistake(
                 "constant",
                 f"`who` is {writer}, but there has been no connection to the reader endpoint.",

@@ -106,7 +106,8 @@ def check_endpoint_names(region: RegionView, evidence: Evidence) -> Passed:
                 f"endpoint{' of tickets-2' if kind == 'instance' else ''}.",
                 "Compare it with the table at the top, part by part.",
             )
-    unused_hosts = [host for host in expected_hosts.values() if not count_connections(region, host)]
+    since = cluster["ClusterCreateTime"]
+    unused_hosts = [host for host in expected_hosts.values() if not count_connections(region, host, since)]
     if unused_hosts:
         raise Mistake(
             "not-tried",
@@ -115,7 +116,7 @@ def check_endpoint_names(region: RegionView, evidence: Evidence) -> Passed:
             "The lower half of the cell does that. Run the whole cell.",
         )
     seen = [
-        f"{key} points to {format_names(count_connections(region, host))}"
+        f"{key} points to {format_names(count_connections(region, host, since))}"
         for key, host in expected_hosts.items()
     ]
     return Passed(f"{'; '.join(seen)}.")

@@ -58,7 +58,8 @@ def check_read_only_error(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that a reader, reached through the reader endpoint, has logged an insert that it rejected as read-only."""
     cluster = require_cluster(region, CLUSTER)
     writer = require_writer(cluster)
-    reached = set(count_connections(region, cluster["ReaderEndpoint"])) & set(region.instances(CLUSTER))
+    connections = count_connections(region, cluster["ReaderEndpoint"], cluster["ClusterCreateTime"])
+    reached = set(connections) & set(region.instances(CLUSTER))
     logs = {name: "".join(reversed(region.logs(name, LOG_FILES))) for name in sorted(reached)}
     for name, log in logs.items():
         if READ_ONLY_ERROR in log:

@@ -68,7 +68,11 @@ def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that a failover made library-2 the writer, and that library-2 wrote the new row."""
     cluster = require_cluster(region, CLUSTER)
     prefix = "Completed failover to DB instance: "
-    targets = [event["Message"].removeprefix(prefix).rstrip(".") for event in region.events(CLUSTER)]
+    targets = [
+        event["Message"].removeprefix(prefix).rstrip(".")
+        for event in region.events(CLUSTER)
+        if event["Date"] >= cluster["ClusterCreateTime"]
+    ]
     if cluster["Status"] == "failing-over":
         raise Mistake(
             "not-available",

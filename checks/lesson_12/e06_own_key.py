@@ -98,9 +98,8 @@ def check_customer_managed_key(region: RegionView, evidence: Evidence) -> Passed
 
 def _require_learner_key(cluster: Document, evidence: Evidence) -> None:
     """Raise Mistake unless the cluster is encrypted with the notebook's key."""
-    seen = (
-        f"`{CUSTOMER_KEY_CLUSTER}`: {cluster['StorageEncryptionType']}, KmsKeyId {cluster.get('KmsKeyId')}."
-    )
+    key_field = f"KmsKeyId {cluster['KmsKeyId']}" if cluster.get("KmsKeyId") else "no KmsKeyId"
+    seen = f"`{CUSTOMER_KEY_CLUSTER}`: {cluster['StorageEncryptionType']}, {key_field}."
     expected = "The key in the variable `key`."
     if not cluster.get("KmsKeyId"):
         raise Mistake("still-awss-key", seen, expected)

@@ -130,7 +130,7 @@ def check_mysql_reader(region: RegionView, evidence: Evidence) -> Passed:
     if SERVER_ID_VARIABLE not in f"{text} {evidence.get('query')}".lower():
         raise Mistake("constant", f"The query doesn't select `@@{SERVER_ID_VARIABLE}`.", expected)
     reader = min(named_readers)
-    if not count_connections(region, cluster["ReaderEndpoint"])[reader]:
+    if not count_connections(region, cluster["ReaderEndpoint"], cluster["ClusterCreateTime"])[reader]:
         seen = f"The output names {reader}, but no connection has reached it through the reader endpoint."
         raise Mistake("not-asked", seen, "A query through `$READER`.")
     return Passed(f"{reader} is a reader in {zones[reader]}, and it answered through the reader endpoint.")

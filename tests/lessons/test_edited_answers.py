@@ -433,7 +433,12 @@ CASES = [
         {INSTANCES: returns({"museum-instance-1": {"DBInstanceStatus": "deleting"}})},
         "cluster-left",
     ),
+    # What an earlier cluster of the same name did doesn't count.
+    case("00.5", "constant", {CONNECTIONS: connected(LONG_AGO)}),
+    case("03.1", "not-tried", {CONNECTIONS: connected(LONG_AGO)}),
+    case("05.8", "no-failover", {EVENTS: dated(LONG_AGO)}),
     case("12.7", "never-lost", {EVENTS: dated(LONG_AGO)}),
+    case("18.4", "not-asked", {CONNECTIONS: connected(LONG_AGO)}),
 ]
 
 

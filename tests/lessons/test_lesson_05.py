@@ -33,6 +33,7 @@ def fake_region(server_log: str = "", pause: float = DNS_TTL, **reached: list[st
     cluster = {
         "DBClusterIdentifier": "library",
         "Status": "available",
+        "ClusterCreateTime": CREATED_AT,
         "DBClusterMembers": members,
         "Endpoint": "writer",
         "ReaderEndpoint": "reader",
