@@ -80,7 +80,7 @@ def test_first_path_ends_and_offers_the_second() -> None:
     page = render_home_page(LESSONS, done, "", path=HALF_DAY)
     assert "You can stop here." in page
     assert 'aurora-lab-path-day" href="06_serverless_v2.ipynb">Go on with lesson 06' in page
-    assert "can stop here" in format_lesson_progress(LESSONS[5], done, LESSONS, HALF_DAY)
+    assert "completed your path" in format_lesson_progress(LESSONS[5], done, LESSONS, HALF_DAY)
     before = format_lesson_progress(LESSONS[3], solved("00", "01", "02", "03"), LESSONS, HALF_DAY)
     assert before.endswith("Next is lesson 05, Hands-on with psql, or lesson 19 instead.")
 

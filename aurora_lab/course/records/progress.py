@@ -161,7 +161,7 @@ def describe_end(path: LearningPath | None, skipped: Sequence[str] = ()) -> str:
     if not (path and path.continues_with):
         return f"You've solved everything{' except ' + ', '.join(skipped) if skipped else ''}."
     end = f"reached the end of your path, without {', '.join(skipped)}" if skipped else "completed your path"
-    return f"You've {end}, and can stop here. `{HOME_PAGE}` shows what you did, and what to take next."
+    return f"You've {end}. `{HOME_PAGE}` shows what you did, and what to take next."
 
 
 def alternative_lesson(lesson: CatalogEntry, path: LearningPath | None) -> str:
