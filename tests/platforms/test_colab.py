@@ -15,12 +15,11 @@ import pytest
 from IPython.core import inputtransformer2 as rules
 
 from aurora_lab.cli.authoring.build import (
-    COLAB_INSTALL_ID,
     add_colab_cells,
     build_learner_notebook,
     build_lesson_files,
-    reuse_outputs,
 )
+from aurora_lab.cli.authoring.outputs import COLAB_INSTALL_ID, reuse_outputs
 from aurora_lab.cli.authoring.publishing import read_repository_url
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats import notebooks

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import asyncio
 import base64
-import json
 import re
 import signal
 import subprocess
@@ -31,6 +30,13 @@ from nbclient.exceptions import CellExecutionError
 from nbval.kernel import CURRENT_ENV_KERNEL_NAME, NbvalKernelspecManager  # type: ignore[import-untyped]
 
 from aurora_lab.cli.authoring.lint import lint_lesson
+from aurora_lab.cli.authoring.outputs import (
+    COLAB_INSTALL_ID,
+    minimize_plots,
+    reuse_outputs,
+    scrub_paths,
+    strip_outputs,
+)
 from aurora_lab.cli.authoring.publishing import colab_url, read_repository_url
 from aurora_lab.course.checkpoints.checkpoint import run_lesson_setup
 from aurora_lab.course.display.cards import Status, build_unchecked_card
@@ -65,7 +71,6 @@ import sys
 
 if "google.colab" in sys.modules:
     %pip install --quiet --no-warn-conflicts git+{repository}"""
-COLAB_INSTALL_ID = "colab-install"
 
 
 def build_learner_notebook(source: LessonSource, lesson: Lesson) -> Any:
@@ -223,48 +228,6 @@ def _read_attachment(path: Path) -> dict[str, str]:
         raise SourceError(f"The picture {path} cannot be read: {error}") from error
 
 
-def strip_outputs(text: str) -> str:
-    """Return a notebook's JSON without execution results, so that two builds of a source compare equal."""
-    notebook = notebooks.loads(text)
-    for cell in notebook.cells:
-        if cell.cell_type == "code":
-            cell.outputs = []
-            cell.execution_count = None
-    notebook.metadata["language_info"] = {"name": "python"}
-    return notebooks.dumps(notebook)
-
-
-def scrub_paths(notebook: Any, replacements: Mapping[str, str]) -> None:
-    """Replace local paths in the notebook's outputs, using `replacements` (path to placeholder)."""
-    for cell in notebook.cells:
-        if cell.cell_type == "code":
-            text = json.dumps(cell.outputs)
-            for folder, name in replacements.items():
-                text = text.replace(json.dumps(folder)[1:-1], name)
-            cell.outputs = notebooks.from_dict(json.loads(text))
-            cell.metadata.pop("execution", None)
-
-
-def reuse_outputs(solved: Any, previous_path: Path) -> bool:
-    """Copy the outputs of the previous solved notebook if its code is unchanged. Return whether they were copied."""
-    if not previous_path.exists():
-        return False
-    previous_cells = {
-        cell.id: cell for cell in notebooks.read(previous_path).cells if cell.cell_type == "code"
-    }
-    # The install cell has no outputs, and exists only if the project has a repository URL.
-    previous_cells.pop(COLAB_INSTALL_ID, None)
-    cells = [cell for cell in solved.cells if cell.cell_type == "code" and cell.id != COLAB_INSTALL_ID]
-    if [(cell.id, cell.source) for cell in cells] != [
-        (name, cell.source) for name, cell in previous_cells.items()
-    ]:
-        return False
-    for cell in cells:
-        cell.outputs = previous_cells[cell.id].outputs
-        cell.execution_count = previous_cells[cell.id].execution_count
-    return True
-
-
 def build_lesson_files(
     paths: CoursePaths, number: str, *, check: bool, keep_outputs: bool = False
 ) -> list[str]:
@@ -304,6 +267,7 @@ def build_lesson_files(
             scrub_paths(solved, {str(region.home.folder): "HOME", str(region.workspace): "."})
         if failed := find_failed_checks(solved):
             return failed
+        minimize_plots(solved, solved_target)
     solved.metadata["language_info"] = {"name": "python"}
     solved_target.write_text(notebooks.dumps(solved), encoding="utf-8")
     return []

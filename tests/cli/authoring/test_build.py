@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import copy
 import os
 import signal
 from pathlib import Path
@@ -17,8 +16,6 @@ from aurora_lab.cli.authoring.build import (
     build_solved_notebook,
     execute_notebook,
     find_failed_checks,
-    scrub_paths,
-    strip_outputs,
 )
 from aurora_lab.cli.main import main
 from aurora_lab.course.display.cards import Card, Status
@@ -170,27 +167,3 @@ def test_learner_and_solved_notebooks_are_valid_for_nbgrader(
         graded = [mark for mark in marks if mark["grade"]]
         assert len(graded) == len(source_and_lesson[1].exercises)
         assert all(mark["points"] > 0 for mark in graded)
-
-
-def test_scrub_paths_removes_local_paths_and_execution_metadata() -> None:
-    notebook = notebooks.new_notebook()
-    cell = notebooks.new_code_cell("x", "x")
-    cell.outputs = [
-        notebooks.from_dict({"output_type": "stream", "name": "stdout", "text": "in /tmp/a b/home/x"})
-    ]
-    cell.metadata["execution"] = {"iopub.status.busy": "now"}
-    notebook.cells = [cell]
-    scrub_paths(notebook, {"/tmp/a b/home": "HOME"})
-    assert notebook.cells[0].outputs[0].text == "in HOME/x"
-    assert "execution" not in notebook.cells[0].metadata
-
-
-def test_strip_outputs_removes_outputs_and_execution_counts() -> None:
-    notebook = notebooks.new_notebook()
-    notebook.cells = [notebooks.new_code_cell("x", "x")]
-    without_outputs = notebooks.dumps(copy.deepcopy(notebook))
-    notebook.cells[0].outputs = [
-        notebooks.from_dict({"output_type": "stream", "name": "stdout", "text": "12:00"})
-    ]
-    notebook.cells[0].execution_count = 3
-    assert strip_outputs(notebooks.dumps(notebook)) == strip_outputs(without_outputs)
