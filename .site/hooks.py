@@ -12,15 +12,12 @@ from mkdocs.structure.files import File, Files
 from mkdocs.structure.pages import Page
 
 from aurora_lab.cli.authoring.animation import RECORDING_FILE
-from aurora_lab.cli.authoring.site.lessons import (
-    FACTS_PAGE,
-    build_lesson_files,
-    find_fact_ids,
-    link_exercises,
-)
+from aurora_lab.cli.authoring.site.facts import insert_fact_table
+from aurora_lab.cli.authoring.site.lessons import FACTS_PAGE, build_lesson_files, link_exercises
 from aurora_lab.cli.authoring.site.links import find_link_problems
 from aurora_lab.cli.authoring.site.markdown import to_python_markdown
 from aurora_lab.cli.authoring.site.navigation import build_navigation, search_boost
+from aurora_lab.course.facts import load_facts
 from aurora_lab.course.views.failover_player import PLAYER_CSS_FILE, render_player
 
 LESSONS = Path(__file__).resolve().parents[1] / "lessons"
@@ -40,11 +37,7 @@ log = logging.getLogger("mkdocs.hooks")  # a warning fails the strict build
 
 
 def on_files(files: Files, config: MkDocsConfig) -> Files:
-    facts = files.get_file_from_path(FACTS_PAGE)
-    fact_ids = find_fact_ids(facts.content_string if facts else "")
-    if not fact_ids:
-        log.warning("%s has no anchors for the lessons' citations to link to.", FACTS_PAGE)
-    for path, content in build_lesson_files(LESSONS, fact_ids).items():
+    for path, content in build_lesson_files(LESSONS, load_facts().rows.keys()).items():
         files.append(File.generated(config, path, content=content))
     config.nav = build_navigation(file.src_uri for file in files.documentation_pages())
     return files
@@ -56,6 +49,8 @@ def on_page_markdown(markdown: str, page: Page, **_: object) -> str:
         markdown = "\n\n".join([title, first_paragraph, FRONT_PAGE_INSERT, *rest])
         page.title = "Home"
         page.meta["hide"] = ["navigation", "toc"]
+    if page.file.src_uri == FACTS_PAGE:
+        markdown = insert_fact_table(markdown)
     page.meta["search"] = {"boost": search_boost(page.file.src_uri)}
     return to_python_markdown(link_exercises(markdown))
 

@@ -1,7 +1,7 @@
 """The fact table, which gives the source and date of every claim that lessons make about Aurora.
 
 The table is `facts.md` in this folder. Lessons cite its rows, and the items of section 14's numbered lists, by a
-number such as [3.11]. `docs/reference/facts.md` is generated from it.
+number such as [3.11].
 """
 
 from __future__ import annotations

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from aurora_lab.cli.authoring.site.facts import TABLE_MARKER, insert_fact_table
 from aurora_lab.cli.authoring.site.lessons import EXERCISE_LINK
 from aurora_lab.cli.commands import COMMANDS
 from aurora_lab.cli.learning.workspace import Workspace
@@ -48,7 +49,9 @@ def test_relative_links_point_to_existing_files_and_headings(page: str) -> None:
         name, _, heading = link.partition("#")
         target = (ROOT / page).parent / name if name else ROOT / page
         assert target.exists(), link
-        assert not heading or heading in anchors(target.read_text(encoding="utf-8")), link
+        if heading:
+            text = target.read_text(encoding="utf-8")
+            assert heading in anchors(insert_fact_table(text) if TABLE_MARKER in text else text), link
 
 
 def test_lessons_readme_is_copied_to_workspace_with_working_links(tmp_path: Path) -> None:

@@ -8,7 +8,6 @@ from aurora_lab.cli.authoring.reference import (
     aws_operations,
     commands,
     environment,
-    facts,
     fixtures,
     lab,
     old_names,
@@ -24,7 +23,6 @@ PAGES = {
     "environment.md": environment.render,
     "aws-operations.md": aws_operations.render,
     "operations.md": operations.render,
-    "facts.md": facts.render,
     "old-names.md": old_names.render,
 }
 

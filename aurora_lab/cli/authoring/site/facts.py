@@ -1,4 +1,4 @@
-"""The page of the fact table.
+"""The site's page of the fact table.
 
 The source is `course/facts.md`. It stays in the package, because `lab.fact` and `aurora-lab facts` read it without a
 clone. The page shows its tables as lists, and gives each fact an anchor.
@@ -13,25 +13,19 @@ from itertools import groupby
 from aurora_lab.cli.authoring.reference.markdown import format_list
 from aurora_lab.course.facts import FACTS_FILE, split_cells
 
+TABLE_MARKER = "<!-- The site shows the table in place of what follows. -->"
 _SECTION = re.compile(r"## (\d+)\. ")
 _LIST_ITEM = re.compile(r"(\d+)\. (.+)")
 _DETAIL_LABELS = {"source": "Source", "evidence": "Evidence", "date": "Date", "conf": "Confidence"}
 """The labels of the columns that are shown below a fact's text, by the first word of their header."""
 
 
-def fact_anchor(number: str) -> str:
-    """Return the anchor of a fact on the page: `fact-3-11` for 3.11."""
-    return f"fact-{number.replace('.', '-')}"
+def insert_fact_table(page: str) -> str:
+    """Return `docs/reference/facts.md` with the table in place of its link to the source."""
+    return page[: page.index(TABLE_MARKER)] + "\n\n".join(_format_blocks()) + "\n"
 
 
-def render() -> Iterator[str]:
-    yield "# The fact table"
-    yield (
-        "Lessons cite facts about Aurora by a number such as [3.11]. This page gives each fact with its source. "
-        'To look one up offline, run `aurora-lab facts 3.11`, or `lab.fact("3.11")` in a notebook. To link to one, '
-        f"use an anchor such as [`#{fact_anchor('3.11')}`](#{fact_anchor('3.11')}). To correct one, edit "
-        "`aurora_lab/course/facts.md`."
-    )
+def _format_blocks() -> Iterator[str]:
     _title, *lines = FACTS_FILE.read_text(encoding="utf-8").splitlines()
     section = ""
     for is_in_block, group in groupby(lines, lambda line: line not in ("", "---")):
@@ -50,7 +44,7 @@ def render() -> Iterator[str]:
 
 
 def _format_number(number: str) -> str:
-    return f'<a id="{fact_anchor(number)}"></a>**{number}**'
+    return f'<a id="fact-{number.replace(".", "-")}"></a>**{number}**'
 
 
 def _format_row(header: list[str], row: list[str]) -> str:

@@ -20,7 +20,6 @@ from aurora_lab.cli.authoring.site.markdown import CODE_SPAN, mark_fenced_lines
 from aurora_lab.course.places import HOME_PAGE, CatalogEntry, read_catalog
 
 FACTS_PAGE = "reference/facts.md"
-FACT_ANCHOR = re.compile(r'id="fact-(\d+)-(\d+)"')
 
 EXERCISE_LINK = re.compile(r"\[(\d\d\.\d+)\]\(\.\./\.\./lessons/(\w+)\.ipynb\)")
 EXERCISE_HEADING = re.compile(r"^### (\d\d\.\d+) .*")
@@ -87,11 +86,6 @@ def build_lesson_files(lessons: Path, fact_ids: Set[str]) -> dict[str, bytes]:
             for name, bundle in cell.get("attachments", {}).items():
                 files[f"pictures/{entry.number}/{name}"] = base64.b64decode("".join(bundle["image/png"]))
     return {f"lessons/{name}": content for name, content in files.items()}
-
-
-def find_fact_ids(facts_page: str) -> set[str]:
-    """Return the facts that have an anchor for the lessons' citations to link to."""
-    return {f"{section}.{number}" for section, number in FACT_ANCHOR.findall(facts_page)}
 
 
 def link_exercises(markdown: str) -> str:

@@ -19,7 +19,6 @@ import pytest
 
 from aurora_lab.cli.authoring.reference.pages import COMMAND, FOLDER, PAGES, render_page, write_pages
 from aurora_lab.common.home import Home
-from aurora_lab.course.facts import load_facts
 from aurora_lab.course.lab import Lab
 from aurora_lab.course.real_aws.api import RealAws
 from aurora_lab.course.scenarios.cluster import LabCluster
@@ -147,11 +146,3 @@ def test_every_documented_name_has_a_docstring(name: str) -> None:
         if "." in heading and not re.sub(r"(?s)```.*?```", "", text).strip()
     ]
     assert undocumented == []
-
-
-def test_every_fact_has_one_anchor_with_its_text_and_source() -> None:
-    items = re.findall(r'^- <a id="fact-(\d+)-(\d+)"></a>(.+)$', read_page("facts.md"), re.MULTILINE)
-    facts = load_facts().rows
-    assert [f"{section}.{number}" for section, number, _ in items] == list(facts)
-    for (_, _, text), fact in zip(items, facts.values(), strict=True):
-        assert all(part in text for part in (fact.text, fact.source, fact.date, fact.confidence)), fact.number

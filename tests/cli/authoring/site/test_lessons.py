@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.cli.authoring.site.lessons import build_lesson_files, find_fact_ids
+from aurora_lab.cli.authoring.site.lessons import build_lesson_files
 from aurora_lab.course.places import read_catalog
 from support import ROOT
 
@@ -124,10 +124,6 @@ def test_only_explanations_of_a_prediction_are_collapsed(tmp_path: Path) -> None
         "Nothing was predicted.",
     ):
         assert text in visible
-
-
-def test_fact_ids_are_read_from_the_anchors() -> None:
-    assert find_fact_ids('- <a id="fact-1-26"></a>**1.26** It has 1.5 ACU.') == {"1.26"}
 
 
 def test_real_lessons_show_all_tasks_and_questions_but_no_solution() -> None:
