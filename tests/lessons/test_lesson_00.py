@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import UTC, datetime
 from types import SimpleNamespace
 from typing import Any
 
@@ -24,6 +25,7 @@ def fake_region(*instances: str, notes: Any = (), standalone_instance: Any = Non
         "DeletionProtection": False,
         "Endpoint": "first.cluster-abc",
         "ReaderEndpoint": "first.cluster-ro-abc",
+        "ClusterCreateTime": datetime(2026, 1, 1, tzinfo=UTC),
         "DBClusterMembers": [{"DBInstanceIdentifier": name, "IsClusterWriter": True} for name in instances],
         **fields,
     }

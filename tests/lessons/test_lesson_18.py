@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from datetime import UTC, datetime
 from types import SimpleNamespace
 from typing import Any
 
@@ -201,6 +202,7 @@ def fake_region(exam: list[tuple[Any, ...]]) -> Any:
         "Engine": "aurora-mysql",
         "Status": "available",
         "ReaderEndpoint": "reader",
+        "ClusterCreateTime": datetime(2026, 1, 1, tzinfo=UTC),
         "DBClusterParameterGroup": "mine",
         "DBClusterMembers": [{"DBInstanceIdentifier": "school-1", "IsClusterWriter": True}],
     }
@@ -208,7 +210,7 @@ def fake_region(exam: list[tuple[Any, ...]]) -> Any:
         cluster=lambda _name: cluster,
         instance=lambda _name: {"DBInstanceStatus": "available"},
         instances=lambda _name: {f"school-{n}": {"AvailabilityZone": f"zone {n}"} for n in (1, 2)},
-        connections=lambda _host: [SimpleNamespace(instance="school-2")],
+        connections=lambda _host: [SimpleNamespace(instance="school-2", at=cluster["ClusterCreateTime"])],
         mysql=lambda _instance, query: [("outcomes",)] if "information_schema" in query else exam,
     )
 
