@@ -24,8 +24,10 @@ import pytest
 from aurora_lab.compat import hook
 from aurora_lab.grader.stash_keys import HAS_RESULT_KEY, POSITION_KEY, REPORT_KEY
 
-NBVAL_CELL_TIMEOUT_SECONDS, CELL_TIMEOUT_SECONDS = 2000, 30
-"""The default cell timeouts of nbval and of the grader."""
+# The default cell timeouts of nbval and of the grader.
+NBVAL_CELL_TIMEOUT_SECONDS = 2000
+CELL_TIMEOUT_SECONDS = 30
+
 CHECKS_PATH_PATTERN = re.compile(r"/checks/lesson_(\d\d)\b")
 HAS_NBVAL_LESSONS_KEY = pytest.StashKey[bool]()
 

@@ -19,8 +19,9 @@ DPUS_PER_BYTE_READ = Fraction("0.00000183105")
 """FACTS 10.34."""
 DPUS_PER_BYTE_WRITTEN = Fraction("0.00004883")
 """FACTS 10.34."""
-MIN_BILLED_READ_BYTES, MIN_BILLED_WRITE_BYTES = 2048, 1024
-"""The minimums for a transaction that reads or writes at all (FACTS 10.34)."""
+# The minimums for a transaction that reads or writes at all (FACTS 10.34).
+MIN_BILLED_READ_BYTES = 2048
+MIN_BILLED_WRITE_BYTES = 1024
 
 
 @dataclass(frozen=True, slots=True)

@@ -56,7 +56,8 @@ class EndpointResolver:
             return None
         info = self.home.info()
         if info is not None and (name not in self._cached_addresses or info != self._cached_region):
-            self._cached_region, self._cached_addresses = info, self._fetch_addresses()
+            self._cached_addresses = self._fetch_addresses()
+            self._cached_region = info
         return self._cached_addresses.get(name) if info is not None else None
 
     def _fetch_addresses(self) -> dict[str, str]:

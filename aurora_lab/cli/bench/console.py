@@ -19,8 +19,10 @@ from aurora_lab.cli.bench.region import BenchRegion, time_call
 from aurora_lab.cli.bench.report import ResultRow
 from aurora_lab.testing.temporary_region import require_region_info
 
-CLUSTERS, RUNNING_CLUSTERS = 40, 10
-"""AWS allows 40 clusters in a Region."""
+# AWS allows 40 clusters in a Region.
+CLUSTERS = 40
+RUNNING_CLUSTERS = 10
+
 LIST_OPERATIONS = (
     "describe_global_clusters",
     "describe_db_clusters",

@@ -156,7 +156,8 @@ class JupyterSession:
         for path in sorted(self.runtime_dir.glob("jpserver-*.json")):
             try:
                 server_info = json.loads(path.read_text())
-                url, root = str(server_info["url"]), str(server_info["root_dir"])
+                url = str(server_info["url"])
+                root = str(server_info["root_dir"])
                 if root == str(self.workspace) and _is_server_alive(url, self.get_or_create_token()):
                     return url
             except (OSError, ValueError, KeyError, TypeError):

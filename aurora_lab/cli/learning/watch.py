@@ -76,7 +76,8 @@ def _watch_lesson(paths: CoursePaths, lesson: LessonFile, workspace: Workspace, 
     try:
         path = workspace.folder / lesson.name
         if text:
-            notebook, path = path, path.with_suffix(".py")
+            notebook = path
+            path = path.with_suffix(".py")
             if not path.exists():
                 path.write_text(notebook_to_text(notebooks.read(notebook), lesson.number), encoding="utf-8")
         edition = select_edition_of_file(paths, lesson.number, path)

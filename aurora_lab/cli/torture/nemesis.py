@@ -236,7 +236,9 @@ class Nemesis:
         first_nodes = [node for node in NODE_NAMES if node[0] == zone]
         other_nodes = [node for node in NODE_NAMES if node[0] != zone]
         self._random.shuffle(other_nodes)
-        first_nodes, other_nodes = [*first_nodes, *other_nodes][:count], [*first_nodes, *other_nodes][count:]
+        nodes = [*first_nodes, *other_nodes]
+        first_nodes = nodes[:count]
+        other_nodes = nodes[count:]
         for node in first_nodes:
             self._take_down("storage-node", node, "kill")
         self._suspended += target.stall_wal_receivers() if self._random.random() < 0.7 else []

@@ -32,8 +32,10 @@ START_PROBABILITY = 0.2
 MAX_SAMPLE_INTERVAL_SECONDS = 0.2
 """The longest time between two candidates for the recovery target."""
 RETRY_DELAY_SECONDS = 0.3
-ALREADY_EXISTS, NOT_FOUND = "AlreadyExists", "NotFound"
-"""Substrings of the error codes that mean an earlier request succeeded, though its response was lost."""
+# Substrings of the error codes that mean an earlier request succeeded, though its response was lost.
+ALREADY_EXISTS = "AlreadyExists"
+NOT_FOUND = "NotFound"
+
 FAILED_STATUSES = frozenset({"failed", "incompatible-restore"})
 
 

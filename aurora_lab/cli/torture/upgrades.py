@@ -62,7 +62,8 @@ class UpgradeInjector:
 
     def _request_upgrade(self, should_fail: bool) -> None:
         with contextlib.suppress(psycopg.Error, OSError, ClientError, BotoCoreError, client.RegionError):
-            status, versions = self._target.status(), self._major_upgrade_targets()
+            status = self._target.status()
+            versions = self._major_upgrade_targets()
             if not versions:
                 return
             with self._target.connect(str(status["endpoint"])) as connection:

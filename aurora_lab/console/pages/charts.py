@@ -17,8 +17,9 @@ RANGE = timedelta(minutes=RANGE_MINUTES)
 PERIOD_SECONDS = 10
 MAX_SAMPLE_DELAY_SECONDS = 2
 Point = tuple[datetime, float]
-WIDTH, HEIGHT = 300, 100
-"""The plot's coordinate system. The stylesheet stretches it."""
+# The plot's coordinate system. The stylesheet stretches it.
+WIDTH = 300
+HEIGHT = 100
 
 
 @dataclass(frozen=True, slots=True)

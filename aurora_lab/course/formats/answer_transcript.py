@@ -7,8 +7,9 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-MAX_ANSWER_CHARS, MAX_OUTPUT_CHARS = 10_000, 4_000
-"""A longer answer is cut off at the end. A longer output is cut in the middle, because errors come last."""
+# A longer answer is cut off at the end. A longer output is cut in the middle, because errors come last.
+MAX_ANSWER_CHARS = 10_000
+MAX_OUTPUT_CHARS = 4_000
 
 
 @dataclass(slots=True)

@@ -14,8 +14,10 @@ from botocore.exceptions import BotoCoreError, ClientError
 from aurora_lab.course.real_aws.errors import RealAwsError
 from aurora_lab.course.real_aws.plan import EXPRESS_ITEM, LessonPlan
 
-SERVICE, SERVICE_REGION = "freetier", "us-east-1"
-"""The service that reports an account's plan, and the only Region that offers it."""
+# The service that reports an account's plan, and the only Region that offers it.
+SERVICE = "freetier"
+SERVICE_REGION = "us-east-1"
+
 RESTRICTION_ERROR_CODE = "FreeTierRestrictionError"
 """AWS's error code for a request that the free plan doesn't allow."""
 FREE_PLAN_EXPLANATION = (

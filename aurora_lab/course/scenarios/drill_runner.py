@@ -35,11 +35,11 @@ from aurora_lab.testing.temporary_region import require_region_info
 
 ALLOWED_INCIDENTS = {item.name: item for item in INCIDENTS if not item.is_permanent}
 """The incidents that don't change a cluster permanently, by name."""
-FIRST_WRITE_SECONDS, MAX_DOWNTIME_SECONDS = 20.0, 8.0
-"""How long a program may take to write for the first time, and to write again after an incident.
+# How long a program may take to write for the first time, and to write again after an incident. They allow for a
+# connection pool, which doubles its backoff after each refused connection.
+FIRST_WRITE_SECONDS = 20.0
+MAX_DOWNTIME_SECONDS = 8.0
 
-They allow for a connection pool, which doubles its backoff after each refused connection.
-"""
 GRADING_TIMEOUT_FACTOR = 3.0
 """Stretches the time limits during grading, when no user is waiting and the machine may be busy."""
 REPORT_WIDTH = 92

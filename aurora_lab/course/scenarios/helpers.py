@@ -39,10 +39,14 @@ CREATE_SECONDS = 180.0
 """Stall timeout for a new instance, whose status shows no progress while it is created."""
 ORDER_RETRY_SECONDS = 15.0
 """How long `take_orders` retries one order."""
-NODE_PAUSE_SECONDS, NODE_RUN_SECONDS = 0.5, 0.05
-"""How long a slow storage node is paused, and how long it runs between pauses."""
-CONNECT_SECONDS, STATEMENT_HEAD_START_SECONDS = 10.0, 0.25
-"""The longest that `BackgroundStatement` blocks its caller: for the connection, and then for the statement."""
+# How long a slow storage node is paused, and how long it runs between pauses.
+NODE_PAUSE_SECONDS = 0.5
+NODE_RUN_SECONDS = 0.05
+
+# The longest that `BackgroundStatement` blocks its caller: for the connection, and then for the statement.
+CONNECT_SECONDS = 10.0
+STATEMENT_HEAD_START_SECONDS = 0.25
+
 NODE_SYNC_SQL = (
     "select count(*) filter (where state <> 'in-sync'), min(scl)::text from aurora_lab_storage_nodes()"
 )

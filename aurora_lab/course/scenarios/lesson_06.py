@@ -25,8 +25,11 @@ BURN_CPU_SQL = """do $$ declare ends timestamptz := clock_timestamp() + interval
   begin while clock_timestamp() < ends loop perform sqrt(2); end loop; end $$"""
 CLIENTS_SQL = """select distinct coalesce(nullif(application_name, ''), 'a client without a name') from pg_stat_activity
   where datname is not null and usename <> 'rdsadmin' and pid <> pg_backend_pid() order by 1"""
-SCALE_UP_SECONDS, SCALE_DOWN_SECONDS, RESUME_SECONDS = 30.0, 60.0, 30.0
-"""Stall timeouts for an instance to scale up, scale down and resume."""
+# Stall timeouts for an instance to scale up, scale down and resume.
+SCALE_UP_SECONDS = 30.0
+SCALE_DOWN_SECONDS = 60.0
+RESUME_SECONDS = 30.0
+
 DISCONNECT_SECONDS = 1.0
 """The stall timeout for a server to notice that a client has disconnected."""
 LINE_WIDTHS = (5.0, 2.0, 2.0)

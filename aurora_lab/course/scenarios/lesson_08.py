@@ -36,8 +36,10 @@ from aurora_lab.course.scenarios.waiting import (
 )
 from aurora_lab.emulator.client.client import call_lab_api
 
-NO_ERROR_SECONDS, OUTAGE_STALL_SECONDS = 5.0, 20.0
-"""How long a client runs if no attempt fails, and its stall timeout while attempts are failing."""
+# How long a client runs if no attempt fails, and its stall timeout while attempts are failing.
+NO_ERROR_SECONDS = 5.0
+OUTAGE_STALL_SECONDS = 20.0
+
 INCIDENT_STALL_SECONDS = 10.0
 """Stall timeout for an incident that outlasts the watch, such as one that is stuck on a failed AZ."""
 QUORUM_BLOCKING_NODES = ("a1", "b1", "c1")

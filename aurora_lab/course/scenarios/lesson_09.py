@@ -31,8 +31,10 @@ MONTH_HOURS = 730
 LOG_WRITE_BYTES = 4096
 IO_LINES = ("page reads", "log writes")
 """The bill's lines that are counted in millions."""
-VACUUM_SECONDS, METRIC_SECONDS = 20.0, 150.0
-"""Stall timeouts for the reader to release deleted rows, and for CloudWatch to report the first I/Os."""
+# Stall timeouts for the reader to release deleted rows, and for CloudWatch to report the first I/Os.
+VACUUM_SECONDS = 20.0
+METRIC_SECONDS = 150.0
+
 NO_CLUSTER_MESSAGE = "The plan has no [cluster] section. Put its settings below that line."
 FLUSH_STATISTICS_SQL = "select pg_stat_force_next_flush()"
 IO_COUNTERS_SQL = """select sum(blks_read)::bigint, max(wal_write), max(wal_bytes)::bigint

@@ -31,14 +31,18 @@ HOME_REGION = "us-west-2"
 FANS = ("Brigid", "Cormac", "Deirdre", "Eoin", "Fiadh")
 HIGH_LAG_MS = 1000
 """The replication lag to the other Region while a scenario simulates high lag."""
-MIN_ATTEMPTS, ATTEMPT_PAUSE_SECONDS = 5, 0.08
-"""Each client attempts this many sales before a switchover and after it, with this pause in between."""
-COLUMN_SECONDS, MAX_COLUMNS = 0.2, 80
-"""The time per column of a sales timeline. It grows if the timeline would have too many columns."""
-SATURDAY_SALES, UNREPLICATED_SALES = 30, 8
-"""The number of sales in `sell_until_region_outage`, which the lesson calls Saturday, and how many of the last ones
-never reach the other Region.
-"""
+# Each client attempts this many sales before a switchover and after it, with this pause in between.
+MIN_ATTEMPTS = 5
+ATTEMPT_PAUSE_SECONDS = 0.08
+
+# The time per column of a sales timeline. It grows if the timeline would have too many columns.
+COLUMN_SECONDS = 0.2
+MAX_COLUMNS = 80
+
+# The number of sales in `sell_until_region_outage`, which the lesson calls Saturday, and how many of the last ones
+# never reach the other Region.
+SATURDAY_SALES = 30
+UNREPLICATED_SALES = 8
 
 
 class ScenarioError(Exception):

@@ -27,8 +27,10 @@ SendReport = Callable[[int], object]
 
 NUMBERS_PER_RIDE = 100_000
 REPORT_INTERVAL_SECONDS = 0.02
-DUPLICATE_PERIOD, DUPLICATE_OFFSET = 10, 3
-"""In every ten reports, the one at this offset is sent twice."""
+# In every ten reports, the one at this offset is sent twice.
+DUPLICATE_PERIOD = 10
+DUPLICATE_OFFSET = 3
+
 RECOVERY_SECONDS = 10.0
 """Stall timeout for a failover, and for a client that pauses between attempts to reach the new writer."""
 MIN_REPORTS_BEFORE_MISTAKE = 16

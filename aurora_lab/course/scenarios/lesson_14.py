@@ -22,15 +22,20 @@ from aurora_lab.course.scenarios.attempts import summarize_error
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.waiting import PERMANENT_CONNECT_ERROR, wait_while
 
-CUSTOMERS, CONCURRENT_CUSTOMERS = 42, 7
-"""The number of customers in a rush, and how many of them order concurrently."""
+# The number of customers in a rush, and how many of them order concurrently.
+CUSTOMERS = 42
+CONCURRENT_CUSTOMERS = 7
+
 CUSTOMERS_AFTER_FAILOVER = 4
 """Fewer than the pool's size, because each of these customers makes the pool replace a connection."""
 PAUSE_SECONDS = 0.1
 POOL_BACKOFF_SECONDS = 5.0
 """Long enough for the pool to retry. It doubles its backoff after each refused connection."""
-CLIENTS, WRITES_PER_CLIENT, THINK_SECONDS = 20, 10, 0.05
-"""The workload that compares direct connections with the proxy."""
+# The workload that compares direct connections with the proxy.
+CLIENTS = 20
+WRITES_PER_CLIENT = 10
+THINK_SECONDS = 0.05
+
 MAX_CONCURRENT_WRITERS = 4
 """Enforced with a semaphore, because on a slow machine the think time alone wouldn't limit concurrency."""
 PROXY_SECONDS = 30.0

@@ -55,8 +55,10 @@ DEPLOYED_CALLS = 3
 NIGHT_SECONDS = 10.0
 COMPLAINT_SECONDS = 1.0
 """How long a disconnected program needs to reconnect and record its complaint."""
-AGED_TRANSACTIONS, RETAINED_WAL_MB = 100_000, 20
-"""What piles up behind the abandoned slot."""
+# What piles up behind the abandoned slot.
+AGED_TRANSACTIONS = 100_000
+RETAINED_WAL_MB = 20
+
 LOGICAL_PARAMETERS = {
     "rds.logical_replication": "1",
     # Autovacuum starts on every database at an age of 200 million, which would take half an hour to reach. Aurora's

@@ -24,23 +24,30 @@ from aurora_lab.course.scenarios.waiting import poll_while_pending
 from aurora_lab.course.views import plot_style
 
 LOTS = 5000
-BIDDERS, BIDDERS_WITHOUT_LAG = 30, 25
-"""The number of bidders in an evening, and how many of them bid before the readers fall far behind."""
-ROUNDS, LAGGING_ROUNDS = 10, 2
-"""The number of lots that Ann and Bo bid on, and how many of the last lots have lagging readers."""
+# The number of bidders in an evening, and how many of them bid before the readers fall far behind.
+BIDDERS = 30
+BIDDERS_WITHOUT_LAG = 25
+
+# The number of lots that Ann and Bo bid on, and how many of the last lots have lagging readers.
+ROUNDS = 10
+LAGGING_ROUNDS = 2
+
 STANDBY_DELAY_PARAMETER = "max_standby_streaming_delay"
 STANDBY_DELAY_MS = "3000"
 """Shorter than Aurora's 14 seconds, which is too long to wait in a lesson (FACTS 7.53)."""
 PARAMETER_SECONDS = 10.0
 FEEDBACK_SECONDS = 15.0
 FEEDBACK_INTERVAL_SECONDS = 1.2
-REPORT_SECONDS, CHANGE_DELAY_SECONDS, VISIT_INTERVAL_SECONDS = 6.0, 0.7, 0.15
-"""The report's duration, the time from its start to the schema change, and the time between visitors."""
-PRICE, OLD_PRICE = 100, 90
-"""Each bidder bids a different price from PRICE up. The last bidders raise an earlier bid of OLD_PRICE.
+# The report's duration, the time from its start to the schema change, and the time between visitors.
+REPORT_SECONDS = 6.0
+CHANGE_DELAY_SECONDS = 0.7
+VISIT_INTERVAL_SECONDS = 0.15
 
-A lagging reader then returns an outdated row instead of none, so only comparing LSNs reveals the lag.
-"""
+# Each bidder bids a different price from PRICE up. The last bidders raise an earlier bid of OLD_PRICE. A lagging
+# reader then returns an outdated row instead of none, so only comparing LSNs reveals the lag.
+PRICE = 100
+OLD_PRICE = 90
+
 MAX_FRESH_READ_SHARE = 0.2
 """On an idle machine, at most this share of customers see their bid on a page that doesn't wait for replication."""
 CUSTOMERS = 100

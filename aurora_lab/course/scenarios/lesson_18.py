@@ -54,8 +54,10 @@ Instead, each exam uses new answer numbers: 101 to 110, then 201 to 210, and so 
 LAST_NUMBER_SQL = "select max(number) from (select number from answers union select number from outcomes) n"
 ANSWERS_BEFORE_FAILOVER = 5
 TOTAL_ANSWERS = 10
-STALE_DNS_ATTEMPTS, MAX_ATTEMPTS = 2, 5
-"""A student's attempts while DNS still resolves to the old writer, and in total."""
+# A student's attempts while DNS still resolves to the old writer, and in total.
+STALE_DNS_ATTEMPTS = 2
+MAX_ATTEMPTS = 5
+
 MAX_STALE_DNS_SECONDS = 4.0
 """DNS is corrected after this many seconds at the latest, in case the learner's function waits for it."""
 TIMEOUT_MESSAGE = f"no answer after {MAX_CALL_SECONDS:.0f} seconds"

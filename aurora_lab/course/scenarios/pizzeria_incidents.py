@@ -42,8 +42,9 @@ SUM_PAUSE_SECONDS = 0.005
 HOT_PAUSE_SECONDS = 0.001
 LOCK_STOCK_SQL = "update stock set remaining = remaining - 1"
 READ_STOCK_SQL = "select sum(remaining) from stock"
-PLAN_FLIP, SLOT_LEAK = 7, 8
-"""Numbered like their exercises. 16.6 repeats incident 2."""
+# Numbered like their exercises. 16.6 repeats incident 2.
+PLAN_FLIP = 7
+SLOT_LEAK = 8
 
 
 @dataclass(frozen=True, slots=True)

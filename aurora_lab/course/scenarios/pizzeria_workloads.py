@@ -17,16 +17,20 @@ from aurora_lab.course.scenarios.pizzeria_schema import ORDERS, PRODUCTS, START_
 BATCH_LOOKUP_SQL = "select (select count(*) from orders where {column} = guest) from unnest(%s::int[]) guest"
 GUESTS = 4
 PAYMENT_SECONDS = 0.1
-BATCH_SIZE, BATCH_SECONDS = 100, 0.15
-"""How many positions a district's scooters send at a time, and at what interval."""
+# How many positions a district's scooters send at a time, and at what interval.
+BATCH_SIZE = 100
+BATCH_SECONDS = 0.15
+
 POLL_SECONDS = 0.1
 FEEDBACK_SECONDS = 0.5
 STATUS_UPDATE = struct.Struct("!cQQQq?")
 """The replication protocol's message: its type, three LSNs, the time, and whether to reply at once."""
 REPORT_BREAK_SECONDS = 1.5
 """The pause between two parts of the accountant's report."""
-MAX_BLOCKING_SECONDS, MAX_REPORT_PART_SECONDS = 5.0, 10.0
-"""How long the report blocks a session that keeps waiting, and the longest duration of one part."""
+# How long the report blocks a session that keeps waiting, and the longest duration of one part.
+MAX_BLOCKING_SECONDS = 5.0
+MAX_REPORT_PART_SECONDS = 10.0
+
 LONGEST_LOCK_WAIT_SQL = """select coalesce(extract(epoch from max(clock_timestamp() - waitstart)), 0)::float8
   from pg_locks where not granted and relation = 'orders'::regclass"""
 PAID_LATE_MESSAGE = "The order was stored before `pay()`: a customer who can't pay would still get a pizza."

@@ -64,7 +64,9 @@ def poll_while_pending(
     try:
         while reason := pending_reason():
             if (now := monotonic()) > probed_at + PROGRESS_POLL_SECONDS:
-                last_progress, heartbeat, probed_at = progress(), download_heartbeat(), now
+                last_progress = progress()
+                heartbeat = download_heartbeat()
+                probed_at = now
                 bar.draw(download_progress() if reported else "")
             if timeout.expired((reason, last_progress, heartbeat)):
                 break

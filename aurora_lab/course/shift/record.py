@@ -21,8 +21,9 @@ from aurora_lab.course.shift.shop import CLUSTER, DATABASE, PROGRAMS
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.testing.cluster import Login, ProgramCluster
 
-SHIFT_LESSON_NUMBER, SHIFT_TITLE = "99", "A night on call"
-"""Used where a lesson's number and title are expected, as in gradebooks."""
+# Used where a lesson's number and title are expected, as in gradebooks.
+SHIFT_LESSON_NUMBER = "99"
+SHIFT_TITLE = "A night on call"
 
 NO_SHIFT_MESSAGE = "There's no shift to show: none has reached its first incident."
 

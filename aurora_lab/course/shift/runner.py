@@ -24,8 +24,10 @@ log = logging.getLogger(__name__)
 POLL_SECONDS = 0.2
 CLUSTER_CHECK_SECONDS = 3.0
 """How often to check that the cluster still exists while sales are failing."""
-CALM_FRACTION, INCIDENT_FRACTION = 0.06, 0.85
-"""Fractions of an incident's time slot: the calm before the call, and the time allowed for the fix."""
+# Fractions of an incident's time slot: the calm before the call, and the time allowed for the fix.
+CALM_FRACTION = 0.06
+INCIDENT_FRACTION = 0.85
+
 ESCALATION_DOLLARS = 20_000
 """The cost of waking a colleague for an incident that wasn't fixed in time."""
 IMPACT_TIMEOUT_SECONDS = 20.0

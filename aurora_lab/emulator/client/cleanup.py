@@ -15,11 +15,10 @@ from aurora_lab.emulator.controlplane.orphans import kill_orphans, stop_orphans
 from aurora_lab.emulator.endpoints import hosts_file
 from aurora_lab.emulator.runtime import ownership, package_cache
 
-HOSTS_FILE_NAME, HOSTS_BACKUP_NAME = "hosts", "before"
-"""File names in the folder of a program that resolves endpoints by name.
-
-The first is the program's hosts file. The second is a backup of the system's hosts file, if it was overwritten.
-"""
+# File names in the folder of a program that resolves endpoints by name. The first is the program's hosts file. The
+# second is a backup of the system's hosts file, if it was overwritten.
+HOSTS_FILE_NAME = "hosts"
+HOSTS_BACKUP_NAME = "before"
 
 
 def clean_up_orphans() -> None:

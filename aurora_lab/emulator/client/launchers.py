@@ -199,7 +199,8 @@ def _is_unwrapped_cli(program: str) -> bool:
     """
     try:
         with Path(program).open("rb") as file:
-            first_line, second_line = file.readline(1000), file.readline(1000)
+            first_line = file.readline(1000)
+            second_line = file.readline(1000)
     except OSError:
         return False
     # If Python's path is too long for the first line, or has a space, installers write it into the second.

@@ -55,19 +55,21 @@ FIELDS_FROM_CLUSTER = (
 )
 """The fields of the backing cluster that a branch's description includes."""
 
-BUSY_POLL_SECONDS, POLL_SECONDS = 0.1, 5.0
-"""The delay between passes while a branch is in transition, and the delay at other times.
+# The delay between passes while a branch is in transition, and the delay at other times. Stable branches are polled
+# too, because a change of the lab clock's scale moves their expiry times.
+BUSY_POLL_SECONDS = 0.1
+POLL_SECONDS = 5.0
 
-Stable branches are polled too, because a change of the lab clock's scale moves their expiry times.
-"""
 FAILED_STATUSES = ("failed", "incompatible-restore")
 SERVERLESS_CLASS = "db.serverless"
 
 BRANCH_NAME_PATTERN = re.compile(r"[A-Za-z][A-Za-z0-9-]{0,62}")
 MIN_MAJOR_VERSION = 17
 MAX_BRANCHES_PER_CLUSTER = 50
-TTL_RANGE, DAY_SECONDS = range(3600, 7_776_001), 86_400
-"""The allowed values of TtlSeconds, and its default."""
+# The allowed values of TtlSeconds, and its default.
+TTL_RANGE = range(3600, 7_776_001)
+DAY_SECONDS = 86_400
+
 MAX_CAPACITY_BOUNDS = (1.0, 64.0)
 DEFAULT_MAX_CAPACITY = 16.0
 AUTO_PAUSE_RANGE = range(300, DAY_SECONDS + 1)

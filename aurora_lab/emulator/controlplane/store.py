@@ -145,7 +145,8 @@ class Store:
             try:
                 yield
                 self._db.execute("COMMIT")
-                self._views, callbacks = self._uncommitted_views, list(self._after_commit)
+                self._views = self._uncommitted_views
+                callbacks = list(self._after_commit)
             except BaseException:
                 if self._db.in_transaction:
                     self._db.execute("ROLLBACK")

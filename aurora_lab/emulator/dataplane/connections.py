@@ -54,7 +54,8 @@ class AdminConnection(_Connection):
                     if not ready and monotonic() > deadline:
                         self.pgconn.finish()
                         raise psycopg.OperationalError(f"no answer within {self.seconds:g} s")
-                    previous, events = events, gen.send(ready)
+                    previous = events
+                    events = gen.send(ready)
                     if events != previous:
                         selector.modify(self.pgconn.socket, events)
         except StopIteration as stop:

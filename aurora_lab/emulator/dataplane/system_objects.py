@@ -105,7 +105,8 @@ def update_system_objects(servers: PostgreSqlServers, writer: str) -> None:
         rows = servers.sessions.query(writer, _INSTALLED_VERSION_SQL)
         if not rows:
             return
-        (installed_version, has_functions, same_icu), has_icu = rows[0], servers.template.metadata().has_icu
+        installed_version, has_functions, same_icu = rows[0]
+        has_icu = servers.template.metadata().has_icu
         icu_changed = has_icu if same_icu is None else not same_icu
         if (
             installed_version == system_objects_version()

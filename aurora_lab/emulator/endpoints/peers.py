@@ -19,8 +19,11 @@ from pathlib import Path
 CLOSED_PEER_UID = -1
 """The user id reported for a peer that closed its socket before it could be identified."""
 
-NETLINK_SOCK_DIAG, SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST = 4, 20, 1
-"""See sock_diag(7)."""
+# See sock_diag(7).
+NETLINK_SOCK_DIAG = 4
+SOCK_DIAG_BY_FAMILY = 20
+NLM_F_REQUEST = 1
+
 _NLMSGHDR = struct.Struct("=LHHLL")
 _INET_DIAG_REQ_HEAD = struct.Struct("=BBBBL")
 _SOCKID_PORTS = struct.Struct("!HH")
@@ -43,7 +46,8 @@ def unauthorized_peer_uid(connection: socket.socket, *, allow_servers: bool = Tr
     if connection.family != socket.AF_INET:
         return None
     try:
-        local, peer = connection.getsockname(), connection.getpeername()
+        local = connection.getsockname()
+        peer = connection.getpeername()
     except OSError:
         return CLOSED_PEER_UID
     uid = socket_owner_uid(peer, local)

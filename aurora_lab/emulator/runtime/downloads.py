@@ -125,7 +125,8 @@ def _format_bar(title: str, folder: Path, temporary: Path) -> str:
         total = 0
     else:
         archives = [folder / ARCHIVES_FOLDER / name for name in sizes]
-        received, total = sum(file.stat().st_size for file in archives if file.exists()), sum(sizes.values())
+        received = sum(file.stat().st_size for file in archives if file.exists())
+        total = sum(sizes.values())
     if not total:
         return f"Downloading {title}" + (f": {received / MEGABYTE:.0f} MB" if received >= MEGABYTE else "")
     filled = "#" * (BAR_WIDTH * min(received, total) // total)

@@ -153,7 +153,9 @@ class Downloader:
                 if writer.offset and error.status == HTTPStatus.REQUESTED_RANGE_NOT_SATISFIABLE:
                     return True
                 if (size := file.seek(0, os.SEEK_END)) > furthest:
-                    furthest, advanced_at, failures = size, monotonic(), 0
+                    furthest = size
+                    advanced_at = monotonic()
+                    failures = 0
                     self._has_received = True
                     use_range = True
                 failures += 1

@@ -169,7 +169,8 @@ def _read_and_decode(path: Path) -> tuple[str, CsvDialect]:
     if content.startswith(WORKBOOK_SIGNATURES):
         raise TableError(f"{path} is a spreadsheet workbook. Save it as CSV.")
     try:
-        text, dialect = content.decode(json.detect_encoding(content)), _detect_unicode_dialect(content)
+        text = content.decode(json.detect_encoding(content))
+        dialect = _detect_unicode_dialect(content)
     except UnicodeDecodeError:
         text = content.decode("utf-8", CP1252_ERROR_HANDLER)
         is_mixed = not content.decode("utf-8", "ignore").isascii()

@@ -50,8 +50,10 @@ IPYNB = "ipynb"
 TEXT = "py"
 ZIP = "zip"
 JUNK_NAMES = frozenset({"__macosx", "thumbs.db", "desktop.ini", "node_modules", "__pycache__"})
-WORKSPACE_FOLDER, REGION_FOLDER = "aurora-lab", "region"
-"""The folders in a learner's home directory on a workshop's hub."""
+# The folders in a learner's home directory on a workshop's hub.
+WORKSPACE_FOLDER = "aurora-lab"
+REGION_FOLDER = "region"
+
 LINK_REASON = "it is a link, which may point anywhere"
 ZIP_UTF8_FLAG = 0x800
 """Set on a zip member whose name is in UTF-8."""

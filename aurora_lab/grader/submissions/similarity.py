@@ -24,10 +24,14 @@ from aurora_lab.course.formats.editions import list_editions
 from aurora_lab.course.places import CourseError, find_places
 from aurora_lab.grader.report import Submission
 
-MIN_RARITY_LIMIT, MAX_RARITY_LIMIT = 5, 10
-"""A feature is rare if at most a quarter of the class has it. That count is clamped to these limits."""
-MIN_SHARED_TRIGRAMS, MIN_SHARED_EXERCISES = 24, 3
-"""The minimum overlap for a report. Two people may well have the same idea, even in two exercises."""
+# A feature is rare if at most a quarter of the class has it. That count is clamped to these limits.
+MIN_RARITY_LIMIT = 5
+MAX_RARITY_LIMIT = 10
+
+# The minimum overlap for a report. Two people may well have the same idea, even in two exercises.
+MIN_SHARED_TRIGRAMS = 24
+MIN_SHARED_EXERCISES = 3
+
 MIN_SHARED_FRACTION = 0.6
 """The minimum share of common trigrams, relative to the submission that has more of them."""
 MIN_SHARED_FINGERPRINTS = 2

@@ -12,12 +12,11 @@ from aurora_lab.emulator.controlplane.state.identity import LOWERCASE_ALNUM, ran
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, mutable_copy
 
-CLONE_TASK, UPGRADE_TASK, INSTANCES_TASK = (
-    "CREATING_READ_REPLICA_OF_SOURCE",
-    "DB_ENGINE_VERSION_UPGRADE",
-    "CREATE_DB_INSTANCES_FOR_CLUSTER",
-)
-"""AWS's names for the provisioning tasks, in the order in which they run."""
+# AWS's names for the provisioning tasks, in the order in which they run.
+CLONE_TASK = "CREATING_READ_REPLICA_OF_SOURCE"
+UPGRADE_TASK = "DB_ENGINE_VERSION_UPGRADE"
+INSTANCES_TASK = "CREATE_DB_INSTANCES_FOR_CLUSTER"
+
 SWITCHABLE_STATUSES = ("AVAILABLE", "SWITCHOVER_FAILED")
 
 

@@ -109,7 +109,8 @@ class VolumeMaintenance:
         if not archive.lock.acquire(blocking=False):
             return 1.0  # The backup is locked, possibly for a long time.
         try:
-            cluster, base_backups = controller.current_target(), archive.manifest().bases
+            cluster = controller.current_target()
+            base_backups = archive.manifest().bases
         finally:
             archive.lock.release()
         if cluster is None or len(base_backups) < 2:

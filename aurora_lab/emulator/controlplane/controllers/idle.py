@@ -13,8 +13,10 @@ from aurora_lab.emulator.dataplane.health_check import WalSample
 
 IDLE_AFTER_SECONDS = 10.0
 """How long a cluster must be inactive to count as idle. This exceeds the usual gap between a user's commands."""
-MIN_IDLE_SLEEP_SECONDS, MAX_IDLE_SLEEP_SECONDS = 3.0, 6.0
-"""Bounds of an idle controller's sleep. Below the minimum, reopening the sessions costs more than the sleep saves."""
+# Bounds of an idle controller's sleep. Below the minimum, reopening the sessions costs more than the sleep saves.
+MIN_IDLE_SLEEP_SECONDS = 3.0
+MAX_IDLE_SLEEP_SECONDS = 6.0
+
 IDLE_VOLUME_CHECK_SECONDS = 300.0
 """The interval at which an idle cluster's storage and backup are still checked."""
 

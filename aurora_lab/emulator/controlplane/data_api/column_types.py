@@ -10,8 +10,10 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 UNLIMITED_PRECISION = 2**31 - 1
-JDBC_OTHER, JDBC_ARRAY = 1111, 2003
-"""Constants of java.sql.Types."""
+# Constants of java.sql.Types.
+JDBC_OTHER = 1111
+JDBC_ARRAY = 2003
+
 VARHDRSZ = 4
 """PostgreSQL's type modifier is the declared length plus this number."""
 SERIAL_TYPE_NAMES = {"int2": "smallserial", "int4": "serial", "int8": "bigserial"}

@@ -19,10 +19,13 @@ from aurora_lab.emulator.controlplane.data_api.statements import ParameterValue,
 CONNECT_TIMEOUT_SECONDS = 10
 STATEMENT_TIMEOUT_SECONDS = 45.0
 """In real seconds, because the lab clock doesn't make a statement run faster."""
-MAX_RESULT_BYTES, MAX_ROW_BYTES = 1 << 20, 1 << 16
-"""The limits apply to rows as the server sends them (UG `data-api.limitations`)."""
-ROW_HEADER_BYTES, VALUE_HEADER_BYTES = 2, 4
-"""Bytes that PostgreSQL sends in front of each row and value."""
+# The limits apply to rows as the server sends them (UG `data-api.limitations`).
+MAX_RESULT_BYTES = 1 << 20
+MAX_ROW_BYTES = 1 << 16
+
+# Bytes that PostgreSQL sends in front of each row and value.
+ROW_HEADER_BYTES = 2
+VALUE_HEADER_BYTES = 4
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,10 +55,8 @@ class StatementResult:
     def add_row(self, row: Sequence[bytes | None]) -> bool:
         """Store a row and return True. If the result has become too large, only count its bytes and return False."""
         row_bytes = ROW_HEADER_BYTES + sum(VALUE_HEADER_BYTES + len(value or b"") for value in row)
-        self.total_bytes, self.largest_row_bytes = (
-            self.total_bytes + row_bytes,
-            max(self.largest_row_bytes, row_bytes),
-        )
+        self.total_bytes += row_bytes
+        self.largest_row_bytes = max(self.largest_row_bytes, row_bytes)
         if self.total_bytes <= MAX_RESULT_BYTES:
             self.rows.append(row)
         return self.total_bytes <= MAX_RESULT_BYTES

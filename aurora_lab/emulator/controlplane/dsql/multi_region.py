@@ -21,8 +21,9 @@ from aurora_lab.emulator.controlplane.state.arns import parse_arn
 from aurora_lab.emulator.controlplane.state.outages import failed_regions, isolated_regions
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 
-CLUSTERS_WITH_WITNESS, CLUSTERS_WITHOUT_WITNESS = 2, 3
-"""The number of linked clusters, with and without a witness Region (FACTS 10.35)."""
+# The number of linked clusters, with and without a witness Region (FACTS 10.35).
+CLUSTERS_WITH_WITNESS = 2
+CLUSTERS_WITHOUT_WITNESS = 3
 
 
 def find_cluster_by_arn(region: RegionState, arn: str) -> tuple[RegionState | None, DsqlCluster | None]:

@@ -39,8 +39,10 @@ from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import pick_fields
 from aurora_lab.emulator.endpoints.names import dsql_endpoint
 
-MAX_SINGLE_REGION_CLUSTERS, MAX_MULTI_REGION_CLUSTERS = 20, 5
-"""An account's cluster quotas (FACTS 10.14)."""
+# An account's cluster quotas (FACTS 10.14).
+MAX_SINGLE_REGION_CLUSTERS = 20
+MAX_MULTI_REGION_CLUSTERS = 5
+
 MAX_TAGS = 50
 ENDPOINT_SERVICE = "dsql-fnh4"
 """The last part of the PrivateLink service name in the user guide's example. On AWS, it differs between Regions."""

@@ -106,7 +106,8 @@ class IamAuthentication(Component):
     def close(self, stop_servers: bool) -> None:  # noqa: ARG002 - this component has no database servers
         """Close the listeners, their connections and the token servers."""
         with self._lock:
-            self._closed, listeners = True, list(self._listeners.values())
+            self._closed = True
+            listeners = list(self._listeners.values())
             token_servers = list(self._token_servers.values())
             self._token_servers = {}
         for listener in listeners:

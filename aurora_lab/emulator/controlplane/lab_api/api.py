@@ -108,11 +108,13 @@ class LabApi:
         try:
             status, payload = self._answer(replace(request, body=read_request_body(environ, MAX_BODY_BYTES)))
         except LabError as error:
-            status, payload = 400, {"error": str(error)}
+            status = 400
+            payload = {"error": str(error)}
         except (RuntimeUnavailableError, ServerStartError, ToolError) as error:
             # For example, the container engine has stopped. The message says what to do.
             log.warning("a lab API request failed: %s", error)
-            status, payload = 500, {"error": str(error)}
+            status = 500
+            payload = {"error": str(error)}
         except AwsError as error:
             status = error.status
             payload = {"error": error.message}

@@ -49,7 +49,8 @@ def patch_aws_managed_keys(backend: Any) -> None:
             account = backend.account_id
             region = backend.region_name
             key = models.Key(None, "ENCRYPT_DECRYPT", "SYMMETRIC_DEFAULT", description, account, region)
-            key.id, key.arn = key_id, key.arn.replace(key.id, key_id)
+            key.arn = key.arn.replace(key.id, key_id)
+            key.id = key_id
             key.key_manager = "AWS"
             key.key_rotation_status = True
             key.aliases[alias] = models.Alias(account, region, alias, key)

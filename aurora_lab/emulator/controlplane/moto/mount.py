@@ -118,7 +118,8 @@ class MotoMount:
         environ = {**environ, "RAW_URI": environ.get("REQUEST_URI") or environ.get("PATH_INFO", "/")}
         try:
             with self._locked_app(service) as app:
-                persister, handler = self._find_persister(service), partial(_call_wsgi_app, app)
+                persister = self._find_persister(service)
+                handler = partial(_call_wsgi_app, app)
                 response = persister.serve(environ, handler) if persister else handler(environ)
         except NotImplementedError as error:
             raise not_implemented_error(f"This operation of {service}") from error

@@ -24,8 +24,10 @@ MAX_IOPS_PER_GIB = {"io1": 50, "io2": 1000}
 MIN_IOPS_PER_GIB = 0.5
 MIN_STRIPED_GIB = 400
 """From this size, a gp3 volume is striped and can exceed its baseline performance (RUG `CHAP_Storage`)."""
-GP3_BASELINE, GP3_STRIPED_BASELINE = (3000, 125), (12_000, 500)
-"""The IOPS and MiB/s included in gp3 (FACTS 8.23)."""
+# The IOPS and MiB/s included in gp3 (FACTS 8.23).
+GP3_BASELINE = (3000, 125)
+GP3_STRIPED_BASELINE = (12_000, 500)
+
 STORAGE_FIELDS = ("AllocatedStorage", "StorageType", "Iops", "StorageThroughput")
 MIN_STORAGE_CHANGE_INTERVAL = timedelta(hours=6)
 """The minimum lab time between two storage changes (RUG `USER_PIOPS.StorageTypes`)."""

@@ -30,8 +30,10 @@ from aurora_lab.emulator.endpoints.dns import Record, Target
 
 PROXY_HOST_MARKER = ".proxy-"
 """A substring of every proxy's host name."""
-CLIENT_HOST_NUMBER, PROXY_HOST_NUMBER = 10, 20
-"""The positions of the addresses that users' programs and proxies have within a subnet."""
+# The positions of the addresses that users' programs and proxies have within a subnet.
+CLIENT_HOST_NUMBER = 10
+PROXY_HOST_NUMBER = 20
+
 PROTOCOL_NAMES = {"all": "-1", "1": "icmp", "6": "tcp", "17": "udp"}
 
 

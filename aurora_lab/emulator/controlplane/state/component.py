@@ -51,7 +51,8 @@ class Reconciler(threading.Thread):
                 last_error = ""
             except Exception as error:
                 # Log a repeated error only once. Ignore digits, because ports and process ids vary.
-                previous_error, last_error = last_error, re.sub(r"\d+", "", repr(error))
+                previous_error = last_error
+                last_error = re.sub(r"\d+", "", repr(error))
                 if last_error != previous_error:
                     log.exception("%s: reconcile failed, retrying", self.name)
             self._wakeup.wait(delay)

@@ -53,8 +53,9 @@ _MAINTENANCE_WINDOW = re.compile(
 MINUTES_PER_DAY = 1440
 MINUTES_PER_WEEK = 10080
 MIN_WINDOW_MINUTES = 30
-DEFAULT_BACKUP_HOUR, DEFAULT_MAINTENANCE_HOUR = 9, 10
-"""Start hours of the default windows. A later hour is used if they would overlap a requested window."""
+# Start hours of the default windows. A later hour is used if they would overlap a requested window.
+DEFAULT_BACKUP_HOUR = 9
+DEFAULT_MAINTENANCE_HOUR = 10
 
 
 def normalize_identifier(value: str, parameter: str, max_length: int = 63) -> str:

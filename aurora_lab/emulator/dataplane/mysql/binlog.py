@@ -23,15 +23,17 @@ GTID_EVENTS = (33, 34)
 """GTID_LOG_EVENT and ANONYMOUS_GTID_LOG_EVENT."""
 TAGGED_GTID_EVENT = 42
 """The event for a GTID with a tag. All of its numbers are variable-length integers."""
-_VARINTS_BEFORE_TAG, _VARINTS_AFTER_TAG = 25, 5
-"""The number of integers before the tag, and between it and the commit time. Each UUID byte counts as one."""
+# The number of integers before the tag, and between it and the commit time. Each UUID byte counts as one.
+_VARINTS_BEFORE_TAG = 25
+_VARINTS_AFTER_TAG = 5
+
 _COMMIT_TIME_OFFSET = 42
 """In a GTID event, the commit time follows the flags, UUID, number, and two logical timestamps."""
-_PREVIOUS_GTIDS_EVENT, _EMPTY_PREVIOUS_GTIDS_BYTES = 35, 31
-"""The type of the event that lists the GTIDs of earlier files, and its length when that list is empty.
+# The type of the event that lists the GTIDs of earlier files, and its length when that list is empty. It is the
+# second event in every file.
+_PREVIOUS_GTIDS_EVENT = 35
+_EMPTY_PREVIOUS_GTIDS_BYTES = 31
 
-It is the second event in every file.
-"""
 _COMPARED_BYTES = 4096
 _IN_USE_FLAGS = slice(len(MAGIC) + 17, len(MAGIC) + 19)
 """The flags of a file's first event, which say whether the file is still being written."""

@@ -256,7 +256,8 @@ class RecordPersister:
             if current.keys() != stored.keys():
                 queue += [(kind, name) for name in stored.keys() - current.keys()]
                 queue += [(kind, name) for name in current if name not in stored]
-        queue, queued = list(dict.fromkeys(queue)), set(queue)
+        queue = list(dict.fromkeys(queue))
+        queued = set(queue)
         changes = {}
         for key in queue:
             kind, name = key
