@@ -157,7 +157,7 @@ def _show_version(ctx: click.Context, _parameter: click.Parameter, is_requested:
     `click.version_option` would need it on every run.
     """
     if is_requested and not ctx.resilient_parsing:
-        from aurora_lab.emulator.controlplane.release import release_version  # noqa: PLC0415
+        from aurora_lab.emulator.controlplane.release import release_version  # noqa: PLC0415 - slow import
 
         click.echo(f"aurora-lab, version {release_version()}")
         ctx.exit()

@@ -179,7 +179,7 @@ def _find_moved(name: str, _path: _SearchPath) -> ModuleSpec | None:
 
 def _register_submodules(old_package: str, target: ModuleSpec) -> None:
     """Let the hook find the modules that kept their names in a moved package, or have left it since."""
-    from pathlib import Path  # noqa: PLC0415
+    from pathlib import Path  # noqa: PLC0415 - speeds up startup
 
     names = [
         file.stem for folder in target.submodule_search_locations or () for file in Path(folder).glob("*")

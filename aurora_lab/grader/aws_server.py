@@ -91,7 +91,7 @@ def load_cli() -> LoadedCli:
     environment = dict(os.environ)
     os.environ.update(dict.fromkeys(CONFIG_FILE_VARIABLES, os.devnull))  # ignore the user's config files
     try:
-        from awscli import clidriver  # type: ignore[import-untyped] # noqa: PLC0415
+        from awscli import clidriver  # type: ignore[import-untyped] # noqa: PLC0415 - slow import
 
         driver = clidriver.create_clidriver()
         driver._get_command_table()["rds"]._get_command_table()

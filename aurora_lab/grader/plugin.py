@@ -140,7 +140,7 @@ class _NbvalLessonPlugin:
         collectors = yield
         if file_path.suffix != ".ipynb" or not _is_lesson(file_path):
             return collectors
-        from aurora_lab.grader.nbval_lesson import NbvalLessonCollector  # noqa: PLC0415
+        from aurora_lab.grader.nbval_lesson import NbvalLessonCollector  # noqa: PLC0415 - speeds up startup
 
         (nbval_class,) = NbvalLessonCollector.__bases__
         parent.config.stash[HAS_NBVAL_LESSONS_KEY] = True
@@ -185,7 +185,7 @@ def _uses_nbval(config: pytest.Config) -> bool:
 
 
 def _is_lesson(path: Path) -> bool:
-    from aurora_lab.course.kernel.kernel_guard import is_lesson_notebook  # noqa: PLC0415
+    from aurora_lab.course.kernel.kernel_guard import is_lesson_notebook  # noqa: PLC0415 - speeds up startup
 
     return path.suffix == ".ipynb" and is_lesson_notebook(path)
 

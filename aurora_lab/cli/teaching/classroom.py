@@ -129,7 +129,7 @@ def _write_attendance_csv(file: Path, homes: dict[str, Home], lesson: str) -> No
 
 
 def _progress_table(learners: list[LearnerStatus], entry: CatalogEntry) -> RenderableType:
-    from rich.table import Table  # noqa: PLC0415
+    from rich.table import Table  # noqa: PLC0415 - slow import
     from rich.text import Text  # noqa: PLC0415
 
     has_shifts = any(learner.shift for learner in learners)
@@ -155,7 +155,7 @@ def _progress_table(learners: list[LearnerStatus], entry: CatalogEntry) -> Rende
 
 
 def _predictions_chart(learners: list[LearnerStatus], exercise: str) -> RenderableType:
-    from rich.table import Table  # noqa: PLC0415
+    from rich.table import Table  # noqa: PLC0415 - slow import
     from rich.text import Text  # noqa: PLC0415
 
     counts = count_predictions(learners, exercise)

@@ -79,7 +79,7 @@ def find_notebook_name(variables: Mapping[str, Any]) -> str:
 def _explain_errors(shell: Any) -> None:
     """Add advice to errors, if a person is at this kernel. Graders and nbval don't name their notebook."""
     if notebook_name := find_notebook_name(shell.user_ns):
-        from aurora_lab.course.display import error_advice  # noqa: PLC0415
+        from aurora_lab.course.display import error_advice  # noqa: PLC0415 - speeds up startup
 
         error_advice.shorten_script_tracebacks()
         error_advice.show_advice_after_errors(shell, lambda: _read_lesson_cells(Path(notebook_name)))
@@ -126,7 +126,7 @@ def _is_lesson_by_name(name: str) -> bool | None:
 @cache
 def _all_lesson_cells() -> frozenset[str]:
     """Return the code cells of the lessons in the working folder and of those installed with the lab."""
-    from aurora_lab.course.places import CourseError, find_places  # noqa: PLC0415
+    from aurora_lab.course.places import CourseError, find_places  # noqa: PLC0415 - speeds up startup
 
     folders = [Path()]
     with suppress(CourseError):
@@ -165,7 +165,7 @@ def _isolate_kernel(shell: Any) -> None:
     if "" in sys.path:
         sys.path.remove("")
         sys.path.append("")
-    from aurora_lab.course.kernel.kernel_environment import disconnect_from_account  # noqa: PLC0415
+    from aurora_lab.course.kernel.kernel_environment import disconnect_from_account  # noqa: PLC0415 - speeds up startup
 
     disconnect_from_account(os.environ)
     # A startup file may have created a client under a name that lessons also use, such as `rds`.

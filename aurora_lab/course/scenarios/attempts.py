@@ -7,6 +7,8 @@ from collections.abc import Callable
 from itertools import pairwise
 from typing import Any
 
+import psycopg
+
 INCIDENT_DELAY_SECONDS = 0.5
 """How long the client runs undisturbed before the incident."""
 RECOVERED_ATTEMPTS = 40
@@ -65,8 +67,6 @@ class ReconnectingClient:
 
     def attempt_query(self) -> str:
         """Run the query once. Return the error message, or "" on success."""
-        import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
-
         try:
             self._session = self._session or self._connect()
             self._session.execute(self._query, self._values)

@@ -5,6 +5,8 @@ from __future__ import annotations
 from threading import Event, Thread
 from time import monotonic
 
+import psycopg
+
 from aurora_lab.course.scenarios.attempts import summarize_error
 
 INSERT_SQL = """insert into orders (id, product_id, customer, price)
@@ -50,8 +52,6 @@ class Checkout:
             self._thread = None
 
     def _sell(self) -> None:
-        import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
-
         conninfo = psycopg.conninfo.make_conninfo(
             host=self.host, connect_timeout=CONNECT_TIMEOUT_SECONDS, application_name="shop", **self.login
         )

@@ -10,6 +10,8 @@ from datetime import UTC, datetime, timedelta
 from functools import cached_property, partial
 from typing import Any
 
+import psycopg
+
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.course.display.cards import Status
@@ -192,8 +194,6 @@ class LabCluster:
         An instance that has just died is reported as available until the failure is detected, and the endpoint may
         resolve to it until the DNS TTL expires.
         """
-        import psycopg  # noqa: PLC0415
-
         host = self.describe()["Endpoint"]
 
         def pending_reason() -> str:

@@ -6,6 +6,8 @@ import os
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
+import psycopg
+
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.base import Scenario
@@ -48,8 +50,6 @@ class DrillScenario(Scenario):
 
     def _record_cuts(self, cuts: RandomCuts) -> None:
         """Record whether the program recovered from each cut. The check can't tell from the program's rows."""
-        import psycopg  # noqa: PLC0415
-
         query = "insert into trials (seed, ended) values (%s, case when %s then clock_timestamp() end)"
         login = {
             "host": self.cluster.describe()["Endpoint"],

@@ -6,6 +6,9 @@ from collections import defaultdict
 from functools import partial
 from typing import Any
 
+import boto3  # type: ignore[import-untyped]
+from botocore.exceptions import BotoCoreError, ClientError
+
 from aurora_lab.course.scenarios.waiting import cluster_progress_probe, poll_while_pending, wait_while
 
 Document = dict[str, Any]
@@ -90,9 +93,6 @@ def wait_for_global_switchovers(region: str) -> None:
 
 def _describe_in_region(region: str, operation: str, **params: Any) -> Document:
     """Call an RDS operation in a Region. Return an empty response if the Region is already down."""
-    import boto3  # type: ignore[import-untyped]  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
-    from botocore.exceptions import BotoCoreError, ClientError  # noqa: PLC0415
-
     try:
         return dict(getattr(boto3.client("rds", region_name=region), operation)(**params))
     except (BotoCoreError, ClientError):

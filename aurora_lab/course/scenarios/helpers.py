@@ -12,6 +12,9 @@ from contextlib import ExitStack, closing, contextmanager
 from threading import Event, Thread
 from typing import TYPE_CHECKING, Any
 
+import psycopg
+from botocore.exceptions import ClientError
+
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.course.display.cards import Card, DisplayedCard, Status
@@ -76,8 +79,6 @@ class BackgroundStatement(Thread):
 
     def run(self) -> None:
         """Run the statement. The thread calls this, so you don't have to."""
-        import psycopg  # noqa: PLC0415
-
         host, statement, values = self._request
         try:
             with psycopg.connect(host=host, autocommit=True) as session:
@@ -149,8 +150,6 @@ class LabHelpers:
         If the connection breaks, reconnect and resend the same order until it is confirmed. Halfway through, call
         `half_way`, or inject a `fault` such as "instance shop-1". Return the longest wait in seconds.
         """
-        import psycopg  # noqa: PLC0415
-
         if half_way and not callable(half_way):
             print_line("half_way must be a function, not its result: pass its name without parentheses.")
             return None
@@ -289,8 +288,6 @@ def _print_with_outages(message: str) -> None:
 
 def _run_and_print(incident: Callable[[], object]) -> None:
     """Call `incident`, and print its card or its AWS error. This runs in a background thread."""
-    from botocore.exceptions import ClientError  # noqa: PLC0415
-
     try:
         result = incident()
     except ClientError as error:

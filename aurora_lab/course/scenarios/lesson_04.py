@@ -9,6 +9,8 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+import psycopg
+
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.base import Scenario
@@ -51,7 +53,7 @@ class StorageScenario(Scenario):
 
     def probe(self) -> None:
         """Try a commit and a query, and show the results below a picture of the storage nodes."""
-        from IPython.display import display  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
+        from IPython.display import display  # noqa: PLC0415 - slow import
 
         cluster = self.cluster.describe()
         if writer := self._wait_for_writer():
@@ -99,8 +101,6 @@ class StorageScenario(Scenario):
 
     def time_commits(self, name: str, seconds: float = 3.0) -> None:
         """Commit rows to the table `pace` as fast as possible, and record under `name` how long each one takes."""
-        import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
-
         points = self._runs[name] = []
         with psycopg.connect(host=self.cluster.describe()["Endpoint"], autocommit=True) as session:
             session.execute("delete from pace where series = %s", [name])

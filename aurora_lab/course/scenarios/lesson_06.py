@@ -12,6 +12,8 @@ from datetime import UTC, datetime, timedelta
 from itertools import pairwise
 from typing import Any
 
+import psycopg
+
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.course.display.output import overwrite_line, print_line
 from aurora_lab.course.scenarios.base import Scenario
@@ -90,8 +92,6 @@ class ServerlessScenario(Scenario):
 
         The queries take `seconds`, and are repeated until an instance has scaled up.
         """
-        import psycopg  # noqa: PLC0415
-
         host = host or self.cluster.describe()["Endpoint"]
         query = BURN_CPU_SQL.format(seconds=seconds).encode()
         started_at = datetime.now(UTC)
@@ -139,8 +139,6 @@ class ServerlessScenario(Scenario):
             return executor.submit(asyncio.run, self._connect_and_give_up()).result()
 
     async def _connect_and_give_up(self) -> str:
-        import psycopg  # noqa: PLC0415
-
         writer = self.cluster.writer()
         host = self.cluster.describe()["Endpoint"]
         event_count = len(self.cluster.events(writer))
@@ -353,8 +351,6 @@ class ServerlessScenario(Scenario):
 
     def _list_lasting_clients(self, instance: Mapping[str, Any]) -> str:
         """Return the names of the programs that stay connected to an instance, or "" if there are none."""
-        import psycopg  # noqa: PLC0415
-
         try:
             with psycopg.connect(host=instance["Endpoint"]["Address"], autocommit=True) as session:
                 return poll_while_pending(

@@ -10,6 +10,8 @@ from functools import cached_property
 from itertools import cycle, pairwise
 from typing import Any
 
+import psycopg
+
 from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.course.display.output import overwrite_line, print_line
 from aurora_lab.course.scenarios.base import Scenario
@@ -40,8 +42,6 @@ class AutoScalingScenario(Scenario):
 
     def set_connections(self, count: int) -> None:
         """Open connections to the reader endpoint, or close the newest ones, until the pool has `count`."""
-        import psycopg  # noqa: PLC0415
-
         self.pool[:] = [connection for connection in self.pool if not connection.closed]
         while len(self.pool) > count:
             self.pool.pop().close()
@@ -52,8 +52,6 @@ class AutoScalingScenario(Scenario):
 
     def _after_rollback(self, _clients: None) -> None:
         """Open the pool's connections again, each to the instance that it was on, as far as that is known."""
-        import psycopg  # noqa: PLC0415
-
         # The reader endpoint would take a DNS TTL per connection, and auto scaling would react meanwhile.
         hosts = {name: item["Endpoint"]["Address"] for name, item in self.cluster.instances().items()}
         readers = cycle(self.cluster.readers() or hosts)
@@ -64,8 +62,6 @@ class AutoScalingScenario(Scenario):
 
     def count_connections(self) -> dict[str, int]:
         """Return the number of the pool's connections on each instance."""
-        import psycopg  # noqa: PLC0415
-
         # Query each connection only once, so that the learner is the first to find out when one is broken.
         for connection in self.pool:
             if connection not in self._instance_by_connection:

@@ -10,6 +10,8 @@ from contextlib import contextmanager
 from threading import Event, Thread, Timer
 from typing import Any
 
+import psycopg
+
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.course.display.output import print_line
@@ -157,8 +159,6 @@ class FailoverScenario(Scenario):
 
     def _build_connect(self, settings: Mapping[str, Any] | None) -> Callable[[], Any]:
         """Return a function that connects with these settings. Raise ValueError if the lab's own are invalid."""
-        import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
-
         endpoint = self.cluster.describe()["Endpoint"]
         params = {"host": endpoint, **(settings or {})}
         host = params.pop("host")
@@ -259,7 +259,6 @@ class FailoverScenario(Scenario):
 
     def interrupt_commits(self) -> None:
         """Recreate the table `ticket`, insert cars 601 to 604, and kill the writer around each commit."""
-        import psycopg  # noqa: PLC0415
 
         def commit(session: Any, car: int) -> None:
             try:

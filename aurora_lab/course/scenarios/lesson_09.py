@@ -7,7 +7,9 @@ from fractions import Fraction
 from math import isfinite
 from pathlib import Path
 from random import Random
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
+
+import psycopg
 
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.course.display.cards import Card, Status
@@ -23,9 +25,6 @@ from aurora_lab.models.money import format_money
 from aurora_lab.models.plan import read_plan
 from aurora_lab.models.plan_table import PlanError
 from aurora_lab.models.price_book import PriceBookError, price_book
-
-if TYPE_CHECKING:
-    import psycopg
 
 MONTH_HOURS = 730
 LOG_WRITE_BYTES = 4096
@@ -144,8 +143,6 @@ class CostScenario(Scenario):
         return used | {name: round(1_000_000 * used.get(name, 0)) for name in IO_LINES}
 
     def _connect(self) -> psycopg.Connection[Any]:
-        import psycopg  # noqa: PLC0415
-
         return psycopg.connect(host=self.cluster.describe()["Endpoint"], autocommit=True)
 
     def _billed_quantities(self) -> dict[str, float]:

@@ -15,6 +15,9 @@ from functools import cached_property
 from itertools import pairwise
 from typing import Any
 
+import psycopg
+from psycopg.errors import SerializationFailure
+
 from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.course.display.output import overwrite_line, print_line
 from aurora_lab.course.scenarios.replays import format_steps, register_replay
@@ -221,8 +224,6 @@ class LobbyScreen:
 
     def read(self) -> None:
         """Record what the view shows now."""
-        import psycopg  # noqa: PLC0415 - keeps importing `lab` fast
-
         if self._has_view:
             # A broken view mustn't stop the sales. The learner sees its error in the cell's next query.
             with suppress(psycopg.DataError, psycopg.ProgrammingError):
@@ -344,8 +345,6 @@ class TicketSalesScenario:
             self._print_guards()
 
     def _request_leave(self, may_leave: Callable[[Any, str], object], names: list[str]) -> None:
-        from psycopg.errors import SerializationFailure  # noqa: PLC0415 - keeps importing `lab` fast
-
         with ExitStack() as stack:
             sessions = {name: stack.enter_context(closing(self._connect())) for name in names}
             for name, session in sessions.items():
@@ -402,8 +401,6 @@ class TicketSalesScenario:
             screen.save()
 
     def _serve_customer(self, sell: Sell, sale: Sale, session: Any, client: int, customer: str) -> None:
-        from psycopg.errors import SerializationFailure  # noqa: PLC0415 - keeps importing `lab` fast
-
         times: list[float] = []
 
         def timed_sale(session: Any, customer: str) -> None:

@@ -17,6 +17,8 @@ from contextlib import suppress
 from threading import Barrier, BoundedSemaphore, BrokenBarrierError
 from typing import Any
 
+import psycopg
+
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.attempts import summarize_error
 from aurora_lab.course.scenarios.base import Scenario
@@ -151,8 +153,6 @@ class FlowerShopScenario(Scenario):
 
         Print how many database connections they used.
         """
-        import psycopg  # noqa: PLC0415
-
         all_connected = Barrier(CLIENTS)
         writer_slots = BoundedSemaphore(MAX_CONCURRENT_WRITERS)
         insert = "insert into visits (name, client, host) values (%s, %s, %s)"
@@ -189,8 +189,6 @@ class FlowerShopScenario(Scenario):
 
     def count_live_connections(self, sessions: Sequence[Any]) -> int:
         """Return how many of these connections still work, and record it for the check. Duplicates count once."""
-        import psycopg  # noqa: PLC0415
-
         errors: Counter[str] = Counter()
         distinct = {id(session): session for session in sessions}.values()
         if any(session.closed and not session.broken for session in distinct):
@@ -218,8 +216,6 @@ class FlowerShopScenario(Scenario):
 
         Each connection is recorded in the table `logins`. Return how many of the two succeeded.
         """
-        import psycopg  # noqa: PLC0415
-
         for attempt, ordinal in enumerate(("first", "second"), start=1):
             try:
                 params = login()
@@ -288,8 +284,6 @@ class FlowerShopScenario(Scenario):
 
     def _record_rush(self, host: str, name: str, customers: int, moved_to: str | None) -> int:
         """Record a rush, and return the number of its first order."""
-        import psycopg  # noqa: PLC0415
-
         query = """insert into rushes (name, first, last, moved_to)
           select %s, coalesce(max(last), 0) + 1, coalesce(max(last), 0) + %s, %s from rushes returning first"""
         with psycopg.connect(host=host, autocommit=True) as session:

@@ -12,6 +12,8 @@ from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
 from threading import Event
 
+import psycopg
+
 from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.attempts import (
@@ -261,8 +263,6 @@ class ParcelDepotScenario(Scenario):
     @contextmanager
     def _scan_parcels(self, belt: str) -> Iterator[Attempts]:
         """Insert scans in a thread, from shortly before the block until the cluster has recovered from its change."""
-        import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
-
         self.cluster.wait_until_available()
         host = self.cluster.describe()["Endpoint"]
         client = ReconnectingClient(
@@ -346,8 +346,6 @@ class ParcelDepotScenario(Scenario):
         )
 
     def _execute(self, database: str, statement: str) -> None:
-        import psycopg  # noqa: PLC0415
-
         with psycopg.connect(
             host=self.cluster.describe()["Endpoint"], dbname=database, autocommit=True
         ) as session:

@@ -11,6 +11,8 @@ from functools import partial
 from random import Random
 from typing import Any
 
+import psycopg
+
 from aurora_lab.common.timeouts import load_factor, wait_until
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.base import Scenario
@@ -183,8 +185,6 @@ class PizzeriaScenario(Scenario):
 
     def deploy(self, **functions: Callable[..., Any]) -> None:
         """Replace a running program's function: `till=sell` or `scooters=save`. The program keeps its connections."""
-        import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
-
         for name, function in functions.items():
             programs = [program for program in running_programs(self.cluster.name) if program.program == name]
             workloads = [
@@ -210,8 +210,6 @@ class PizzeriaScenario(Scenario):
 
     def print_query(self, query: str) -> None:
         """Run a query on the writer, and print the result as a table."""
-        import psycopg  # noqa: PLC0415
-
         with psycopg.connect(host=self._host, autocommit=True) as session:
             cursor = session.execute(query.encode())
             names = [column.name for column in cursor.description or ()]
@@ -305,8 +303,6 @@ class PizzeriaScenario(Scenario):
 
     def _recreate_schema(self, factory: ProgramFactory, *, keep_settings: bool) -> None:
         """Create the users and fresh tables. In incident 1, omit the index on the culprit's lookup column."""
-        import psycopg  # noqa: PLC0415
-
         with psycopg.connect(host=self._host) as session:
             session.execute("select set_config('lab.password', %s, true)", [os.environ["PGPASSWORD"]])
             session.execute(CREATE_USERS_SQL.encode())

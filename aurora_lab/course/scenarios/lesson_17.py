@@ -15,6 +15,8 @@ from itertools import cycle
 from threading import Event
 from typing import Any, NamedTuple
 
+import psycopg
+
 from aurora_lab.common.timeouts import wait_until
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.attempts import summarize_error
@@ -351,8 +353,6 @@ class AuctionScenario(Scenario):
         return groups
 
     def _connect(self, instance: str, **options: Any) -> Any:
-        import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
-
         host = self.cluster.instances()[instance]["Endpoint"]["Address"]
         return psycopg.connect(host=host, **{"autocommit": True, **options})
 
@@ -375,8 +375,6 @@ class AuctionScenario(Scenario):
 
     def _run_report(self, instance: str, started: Event, ended: Event) -> str:
         """Sum up the lots in one slow statement. Return "finished", or the error that canceled it."""
-        import psycopg  # noqa: PLC0415
-
         try:
             with self._connect(instance) as session:
                 started.set()
@@ -395,8 +393,6 @@ class AuctionScenario(Scenario):
             writer.execute("alter table lots add column gift boolean")
 
     def _record_visit(self, host: str, at: float, visits: list[tuple[float, float, str]]) -> None:
-        import psycopg  # noqa: PLC0415
-
         started_at = time.monotonic()
         try:
             with psycopg.connect(host=host, autocommit=True) as session:

@@ -16,6 +16,9 @@ from pathlib import Path
 from time import monotonic, sleep
 from typing import TYPE_CHECKING, Any
 
+import boto3  # type: ignore[import-untyped]
+import psycopg
+
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.learner_files import is_lab_file, set_learners_file_aside
 from aurora_lab.course.scenarios.base import Scenario
@@ -404,8 +407,6 @@ class ShopMoveScenario(Scenario):
             self._connect_forgotten_client()
 
     def _connect_forgotten_client(self) -> Connection[Any]:
-        import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
-
         self._close_forgotten_client()
         self._forgotten_client = psycopg.connect(
             host=self.old_host, autocommit=True, application_name="phone orders"
@@ -436,8 +437,6 @@ class ShopMoveScenario(Scenario):
 
     def _current_host(self) -> str:
         """Return where the shop belongs after a restart of the kernel: on the cluster, once that is promoted."""
-        import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
-
         cluster = self._find_new_cluster()
         if cluster and any(member["IsClusterWriter"] for member in cluster["DBClusterMembers"]):
             # It may be blocked by its security group, or lack the shop's database.
@@ -529,8 +528,6 @@ class ShopMoveScenario(Scenario):
 
 def _silent_client(service: str) -> Any:
     """Return a client that doesn't print its calls, because these would give exercises away."""
-    import boto3  # type: ignore[import-untyped]  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
-
     return boto3.client(service)
 
 

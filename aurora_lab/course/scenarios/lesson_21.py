@@ -8,6 +8,8 @@ import time
 from pathlib import Path
 from typing import Any
 
+import psycopg
+
 from aurora_lab.common.environment import replace_environment
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.course.checking.checker import is_being_graded
@@ -47,8 +49,6 @@ class OrderClient(threading.Thread):
         self._longest_downtime = 0.0
 
     def run(self) -> None:
-        import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
-
         while not self.stopped.wait(ORDER_PAUSE_SECONDS):
             attempt_at = time.monotonic()
             try:

@@ -6,6 +6,8 @@ from datetime import UTC, datetime, timedelta
 from itertools import cycle
 from typing import Any
 
+import boto3  # type: ignore[import-untyped]
+
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.views import plot_style
 
@@ -31,8 +33,6 @@ WAIT_HATCHES = ("\\\\\\", "ooo", "---", "|||", "+++", "**")
 
 def show_database_load(instance: str, minutes: float) -> None:
     """Plot an instance's load by wait event, and print the statements that caused it."""
-    import boto3  # type: ignore[import-untyped]  # noqa: PLC0415
-
     rds = boto3.client("rds")
     instances = {item["DBInstanceIdentifier"]: item for item in rds.describe_db_instances()["DBInstances"]}
     monitored = [name for name, item in instances.items() if item.get("PerformanceInsightsEnabled")]

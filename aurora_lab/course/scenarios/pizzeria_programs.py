@@ -12,6 +12,8 @@ from collections.abc import Callable, Iterable
 from threading import Event, Thread
 from typing import Any
 
+import psycopg
+
 from aurora_lab.common.timeouts import StallTimeout, wait_until
 from aurora_lab.course.scenarios.attempts import summarize_error
 
@@ -90,8 +92,6 @@ class Program(Thread):
         session.execute("insert into complaints (program, error) values (%s, %s)", [self.program, complaint])
 
     def _connect(self) -> Session:
-        import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
-
         return psycopg.connect(
             host=self.host,
             user=self.user,

@@ -11,6 +11,8 @@ from random import Random
 from threading import Event
 from typing import Any
 
+import psycopg
+
 from aurora_lab.course.scenarios.pizzeria_programs import Session, Work
 from aurora_lab.course.scenarios.pizzeria_schema import ORDERS, PRODUCTS, START_REPLICATION_COMMAND
 
@@ -78,8 +80,6 @@ def build_batch_lookup_work(column: str, rng: Random) -> Work:
 
 def consume_changes(session: Session, stop_event: Event) -> None:
     """Stream from the live slot and confirm what arrives, so that the slot is `active`, as a real consumer's is."""
-    import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
-
     with psycopg.connect(
         session.info.dsn, password=session.info.password, replication="database"
     ) as connection:
@@ -157,8 +157,6 @@ class CheckoutWork:
 
 def _last_order_id(session: Session) -> int | None:
     """Return the id of the last order that this session inserted, or None."""
-    import psycopg  # noqa: PLC0415
-
     try:
         ((order_id,),) = session.execute("select lastval()").fetchall()
     except psycopg.errors.ObjectNotInPrerequisiteState:  # this session hasn't inserted an order yet
@@ -228,8 +226,6 @@ def build_report_work(is_migration_waiting: Callable[[], bool]) -> Work:
 
 def dry_run_work(work: Any, session: Session) -> None:
     """Run the learner's function once and roll it back, so that a typo doesn't stop the running programs."""
-    import psycopg  # noqa: PLC0415
-
     try:
         with session.transaction(force_rollback=True):
             if isinstance(work, CheckoutWork):

@@ -8,6 +8,9 @@ import sys
 from collections.abc import Mapping
 from typing import Any
 
+import boto3  # type: ignore[import-untyped]
+from botocore import xform_name
+
 from aurora_lab.course.display.output import print_line
 
 READ_ONLY_OPERATION = re.compile(r"Describe|List|Get|Download|Head|Filter|Lookup|BatchGet|Receive")
@@ -18,8 +21,6 @@ MAX_VALUE_LENGTH = 200
 
 
 def create_client(service: str, region: str | None = None) -> Any:
-    import boto3  # type: ignore[import-untyped]  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
-
     client = boto3.client(service, region_name=region)
     if _is_in_notebook():
         client.meta.events.register("provide-client-params", _print_call)
@@ -43,8 +44,6 @@ def format_call(service: str, method: str, params: Mapping[str, Any]) -> str:
 
 
 def _print_call(params: Mapping[str, Any], model: Any, **_: Any) -> None:
-    from botocore import xform_name  # noqa: PLC0415
-
     if not READ_ONLY_OPERATION.match(model.name):
         print_line(f"→ {format_call(model.service_model.service_name, xform_name(model.name), params)}")
 

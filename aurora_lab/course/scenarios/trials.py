@@ -15,6 +15,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
 
+import psycopg
+
 from aurora_lab.common.timeouts import StallTimeout, wait_until
 from aurora_lab.course.display.output import overwrite_line, print_line
 from aurora_lab.course.scenarios.attempts import summarize_error
@@ -139,8 +141,6 @@ class ConnectionCutScenario(Scenario):
     @contextmanager
     def _trial_runner(self, call: Callable[[int], object], count: str) -> Iterator[_TrialRunner]:
         """Route this process's new connections through a relay, and yield a runner that uses it."""
-        import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
-
         self.cluster.wait_until_available()
         self.cluster.query(CREATE_TRIALS_SQL)
         cluster = self.cluster.describe()

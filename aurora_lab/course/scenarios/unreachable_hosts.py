@@ -6,6 +6,8 @@ import os
 from collections.abc import Mapping
 from typing import Any
 
+from botocore.exceptions import BotoCoreError, ClientError
+
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.course.scenarios.shown_calls import create_client
 from aurora_lab.emulator.client import client
@@ -21,8 +23,6 @@ STOPPED_STATUSES = ("stopped", "inaccessible-encryption-credentials-recoverable"
 
 def find_lasting_cause(host: str) -> str:
     """Return why a host stays unreachable until someone acts, or "" if a retry may succeed."""
-    from botocore.exceptions import BotoCoreError, ClientError  # noqa: PLC0415 - slow to import
-
     # Never ask a real account, as boto3 would in a `%%real_aws` cell.
     if (parsed := parse_host_name(host)) is None or not is_connected_to_region(os.environ):
         return ""

@@ -9,6 +9,8 @@ from datetime import UTC, datetime
 from time import monotonic, sleep
 from typing import Any
 
+import psycopg
+
 from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.display.rows import Rows, fetch_last_result
@@ -95,8 +97,6 @@ def wait_while(
 
 def is_permanent_error(error: BaseException | None) -> bool:
     """Return whether a PostgreSQL client's error is caused by its settings or its SQL, so that a retry can't help."""
-    import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
-
     return isinstance(error, psycopg.ProgrammingError | psycopg.DataError) or (
         isinstance(error, psycopg.OperationalError) and bool(PERMANENT_CONNECT_ERROR.search(str(error)))
     )
@@ -117,8 +117,6 @@ def query_with_retry(
     password does while it is rotated. With `seconds` at 0, there is one attempt. If waiting can't help, as for a
     cluster without an instance, the cause is raised at once as an OperationalError.
     """
-    import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
-
     rows = Rows()
     # Without values, `like 'a%'` needs no escaping. `%%` still stands for `%`.
     parameters = values if values or "%%" in query else None

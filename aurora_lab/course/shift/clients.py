@@ -8,6 +8,8 @@ from collections.abc import Callable
 from random import Random
 from threading import Event
 
+import psycopg
+
 from aurora_lab.course.scenarios.attempts import summarize_error
 from aurora_lab.course.scenarios.pizzeria_programs import Program, Session
 from aurora_lab.course.scenarios.pizzeria_schema import ORDERS, PRODUCTS
@@ -64,8 +66,6 @@ class Seller(ShopClient):
         return max(0, math.floor((now - self.started_at) / ARRIVAL_SECONDS) + 1)
 
     def _serve_customer(self, session: Session, stop: Event) -> None:
-        import psycopg  # noqa: PLC0415 - keeps `from aurora_lab import lab` fast
-
         number = max(
             self._next_customer, self.customers_arrived(time.monotonic() - MAX_CUSTOMER_WAIT_SECONDS)
         )

@@ -75,7 +75,7 @@ def mark_span(axes: Any, start: Any, end: Any, text: str) -> None:
 
 def show(figure: Any) -> None:
     """Display the figure. Labeled series get a legend below it, where it hides no data, unless there is one."""
-    from matplotlib import pyplot  # noqa: PLC0415
+    from matplotlib import pyplot  # noqa: PLC0415 - slow import
 
     handles_by_label: dict[str, Any] = {}
     for axes in figure.axes:

@@ -67,7 +67,7 @@ def _create_rds_instance_controller(region: RegionState, resource_id: str) -> Rd
 def _reconcile_cluster(controller: ClusterController, cluster: Cluster) -> bool:
     # Imported lazily: most regions never have a replica cluster or a global database.
     if is_replica_cluster(cluster):
-        from aurora_lab.emulator.controlplane.replica_clusters.steps import reconcile_replica_cluster  # noqa: PLC0415
+        from aurora_lab.emulator.controlplane.replica_clusters.steps import reconcile_replica_cluster  # noqa: PLC0415 - speeds up startup
 
         return reconcile_replica_cluster(controller, cluster)
     if global_membership(cluster) is not None:

@@ -389,7 +389,7 @@ class _DsqlController(Reconciler):
 
     def _resolve_host(self, host: str) -> ClusterServer:
         """Return the server that the relay connects clients of `host` to. Raises RefusedError."""
-        from aurora_lab.emulator.controlplane.dsql.relay import ClusterServer  # noqa: PLC0415
+        from aurora_lab.emulator.controlplane.dsql.relay import ClusterServer  # noqa: PLC0415 - speeds up startup
         from aurora_lab.emulator.controlplane.pgwire.messages import RefusedError  # noqa: PLC0415
 
         for cluster in self._region.store.all(DSQL_CLUSTER):
