@@ -41,7 +41,10 @@ MAINTENANCE_ACTIONS = (
     "os-upgrade",
     "system-update",
 )
-IMMEDIATE, NEXT_MAINTENANCE, UNDO_OPT_IN = OPT_IN_TYPES = ("immediate", "next-maintenance", "undo-opt-in")
+IMMEDIATE = "immediate"
+NEXT_MAINTENANCE = "next-maintenance"
+UNDO_OPT_IN = "undo-opt-in"
+OPT_IN_TYPES = (IMMEDIATE, NEXT_MAINTENANCE, UNDO_OPT_IN)
 
 
 class MaintenanceActions(Actions):
