@@ -64,15 +64,16 @@ def _instance_cost(item: Mapping[str, Any], max_acus: float) -> Cost:
     instance_class = str(item.get("DBInstanceClass", ""))
     is_aurora = str(item.get("Engine", "")).startswith("aurora")
     multi_az = bool(item.get("MultiAZ")) and not is_aurora
+    io_optimized = item.get("StorageType") == "aurora-iopt1"
     is_running = item.get("DBInstanceStatus") != "stopped"
     book = price_book()
     try:
         if instance_class == SERVERLESS and max_acus:
-            hourly = max_acus * float(book.get("acu.standard").price)
+            hourly = max_acus * float(book.get("acu.io-optimized" if io_optimized else "acu.standard").price)
         else:
             hourly = float(
                 (
-                    book.aurora_instance_price(instance_class)
+                    book.aurora_instance_price(instance_class, io_optimized)
                     if is_aurora
                     else book.rds_instance_price(instance_class, multi_az)
                 ).price
