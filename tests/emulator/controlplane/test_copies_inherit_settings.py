@@ -9,10 +9,32 @@ from typing import Any
 import pytest
 
 from support.fakes.rds_instances import FakeRdsRegion, start_fake_rds_region
+from support.fakes.read_back import response_to_params
+from support.live.ports import reserve_port
 from support.waiting import eventually
 
 COURSE_TAGS = [{"Key": "course", "Value": "aurora"}]
 OTHER_TAGS = [{"Key": "other", "Value": "one"}]
+SETTINGS = {
+    "AutoMinorVersionUpgrade": False,
+    "BackupRetentionPeriod": 9,
+    "CopyTagsToSnapshot": True,
+    "DeletionProtection": True,
+    "EnableIAMDatabaseAuthentication": True,
+    "PreferredBackupWindow": "02:07-03:07",
+    "StorageEncrypted": True,
+}
+"""None is a default, so a copy that has one of them has inherited it."""
+CLUSTER_SETTINGS = {**SETTINGS, "DatabaseName": "orders", "StorageType": "aurora-iopt1"}
+INSTANCE_SETTINGS = {
+    **SETTINGS,
+    "AllocatedStorage": 120,
+    "DBInstanceClass": "db.t4g.small",
+    "DBName": "orders",
+    "Iops": 1500,
+    "StorageType": "io1",
+}
+NEVER_INHERITED = {"CopyTagsToSnapshot", "DeletionProtection", "EnableIAMDatabaseAuthentication"}
 
 
 @pytest.fixture
@@ -30,6 +52,57 @@ def create_replica(region: FakeRdsRegion, **params: Any) -> dict[str, Any]:
         "CreateDBInstanceReadReplica", DBInstanceIdentifier="rr", SourceDBInstanceIdentifier="pg", **params
     )
     return response["DBInstance"]
+
+
+def find_reset(copy, settings):
+    """Return the names of the settings that a copy hasn't inherited."""
+    values = response_to_params(copy)
+    return {name for name, value in settings.items() if values.get(name) != value}
+
+
+def test_every_copy_of_a_cluster_inherits_all_but_the_listed_settings(region):
+    settings = {**CLUSTER_SETTINGS, "Port": reserve_port()}
+    region.create_cluster("shop", **settings)
+    region.rds("CreateDBClusterSnapshot", DBClusterSnapshotIdentifier="one", DBClusterIdentifier="shop")
+    eventually(lambda: region.store.get("DBClusterSnapshot", "one")["Status"] == "available", "it is taken")
+    region.wait_for_status("shop")
+    from_snapshot = {"SnapshotIdentifier": "one", "Engine": "aurora-postgresql"}
+    latest = {"SourceDBClusterIdentifier": "shop", "UseLatestRestorableTime": True}
+    reset = {
+        name: find_reset(region.rds(operation, DBClusterIdentifier=name, **params)["DBCluster"], settings)
+        for name, operation, params in (
+            ("snapshot", "RestoreDBClusterFromSnapshot", from_snapshot),
+            ("latest", "RestoreDBClusterToPointInTime", latest),
+            ("clone", "RestoreDBClusterToPointInTime", {**latest, "RestoreType": "copy-on-write"}),
+        )
+    }
+    never = {*NEVER_INHERITED, "AutoMinorVersionUpgrade", "StorageType"}
+    assert reset == {"snapshot": never, "latest": {*never, "Port"}, "clone": {*never, "Port"}}
+
+
+def test_every_copy_of_an_rds_instance_inherits_all_but_the_listed_settings(region):
+    settings = {**INSTANCE_SETTINGS, "Port": reserve_port()}
+    region.create_rds_instance(**settings)
+    region.rds("CreateDBSnapshot", DBSnapshotIdentifier="one", DBInstanceIdentifier="pg")
+    region.wait_for_snapshot("one")
+    region.wait_for_instance()
+    region.rds("RestoreDBInstanceFromDBSnapshot", DBInstanceIdentifier="snapshot", DBSnapshotIdentifier="one")
+    region.rds(
+        "RestoreDBInstanceToPointInTime",
+        SourceDBInstanceIdentifier="pg",
+        TargetDBInstanceIdentifier="latest",
+        UseLatestRestorableTime=True,
+    )
+    create_replica(region)
+    reset = {
+        name: find_reset(region.wait_for_instance(name), settings) for name in ("snapshot", "latest", "rr")
+    }
+    restored = {*NEVER_INHERITED, "AutoMinorVersionUpgrade", "PreferredBackupWindow"}
+    assert reset == {
+        "snapshot": restored,
+        "latest": restored,
+        "rr": {*NEVER_INHERITED, "BackupRetentionPeriod"},
+    }
 
 
 @pytest.mark.slow
