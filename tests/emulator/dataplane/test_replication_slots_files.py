@@ -1,0 +1,50 @@
+"""The WAL that a promoted standby gets for several logical slots, with real files and a fake server."""
+
+import shutil
+from itertools import count
+from unittest.mock import Mock
+
+import pytest
+
+from aurora_lab.emulator.dataplane import replication_slots, wal
+from aurora_lab.emulator.dataplane.types import InstanceSpec
+from aurora_lab.emulator.dataplane.wal_files import SEGMENT_BYTES
+
+REPLAYED_SEGMENT = 5
+
+
+@pytest.mark.parametrize(
+    ("slots", "copied"),
+    [
+        ({"a": 2, "b": 4}, [2, 3, 4, 5]),
+        ({"a": 4, "b": 2}, [2, 3, 4, 5]),
+        ({"lost": None, "b": 4}, [4, 5]),
+        ({"lost": None}, []),
+    ],
+)
+def test_standby_gets_every_slot_and_the_wal_of_the_slowest(tmp_path, slots, copied):
+    source = tmp_path / "writer"
+    target = tmp_path / "standby"
+    for data in (source, target):
+        (data / "pg_wal").mkdir(parents=True)
+        (data / "pg_replslot").mkdir()
+    for number in range(1, REPLAYED_SEGMENT + 2):
+        (source / "pg_wal" / wal.segment_name(1, number * SEGMENT_BYTES)).touch()
+    lsns = {name: 0 if segment is None else segment * SEGMENT_BYTES + 8 for name, segment in slots.items()}
+    for name, lsn in lsns.items():
+        (source / "pg_replslot" / name).mkdir()
+        (source / "pg_replslot" / name / "state").write_bytes(replication_slots._SLOT_STATE.pack(1, lsn))
+    servers = Mock()
+    servers.sessions.query.return_value = [(REPLAYED_SEGMENT * SEGMENT_BYTES + 8,)]
+    servers.layout.data_dir.return_value = target
+    servers.layout.stale_files.return_value = ()
+    servers.layout.temp_path.side_effect = (tmp_path / f"temp-{number}" for number in count())
+    servers.runtime.make_folder = lambda folder: folder.mkdir(parents=True, exist_ok=True)
+    servers.runtime.copy_tree = shutil.copytree
+
+    standby = InstanceSpec("standby", "db-standby", 1)
+    assert replication_slots.promote_with_slots(servers, standby, source, "false") == ()
+
+    assert replication_slots.read_logical_slots(target) == lsns
+    segments = sorted(wal.segment_start(file.name) // SEGMENT_BYTES for file in (target / "pg_wal").iterdir())
+    assert segments == copied
