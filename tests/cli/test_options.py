@@ -135,6 +135,15 @@ def test_console_opens_on_the_given_region(call_of, monkeypatch):
     assert "/eu-west-1/?token=" in address
 
 
+@pytest.mark.usefixtures("region")
+@pytest.mark.parametrize("command", ["status", "events", "map", "fault az a", "psql shop", "mysql shop"])
+def test_region_reaches_every_request_to_the_lab(command, run_cli, monkeypatch):
+    call_lab_api = Mock(wraps=client.call_lab_api)
+    monkeypatch.setattr(client, "call_lab_api", call_lab_api)
+    run_cli(*command.split(), "--region", "eu-west-1")
+    assert {call.args[0].region for call in call_lab_api.call_args_list} == {"eu-west-1"}
+
+
 @pytest.mark.parametrize("option", ["--kill", "--pause", "--cut", "--destroy"])
 def test_fault_sends_the_action(option, run_cli, region):
     run_cli("fault", "storage-node", "a1", option)
