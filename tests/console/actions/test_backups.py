@@ -1,10 +1,10 @@
-"""The forms that copy a cluster start from its settings, so that an untouched form makes a like copy."""
+"""The forms that copy a cluster are filled in with its settings."""
 
 SETTINGS = {
     "ServerlessV2ScalingConfiguration": {"MinCapacity": 1.5, "MaxCapacity": 7.0},
     "StorageType": "aurora-iopt1",
 }
-"""None is a default of the form or of the API."""
+"""These differ from the defaults of the forms."""
 STORAGE = {"cluster.StorageType": "aurora-iopt1"}
 SIZE = {
     "instance.DBInstanceClass": "db.serverless",

@@ -24,7 +24,7 @@ SETTINGS = {
     "PreferredBackupWindow": "02:07-03:07",
     "StorageEncrypted": True,
 }
-"""None is a default, so a copy that has one of them has inherited it."""
+"""These differ from the defaults, so a copy that has one of them has inherited it."""
 CLUSTER_SETTINGS = {**SETTINGS, "DatabaseName": "orders", "StorageType": "aurora-iopt1"}
 INSTANCE_SETTINGS = {
     **SETTINGS,
