@@ -20,7 +20,11 @@ from support.plugins.scheduling import DEFAULT_TIMEOUT_SECONDS
 
 # On a busy machine, generating inputs is slow even if the strategies are fine.
 settings.register_profile(
-    "busy machine", deadline=None, max_examples=50, suppress_health_check=[HealthCheck.too_slow]
+    "busy machine",
+    derandomize=True,
+    deadline=None,
+    max_examples=50,
+    suppress_health_check=[HealthCheck.too_slow],
 )
 settings.load_profile("busy machine")
 

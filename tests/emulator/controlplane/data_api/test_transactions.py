@@ -4,7 +4,7 @@ from types import SimpleNamespace
 from unittest.mock import Mock, patch
 
 import pytest
-from hypothesis import example, given, settings
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
@@ -22,7 +22,6 @@ STEPS = st.tuples(
 """The lab seconds that pass, what is done then, and to which transaction."""
 
 
-@settings(derandomize=True)
 @given(st.lists(STEPS, max_size=8))
 @example([(170, "use", 0)] * (AGE_LIMIT // 170 + 1))
 def test_transaction_lasts_until_it_is_ended_or_idle_for_three_minutes_or_a_day_old(steps):
