@@ -50,8 +50,6 @@ class Difference:
     """Further variables to collect, for `adapter`."""
     adapter: Callable[[CheckCall], Any] = CheckCall.run
     """Runs the check, if renaming isn't enough."""
-    leaves: str = ""
-    """Code to append to the exercise's `leaves` cell, for variables that later cells of old notebooks read."""
 
 
 DIFFERENCES = {
@@ -89,8 +87,6 @@ DIFFERENCES = {
     "13.1": Difference("check_feature_table", renamed_keys={"can": adapters.RENAMED_REQUIREMENTS}),
     "13.2": Difference("check_deciding_requirement", adapter=adapters.rename_requirements),
     "14.7": Difference("check_secret_rotation", adapter=adapters.include_till_logins),
-    "15.1": Difference("check_maintenance_window", leaves="tonight = []\n"),
-    "15.4": Difference("check_blue_green_deployment", leaves="tonight = rehearsed = reboot = []\n"),
     "16.8": Difference(
         "check_paged", variables=("SLOT_ALARM", "SLOT_LAG"), adapter=adapters.allow_no_failover
     ),
@@ -118,8 +114,7 @@ def accept_old_notebooks(exercise: _Exercise) -> _Exercise:
             raise
 
     variables = tuple(dict.fromkeys([*current.variables, *difference.renamed, *difference.variables]))
-    leaves = current.leaves and current.leaves + difference.leaves
-    adapted: _Exercise = replace(current, check=check, variables=variables, leaves=leaves)
+    adapted: _Exercise = replace(current, check=check, variables=variables)
     return adapted
 
 

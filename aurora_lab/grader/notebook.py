@@ -19,11 +19,8 @@ from nbval.plugin import IPyNbCell, IPyNbFile, NbCellError  # type: ignore[impor
 from aurora_lab.common.environment import isolated_environment
 from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.course.checking.verdicts import NOT_AVAILABLE, REGION_GONE, TOO_SLOW, Verdict, run_check
-from aurora_lab.course.checkpoints.solution_fallback import (
-    SOLUTION_ROLE,
-    build_namespace_restore_cell,
-    load_solution_blocks,
-)
+from aurora_lab.course.checkpoints.replay import Replay, Stop, plan_replay
+from aurora_lab.course.checkpoints.solution_fallback import SOLUTION_ROLE, build_namespace_restore_cell
 from aurora_lab.course.exercises import CheckLoadError, Exercise, Lesson, Wrong, load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.answer_transcript import AnswerTranscript, format_outputs
@@ -96,8 +93,8 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
     """Why the notebook can't be run. Empty if it can."""
     personalize: Callable[[str], str] = staticmethod(str)
     """Replaces the names in the lesson's text with those of the learner's personalized copy."""
-    load_solved_blocks: Callable[[], list[ExerciseBlock]]
-    """Returns the solved lesson, or raises CourseError if there is none."""
+    plan_fallback: Callable[[str], Replay]
+    """Returns the solved cells that lead to an exercise. Raises CourseError or NotebookError if there are none."""
     _default_cell_timeout = 0.0
     """The timeout for a cell, unless its exercise sets a longer one."""
     core: tuple[str, ...] = ()
@@ -139,8 +136,8 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
             )
             yield UnreadableNotebookItem.from_parent(self, name=self.path.stem, exercise=None)
             return
-        self.load_solved_blocks = lambda: load_solution_blocks(
-            edition, lesson_number, original_notebook, self.personalize
+        self.plan_fallback = lambda exercise: plan_replay(
+            edition, self.lesson, exercise, Stop.PREVIOUS_CHECK, personalize=self.personalize
         )
         self.unanswered_cells = {
             block.exercise: block.answer for block in merge_answers(original_notebook, original_notebook)
@@ -289,13 +286,14 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
         """Start a new region and run the solved lesson up to `block`. Return whether that succeeded."""
         if self.config.option.grade_without_solutions or self._retry_window.expired():
             return False
+        earlier_blocks = self.blocks[: [other.exercise for other in self.blocks].index(block.exercise)]
+        if not earlier_blocks:
+            return False
         try:
-            solved = self.load_solved_blocks()
-        except CourseError:  # an installed course has no solutions
+            replay = self.plan_fallback(block.exercise)
+        except (CourseError, NotebookError):  # an installed course has no solutions
             return False
-        earlier_count = [earlier.exercise for earlier in solved].index(block.exercise)
-        if not earlier_count:
-            return False
+        previous = earlier_blocks[-1]
         self._region_stack.close()
         self._start_region()
         options = self.config.option
@@ -303,9 +301,10 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
         options.nbval_cell_timeout = max(saved_timeout, SOLUTION_CELL_TIMEOUT_SECONDS)
         try:
             self._restart_kernel()
-            for earlier in solved[:earlier_count]:
-                self.run_cells([*earlier.before_answer, *earlier.answer, *earlier.after_answer])
-            last_verdict = self.check_exercise(self.lesson[solved[earlier_count - 1].exercise], wait=True)
+            self.run_cells(CodeCell(cell.source, SOLUTION_ROLE, cell.exercise) for cell in replay.cells)
+            # The check's cell records the evidence.
+            self.run_cells(cell for cell in previous.after_answer if cell.role == "check")
+            last_verdict = self.check_exercise(self.lesson[previous.exercise], wait=True)
             if not (succeeded := last_verdict.passed):
                 self.in_doubt |= self._is_first_try
                 self._record_setup_error(
@@ -315,16 +314,16 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
             # the region counts as pristine again, because those definitions never overwrite a name that the lesson's
             # own cells need.
             self._is_pristine = False
-            self.run_cells([build_namespace_restore_cell(self.lesson, solved, earlier_count, self.blocks)])
+            self.run_cells(
+                [build_namespace_restore_cell(self.lesson.id, replay.hidden_variables, earlier_blocks)]
+            )
             self._is_pristine = True
         except CellAbortedError:
             succeeded = False
         finally:
             options.nbval_cell_timeout = saved_timeout
-        self.started_exercises = {earlier.exercise for earlier in solved[:earlier_count]}
-        self._given_cells = [
-            cell for earlier in self.blocks[:earlier_count] for cell in _given_cells_in(earlier)
-        ]
+        self.started_exercises = {earlier.exercise for earlier in earlier_blocks}
+        self._given_cells = [cell for earlier in earlier_blocks for cell in _given_cells_in(earlier)]
         if succeeded:
             self.first_unsolved = ""
             self.transcripts.pop(block.exercise, None)

@@ -17,7 +17,6 @@ def test_every_difference_applies_to_its_exercise(exercise_id: str) -> None:
     exercise, difference = load_exercise(exercise_id), DIFFERENCES[exercise_id]
     assert exercise.check.__wrapped__.__name__ == difference.check
     assert {*difference.renamed, *difference.renamed.values(), *difference.variables} <= {*exercise.variables}
-    assert (exercise.leaves or "").endswith(difference.leaves)
 
 
 def test_other_exercise_with_the_same_id_is_unchanged() -> None:

@@ -12,7 +12,6 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.course.checkpoints.solution_fallback import build_namespace_restore_cell, load_solution_blocks
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.places import COURSE_ENV_VAR, find_places
@@ -105,23 +104,6 @@ def test_failed_exercise_falls_back_to_solution_that_learner_cannot_read(
     assert "FOUND False" in second.printed
     assert "1 / 0" in first.answer
     assert SEARCH_FOR_SOLUTION.strip() in second.answer
-
-
-def test_solution_fallback_deletes_answer_variables_not_needed_later() -> None:
-    """The check of 10.5 also reads `receipts`, which stays, because a given cell sets it."""
-    for number, hidden_names in {
-        "10.6": ["visits", "lost"],
-        "11.4": ["trial", "happy"],
-        "16.4": ["cause_1", "cause_2", "cause_3"],
-    }.items():
-        lesson = load_lesson(PLACES.checks_path(number[:2]))
-        handed_out = notebooks.read(PLACES.notebook_path(number[:2]))
-        solved = load_solution_blocks(PLACES, number[:2], handed_out, str)
-        count = [block.exercise for block in solved].index(number)
-        assert (
-            f"'{number[:2]}', {hidden_names!r}, "
-            in build_namespace_restore_cell(lesson, solved, count, solved).source
-        )
 
 
 def test_without_solutions_failure_is_not_blamed_on_earlier_exercise(

@@ -61,9 +61,9 @@ def test_limits_and_shared_resources_reach_the_region_and_the_sandbox(collect, m
 
 def test_without_solutions_no_exercise_is_retried_from_the_solved_lesson(collect):
     item = collect("--grade-without-solutions")[1]
-    item.parent.load_solved_blocks = Mock()
+    item.parent.plan_fallback = Mock()
     assert not item.parent.reset_to_solved_state(item.block)
-    item.parent.load_solved_blocks.assert_not_called()
+    item.parent.plan_fallback.assert_not_called()
 
 
 def test_report_is_written_to_the_given_file(pytester):

@@ -1,4 +1,4 @@
-"""Tests lesson 07's test of `renew`, its wait for a blocked scale-in, and the setup of its standalone exercises."""
+"""Tests lesson 07's test of `renew`, and its wait for a blocked scale-in."""
 
 from __future__ import annotations
 
@@ -11,7 +11,6 @@ import psycopg
 import pytest
 
 from aurora_lab.course.checking.verdicts import run_check
-from aurora_lab.course.checkpoints.standalone_exercise import build_standalone_exercise
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.scenarios.lesson_07 import AutoScalingScenario
@@ -126,14 +125,6 @@ def test_scale_in_wait_ignores_earlier_scaling_activities(
     monkeypatch.setattr(app, "_read_scaling_state", lambda _: scaling_state(3))
     app.wait_for_blocked_scale_in()
     assert responses == []
-
-
-def test_standalone_scale_in_exercise_sets_up_six_readers() -> None:
-    assert "app.watch(6)" in build_standalone_exercise(PLACES, "07.7", str).setup
-
-
-def test_standalone_second_policy_exercise_skips_scale_out() -> None:
-    assert "app.watch(6)" not in build_standalone_exercise(PLACES, "07.8", str).setup
 
 
 @pytest.mark.parametrize("readers", [5, 6])

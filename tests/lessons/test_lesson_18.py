@@ -9,10 +9,8 @@ from typing import Any
 
 import nbformat
 import pytest
-from IPython.core.inputtransformer2 import TransformerManager
 
 from aurora_lab.cli.authoring.build import build_solved_notebook, execute_notebook, find_failed_checks
-from aurora_lab.course.checkpoints.standalone_exercise import build_standalone_exercise
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.answers import read_stored_output
@@ -170,11 +168,6 @@ def test_grader_raises_if_port_3306_is_taken(monkeypatch: pytest.MonkeyPatch) ->
     sandbox: Any = SimpleNamespace(has_private_network=True)
     with pytest.raises(RuntimeUnavailableError, match=r"needs port 3306 of 127\.0\.0\.1"):
         submission_environment.SubmissionEnvironment(region, sandbox, LESSON)
-
-
-def test_standalone_exercise_sets_up_mysql_before_cluster() -> None:
-    before = "\n".join(build_standalone_exercise(PLACES, "18.4", TransformerManager().transform_cell).setup)  # type: ignore[no-untyped-call]
-    assert before.index("lab.ensure_mysql(") < before.index("create-db-cluster ")
 
 
 def test_only_lesson_18_needs_mysql() -> None:

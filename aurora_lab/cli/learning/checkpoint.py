@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
@@ -20,9 +19,6 @@ from aurora_lab.cli.options import home_option, startup_options, workspace_optio
 from aurora_lab.course.places import find_places
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import ProgressLog
-
-if TYPE_CHECKING:
-    from aurora_lab.course.formats.notebooks import Notebook
 
 
 @click.command("checkpoint")
@@ -43,8 +39,8 @@ def checkpoint_command(
     To start a lesson over, use `aurora-lab reset LESSON`.
     """
     from aurora_lab.course.checkpoints import checkpoint  # noqa: PLC0415 - boto3 is slow to import
+    from aurora_lab.course.checkpoints.replay import Stop, plan_replay  # noqa: PLC0415
     from aurora_lab.course.exercises import load_lesson  # noqa: PLC0415
-    from aurora_lab.course.formats import notebooks  # noqa: PLC0415 - boto3 is slow to import
     from aurora_lab.course.formats.editions import select_edition_of_file  # noqa: PLC0415
     from aurora_lab.course.kernel.kernel_runner import KernelRunner  # noqa: PLC0415
     from aurora_lab.course.kernel.request_author import lesson_environment  # noqa: PLC0415
@@ -52,16 +48,17 @@ def checkpoint_command(
     paths = find_places()
     exercise = lesson if re.fullmatch(r"\d\d?\.\d+", lesson) else ""
     selected_lesson = find_lesson(paths.lessons, lesson.partition(".")[0] if exercise else lesson)
-    solved_cells = checkpoint.solved_cells_before(paths, exercise.zfill(len("05.6"))) if exercise else []
-    definition = load_lesson(paths.checks_path(selected_lesson.number))
+    number = selected_lesson.number
+    definition = load_lesson(paths.checks_path(number))
+    learner_workspace = prepare_workspace(workspace, paths.lessons)
+    edition = select_edition_of_file(paths, number, learner_workspace.folder / selected_lesson.name)
+    # The learner goes on with the whole lesson, so no section is skipped.
+    replay = (
+        plan_replay(edition, definition, exercise.zfill(len("05.6")), Stop.PREDICTION) if exercise else None
+    )
     home = context.get_home()
     context.activate_region_environment(home, context.start_region(home, runtime, scale))
-    remove_lessons_clusters(paths, selected_lesson.number, yes)
-    learner_workspace = prepare_workspace(workspace, paths.lessons)
-    number = selected_lesson.number
-    edition = select_edition_of_file(paths, number, learner_workspace.folder / selected_lesson.name)
-    if exercise and edition != paths:
-        solved_cells = checkpoint.solved_cells_before(edition, exercise.zfill(len("05.6")))
+    remove_lessons_clusters(paths, number, yes)
     if definition.setup_cell:
         click.echo(f"Setting up lesson {selected_lesson.number} ...", err=True)
     environment = {**os.environ, **lesson_environment(number)}
@@ -69,17 +66,16 @@ def checkpoint_command(
         learner_workspace.folder, environment, number, lambda text: click.echo(text, nl=False, err=True)
     )
     checkpoint.run_lesson_setup(definition, runner)
-    if exercise:
-        silent_runner = KernelRunner(learner_workspace.folder, environment, number, lambda _text: None)
-        checkpoint.run_solved_cells(
-            solved_cells, silent_runner, lambda message: click.echo(message, err=True)
+    answers = replay.answers if replay else {}
+    if replay:
+        checkpoint.replay_in_new_kernel(
+            replay, learner_workspace.folder, environment, lambda message: click.echo(message, err=True)
         )
-        for name in {notebooks.cell_mark(cell).get("exercise", "") for cell in solved_cells} - {""}:
-            # Record an empty entry, because `lab.resume()` replays only the exercises that appear in the lesson's
-            # record.
-            LessonRecord(home, selected_lesson.number).record_evidence(name, {})
+    for name in answers:
+        # `lab.resume()` restores the definitions only up to the last exercise in the lesson's record.
+        LessonRecord(home, number).record_evidence(name, {})
     original = replace(selected_lesson, path=edition.notebook_path(number))
-    _fill_in_answers(learner_workspace, original, solved_cells, ProgressLog(home).solved_exercises().keys())
+    _fill_in_answers(learner_workspace, original, answers, ProgressLog(home).solved_exercises().keys())
     click.echo(f"The region is now at the start of {exercise or f'lesson {selected_lesson.number}'}.")
     click.echo(f"If the notebook is open: {checkpoint.reload_instructions(exercise)}")
     if exercise:
@@ -87,7 +83,7 @@ def checkpoint_command(
 
 
 def _fill_in_answers(
-    workspace: Workspace, lesson: LessonFile, cells: list[Notebook], solved_exercises: Collection[str]
+    workspace: Workspace, lesson: LessonFile, answers: Mapping[str, str], solved_exercises: Collection[str]
 ) -> None:
     """Back up the learner's notebook and insert the solved answers. Raise OSError on failure.
 
@@ -99,11 +95,11 @@ def _fill_in_answers(
     path = workspace.folder / lesson.name
     now = datetime.now().astimezone()
     try:
-        filled_text = checkpoint.fill_in_solutions(path, lesson.path, cells, solved_exercises)
+        filled_text = checkpoint.fill_in_solutions(path, lesson.path, answers, solved_exercises)
         backup = workspace.back_up(path, now) if filled_text else None
     except notebooks.NotebookError:
         backup = workspace.reset_lesson(lesson, now)
-        filled_text = checkpoint.fill_in_solutions(path, lesson.path, cells, solved_exercises)
+        filled_text = checkpoint.fill_in_solutions(path, lesson.path, answers, solved_exercises)
     if filled_text:
         path.write_text(filled_text, encoding="utf-8")
     if backup is not None:

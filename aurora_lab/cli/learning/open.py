@@ -7,6 +7,7 @@ import re
 import threading
 from contextlib import suppress
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
@@ -30,6 +31,9 @@ from aurora_lab.course.places import (
     read_catalog,
 )
 from aurora_lab.course.records.progress import ProgressLog
+
+if TYPE_CHECKING:
+    from aurora_lab.course.checkpoints.replay import Replay
 
 EXERCISE_PATTERN = r"\d\d?\.\d+"
 EXIT_MESSAGE = "JupyterLab has stopped. The region keeps running; stop it with `aurora-lab stop`."
@@ -73,22 +77,22 @@ def open_command(
     notebook: str | None = selected_lesson.name if lesson and selected_lesson else HOME_PAGE
     browser = not no_browser and jupyter.can_open_browser(os.environ)
 
-    def start_and_prepare() -> tuple[str, str | None, list[str]]:
-        """Start the region. Return its name, the notebook to open, and the setup code for its kernel."""
+    def start_and_prepare() -> tuple[str, str | None, Replay | None]:
+        """Start the region. Return its name, the notebook to open, and the cells to replay in its kernel."""
         info = context.start_region(home, runtime, scale)
         context.activate_region_environment(home, info, Audience.SHELL)
         if not exercise:
-            return info.region, notebook, []
+            return info.region, notebook, None
         from aurora_lab.cli.learning import single_exercise  # noqa: PLC0415 - needs JupyterLab's modules
 
-        name, standalone = single_exercise.write_exercise_notebook(paths, exercise, folder)
+        name, replay = single_exercise.write_exercise_notebook(paths, exercise, folder)
         single_exercise.reset_to_lesson_start(paths, exercise, folder, yes)
-        return info.region, name, standalone.setup
+        return info.region, name, replay
 
     if port is None and (running_url := session.find_running_server()) is not None:
-        _, notebook, setup_code = start_and_prepare()
+        _, notebook, replay = start_and_prepare()
         update_home_page(home, paths, folder)
-        _run_setup_code(session, running_url, notebook, setup_code)
+        _replay_in_kernel(session, running_url, notebook, replay)
         click.echo("JupyterLab is already running at:", err=True)
         _print_address(session.browser_url(running_url, notebook), browser)
         return
@@ -96,38 +100,40 @@ def open_command(
     with jupyter.reserve_port(port) as jupyter_port:
         # Starting the region and importing JupyterLab are the slowest steps, so run them concurrently.
         threading.Thread(target=jupyter.import_lab_app, daemon=True).start()
-        region, notebook, setup_code = start_and_prepare()
+        region, notebook, replay = start_and_prepare()
         due_message = update_home_page(home, paths, folder, hide_answers=True)
 
         def on_ready(address: str) -> None:
-            if setup_code:  # don't block JupyterLab's event loop
+            if replay:  # don't block JupyterLab's event loop
                 threading.Thread(target=announce, args=(address,), daemon=True).start()
             else:
                 announce(address)
 
         def announce(address: str) -> None:
             try:
-                _run_setup_code(session, f"http://127.0.0.1:{jupyter_port}", notebook, setup_code)
+                _replay_in_kernel(session, f"http://127.0.0.1:{jupyter_port}", notebook, replay)
             except CommandError as error:  # in a thread, nothing else would report it
                 print_message(str(error), error=True)
             click.echo(f"The region {region} is ready. JupyterLab is at:", err=True)
-            _print_address(address, browser and bool(setup_code))
+            _print_address(address, browser and bool(replay))
             if due_message:
                 click.echo(f"{due_message}: `aurora-lab review`", err=True)
             click.echo("Leave this window open. Ctrl-C stops JupyterLab, but not the region.", err=True)
 
         session.write_config()
         os.chdir(folder)
-        # JupyterLab would open the browser at once, before an exercise's setup code has run.
-        jupyter.serve_jupyterlab(session, notebook, jupyter_port, browser and not setup_code, on_ready)
+        # JupyterLab would open the browser at once, before an exercise's replay has ended.
+        jupyter.serve_jupyterlab(session, notebook, jupyter_port, browser and not replay, on_ready)
     print_message(EXIT_MESSAGE, error=True)
 
 
-def _run_setup_code(session: jupyter.JupyterSession, url: str, notebook: str | None, code: list[str]) -> None:
-    if notebook and code:
+def _replay_in_kernel(
+    session: jupyter.JupyterSession, url: str, notebook: str | None, replay: Replay | None
+) -> None:
+    if notebook and replay:
         from aurora_lab.cli.learning import single_exercise  # noqa: PLC0415 - needs JupyterLab's modules
 
-        single_exercise.prepare_kernel(session, url, notebook, code)
+        single_exercise.prepare_kernel(session, url, notebook, replay)
 
 
 def _print_address(address: str, open_browser: bool) -> None:

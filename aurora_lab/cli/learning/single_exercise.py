@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 import urllib.request
-from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -16,28 +16,37 @@ from aurora_lab.cli.learning.jupyter import JupyterSession
 from aurora_lab.cli.learning.removal_prompt import remove_lessons_clusters
 from aurora_lab.common.timeouts import StallTimeout, load_factor
 from aurora_lab.course.checkpoints import checkpoint
-from aurora_lab.course.checkpoints.standalone_exercise import StandaloneExercise, build_standalone_exercise
+from aurora_lab.course.checkpoints.replay import Replay, Stop, plan_replay, split_into_sections
+from aurora_lab.course.checkpoints.replay_runner import run_replay
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.kernel.kernel_runner import KernelRunner
 from aurora_lab.course.kernel.request_author import APP_ID_VARIABLE, lesson_environment
-from aurora_lab.course.places import CoursePaths
+from aurora_lab.course.places import CourseError, CoursePaths
 
-CELL_TIMEOUT_SECONDS = 120.0
+STATEMENT_TIMEOUT_SECONDS = 600.0
+"""A statement may be a whole experiment, or several runs of Terraform."""
 KERNEL_READY_SECONDS = 60.0
+TITLE_TEMPLATE = """# {exercise}, alone
+
+This is a part of [lesson {lesson}]({name}). Your region and this notebook's kernel are set up as they would be at this
+point in the lesson. Run the cells from the top."""
 
 
-def write_exercise_notebook(
-    paths: CoursePaths, exercise: str, folder: Path
-) -> tuple[str, StandaloneExercise]:
-    """Write the exercise's notebook to `folder`, unless it exists. Return its name and the exercise."""
-    from IPython.core.inputtransformer2 import TransformerManager  # noqa: PLC0415 - slow import
-
-    standalone = build_standalone_exercise(paths, exercise, TransformerManager().transform_cell)  # type: ignore[no-untyped-call]
+def write_exercise_notebook(paths: CoursePaths, exercise: str, folder: Path) -> tuple[str, Replay]:
+    """Write the exercise's notebook to `folder`, unless it exists. Return its name, and the cells that lead to it."""
+    lesson = load_lesson(paths.checks_path(exercise.partition(".")[0]))
+    replay = plan_replay(paths, lesson, exercise, Stop.HEADING, only_needed=True)
+    lesson_path = paths.notebook_path(lesson.id)
+    notebook = notebooks.read(lesson_path)
+    section = split_into_sections(notebook)[exercise]
+    check_index = [notebooks.cell_mark(cell).get("role") for cell in section].index("check")
+    title = TITLE_TEMPLATE.format(exercise=exercise, lesson=lesson.id, name=lesson_path.name)
+    notebook.cells = [notebooks.new_markdown_cell(title, "alone"), *section[: check_index + 1]]
     name = f"{exercise}.ipynb"
     if not (folder / name).exists():
-        (folder / name).write_text(notebooks.dumps(standalone.notebook), encoding="utf-8")
-    return name, standalone
+        (folder / name).write_text(notebooks.dumps(notebook), encoding="utf-8")
+    return name, replay
 
 
 def reset_to_lesson_start(paths: CoursePaths, exercise: str, folder: Path, yes: bool) -> None:
@@ -48,8 +57,8 @@ def reset_to_lesson_start(paths: CoursePaths, exercise: str, folder: Path, yes: 
     checkpoint.run_lesson_setup(lesson, KernelRunner(folder, environment, lesson.id, lambda _text: None))
 
 
-def prepare_kernel(session: JupyterSession, url: str, name: str, code: Sequence[str]) -> None:
-    """Run `code` in the kernel that the notebook will attach to. Raise CommandError if it doesn't respond."""
+def prepare_kernel(session: JupyterSession, url: str, name: str, replay: Replay) -> None:
+    """Run the cells in the kernel that the notebook will attach to. Raises CommandError."""
     from jupyter_client.blocking.client import BlockingKernelClient  # noqa: PLC0415 - JupyterLab has loaded it by now
 
     kernel_id = _ensure_kernel(session, url, name)
@@ -59,27 +68,30 @@ def prepare_kernel(session: JupyterSession, url: str, name: str, code: Sequence[
     try:
         _wait_until_ready(client)
         # What the code creates is the lesson's, although no cell of the notebook runs it.
-        variables = lesson_environment(name[:2])
-        first = f"__import__('os').environ.update({variables!r})"
-        last = f"del __import__('os').environ[{APP_ID_VARIABLE!r}]"
-        code = [first, *code, last]
-        for number, cell in enumerate(code, start=1):
-            click.echo(f"\rPreparing the region: {number} of {len(code)} ", nl=False, err=True)
-            # Some lesson cells fail on purpose.
-            client.execute_interactive(
-                cell,
-                store_history=False,
-                stop_on_error=False,
-                timeout=CELL_TIMEOUT_SECONDS * load_factor(),
-                output_hook=lambda _message: None,
-            )
+        _execute(client, f"__import__('os').environ.update({lesson_environment(name[:2])!r})")
+        run_replay(replay, session.workspace, partial(_execute, client), partial(click.echo, err=True))
+        _execute(client, f"del __import__('os').environ[{APP_ID_VARIABLE!r}]")
+        for variable in replay.hidden_variables:
+            _execute(client, f"globals().pop({variable!r}, None);")
     except (TimeoutError, RuntimeError) as error:
         raise CommandError(
             f"The notebook's kernel isn't responding ({error}). Run the command again."
         ) from error
+    except (CourseError, OSError) as error:
+        raise CommandError(str(error)) from error
     finally:
-        click.echo("", err=True)
         client.stop_channels()
+
+
+def _execute(client: Any, code: str) -> str:
+    reply = client.execute_interactive(
+        code,
+        store_history=False,
+        stop_on_error=False,
+        timeout=STATEMENT_TIMEOUT_SECONDS * load_factor(),
+        output_hook=lambda _message: None,
+    )["content"]
+    return f"{reply['ename']}: {reply['evalue']}" if reply["status"] == "error" else ""
 
 
 def _wait_until_ready(client: Any) -> None:

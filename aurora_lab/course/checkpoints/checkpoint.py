@@ -1,25 +1,22 @@
 """Takes a region without the lessons' clusters (`cluster_removal.py`) to the start of a lesson or an exercise.
 
-It creates the lesson's initial resources. For an exercise, it then runs the solved lesson up to that exercise.
-
-The learner's progress, answers, predictions and hints are preserved. The solution's predictions aren't run, because
-they would count as the learner's.
+It creates the lesson's initial resources. For an exercise, it then replays the solved lesson in a kernel of its own.
+The learner's progress, answers, predictions and hints are preserved.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Collection, Mapping
 from pathlib import Path
 
+from aurora_lab.course.checkpoints.replay import Replay
+from aurora_lab.course.checkpoints.replay_runner import Reporter, run_replay
 from aurora_lab.course.exercises import Lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.answers import merge_answers
-from aurora_lab.course.formats.lesson_source import strip_solution_markers
 from aurora_lab.course.formats.notebooks import Notebook, NotebookError
 from aurora_lab.course.kernel.kernel_runner import KernelRunner
-from aurora_lab.course.places import CourseError, CoursePaths
-
-Reporter = Callable[[str], None]
+from aurora_lab.course.places import CourseError
 
 
 def run_lesson_setup(lesson: Lesson, runner: KernelRunner) -> None:
@@ -34,29 +31,18 @@ def run_lesson_setup(lesson: Lesson, runner: KernelRunner) -> None:
         )
 
 
-def solved_cells_before(paths: CoursePaths, exercise: str) -> list[Notebook]:
-    """Return the solved lesson's code cells that precede an exercise. Raises CourseError."""
-    number = exercise.partition(".")[0]
-    path = paths.solved_notebook_path(number)
-    cells: list[Notebook] = []
-    for cell in notebooks.read(path).cells:
-        mark = notebooks.cell_mark(cell)
-        if mark.get("exercise") == exercise:
-            return cells
-        if cell.cell_type == "code" and mark.get("role") in ("given", "answer"):
-            cell.source = strip_solution_markers(cell.source)
-            cells.append(cell)
-    raise CourseError(f"Lesson {number} has no exercise {exercise}.")
+def replay_in_new_kernel(
+    replay: Replay, folder: Path, environment: Mapping[str, str], report: Reporter
+) -> None:
+    """Run the cells in a kernel that ends with them. Raises CourseError and OSError."""
+    output: list[str] = []
+    runner = KernelRunner(folder, environment, replay.exercise.partition(".")[0], output.append)
 
+    def execute(code: str) -> str:
+        return "" if runner.run(code) else output[-1].strip().rpartition("\n")[2]
 
-def run_solved_cells(cells: list[Notebook], runner: KernelRunner, report: Reporter) -> None:
-    """Run the cells and close the runner. Errors are ignored, because some cells demonstrate a failure."""
     try:
-        for cell in cells:
-            exercise = notebooks.cell_mark(cell).get("exercise", "")
-            if exercise and notebooks.cell_mark(cell)["role"] == "answer":
-                report(f"Doing {exercise} ...")
-            runner.run(cell.source)
+        run_replay(replay, folder, execute, report)
     finally:
         runner.close()
 
@@ -71,7 +57,9 @@ def reload_instructions(exercise: str) -> str:
     )
 
 
-def fill_in_solutions(path: Path, lesson_path: Path, cells: list[Notebook], solved: Collection[str]) -> str:
+def fill_in_solutions(
+    path: Path, lesson_path: Path, answers: Mapping[str, str], solved: Collection[str]
+) -> str:
     """Return a learner's notebook as JSON with solutions in its unanswered cells, or "" if nothing changes.
 
     The learner's answers are kept. If an answer hasn't passed its check yet, the solution is shown below it. Raises
@@ -82,9 +70,6 @@ def fill_in_solutions(path: Path, lesson_path: Path, cells: list[Notebook], solv
         answered = _answered_exercises(notebook, notebooks.read(lesson_path))
     except (AttributeError, KeyError, TypeError, ValueError) as error:
         raise NotebookError(f"{path.name} has malformed cells.") from error
-    answers = {
-        mark["exercise"]: cell.source for cell in cells if "exercise" in (mark := notebooks.cell_mark(cell))
-    }
     cell_ids = {cell.get("id") for cell in notebook.cells}
     before = notebooks.dumps(notebook)
     filled = []

@@ -34,7 +34,7 @@ def resume_lesson(home: Home, lesson: str, shell: Any) -> Card:
     notebook_path = select_edition_of_file(find_places(), lesson, open_notebook).notebook_path(lesson)
     namespace = shell.user_ns
     skipped: set[str] = set()
-    until = max(entries, default=f"{lesson}.0")
+    until = max(entries, key=_exercise_number, default=f"{lesson}.0")
     defined, missing = execute_definitions(
         lesson_definitions(notebook_path, until, shell.transform_cell, skipped), namespace
     )
@@ -50,6 +50,10 @@ def resume_lesson(home: Home, lesson: str, shell: Any) -> Card:
             ("Missing", f"{_format_names(missing)}. If you need one of them, run the cell that sets it.")
         )
     return Card(Status.INFO, f"Lesson {lesson}: your definitions are restored in this kernel.", tuple(rows))
+
+
+def _exercise_number(exercise: str) -> int:
+    return int(exercise.partition(".")[2])
 
 
 def _restore_int_keys(value: Any) -> Any:
@@ -107,7 +111,7 @@ def lesson_definitions(
     read_only_functions: set[str] = set()
     for cell in notebooks.read(notebook_path).cells:
         mark = cell.metadata.get("aurora_lab", {})
-        if mark.get("role") == "answer" and mark.get("exercise", "") > until:
+        if mark.get("role") == "answer" and _exercise_number(mark["exercise"]) > _exercise_number(until):
             return
         if cell.cell_type == "code" and mark.get("role") == "given":
             yield from cell_definitions(cell.source, transform, read_only_functions, skipped)

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import asyncio
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from aurora_lab.course.checkpoints.exercise_setup import plan_setup, run_steps
+from aurora_lab.course.checkpoints.exercise_setup import plan_setup, replay_in_namespace
+from aurora_lab.course.checkpoints.replay import Replay, ReplayCell
+from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.places import CourseError, CoursePaths, find_places
 
@@ -21,8 +24,17 @@ def installed_course(tmp_path: Path) -> CoursePaths:
     return CoursePaths(tmp_path)
 
 
+def planned_cells(paths: CoursePaths, exercise: str, notebook: Path) -> list[str]:
+    lesson = load_lesson(paths.checks_path(exercise[:2]))
+    return [cell.source for cell in plan_setup(paths, lesson, exercise, notebook).cells]
+
+
+def replay_of(source: str, hidden_variables: list[str]) -> Replay:
+    return Replay("90.2", [ReplayCell(source, "answer", "90.1", "90.1")], {}, hidden_variables)
+
+
 def test_plan_ends_with_given_cells_above_answer_and_omits_its_solution() -> None:
-    steps = plan_setup(find_places(), "01.3", Path())
+    steps = planned_cells(find_places(), "01.3", Path())
     assert any("create_db_cluster" in step for step in steps)
     assert "BackupRetentionPeriod=0" in steps[-1]
     assert not [step for step in steps if "Mon:03:00" in step or "lab.predict" in step]
@@ -31,33 +43,46 @@ def test_plan_ends_with_given_cells_above_answer_and_omits_its_solution() -> Non
 def test_plan_uses_learners_answers_without_solutions(installed_course: CoursePaths, tmp_path: Path) -> None:
     notebook, path = notebooks.read(installed_course.notebook_path("01")), tmp_path / "mine.ipynb"
     with pytest.raises(CourseError, match="Your saved notebook is needed"):
-        plan_setup(installed_course, "01.6", path)
+        planned_cells(installed_course, "01.6", path)
     next(
         cell for cell in notebook.cells if cell.id == "answer-01-5"
     ).source = "bakery.add_instance('my-reader', 'us-west-2c')"
     path.write_text(notebooks.dumps(notebook), encoding="utf-8")
-    assert "bakery.add_instance('my-reader', 'us-west-2c')" in plan_setup(installed_course, "01.6", path)
+    assert "bakery.add_instance('my-reader', 'us-west-2c')" in planned_cells(installed_course, "01.6", path)
 
 
 def test_plan_for_notebook_of_earlier_edition_uses_its_names() -> None:
     paths = find_places()
-    steps = "\n".join(plan_setup(paths, "07.4", replace(paths, edition="1").notebook_path("07")))
+    steps = "\n".join(planned_cells(paths, "07.4", replace(paths, edition="1").notebook_path("07")))
     assert "board(" in steps
     assert "app." not in steps
 
 
-def test_plan_reveals_no_prediction() -> None:
-    paths = find_places()
-    for exercise in ("08.2", "08.3", "08.4"):
-        assert "lab.reveal" not in "".join(plan_setup(paths, exercise, Path()))
+def test_plan_skips_sections_that_the_exercise_does_not_need() -> None:
+    assert "create-db-cluster " not in "".join(planned_cells(find_places(), "05.11", Path()))
 
 
-def test_steps_run_silently_and_continue_after_error(capsys: pytest.CaptureFixture[str]) -> None:
+def test_cells_run_silently_and_continue_after_error(capsys: pytest.CaptureFixture[str]) -> None:
     namespace: dict[str, Any] = {}
-    assert run_steps(["print('the answer')", "1 / 0", "x = 3"], namespace) == [
-        "ZeroDivisionError: division by zero"
-    ]
+    errors = replay_in_namespace(replay_of("print('the answer')\n1 / 0\nx = 3", []), namespace)
+    assert errors == ["ZeroDivisionError: division by zero"]
     assert namespace["x"] == 3
-    assert capsys.readouterr().out.split("\r")[1:] == [f"Setting up: step {n} of 3" for n in (1, 2)] + [
-        "Setting up: step 3 of 3\n"
-    ]
+    assert capsys.readouterr().out == "(1/1) Doing 90.1 ...\n"
+
+
+def test_solutions_results_do_not_replace_the_learners() -> None:
+    namespace: dict[str, Any] = {"answered": "mine"}
+    replay_in_namespace(replay_of("answered = skipped = helper = 1", ["answered", "skipped"]), namespace)
+    assert namespace["answered"] == "mine"
+    assert namespace["helper"] == 1
+    assert "skipped" not in namespace
+
+
+def test_cell_can_await_while_the_kernels_event_loop_is_busy() -> None:
+    namespace: dict[str, Any] = {}
+
+    async def calling_cell() -> list[str]:
+        return replay_in_namespace(replay_of("import asyncio\nx = await asyncio.sleep(0, 3)", []), namespace)
+
+    assert asyncio.run(calling_cell()) == []
+    assert namespace["x"] == 3

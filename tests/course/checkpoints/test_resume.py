@@ -86,6 +86,13 @@ def test_resume_restores_evidence_and_definitions_up_to_last_exercise(shell: Any
     assert "connect_with_aws_driver" not in shell.user_ns, "a later exercise defines it"
 
 
+def test_resume_counts_exercise_10_as_later_than_exercise_2(shell: Any, tmp_path: Path) -> None:
+    home = Home(tmp_path)
+    for exercise in ("05.2", "05.10"):
+        LessonRecord(home, "05").record_pass(exercise)
+    assert "`webshop`" in str(resume.resume_lesson(home, "05", shell))
+
+
 def test_resume_recomputes_value_from_read_only_function(shell: Any, tmp_path: Path) -> None:
     shop = {"identifier": "x", "tags": {"Name": "tickets"}, "status": "ACTIVE", "endpoint": "x.example"}
     client = SimpleNamespace(list_clusters=lambda: {"clusters": [shop]}, get_cluster=lambda **_: shop)

@@ -1,0 +1,207 @@
+"""Says which of a lesson's cells lead to an exercise.
+
+`checkpoint`, `lab.set_up`, a single exercise and the grader's fallback all run these cells, each in its own kernel.
+Predictions and checks are left out, so that nothing counts as the learner's work.
+"""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from enum import Enum, auto
+
+from IPython.core.inputtransformer2 import TransformerManager
+
+from aurora_lab.course.exercises import Lesson
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.formats.lesson_source import GIVEN, strip_solution_markers
+from aurora_lab.course.formats.notebooks import Notebook
+from aurora_lab.course.kernel.definitions import cell_definitions
+from aurora_lab.course.places import CourseError, CoursePaths
+
+INTRODUCTION = ""
+"""The section before the first exercise's."""
+DEFINITIONS = "definitions"
+"""The role of a cell that is reduced to its definitions, because the exercise doesn't need its section."""
+LEARNER_CALL = re.compile(
+    r"^lab\.(?:predict|reveal|check|hint|map|console|set_up)\([^()]*\)[ \t]*(?:#.*)?$", re.MULTILINE
+)
+"""Matches a line that records the learner's progress, only shows something, or would start another replay."""
+
+
+class Stop(Enum):
+    """Where a replay ends, which is where the learner or the grader takes over."""
+
+    PREVIOUS_CHECK = auto()
+    HEADING = auto()
+    PREDICTION = auto()
+    """Or the answer, if the exercise has no prediction."""
+    ANSWER = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class ReplayCell:
+    source: str
+    role: str
+    section: str
+    """The exercise whose section has the cell, or INTRODUCTION."""
+    exercise: str
+    """The exercise that it answers or, for a given cell between an answer and its check, follows."""
+
+
+@dataclass(frozen=True, slots=True)
+class Replay:
+    exercise: str
+    cells: list[ReplayCell]
+    answers: dict[str, str]
+    """The answer to each earlier exercise."""
+    hidden_variables: list[str]
+    """Those that only hold a solution. If they stayed in the kernel, its check would pass without the learner."""
+
+
+def plan_replay(
+    paths: CoursePaths,
+    lesson: Lesson,
+    exercise: str,
+    stop: Stop,
+    *,
+    only_needed: bool = False,
+    learner_notebook: Notebook | None = None,
+    personalize: Callable[[str], str] = str,
+) -> Replay:
+    """Return the cells of the edition in `paths` that lead to an exercise. Raises CourseError and NotebookError.
+
+    The answers are those of `learner_notebook`, or else the solutions. `only_needed` applies `Exercise.needs`.
+    """
+    answers = _read_answers(learner_notebook or notebooks.read(paths.solved_notebook_path(lesson.id)))
+    sections = split_into_sections(notebooks.read(paths.notebook_path(lesson.id)))
+    if exercise not in sections:
+        raise CourseError(f"Lesson {lesson.id} has no exercise {exercise}.")
+    cells = [replace(cell, source=personalize(cell.source)) for cell in _code_cells(sections, answers)]
+    end = _find_stop(cells, exercise, stop)
+    replayed = [
+        replace(cell, source=LEARNER_CALL.sub("", cell.source))
+        for cell in cells[:end]
+        if cell.role in (GIVEN, "answer")
+    ]
+    if only_needed and not paths.edition:  # `needs` is written for the current edition
+        replayed = list(_skip_sections(replayed, _needed_sections(lesson, exercise)))
+    return Replay(
+        exercise,
+        replayed,
+        {cell.exercise: cell.source for cell in cells[:end] if cell.role == "answer"},
+        [] if learner_notebook else _answer_only_variables(lesson, cells[:end], cells[end:]),
+    )
+
+
+def split_into_sections(notebook: Notebook) -> dict[str, list[Notebook]]:
+    """Return a lesson's cells by exercise. A section reaches from the exercise's heading to the next one's."""
+    sections: dict[str, list[Notebook]] = {INTRODUCTION: []}
+    previous = INTRODUCTION
+    since_check: list[Notebook] = []
+    for cell in notebook.cells:
+        since_check.append(cell)
+        if (mark := notebooks.cell_mark(cell)).get("role") == "check":
+            start = _find_section_start(since_check)
+            sections[previous] += since_check[:start]
+            previous = mark["exercise"]
+            sections[previous] = since_check[start:]
+            since_check = []
+    sections[previous] += since_check
+    return sections
+
+
+def to_python(source: str) -> str:
+    """Convert IPython's syntax (`!psql …`, `%%bash`) to calls."""
+    return str(TransformerManager().transform_cell(source))  # type: ignore[no-untyped-call]
+
+
+def _find_section_start(cells: Sequence[Notebook]) -> int:
+    """Return the index of the last chapter heading, or else of the first subheading or prediction."""
+    prose = [cell.source if cell.cell_type == "markdown" else "" for cell in cells]
+    for pattern, choose in ((r"^## ", max), (r"^### |\*\*Predict\.\*\*", min)):
+        if matches := [index for index, text in enumerate(prose) if re.search(pattern, text, re.MULTILINE)]:
+            return choose(matches)
+    return 0
+
+
+def _read_answers(notebook: Notebook) -> dict[str, str]:
+    answers: dict[str, str] = {}
+    for cell in notebook.cells:
+        mark = notebooks.cell_mark(cell)
+        if cell.cell_type == "code" and mark.get("role") == "answer":
+            # A pasted copy has the same mark.
+            answers.setdefault(mark.get("exercise", ""), strip_solution_markers(cell.source))
+    return answers
+
+
+def _code_cells(sections: Mapping[str, list[Notebook]], answers: Mapping[str, str]) -> Iterator[ReplayCell]:
+    unchecked = ""
+    for section, cells in sections.items():
+        for cell in cells:
+            if cell.cell_type != "code":
+                continue
+            mark = notebooks.cell_mark(cell)
+            role = mark.get("role", GIVEN)
+            if role in ("answer", "check"):
+                unchecked = mark["exercise"] if role == "answer" else ""
+            source = answers.get(unchecked, "") if role == "answer" else cell.source
+            yield ReplayCell(source, role, section, mark.get("exercise", unchecked))
+
+
+def _find_stop(cells: Sequence[ReplayCell], exercise: str, stop: Stop) -> int:
+    """Return the index of the first cell that isn't replayed."""
+    own = [index for index, cell in enumerate(cells) if cell.exercise == exercise]
+    match stop:
+        case Stop.PREVIOUS_CHECK:
+            return max((index for index in range(own[0]) if cells[index].role == "check"), default=0)
+        case Stop.HEADING:
+            return next(index for index, cell in enumerate(cells) if cell.section == exercise)
+        case Stop.PREDICTION:
+            return own[0]
+        case Stop.ANSWER:
+            return next(index for index in own if cells[index].role == "answer")
+
+
+def _needed_sections(lesson: Lesson, exercise: str) -> set[str]:
+    """Return the exercise's section, those that it needs, and those that they need in turn."""
+    needed = {INTRODUCTION, exercise}
+    order = list(lesson.exercises)
+    for index, name in reversed(list(enumerate(order))):
+        if name not in needed:
+            continue
+        needs = lesson[name].needs
+        if unknown := sorted(set(needs or ()) - set(order[:index])):
+            raise CourseError(f"{name} needs {', '.join(unknown)}, but `needs` takes only earlier exercises.")
+        needed.update(order[:index] if needs is None else needs)
+    return needed
+
+
+def _skip_sections(cells: Sequence[ReplayCell], needed: set[str]) -> Iterator[ReplayCell]:
+    """Reduce the cells of the other sections to their definitions, which the learner has read and may use."""
+    read_only_functions: set[str] = set()
+    for cell in cells:
+        definitions = list(cell_definitions(cell.source, to_python, read_only_functions))
+        if cell.section in needed or cell is cells[0]:
+            yield cell
+        elif definitions:
+            yield replace(cell, source="\n".join(map(ast.unparse, definitions)), role=DEFINITIONS)
+
+
+def _answer_only_variables(
+    lesson: Lesson, earlier: Sequence[ReplayCell], later: Sequence[ReplayCell]
+) -> list[str]:
+    """Return the variables that the earlier exercises ask for, and that the rest of the lesson doesn't use."""
+    checked_later = {
+        name for cell in later if cell.role == "answer" for name in lesson[cell.exercise].variables
+    }
+    users = [*(cell for cell in earlier if cell.role == GIVEN), *later]
+    variables = []
+    for exercise in (cell.exercise for cell in earlier if cell.role == "answer"):
+        used = {
+            word for cell in users if cell.exercise != exercise for word in re.findall(r"\w+", cell.source)
+        }
+        variables += [name for name in lesson[exercise].variables if name not in used | checked_later]
+    return variables

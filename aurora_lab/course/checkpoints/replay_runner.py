@@ -1,0 +1,71 @@
+"""Runs a replay in a learner's region and folder, which may have been used before."""
+
+from __future__ import annotations
+
+import ast
+import re
+import shutil
+from collections.abc import Callable
+from datetime import datetime
+from pathlib import Path
+
+from aurora_lab.course.checkpoints.replay import DEFINITIONS, INTRODUCTION, Replay, to_python
+from aurora_lab.course.formats.lesson_source import GIVEN
+from aurora_lab.course.places import CourseError
+
+WRITTEN_FILE = re.compile(
+    r"""^(?:%%writefile |Path\(["'](?=[^"']*["']\)\.write_))(\w[\w./-]*)""", re.MULTILINE
+)
+BACKUP_FOLDER = "backups"
+
+Reporter = Callable[[str], None]
+Executor = Callable[[str], str]
+"""Runs code without showing its output, which would give answers away. Returns its error, or ""."""
+
+
+def run_replay(replay: Replay, folder: Path, execute: Executor, report: Reporter) -> list[str]:
+    """Run the cells, and return their errors. `folder` is the kernel's. Raises OSError.
+
+    Each statement runs even if the one before it has failed: a snapshot or a group may exist from an earlier run.
+    But raise CourseError if the lesson's first cell fails, because it checks that the others are safe to run.
+    """
+    _back_up_files(replay, folder, report)
+    errors = []
+    sections = list(dict.fromkeys(cell.section for cell in replay.cells if cell.role != DEFINITIONS))
+    labels = {INTRODUCTION: "Starting the lesson", replay.exercise: f"Preparing {replay.exercise}"}
+    reported = None
+    for cell in replay.cells:
+        if cell.role != DEFINITIONS and cell.section != reported:
+            reported = cell.section
+            label = labels.get(cell.section, f"Doing {cell.section}")
+            report(f"({sections.index(cell.section) + 1}/{len(sections)}) {label} ...")
+        for statement in _split_into_statements(cell.source):
+            error = execute(statement)
+            if error and cell is replay.cells[0] and cell.role == GIVEN:
+                raise CourseError(f"{replay.exercise} wasn't set up, because the first cell failed. {error}")
+            # A definition may use a value that only its section's experiment creates.
+            if error and cell.role != DEFINITIONS:
+                errors.append(error)
+    return errors
+
+
+def _split_into_statements(source: str) -> list[str]:
+    try:
+        return [ast.unparse(statement) for statement in ast.parse(to_python(source)).body]
+    except (SyntaxError, ValueError):  # a learner's answer: the kernel reports the error
+        return [source]
+
+
+def _back_up_files(replay: Replay, folder: Path, report: Reporter) -> None:
+    """Copy the files that the cells would overwrite, unless one of those cells has their content."""
+    backups = folder / BACKUP_FOLDER / f"{datetime.now().astimezone():%Y-%m-%d-%H%M%S}"
+    sources = "\n".join(cell.source for cell in replay.cells)
+    for name in sorted(set(WRITTEN_FILE.findall(sources))):
+        path = folder / name
+        if not path.is_file():
+            continue
+        content = path.read_text(encoding="utf-8", errors="replace").strip()
+        if not any(cell.source.partition("\n")[2].strip() == content for cell in replay.cells):
+            (backups / name).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy2(path, backups / name)
+            report(f"The lesson's cells overwrite {name}. Your version is now in {backups}.")
