@@ -68,4 +68,4 @@ def _back_up_files(replay: Replay, folder: Path, report: Reporter) -> None:
         if not any(cell.source.partition("\n")[2].strip() == content for cell in replay.cells):
             (backups / name).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy2(path, backups / name)
-            report(f"The lesson's cells overwrite {name}. Your version is now in {backups}.")
+            report(f"The lesson's cells write {name}, so your version was copied to {backups}.")
