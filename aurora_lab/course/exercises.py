@@ -128,12 +128,9 @@ class Exercise:
     """Names of notebook variables that are evidence."""
     prediction: Prediction | None = None
     leaves: str | None = None
-    """A faster cell that leaves the region in the state that later exercises need.
-
-    It replaces this exercise's cells when a later exercise is opened standalone.
-    """
+    """Accepted from older checks, and never run. It abbreviated the exercise's cells, which a replay now runs."""
     needs: Sequence[str] | None = None
-    """The earlier exercises whose changes to the region this one needs when opened standalone. None means all."""
+    """The earlier exercises that a replay for this one runs, together with what they need. None means all."""
     cell_seconds: float = 0.0
     """The grader allows each of the exercise's cells at least this long. Set it if the exercise involves waiting."""
     copied: Copied | None = None
