@@ -39,7 +39,11 @@ def replay_in_new_kernel(
     runner = KernelRunner(folder, environment, replay.exercise.partition(".")[0], output.append)
 
     def execute(code: str) -> str:
-        return "" if runner.run(code) else output[-1].strip().rpartition("\n")[2]
+        if runner.run(code):
+            return ""
+        if runner.was_interrupted:  # the later cells would run on an unfinished state
+            raise KeyboardInterrupt
+        return output[-1].strip().rpartition("\n")[2]
 
     try:
         run_replay(replay, folder, execute, report)

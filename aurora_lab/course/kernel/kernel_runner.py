@@ -38,6 +38,7 @@ class KernelRunner:
         self._write = write
         self._kernel: Any = None
         self._client: Any = None
+        self.was_interrupted = False
 
     def run(self, source: str) -> bool:
         """Run a cell, and return whether it succeeded. Ctrl+C is forwarded to the kernel."""
@@ -48,6 +49,7 @@ class KernelRunner:
         except KeyboardInterrupt as interrupt:
             if type(interrupt) is not KeyboardInterrupt:  # SIGTERM or a closed terminal must end the program
                 raise
+            self.was_interrupted = True
             self._kernel.interrupt_kernel()
             self._stream_output(request_id, INTERRUPT_TIMEOUT_SECONDS)
             self._write("\nInterrupted.\n")

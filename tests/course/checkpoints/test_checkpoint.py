@@ -1,0 +1,19 @@
+"""Tests how `checkpoint` runs a replay in its kernel."""
+
+from unittest.mock import Mock
+
+import pytest
+
+from aurora_lab.course.checkpoints import checkpoint
+from aurora_lab.course.checkpoints.replay import Replay, ReplayCell
+
+
+def test_ctrl_c_ends_the_replay_and_its_kernel(monkeypatch, tmp_path):
+    runner = Mock(was_interrupted=True)
+    runner.run.return_value = False
+    monkeypatch.setattr(checkpoint, "KernelRunner", lambda *_: runner)
+    replay = Replay("05.2", [ReplayCell("first()\nsecond()", "answer", "05.1", "05.1")], {}, [])
+    with pytest.raises(KeyboardInterrupt):
+        checkpoint.replay_in_new_kernel(replay, tmp_path, {}, print)
+    runner.run.assert_called_once_with("first()")
+    runner.close.assert_called_once_with()
