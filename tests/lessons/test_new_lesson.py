@@ -194,14 +194,21 @@ def test_lesson_checkpoint_needs_yes_then_resets_region_and_notebook(
             DBClusterIdentifier=name, Engine="aurora-postgresql", DeletionProtection=True, **login
         )
         dsql.create_cluster(deletionProtectionEnabled=True)
-    for number in (1, 2):
-        region.add_instance(name, f"{name}-{number}")
-    region.rds.create_db_cluster_endpoint(
-        DBClusterIdentifier=name,
-        DBClusterEndpointIdentifier="custom",
-        EndpointType="READER",
-        StaticMembers=[f"{name}-2"],
-    )
+        # A protected cluster that the user has changed would be kept.
+        for number in (1, 2):
+            rds.create_db_instance(
+                DBInstanceIdentifier=f"{name}-{number}",
+                DBClusterIdentifier=name,
+                Engine="aurora-postgresql",
+                DBInstanceClass="db.r6g.large",
+            )
+        region.wait_available(name)
+        rds.create_db_cluster_endpoint(
+            DBClusterIdentifier=name,
+            DBClusterEndpointIdentifier="custom",
+            EndpointType="READER",
+            StaticMembers=[f"{name}-2"],
+        )
     own = region.create_cluster(0, "own")
     work = tmp_path / "work"
     work.mkdir()
