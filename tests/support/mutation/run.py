@@ -14,6 +14,7 @@ import tempfile
 import tomllib
 from collections import Counter
 from contextlib import chdir
+from difflib import unified_diff
 from itertools import takewhile
 from pathlib import Path
 
@@ -21,6 +22,7 @@ import click
 import libcst as cst
 from mutmut.mutation import file_mutation
 from mutmut.mutation.diff_apply import get_diff_for_mutant
+from mutmut.mutation.file_mutation import create_mutations as create_all_mutations
 from mutmut.stats import status_by_exit_code
 from mutmut.utils.format_utils import orig_function_and_class_names_from_key
 
@@ -28,7 +30,9 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
 AREAS = tomllib.loads((HERE / "areas.toml").read_text(encoding="utf-8"))
 EQUIVALENT = {
-    line for line in (HERE / "equivalent.txt").read_text(encoding="utf-8").splitlines() if line[:1] != "#"
+    line
+    for line in (HERE / "equivalent.txt").read_text(encoding="utf-8").splitlines()
+    if line and not line.startswith("#")
 }
 MAX_MEMORY_BYTES = 2 << 30
 """A mutant may build a list without end."""
@@ -104,21 +108,35 @@ def changes_only_wording(mutation, wording):
     return mutation.original_node in wording or (bool(values) and values <= wording)
 
 
+def function_name(mutation):
+    """Return the name of the function or method that the mutation is in, or "" if there is none."""
+    function = mutation.contained_by_top_level_function
+    return function.name.value if isinstance(function, cst.FunctionDef) else ""
+
+
+def list_functions(settings):
+    """Map each file of an area to the names of its functions to mutate. No names means all."""
+    return {
+        path.relative_to(ROOT): names
+        for pattern, *names in map(str.split, settings["code"])
+        for path in sorted(ROOT.glob(pattern))
+    }
+
+
 def filter_mutations(functions, skip, sample, seed):
     """Make mutmut generate only the chosen mutants. It has no settings for that."""
-    create_all = file_mutation.create_mutations
 
     def create_mutations(filename, *args):
-        module, mutations, *rest = create_all(filename, *args)
+        module, mutations, *rest = create_all_mutations(filename, *args)
         wording = set(wording_nodes(module))
         names = functions[Path(filename)]
         generator = random.Random(f"{seed} {filename}")
         chosen = [
             mutation
             for mutation in mutations
-            if isinstance(function := mutation.contained_by_top_level_function, cst.FunctionDef)
-            and (not names or function.name.value in names)
-            and not re.fullmatch(skip, function.name.value)
+            if (name := function_name(mutation))
+            and (not names or name in names)
+            and not re.fullmatch(skip, name)
             and generator.random() < sample
             and not changes_only_wording(mutation, wording)
         ]
@@ -131,16 +149,41 @@ def count_equal(old, new):
     return len(list(takewhile(bool, map(str.__eq__, old, new))))
 
 
-def describe(path, mutant):
+def short_name(path):
+    return f"{path.parent.name}/{path.name}"
+
+
+def describe(path, function, diff):
     """Return a mutant as one line that doesn't depend on its number, such as `drill/run.py f: if a «< → <=» b:`."""
-    diff = get_diff_for_mutant(mutant, path=path).splitlines()[2:]
-    old, new = (" ".join(line[1:] for line in diff if line[:1] == sign).split() for sign in "-+")
+    old, new = (" ".join(line[1:] for line in diff[2:] if line[:1] == sign).split() for sign in "-+")
     start = count_equal(old, new)
     end = count_equal(old[start:][::-1], new[start:][::-1])
     change = " → ".join(" ".join(words[start : len(words) - end])[:80] for words in (old, new))
     line = " ".join([*old[:start][-4:], f"«{change}»", *old[len(old) - end :][:4]])
-    function, _ = orig_function_and_class_names_from_key(mutant)
-    return f"{path.parent.name}/{path.name} {function}: {line}"
+    return f"{short_name(path)} {function}: {line}"
+
+
+def describe_mutation(path, mutation):
+    function = mutation.contained_by_top_level_function
+    mutant = function.deep_replace(mutation.original_node, mutation.mutated_node)
+    old, new = (cst.Module([node]).code.splitlines() for node in (function, mutant))
+    return describe(path, function.name.value, list(unified_diff(old, new)))
+
+
+def find_stale_entries(paths):
+    """Return the entries of `equivalent.txt` that no mutant of these files matches, or whose file is in no area."""
+    known_files = {short_name(path) for area in AREAS.values() for path in list_functions(area)}
+    stale = {entry for entry in EQUIVALENT if entry.partition(" ")[0] not in known_files}
+    for path in paths:
+        entries = {entry for entry in EQUIVALENT if entry.startswith(f"{short_name(path)} ")}
+        if not entries:
+            continue
+        names = {entry.split()[1].removesuffix(":") for entry in entries}
+        _, mutations, *_ = create_all_mutations(str(path), path.read_text(encoding="utf-8"))
+        stale |= entries - {
+            describe_mutation(path, mutation) for mutation in mutations if function_name(mutation) in names
+        }
+    return stale
 
 
 def report(paths):
@@ -150,15 +193,19 @@ def report(paths):
         for mutant, exit_code in results.items():
             # A timeout is no kill, because a busy machine can cause it.
             status = status_by_exit_code[exit_code]
-            if status != "killed" and (line := describe(path, mutant)) in EQUIVALENT:
-                status = "equivalent"
-            elif status != "killed":
-                print(f"{status}: {line}")
+            if status != "killed":
+                function, _ = orig_function_and_class_names_from_key(mutant)
+                line = describe(path, function, get_diff_for_mutant(mutant, path=path).splitlines())
+                if line in EQUIVALENT:
+                    status = "equivalent"
+                else:
+                    print(f"{status}: {line}")
             counts[status] += 1
+    for entry in sorted(find_stale_entries(paths)):
+        print(f"stale in equivalent.txt: {entry}")
     total = counts.total() - counts["equivalent"]
-    print(
-        f"Killed {counts['killed']} of {total} ({counts['killed'] / total:.0%}). All mutants: {dict(counts)}"
-    )
+    share = f" ({counts['killed'] / total:.0%})" if total else ""
+    print(f"Killed {counts['killed']} of {total}{share}. All mutants: {dict(counts)}")
 
 
 def isolate_environment(scratch):
@@ -189,12 +236,7 @@ def main(area, sample, seed, only, workers):
             "These mutants delete files and end processes. Run this as a user that you have created for it, "
             "and that can read this checkout but not write to it."
         )
-    functions = {
-        path.relative_to(ROOT): names
-        for pattern, *names in map(str.split, settings["code"])
-        for path in sorted(ROOT.glob(pattern))
-        if only in str(path.relative_to(ROOT))
-    }
+    functions = {path: names for path, names in list_functions(settings).items() if only in str(path)}
     if not functions:
         raise click.ClickException(f"No file of the area {area} has {only!r} in its path.")
     with tempfile.TemporaryDirectory(prefix="mut-") as scratch, chdir(scratch):
