@@ -191,3 +191,13 @@ def test_entries_in_the_hosts_file_are_mentioned(machine, monkeypatch, cleaned, 
     monkeypatch.setattr(hosts_file, "remove_lab_block", Mock(side_effect=cleaned))
     output = uninstall().output
     assert ("hosts --remove" in output, "--yes" in output) == (is_mentioned, True)
+
+
+def test_files_that_another_process_removes_meanwhile_are_no_error(machine, monkeypatch):
+    def unlink_second(path, **options):
+        unlink(path, missing_ok=True)
+        unlink(path, **options)
+
+    unlink = Path.unlink
+    monkeypatch.setattr(Path, "unlink", unlink_second)
+    assert (uninstall("--yes").exit_code, files(machine)) == (0, set(OWN_FILES))

@@ -242,6 +242,29 @@ def test_dropping_all_base_backups_keeps_the_newest_wal(files, tmp_path) -> None
     assert not list(tmp_path.glob("bases/*"))
 
 
+def test_dropping_all_base_backups_keeps_a_new_timeline_that_is_behind_the_abandoned_one(
+    files, tmp_path
+) -> None:
+    archive = fill(BackupArchive(files, tmp_path), [1], range(1, 6))
+    (archive.segment_dir / segment_name(2, 3)).touch()
+    archive.drop_all_bases(2 * MB)
+    assert archive.segment_names() == [*(segment_name(1, number) for number in (3, 4, 5)), segment_name(2, 3)]
+
+
+def test_prune_goes_on_if_another_thread_removes_a_file_first(files, tmp_path, monkeypatch) -> None:
+    def unlink_second(path, **options):
+        unlink(path, missing_ok=True)
+        unlink(path, **options)
+
+    archive = fill(BackupArchive(files, tmp_path), [3], range(1, 5))
+    (leftover := archive.segment_dir / ".a.new-1").touch()
+    os.utime(leftover, (0, 0))
+    unlink = Path.unlink
+    monkeypatch.setattr(Path, "unlink", unlink_second)
+    archive.prune(0)
+    assert (stored(archive), leftover.exists()) == (([3], [3, 4], ""), False)
+
+
 @pytest.mark.parametrize(("bases", "reason"), [((), ""), ((1, 2), wal_archive.MISSING_WAL_REASON)])
 def test_base_backup_after_a_gap_replaces_all_others(files, tmp_path, bases, reason) -> None:
     new = fill(BackupArchive(files, tmp_path / "other"), [5], ()).manifest().bases[0]

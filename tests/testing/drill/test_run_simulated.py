@@ -504,3 +504,23 @@ def test_merged_outcome_is_the_worst_one_with_the_doubts_of_all():
         unconfirmed=3,
         **doubts,
     )
+
+
+def test_row_left_halfway_is_found_although_the_baseline_exceeds_the_row_limit(simulate):
+    def finish_last_row_and_commit(worker):
+        if rows and (row := rows[-1]).session == worker.session:
+            update = {"operation": "UPDATE", "before": row.after, "after": {**row.after, "state": "done"}}
+            rows.append(row._replace(transaction=str(world.now), at=world.now, **update))
+        return World.commit(world, worker)
+
+    def limited_row_changes(begin, end=math.inf, *, last=False):
+        changes = [row for row in rows if begin < row.at <= end]
+        return changes[-20:] if last else changes[:20]
+
+    world = simulate()
+    rows = world.recorder.rows
+    world.commit = finish_last_row_and_commit
+    world.recorder.row_changes = limited_row_changes
+    outcome = drill(world)
+    abandoned = [row for row in rows if row.at <= world.injections[0].started_at][-1]
+    assert outcome.stuck == [f"orders {abandoned.after['id']} after `INSERT orders`"]

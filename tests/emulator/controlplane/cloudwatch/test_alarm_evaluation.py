@@ -1,12 +1,14 @@
 """Tests that each setting of an alarm reaches its evaluation, and which periods are evaluated."""
 
 import json
+from unittest.mock import Mock
 
 import pytest
 
-from aurora_lab.emulator.controlplane.cloudwatch import alarm_evaluation
+from aurora_lab.emulator.controlplane.cloudwatch import alarm_controller, alarm_evaluation
 from aurora_lab.emulator.controlplane.cloudwatch.alarm_documents import ALARM
 from support.fakes.alarm_region import TILL
+from support.waiting import eventually
 
 NO_DATA = "INSUFFICIENT_DATA"
 
@@ -199,3 +201,16 @@ def test_alarm_of_an_earlier_release_with_an_unknown_statistic_is_not_evaluated(
     alarms.put_alarm(TreatMissingData="breaching")
     alarms.store.put(ALARM, "orders", {**alarms.store.get(ALARM, "orders"), "statistic": "Avg"})
     assert alarms.evaluate()["StateValue"] == NO_DATA
+
+
+def test_failed_evaluation_is_retried_without_a_request(alarms, monkeypatch):
+    monkeypatch.setattr(alarm_controller, "RETRY_SECONDS", 0.001)
+    alarms.restart()
+    alarms.put_alarm()
+    evaluate = Mock(side_effect=[OSError(), ("ALARM", "at the second try", "{}")])
+    monkeypatch.setattr(alarm_evaluation, "find_state_change", evaluate)
+    alarms.controller.open()
+    try:
+        assert eventually(lambda: alarms.describe()["StateValue"] == "ALARM", "a second evaluation", 5)
+    finally:
+        alarms.controller.close(stop_servers=False)

@@ -437,3 +437,27 @@ def test_ledger_entry_that_the_deletion_of_a_snapshot_writes_is_removed(lab):
     lab.first.store.before_change = record_deletion
     lab.undo()
     assert lab.first.names("Ledger") == set()
+
+
+def test_full_disk_is_no_obstacle_if_there_is_nothing_to_undo(lab, rows, monkeypatch):
+    (server_log := rows.parent / "log").write_text("a" * 9000)
+    with lab.cell():
+        server_log.unlink()
+    monkeypatch.setattr(lesson, "shutil", SimpleNamespace(disk_usage=lambda _: SimpleNamespace(free=0)))
+    assert lab.undo() == Preview()
+
+
+@pytest.mark.parametrize("has_outage", [False, True])
+def test_database_that_cannot_be_asked_does_not_hide_the_writes_to_another(lab, rows, has_outage):
+    with lab.cell():
+        zoo = lab.first.add_cluster("zoo")
+    with lab.cell():
+        pass
+    zoo.write_text("mine")
+    if has_outage:
+        rows.unlink()
+        lab.first.controllers["cluster-SHOP"].plane.nodes.faults = lambda: {"a1": "kill"}
+    else:
+        del lab.first.controllers["cluster-SHOP"]
+    unreadable = [Change(Verb.WRITTEN, *SHOP, *UNREADABLE_DATA)] * has_outage
+    assert lab.preview().losses == (*unreadable, WRITTEN._replace(name="zoo"))
