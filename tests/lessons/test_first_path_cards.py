@@ -1,12 +1,27 @@
 """Tests the facts that the first path's cards state, and verdicts that depend on two equal times."""
 
+import re
 from dataclasses import replace
 from datetime import UTC, datetime
 
 import pytest
 
-from support.course.recordings import SOLUTION
-from support.course.replay import replay_edited
+from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.places import find_places
+from aurora_lab.grader.items import UNTOUCHED
+from support.course.recordings import SOLUTION, load_case
+from support.course.replay import replay, replay_edited
+
+
+@pytest.mark.parametrize("lesson", ["00", "01", "02", "03", "05", "19"])
+def test_no_card_has_none_in_place_of_a_fact(lesson):
+    verdicts = [
+        replay(exercise, load_case(exercise.id, answer))
+        for exercise in load_lesson(find_places().checks_path(lesson)).exercises.values()
+        for answer in (SOLUTION, *exercise.wrong)
+    ]
+    texts = [text for verdict in verdicts for text in (verdict.seen, verdict.expected)]
+    assert [text for text in texts if re.search(r"None(?! \w)", text)] == []
 
 
 @pytest.mark.parametrize(
@@ -28,6 +43,17 @@ def test_card_of_a_new_cluster_names_its_readers_if_it_has_any(readers, ending):
         return instances | dict.fromkeys(readers, instances["museum-instance-1"])
 
     assert replay_edited("19.1", {"instances(": add_readers}).seen.endswith(ending)
+
+
+def test_card_names_the_az_of_a_misplaced_instance():
+    def move(instances):
+        return instances | {"bakery-3": {**instances["bakery-3"], "AvailabilityZone": "us-west-2a"}}
+
+    assert "bakery-3 in us-west-2a" in replay_edited("01.5", {"instances(": move}).seen
+
+
+def test_card_without_a_cluster_says_how_this_lesson_creates_it():
+    assert "Create database" in replay_edited("19.1", {}, UNTOUCHED).explanation
 
 
 def test_connection_at_the_very_time_of_a_sale_has_made_it():

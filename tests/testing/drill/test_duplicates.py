@@ -161,6 +161,11 @@ def test_transaction_that_lacks_its_usual_insert_is_partial():
     assert FakeRecorder().inject(map(credited, range(50)), [], later).partial == ["payments"]
 
 
+def test_transaction_that_lacks_its_usual_update_is_partial():
+    later = [payment(50), *map(credited, range(60, 90))]
+    assert FakeRecorder().inject(map(credited, range(50)), [], later).partial == ["wallets"]
+
+
 def test_transaction_across_the_start_of_the_baseline_is_not_learned_as_a_usual_part():
     recorder = FakeRecorder()
     recorder.rows = [

@@ -159,3 +159,9 @@ def test_taken_name_and_missing_dependency_are_obstacles():
         Change(Verb.NAME_TAKEN, "cluster", "shop", WEST),
         Change(Verb.MISSING, "cluster parameter group", "group", WEST),
     ]
+
+
+def test_lost_tags_are_named_after_their_resource():
+    arn = "arn:aws:rds:us-west-2:123456789012:cluster:shop"
+    now = [(cluster("shop", DBClusterArn=arn), MINE), (Resource(WEST, "Tags", arn, {}), USERS)]
+    assert plan(now).losses == [Change(Verb.CREATED, "tags of", "shop", WEST)]

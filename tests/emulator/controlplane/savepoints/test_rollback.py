@@ -199,6 +199,13 @@ def break_server(region):
     region.broken.add("db-shop-1")
 
 
+def lose_nodes(count):
+    def lose(region):
+        region.controllers["cluster-SHOP"].plane.nodes.faults = lambda: dict.fromkeys(range(count), "kill")
+
+    return lose
+
+
 def set_fields(kind, key, **fields):
     return lambda region: region.change(kind, key, **fields)
 
@@ -210,6 +217,8 @@ def set_fields(kind, key, **fields):
         ([break_server], False),
         ([break_server, outage("a")], True),
         ([break_server, outage("b")], False),
+        ([break_server, lose_nodes(3)], False),
+        ([break_server, lose_nodes(4)], True),
         ([break_server, set_fields("DBInstance", "shop-1", _lab={"pause": {"since": 1}})], True),
         ([break_server, lambda region: region.store.put("Region", "down", {"regions": [WEST]})], True),
         ([lambda region: region.store.delete("DBInstance", "shop-1")], True),
