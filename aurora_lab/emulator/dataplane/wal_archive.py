@@ -19,7 +19,7 @@ import json
 import os
 import threading
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import asdict, dataclass, field, replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -385,8 +385,9 @@ class BackupArchive:
                     self.runtime.remove_tree(folder)
             for file in self.segment_dir.glob(".*.new-*"):
                 # A copy takes milliseconds, so a temporary file this old was left by a dead process.
-                if time() - file.stat().st_mtime > STALE_FILE_SECONDS:
-                    file.unlink(missing_ok=True)
+                with suppress(FileNotFoundError):  # Another thread's copy has just been completed.
+                    if time() - file.stat().st_mtime > STALE_FILE_SECONDS:
+                        file.unlink()
 
     def delete(self) -> None:
         """Remove the archive. Images that were exported from it are unaffected."""

@@ -274,3 +274,16 @@ def test_base_backup_after_a_gap_replaces_all_others(files, tmp_path, bases, rea
     assert (stored(archive), archive.restore_window()) == (([5], [], reason), (5, 5))
     archive.delete()
     assert (archive.restore_window(), [path.name for path in tmp_path.iterdir()]) == (None, ["other"])
+
+
+def test_prune_goes_on_if_a_copy_completes_meanwhile(files, tmp_path, monkeypatch) -> None:
+    def complete_copy():
+        copy.rename(archive.segment_dir / segment_name(1, 2))
+        return time.time()
+
+    archive = fill(BackupArchive(files, tmp_path), [1], [1])
+    (copy := archive.segment_dir / ".a.new-1").touch()
+    monkeypatch.setattr(wal_archive, "time", lambda: complete_copy() if copy.exists() else time.time())
+    monkeypatch.setattr(wal_archive, "_clamp_to_now", lambda manifest: manifest)
+    archive.prune(0)
+    assert stored(archive) == ([1], [1, 2], "")
