@@ -86,7 +86,10 @@ class Wrong:
     explanation: str
     """Why it is wrong and how to fix it, in one or two sentences."""
     undo: str = ""
-    """A cell that reverts the answer's changes to the region, for tests."""
+    """A cell that reverts the answer's changes to the region, for tests.
+
+    Leave it out: tests undo an answer with a savepoint, but only in a lesson where no wrong answer has such a cell.
+    """
 
 
 @dataclass(frozen=True, slots=True)

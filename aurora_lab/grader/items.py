@@ -23,6 +23,7 @@ WRONG_ANSWER_PASSED = "wrong-answer-passed"
 UNREADABLE = "not-a-notebook"
 UNTOUCHED = "untouched"
 BY_CHECKPOINT = "by-checkpoint"
+WRONG_ANSWER_ROLE = "wrong answer"
 NO_ANSWER = "no-answer"
 NO_ANSWER_MESSAGE = "Not answered."
 EXPECTED_NO_ERROR = "Cells that run without an error."
@@ -281,14 +282,14 @@ class WrongAnswerItem(_GradedItem):
         self.wrong = wrong
 
     def runtest(self) -> None:
-        """Pass if the check fails with this mistake's name and the undo cell succeeds."""
+        """Pass if the check fails with this mistake's name and the undo cell, if any, succeeds."""
         notebook = self.notebook
         wrong = self.wrong
         failures: list[str] = []
         undo_failures: list[str] = []
         try:
             failures += notebook.prepare_block(self.block)
-            failures += notebook.run_cells([CodeCell(wrong.source, "wrong answer", self.exercise.id)])
+            failures += notebook.run_cells([CodeCell(wrong.source, WRONG_ANSWER_ROLE, self.exercise.id)])
             failures += notebook.run_cells(self.block.after_answer)
             verdict = notebook.check_exercise(self.exercise)
             undo_failures += notebook.run_cells(

@@ -124,6 +124,10 @@ def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> pytest.Col
             from aurora_lab.grader.shift import ShiftCollector  # noqa: PLC0415
 
             collector_class = ShiftCollector
+        elif parent.config.option.prove:
+            from aurora_lab.grader.proof import ProofCollector  # noqa: PLC0415
+
+            collector_class = ProofCollector
         collector: pytest.Collector = collector_class.from_parent(parent, path=file_path)
         return collector
     return None

@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any
 
 from aurora_lab.common.environment import Audience
-from aurora_lab.common.home import Home
+from aurora_lab.common.home import Home, derive_undo_key
 from aurora_lab.common.ports import is_port_free
 from aurora_lab.course.checking.checker import describe_exercise, grading_info_path
 from aurora_lab.course.exercises import Lesson
@@ -91,7 +91,20 @@ class SubmissionEnvironment:
         self.shared_folder = region.folder / "share"
         self.home = Home(self.shared_folder / "home")
         self.work_folder = self.shared_folder / "work"
+        self._notebook_variables: dict[str, str] = {}
         self._create_home()
+
+    def enable_undo(self, notebook: str) -> None:
+        """Let the next kernels roll back the region when a cell of `notebook` runs again.
+
+        Never do this for a learner's submission, which could erase the events that checks read.
+        """
+        path = self.work_folder / "lesson.ipynb"
+        path.write_text(notebook, encoding="utf-8")
+        self._notebook_variables = {"JPY_SESSION_NAME": str(path)}
+        self._write_region_info(derive_undo_key(self.region.info.token))
+        for written in self.shared_folder.rglob("*"):
+            self.sandbox.chown_to_user(written)
 
     def start_kernel(self) -> GradingKernel:
         """Start a kernel in the sandbox. Raise KernelDiedError or SandboxError.
@@ -177,8 +190,7 @@ class SubmissionEnvironment:
             self.work_folder,
         ):
             folder.mkdir(mode=0o700)
-        # Pid 1 exists in every namespace, so the region appears to be running.
-        self.home.write_info(replace(self.region.info, token="", pid=1))
+        self._write_region_info(self.region.info.fault_key)
         shutil.copyfile(self.region.home.ca_file, self.home.ca_file)
         (self.home.folder / "aws-config").touch()
         redacted = {"hints": 0, "right": "", "why": ""}
@@ -186,6 +198,10 @@ class SubmissionEnvironment:
         grading_info_file.write_text(json.dumps({"exercises": exercises}))
         for path in (self.shared_folder, *self.shared_folder.rglob("*")):
             self.sandbox.chown_to_user(path)
+
+    def _write_region_info(self, key: str) -> None:
+        # Pid 1 exists in every namespace, so the region appears to be running.
+        self.home.write_info(replace(self.region.info, token="", fault_key=key, pid=1))
 
     def _listen_addresses(self) -> list[tuple[str, int]]:
         info = self.region.info
@@ -210,6 +226,7 @@ class SubmissionEnvironment:
         variables["PATH"] = f"{bin_folder}{os.pathsep}{variables['PATH']}"
         return {
             **variables,
+            **self._notebook_variables,
             "IPYTHONDIR": str(self.shared_folder / "ipython"),
             "PYTHONDONTWRITEBYTECODE": "1",
             MAP_MODE_ENV_VAR: "still",

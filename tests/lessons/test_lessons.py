@@ -60,8 +60,9 @@ def test_solution_passes_with_full_points(lesson: str, shared: SharedResources) 
     assert_full_points(lesson, grade_lesson(lesson, shared=shared))
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("lesson", LESSONS)
+@pytest.mark.parametrize(
+    "lesson", [pytest.param(number, marks=pytest.mark.slow(ci=number == "00")) for number in LESSONS]
+)
 def test_wrong_answers_fail_with_their_own_mistakes(
     lesson: str,
     shared: SharedResources,

@@ -45,10 +45,10 @@ def test_solution_passes_after_wrong_answer_and_again(lesson):
                 for attempt in range(2 if lesson in GIVEN_CELLS_RUN_TWICE else 1):
                     run(f"{cell.id}, run {attempt + 1}", solution, cell.id)
                 continue
-            # A wrong answer with an `undo` is one that changes the region.
-            wrong = max(exercises[name].wrong.values(), key=lambda answer: bool(answer.undo))
-            run(f"{name}, wrong", wrong.source, cell.id, may_fail=True)
-            kernel.check(name)
+            # `test_lessons.py` has wrong answers rolled back, too, unless the lesson has inverse code for them.
+            if wrong := next((answer for answer in exercises[name].wrong.values() if answer.undo), None):
+                run(f"{name}, wrong", wrong.source, cell.id, may_fail=True)
+                kernel.check(name)
             for label in ("corrected", "again"):
                 run(f"{name}, {label}", solution, cell.id)
                 for given in kernel.cells_before_check(name):

@@ -27,8 +27,7 @@ def test_corrected_answers_pass_and_earn_their_points(lesson):
                 assert "Traceback" not in learner.run(cell)
             elif cell.role == "answer":
                 check = checks[cell.exercise]
-                # A wrong answer with an `undo` is one that changes the region.
-                wrong = max(exercises[cell.exercise].wrong.values(), key=lambda answer: bool(answer.undo))
+                wrong = next(iter(exercises[cell.exercise].wrong.values()))
                 learner.run(cell, wrong.source)
                 assert "not yet" in learner.run(check)
                 for source in (strip_solution_markers(cell.source), None):
