@@ -6,8 +6,6 @@ from .common import CLUSTER, LOGIN, PASSWORD_ADVICE, require_password
 
 ENGINE = "aurora-postgresql"
 
-_UNPROTECT_CALL = 'rds.modify_db_cluster(DBClusterIdentifier="first", DeletionProtection=False)'
-
 
 def _create_cluster_code(
     name: str, user: str = LOGIN.user, password: str = LOGIN.password, engine: str = ENGINE, options: str = ""
@@ -16,14 +14,6 @@ def _create_cluster_code(
 rds.create_db_cluster(DBClusterIdentifier="{name}", Engine="{engine}",
     MasterUsername="{user}", MasterUserPassword="{password}", {options})
 rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="{name}")
-"""
-
-
-def _delete_cluster_code(name: str) -> str:
-    return f"""
-rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="{name}")
-rds.delete_db_cluster(DBClusterIdentifier="{name}", SkipFinalSnapshot=True)
-rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier="{name}")
 """
 
 
@@ -40,27 +30,22 @@ rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier="{name}")
             _create_cluster_code("frist"),
             'Run your answer cell. If it ends with an error, read the message. Keep `DBClusterIdentifier="first"`, '
             "because later cells use that name.",
-            _delete_cluster_code("frist"),
         ),
         "other-engine": Wrong(
             _create_cluster_code("first", engine="aurora-mysql"),
             "This lesson needs PostgreSQL. Change the engine to `aurora-postgresql`.",
-            _delete_cluster_code("first"),
         ),
         "other-user": Wrong(
             _create_cluster_code("first", user="postgres"),
             'The notebook logs in as `me`. Use `MasterUsername="me"`.',
-            _delete_cluster_code("first"),
         ),
         "other-password": Wrong(
             _create_cluster_code("first", password="my-own-secret-1"),
             PASSWORD_ADVICE,
-            _delete_cluster_code("first"),
         ),
         "protected": Wrong(
             _create_cluster_code("first", options="DeletionProtection=True"),
             "Deletion protection is a good idea in production. For this lesson, remove `DeletionProtection`.",
-            _UNPROTECT_CALL + _delete_cluster_code("first"),
         ),
     },
     prediction=Prediction(

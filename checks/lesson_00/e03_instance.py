@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from .common import CLUSTER, INSTANCE, create_instances_code, delete_instances_code, require_instance
+from .common import CLUSTER, INSTANCE, create_instances_code, require_instance
 
 
 @exercise(
@@ -19,17 +19,14 @@ from .common import CLUSTER, INSTANCE, create_instances_code, delete_instances_c
         "other-name": Wrong(
             create_instances_code("first"),
             'Later cells expect the name `first-1`. Use `DBInstanceIdentifier="first-1"` in both calls.',
-            delete_instances_code("first"),
         ),
         "other-class": Wrong(
             create_instances_code("first-1", instance_class="db.r6g.large"),
             "The class sets the memory, the CPUs and the price. Correct `DBInstanceClass`.",
-            delete_instances_code("first-1"),
         ),
         "one-too-many": Wrong(
             create_instances_code("first-1", "first-2"),
             "This lesson needs only one instance. Create just `first-1`.",
-            delete_instances_code("first-2", "first-1"),
         ),
     },
     prediction=Prediction(

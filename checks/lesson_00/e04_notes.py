@@ -18,9 +18,6 @@ def _query_code(sql: str) -> str:
     return f'lab.query(cluster_endpoint, "{sql}")\n'
 
 
-_DROP_NOTES = _query_code("drop table notes")
-
-
 @exercise(
     "00.4",
     "Store three notes",
@@ -38,28 +35,23 @@ _DROP_NOTES = _query_code("drop table notes")
             _query_code("create table note (note text)"),
             "If your cell ended with an error, read the message: when one statement fails, the others are rolled "
             "back too. SQL needs single quotes around text. Also check how you spelled the table's name.",
-            _query_code("drop table note"),
         ),
         "other-column": Wrong(
             _query_code(f"create table notes (text text); {_INSERT_THREE_NOTES}"),
             "In `create table`, a column's name comes before its type: `note text`.",
-            _DROP_NOTES,
         ),
         "other-type": Wrong(
             _query_code("create table notes (note integer); insert into notes values (1), (2), (3)"),
             "Change the column's type to `text`, and put each note in single quotes.",
-            _DROP_NOTES,
         ),
         "empty": Wrong(
             _query_code("create table notes (note text)"),
             "Your SQL also needs an `insert` statement, after the `create table` and a semicolon.",
-            _DROP_NOTES,
         ),
         "too-few": Wrong(
             _query_code("create table notes (note text); insert into notes values ('one')"),
             "One `insert` can add several rows: `values ('a'), ('b'), ('c')`. Keep the `create table`, and put all "
             "three notes into the `insert`.",
-            _DROP_NOTES,
         ),
     },
 )

@@ -2,7 +2,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Pred
 from aurora_lab.course.region_view import RegionView
 
 from ..common import format_names
-from .common import CLUSTER, INSTANCE, create_instances_code, delete_instances_code
+from .common import CLUSTER, INSTANCE, delete_instances_code
 
 
 @exercise(
@@ -29,7 +29,6 @@ from .common import CLUSTER, INSTANCE, create_instances_code, delete_instances_c
             "The instance is gone, but the cluster still stores its data. `rds.delete_db_cluster` takes the "
             "cluster's name, `first`, not the instance's. It also needs `SkipFinalSnapshot=True`. If your cell "
             "ended with an error, read the message.",
-            create_instances_code("first-1"),
         ),
         "stopped": Wrong(
             'rds.stop_db_cluster(DBClusterIdentifier="first")\n'
@@ -37,8 +36,6 @@ from .common import CLUSTER, INSTANCE, create_instances_code, delete_instances_c
             "    pass",
             "A stopped cluster keeps its data, and after seven days it starts again on its own [4.18]. Use the "
             "calls from the task to delete it instead.",
-            'rds.start_db_cluster(DBClusterIdentifier="first")\n'
-            'rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier="first-1")',
         ),
     },
     prediction=Prediction(
