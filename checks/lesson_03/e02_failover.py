@@ -9,7 +9,6 @@ for number in (1, 2, 3):
     rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier=f"tickets-{number}")
 time.sleep(2 * lab.dns_ttl())
 """
-_DELETE_SALES = 'lab.query(cluster_endpoint, "delete from sold where id > 1")\n'
 _SELL_THROUGH_WRITER = "sell(3, cluster_endpoint)\n"
 _FAIL_OVER_WITHOUT_TARGET = """
 rds.failover_db_cluster(DBClusterIdentifier="tickets")
@@ -25,9 +24,6 @@ def _failover_code(target: str) -> str:
 rds.failover_db_cluster(DBClusterIdentifier="tickets", TargetDBInstanceIdentifier="{target}")
 rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="tickets")
 """
-
-
-_FAIL_BACK = _WAIT_FOR_INSTANCES + _failover_code("tickets-1") + _WAIT_FOR_INSTANCES + _DELETE_SALES
 
 
 @exercise(
@@ -48,18 +44,15 @@ _FAIL_BACK = _WAIT_FOR_INSTANCES + _failover_code("tickets-1") + _WAIT_FOR_INSTA
             _SELL_THROUGH_WRITER,
             "Only a failover shows whether an endpoint keeps working. Start with the failover to tickets-2, and "
             "wait for it. If your cell ended with an error, read the message.",
-            _DELETE_SALES,
         ),
         "other-target": Wrong(
             _FAIL_OVER_WITHOUT_TARGET + _WAIT_FOR_INSTANCES + "sell(2, host)\n" + _SELL_THROUGH_WRITER,
             "If you don't name a target, Aurora picks the reader itself. Use "
             '`TargetDBInstanceIdentifier="tickets-2"`.',
-            _FAIL_BACK,
         ),
         "sold-before": Wrong(
             _SELL_THROUGH_WRITER + _failover_code("tickets-2") + _WAIT_FOR_INSTANCES + "sell(2, host)\n",
             f"Ticket 3 was sold before the failover. {_SELL_AGAIN_ADVICE}",
-            _FAIL_BACK,
         ),
         "another-instance-name": Wrong(
             # The wait opens a connection of its own to the cluster endpoint. The check must not count it as the
@@ -67,7 +60,6 @@ _FAIL_BACK = _WAIT_FOR_INSTANCES + _failover_code("tickets-1") + _WAIT_FOR_INSTA
             _failover_code("tickets-2")
             + 'tickets.wait_until_available()\nsell(2, host)\nhost = instance_endpoint("tickets-2")\nsell(3, host)\n',
             f"An instance endpoint works only until the next failover. {_SELL_AGAIN_ADVICE}",
-            'host = instance_endpoint("tickets-1")\n' + _FAIL_BACK,
         ),
         "connected-only": Wrong(
             _failover_code("tickets-2")
@@ -75,7 +67,6 @@ _FAIL_BACK = _WAIT_FOR_INSTANCES + _failover_code("tickets-1") + _WAIT_FOR_INSTA
             + 'sell(2, host)\nsell(3, instance_endpoint("tickets-2"))\n'
             + _SELL_THROUGH_WRITER,
             f"Ticket 3 was already sold when you connected to the cluster endpoint. {_SELL_AGAIN_ADVICE}",
-            _FAIL_BACK,
         ),
     },
     prediction=Prediction(

@@ -10,14 +10,6 @@ from .common import CLUSTER, NEW_READER, REPORT_READER, require_custom_endpoint
 CONNECTIONS_PER_SAMPLE = 12
 _ADD_READER = 'tickets.add_instance("tickets-4", "us-west-2a")\n'
 _SAMPLE_BOTH = 'sample_endpoint("report", 2)\nsample_endpoint("website")\n'
-_DELETE_ENDPOINTS = """
-for name in ("report", "website"):
-    rds.delete_db_cluster_endpoint(DBClusterEndpointIdentifier=name)
-"""
-_DELETE_READER = """
-rds.delete_db_instance(DBInstanceIdentifier="tickets-4")
-rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier="tickets-4")
-"""
 
 
 def _create_endpoint_code(name: str, members: str, endpoint_type: str = "READER") -> str:
@@ -50,19 +42,16 @@ _CREATE_WEBSITE = _create_endpoint_code("website", 'ExcludedMembers=["tickets-3"
             _CREATE_REPORT + _CREATE_WEBSITE,
             "The endpoints are correct. Step 3 adds tickets-4, with `tickets.add_instance`. If your cell ended with "
             "an error, read the message.",
-            _DELETE_ENDPOINTS,
         ),
         "websites-list": Wrong(
             _CREATE_REPORT + _create_endpoint_code("website", 'StaticMembers=["tickets-1"]') + _ADD_READER,
             "The website needs an exclusion list, so that it gets new readers. Create it with only tickets-3 in "
             "`ExcludedMembers`.",
-            _DELETE_ENDPOINTS + _DELETE_READER,
         ),
         "reports-list": Wrong(
             _create_endpoint_code("report", 'ExcludedMembers=["tickets-1"]') + _CREATE_WEBSITE + _ADD_READER,
             "The report needs a static list, so that it doesn't get new readers. Create it with only tickets-3 in "
             "`StaticMembers`.",
-            _DELETE_ENDPOINTS + _DELETE_READER,
         ),
         "shared": Wrong(
             _CREATE_REPORT
@@ -72,7 +61,6 @@ _CREATE_WEBSITE = _create_endpoint_code("website", 'ExcludedMembers=["tickets-3"
             + 'rds.modify_db_cluster_endpoint(DBClusterEndpointIdentifier="website", ExcludedMembers=["tickets-3"])\n',
             "The lists are right now, but they were different during the last test. Keep the two calls of "
             "`sample_endpoint` at the end of the cell.",
-            _DELETE_ENDPOINTS + _DELETE_READER,
         ),
         "other-type": Wrong(
             _create_endpoint_code("report", 'StaticMembers=["tickets-3"]', "ANY")
@@ -80,7 +68,6 @@ _CREATE_WEBSITE = _create_endpoint_code("website", 'ExcludedMembers=["tickets-3"
             + _ADD_READER,
             "An endpoint with the type ANY keeps a member that becomes the writer, and then the report would slow "
             'down sales. Use `EndpointType="READER"` for both.',
-            _DELETE_ENDPOINTS + _DELETE_READER,
         ),
     },
     prediction=Prediction(

@@ -13,11 +13,6 @@ def _modify_endpoint_code(name: str, arguments: str) -> str:
     return f'rds.modify_db_cluster_endpoint(DBClusterEndpointIdentifier="{name}", {arguments})\n'
 
 
-_RESET_ENDPOINTS = _modify_endpoint_code(
-    "report", 'EndpointType="READER", StaticMembers=["tickets-3"]'
-) + _modify_endpoint_code("website", 'ExcludedMembers=["tickets-3"]')
-
-
 @exercise(
     "03.5",
     "Fix the report's endpoint",
@@ -36,7 +31,6 @@ _RESET_ENDPOINTS = _modify_endpoint_code(
             + _RUN_REPORT,
             "On the writer, the report would slow down ticket sales. Keep the type READER, and give the report a "
             "reader.",
-            _RESET_ENDPOINTS,
         ),
         "one-member": Wrong(
             _modify_endpoint_code("report", 'StaticMembers=["tickets-2"]')
@@ -44,13 +38,11 @@ _RESET_ENDPOINTS = _modify_endpoint_code(
             + _RUN_REPORT,
             "That works until that member is promoted. Then the report fails again. Give its "
             "group a second member.",
-            _RESET_ENDPOINTS,
         ),
         "shared-with-the-website": Wrong(
             _modify_endpoint_code("report", 'StaticMembers=["tickets-2", "tickets-3"]') + _RUN_REPORT,
             "The report has its two instances, but the website uses one of them as well. Put both on the website's "
             "exclusion list.",
-            _RESET_ENDPOINTS,
         ),
         "report-gets-more": Wrong(
             _modify_endpoint_code("report", 'ExcludedMembers=["tickets-1", "tickets-4"]')
@@ -59,7 +51,6 @@ _RESET_ENDPOINTS = _modify_endpoint_code(
             "The groups are separate today. But both exclusion lists include every new reader, "
             "so they would share the next "
             "one. Give the report a static list.",
-            _RESET_ENDPOINTS,
         ),
         "website-gets-no-more": Wrong(
             _modify_endpoint_code("report", 'StaticMembers=["tickets-2", "tickets-3"]')
@@ -67,7 +58,6 @@ _RESET_ENDPOINTS = _modify_endpoint_code(
             + _RUN_REPORT,
             "The groups are separate. But with a static list, the website won't get new readers. Give it an "
             "exclusion list of the report's members.",
-            _RESET_ENDPOINTS,
         ),
     },
     prediction=Prediction(

@@ -54,7 +54,6 @@ except psycopg.Error as error:
             + _job_code(),
             "The box office logs in as the same user, so it can't sell tickets now. Put the setting in `options` "
             "instead.",
-            'lab.query(cluster_endpoint, "set transaction read write; alter role clerk reset all")\n',
         ),
         "turned-away": Wrong(
             _RESTORE_ROWS + _job_code('target_session_attrs="read-only"'),

@@ -13,16 +13,6 @@ rds.modify_db_cluster(
 rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="boxoffice")
 time.sleep(lab.dns_ttl())  # until the old DNS answer has expired
 """
-_DELETE_SALE = """
-lab.query(cluster_endpoint, "delete from sold where id = 100")
-"""
-_UNDO_RENAME = """
-lab.query(instance_endpoint("tickets-3"), "delete from sold where id = 100")
-rds.modify_db_cluster(
-    DBClusterIdentifier="boxoffice", NewDBClusterIdentifier="tickets", ApplyImmediately=True
-)
-rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="tickets")
-"""
 
 
 @exercise(
@@ -42,18 +32,15 @@ rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="tickets")
             "sell(100, cluster_endpoint)\n",
             "Rename it with `rds.modify_db_cluster`. Without `ApplyImmediately=True`, the new name waits for the "
             "maintenance window. If your cell ended with an error, read the message.",
-            _DELETE_SALE,
         ),
         "not-sold": Wrong(
             _RENAME_CLUSTER + "sell(100, cluster_endpoint)\n",
             "After the rename, get the cluster's new `Endpoint` from the API, and sell ticket 100 through it.",
-            _UNDO_RENAME,
         ),
         "by-another-name": Wrong(
             _RENAME_CLUSTER + 'sell(100, instance_endpoint("tickets-3"))\n',
             "The instance endpoint hasn't changed, so it still works, but only until the next failover. Sell ticket "
             "100 through the cluster's new endpoint instead.",
-            _UNDO_RENAME,
         ),
     },
     prediction=Prediction(

@@ -7,8 +7,6 @@ from .common import CLUSTER, DATABASE, instance_endpoint
 FREE_AFTER_TWO_RUNS = 480
 """Of 500 seats, the experiment sells ten, and so does the answer."""
 
-_RESET_SEATS = 'lab.query(cluster_endpoint, "update seats set free = 490")\n'
-
 
 def _sell_code(write_host: str, read_host: str) -> str:
     return f"write_host = {write_host}\nread_host = {read_host}\nsell_seats(write_host, read_host)\n"
@@ -32,12 +30,10 @@ def _sell_code(write_host: str, read_host: str) -> str:
             _sell_code("cluster_endpoint", "reader_endpoint"),
             "Every reader lags behind the writer [1.15]. A read that must see the latest sale has to go to the "
             "writer, too.",
-            _RESET_SEATS,
         ),
         "instance-endpoint": Wrong(
             _sell_code("cluster_endpoint", "instance_endpoint(tickets.writer())"),
             "An instance endpoint stays with its instance, which may be a reader after the next failover [3.3].",
-            _RESET_SEATS,
         ),
         "not-sold": Wrong(
             "write_host = read_host = cluster_endpoint\n",
