@@ -19,11 +19,6 @@ CELL_SECONDS = 90
 """An answer may hold the calls and the waiters of several actions."""
 FAILOVER_EVENT_PREFIX = "Completed failover to DB instance: "
 
-DELETE_CLUSTER_CODE = """
-rds.delete_db_cluster(DBClusterIdentifier="museum", SkipFinalSnapshot=True)
-rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier="museum")
-"""
-
 
 def require_museum(region: RegionView) -> Document:
     """Return the lesson's cluster. Raise Mistake unless it is available."""

@@ -5,12 +5,10 @@ from ..common import format_names, require_cluster
 from .common import (
     CLUSTER,
     DATABASE,
-    DELETE_CLUSTER_CODE,
     FIRST_INSTANCE,
     PASSWORD,
     add_instances_code,
     create_rds_instance_code,
-    delete_instances_code,
     find_readers,
     require_instance_available,
     require_museum,
@@ -30,9 +28,6 @@ rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="{name}")
 """
 
 
-_DELETE_BOTH = delete_instances_code(FIRST_INSTANCE) + DELETE_CLUSTER_CODE
-
-
 @exercise(
     "19.1",
     "Create a cluster",
@@ -48,33 +43,28 @@ _DELETE_BOTH = delete_instances_code(FIRST_INSTANCE) + DELETE_CLUSTER_CODE
             _create_cluster_code(PROPOSED_NAME),
             f"`{PROPOSED_NAME}` is the form's default name. To rename that cluster, select it, click Modify, "
             "change DB cluster identifier, and choose Apply immediately. Insert that action's code, too.",
-            DELETE_CLUSTER_CODE.replace(CLUSTER, PROPOSED_NAME),
         ),
         "not-aurora": Wrong(
             create_rds_instance_code(CLUSTER),
             "The engine type PostgreSQL creates an RDS instance, which has no cluster. Delete it (Actions > Delete), "
             "clear the answer cell, and create the database again with Aurora (PostgreSQL Compatible).",
-            delete_instances_code(CLUSTER),
         ),
         "no-instance": Wrong(
             _create_cluster_code(),
             "`create-db-cluster` alone leaves the cluster empty, and the console can't add its first instance [1.35]. "
             "Add one with `aws rds create-db-instance`, or delete the cluster and use the form.",
-            DELETE_CLUSTER_CODE,
         ),
         "other-password": Wrong(
             _create_cluster_code(login='MasterUserPassword="generated-4u"')
             + add_instances_code(FIRST_INSTANCE),
             "You don't have to start over. Select the cluster, click Modify, and type the lesson's password into New "
             "master password and its confirmation. Then click Continue and Modify cluster.",
-            _DELETE_BOTH,
         ),
         "managed-password": Wrong(
             _create_cluster_code(login="ManageMasterUserPassword=True") + add_instances_code(FIRST_INSTANCE),
             "That's a good choice at work, but this lesson signs in with its own password. Add this line to the end "
             "of the answer cell, and run it: `aws rds modify-db-cluster --db-cluster-identifier museum "
             '--no-manage-master-user-password --master-user-password "$PGPASSWORD" --apply-immediately`',
-            _DELETE_BOTH,
         ),
     },
     prediction=Prediction(

@@ -36,13 +36,11 @@ def _psql_code(*options: str) -> str:
             _psql_code('-c "create database museum"', f"-d museum {_CREATE_TABLE} {_INSERT_ROWS}"),
             "The lesson's later cells use the database `postgres`. Run your statements there: give psql only the "
             'host, as in `psql -h "$WRITER" -c "..."`.',
-            _psql_code('-c "drop database museum with (force)"'),
         ),
         "empty": Wrong(
             _psql_code(f"{_CREATE_TABLE} -c 'insert into tickets values (\"Ada\")'"),
             'Read what psql printed. An error like `column "ada" does not exist` means that a name arrived without '
             f"its single quotes. {SQL_QUOTES_ADVICE} If you use `begin`, also `commit`.",
-            _psql_code('-c "drop table tickets"'),
         ),
     },
     prediction=Prediction(

@@ -6,7 +6,6 @@ from .common import (
     CLUSTER,
     SECOND_INSTANCE,
     create_rds_instance_code,
-    delete_instances_code,
     find_readers,
     require_instance_available,
     require_museum,
@@ -39,14 +38,12 @@ _SCALABLE_TARGET = (
             create_rds_instance_code(SECOND_INSTANCE),
             "Create database always creates a separate database, with its own data. Delete that one, and use "
             "Actions > Add reader on `museum`.",
-            delete_instances_code(SECOND_INSTANCE),
         ),
         "auto-scaling": Wrong(
             'scaling = boto3.client("application-autoscaling")\n'
             f"scaling.register_scalable_target({_SCALABLE_TARGET}, MinCapacity=0, MaxCapacity=2)\n",
             "Add replica auto scaling lets AWS decide when to add readers; lesson 07 covers it. To add one now, "
             "choose Actions > Add reader.",
-            f"scaling.deregister_scalable_target({_SCALABLE_TARGET})\n",
         ),
     },
     prediction=Prediction(

@@ -5,7 +5,6 @@ from ..common import format_names
 from .common import (
     CLUSTER,
     SECOND_INSTANCE,
-    add_instances_code,
     delete_instances_code,
     find_event_times,
     find_failovers,
@@ -43,7 +42,6 @@ RESTART_EVENT = "DB instance restarted."
             delete_instances_code(SECOND_INSTANCE)
             + "!aws rds failover-db-cluster --db-cluster-identifier museum\n",
             "A failover swaps the roles of two instances. Add a reader as in 19.3, and then fail over.",
-            add_instances_code(SECOND_INSTANCE),
         ),
     },
     prediction=Prediction(

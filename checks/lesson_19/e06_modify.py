@@ -13,10 +13,6 @@ from .common import (
 )
 
 CLASS_CHANGE_EVENT = "Applying modification to database instance class."
-_FAIL_BACK = f"""
-rds.failover_db_cluster(DBClusterIdentifier="{CLUSTER}", TargetDBInstanceIdentifier="{SECOND_INSTANCE}")
-lab.cluster("{CLUSTER}").wait_until_available()
-"""
 
 
 def _modify_code(name: str, arguments: str) -> str:
@@ -44,13 +40,11 @@ rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier="{name}")
             _modify_code(FIRST_INSTANCE, 'DBInstanceClass="db.r6g.large"'),
             "Without Apply immediately, the change waits for the maintenance window [1.34]. Modify the reader again: "
             "choose the new class, and then Apply immediately. Insert that code, too.",
-            _modify_code(FIRST_INSTANCE, 'DBInstanceClass="db.t4g.large"'),
         ),
         "writer-resized": Wrong(
             _modify_code(SECOND_INSTANCE, 'DBInstanceClass="db.r6g.large", ApplyImmediately=True'),
             "Resizing an instance takes it offline [1.34], so resizing the writer causes a failover, and the roles "
             "stay swapped [21.14]. Find the reader in the Role column, and resize that one.",
-            _FAIL_BACK,
         ),
     },
     prediction=Prediction(

@@ -6,7 +6,6 @@ from .common import (
     CLUSTER,
     FIRST_INSTANCE,
     SECOND_INSTANCE,
-    add_instances_code,
     delete_instances_code,
     require_museum,
 )
@@ -40,13 +39,11 @@ rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="museum")
             _protect_code(True) + f"{_DELETE_CLUSTER} --skip-final-snapshot\n",
             "A protected cluster can't be deleted [1.30]. Select it, click Modify, and clear Enable deletion "
             "protection. Insert that action's code before the code that deletes the cluster.",
-            _protect_code(False),
         ),
         "cluster-left": Wrong(
             delete_instances_code(FIRST_INSTANCE, SECOND_INSTANCE) + f"{_DELETE_CLUSTER}\n",
             "The cluster and its data outlive the last instance [1.35]. Delete the cluster, too, and insert that "
             "code. The CLI needs `--final-db-snapshot-identifier NAME` or `--skip-final-snapshot`.",
-            add_instances_code(SECOND_INSTANCE, FIRST_INSTANCE),
         ),
     },
     prediction=Prediction(
