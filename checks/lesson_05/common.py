@@ -68,13 +68,3 @@ def psql(variable: str, sql: str) -> str:
 
 def psql_code(sql: str, options: str = "") -> str:
     return bash_cell(f"psql -q -h \"$WRITER\" {options} <<'SQL'\n{sql}\nSQL\n")
-
-
-def add_instance_code(name: str, zone: str) -> str:
-    """Return Python for an `undo`, which learners never see. It runs faster than the AWS CLI."""
-    return f'lab.cluster("library").add_instance("{name}", "{zone}", size="db.r6g.large")\n'
-
-
-def delete_instances_code(*names: str) -> str:
-    """Return Python for an `undo`."""
-    return f'lab.cluster("library").delete_instances(*{names!r})\n'

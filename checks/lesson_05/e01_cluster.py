@@ -6,8 +6,6 @@ from .common import CLUSTER, LOGIN, bash_cell, create_instance, require_availabl
 
 ENGINE = "aurora-postgresql"
 
-_DELETE_CLUSTER = 'lab.cluster("library").delete()\n'
-
 
 def _create_cluster(
     user: str = "$PGUSER", password: str = "$PGPASSWORD", database: str = "--database-name library"
@@ -34,23 +32,19 @@ lab.cluster("library").create()
         "other-user": Wrong(
             bash_cell(_create_cluster(user="postgres")),
             'Later cells log in as the user in `$PGUSER`. Use `--master-username "$PGUSER"`.',
-            _DELETE_CLUSTER,
         ),
         "other-password": Wrong(
             bash_cell(_create_cluster(password="PGPASSWORD")),
             'Later cells log in with the password in `$PGPASSWORD`. Use `--master-user-password "$PGPASSWORD"`, '
             "including the `$`.",
-            _DELETE_CLUSTER,
         ),
         "no-database": Wrong(
             bash_cell(_create_cluster(database="")),
             "The identifier names the cluster, and `--database-name` names the database in it. Both are `library`.",
-            _DELETE_CLUSTER,
         ),
         "instance-too": Wrong(
             bash_cell(_create_cluster(), create_instance("library-1", "us-west-2a")),
             "The first instance belongs to 05.2. Create only the cluster in this cell.",
-            _DELETE_CLUSTER,
         ),
     },
     prediction=Prediction(

@@ -2,7 +2,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..common import format_names, require_cluster, require_writer
-from .common import CLUSTER, bash_cell, create_instance, delete_instances_code, require_available_status
+from .common import CLUSTER, bash_cell, create_instance, require_available_status
 
 
 @exercise(
@@ -20,17 +20,14 @@ lab.cluster("library").add_instance("library-1", "us-west-2a", size="db.r6g.larg
         "other-name": Wrong(
             bash_cell(create_instance("library", "us-west-2a")),
             "Later cells expect the name library-1. Use it in both commands.",
-            delete_instances_code("library"),
         ),
         "other-class": Wrong(
             bash_cell(create_instance("library-1", "us-west-2a", "db.t4g.medium")),
             "The class determines the memory, the CPUs and the price. Correct `--db-instance-class`.",
-            delete_instances_code("library-1"),
         ),
         "other-az": Wrong(
             bash_cell(create_instance("library-1", "us-west-2b")),
             "The other two AZs are for the readers. Correct `--availability-zone`.",
-            delete_instances_code("library-1"),
         ),
     },
     prediction=Prediction(

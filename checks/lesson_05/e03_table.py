@@ -16,7 +16,6 @@ _INSERT_THREE_BOOKS = (
 )
 _INSERT_WITH_WRITTEN_BY = """insert into books (title, year, written_by)
   values ('Momo', 1973, 'me'), ('Dune', 1965, 'me'), ('Ficciones', 1944, 'me');"""
-_DROP_BOOKS = psql_code("drop table books;")
 
 
 @exercise(
@@ -35,13 +34,11 @@ _DROP_BOOKS = psql_code("drop table books;")
             ),
             "With this table, every `insert` has to supply an unused `id`, and the inserts later in this lesson "
             "don't. Define the column as `id integer generated always as identity primary key`.",
-            _DROP_BOOKS,
         ),
         "other-database": Wrong(
             psql_code(_CREATE_BOOKS + "\n" + _INSERT_THREE_BOOKS, "-d postgres"),
             "A cluster can have several databases, and a table is in one of them. psql uses the one in `$PGDATABASE` "
             "unless you name another with `-d`.",
-            psql_code("drop table books;", "-d postgres"),
         ),
         "no-default": Wrong(
             psql_code(
@@ -51,37 +48,31 @@ _DROP_BOOKS = psql_code("drop table books;")
             ),
             "Without the default, you can't tell later which instance wrote a row. Define the column as `written_by "
             "text default aurora_db_instance_identifier()`.",
-            _DROP_BOOKS,
         ),
         "no-primary-key": Wrong(
             psql_code(_CREATE_BOOKS.replace(" primary key", "") + "\n" + _INSERT_THREE_BOOKS),
             "The ids are generated, but two books could still get the same one, and there's no index to find a book "
             "by its id quickly. `primary key` after the column's definition fixes both.",
-            _DROP_BOOKS,
         ),
         "year-as-text": Wrong(
             psql_code(_CREATE_BOOKS.replace("year integer", "year text") + "\n" + _INSERT_THREE_BOOKS),
             "Text sorts 980 after 1973. Define the column as `year integer`.",
-            _DROP_BOOKS,
         ),
         "too-few-rows": Wrong(
             psql_code(_CREATE_BOOKS + "\ninsert into books (title, year) values ('Momo', 1973);"),
             "List three books in your `insert`, with commas between them: `values ('Momo', 1973), ('Dune', 1965), "
             "...`. Also read what psql printed.",
-            _DROP_BOOKS,
         ),
         "no-rows": Wrong(
             psql_code(_CREATE_BOOKS + "\n" + _INSERT_THREE_BOOKS.replace("'", '"')),
             "If psql printed `ERROR`, your `insert` stored nothing. Put each title in single quotes, and each book in "
             "its own parentheses: `values ('Momo', 1973), ('Dune', 1965), ...`. Inside a title, write an apostrophe "
             "twice: `'Charlotte''s Web'`.",
-            _DROP_BOOKS,
         ),
         "written-by-hand": Wrong(
             psql_code(_CREATE_BOOKS + "\n" + _INSERT_WITH_WRITTEN_BY),
             "`written_by` must come from its default: leave the column out of the `insert`, and write the function "
             "without quotes.",
-            _DROP_BOOKS,
         ),
     },
     prediction=Prediction(

@@ -4,7 +4,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Pred
 from aurora_lab.course.region_view import RegionView, SqlError
 
 from ..common import format_names, require_cluster, require_writer
-from .common import CLUSTER, bash_cell, create_instance, delete_instances_code, require_available_status
+from .common import CLUSTER, bash_cell, create_instance, require_available_status
 
 READERS = {"library-2", "library-3"}
 
@@ -25,17 +25,14 @@ for name, zone in (("library-2", "us-west-2b"), ("library-3", "us-west-2c")):
         "one-reader": Wrong(
             bash_cell(create_instance("library-2", "us-west-2b")),
             "The cell has to create both readers. If it has both commands, look for `error` in its output.",
-            delete_instances_code("library-2"),
         ),
         "beside-the-writer": Wrong(
             bash_cell(create_instance("library-2", "us-west-2a"), create_instance("library-3", "us-west-2b")),
             "If that AZ fails, this reader fails together with the writer. Give it another AZ.",
-            delete_instances_code("library-2", "library-3"),
         ),
         "in-one-az": Wrong(
             bash_cell(create_instance("library-2", "us-west-2b"), create_instance("library-3", "us-west-2b")),
             "One AZ outage would take down both readers. Give one of them the unused AZ.",
-            delete_instances_code("library-2", "library-3"),
         ),
     },
     prediction=Prediction(

@@ -4,7 +4,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..common import SQL_QUOTES_ADVICE, count_connections, require_cluster, require_writer
-from .common import CLUSTER, INSTANCE_QUERY, bash_cell, fetch_book_writers, psql, psql_code
+from .common import CLUSTER, INSTANCE_QUERY, bash_cell, fetch_book_writers, psql
 
 TITLE = "Ulysses"
 READ_ONLY_ERROR = "cannot execute INSERT in a read-only transaction"
@@ -37,7 +37,6 @@ _INSERT = f"insert into books (title, year) values ('{TITLE}', 1922)"
             bash_cell(psql("WRITER", _INSERT)),
             "The writer stored that row, now or in an earlier exercise. Send the insert to a reader with "
             '`psql -h "$READER"`, including the `$`, and read what psql prints.',
-            psql_code(f"delete from books where title = '{TITLE}';"),
         ),
         # This one comes last, because its error stays in the log.
         "other-error": Wrong(

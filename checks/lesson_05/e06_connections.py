@@ -2,12 +2,9 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..common import count_connections, format_counts, format_names, require_cluster, require_writer
-from .common import CLUSTER, INSTANCE_QUERY, add_instance_code, bash_cell, delete_instances_code, psql
+from .common import CLUSTER, INSTANCE_QUERY, bash_cell, create_instance, delete_instance, psql
 
 MIN_CONNECTIONS = 10
-
-_RESET_COUNTS = delete_instances_code("library-3") + add_instance_code("library-3", "us-west-2c")
-"""Connections count from the creation of the newest instance."""
 
 
 def _loop(variable: str) -> str:
@@ -37,12 +34,13 @@ def _loop(variable: str) -> str:
         "not-the-reader-endpoint": Wrong(
             bash_cell(_loop("WRITER")),
             'The loop for the cluster endpoint is fine. You also need one for `"$READER"`.',
-            _RESET_COUNTS,
         ),
         "not-the-cluster-endpoint": Wrong(
-            bash_cell(_loop("READER")),
+            # A rollback keeps the earlier answer's connections, but they count only from the newest instance on.
+            bash_cell(
+                delete_instance("library-3"), create_instance("library-3", "us-west-2c"), _loop("READER")
+            ),
             'You have run the loop for the reader endpoint. For comparison, add the same loop for `"$WRITER"`.',
-            _RESET_COUNTS,
         ),
     },
     prediction=Prediction(

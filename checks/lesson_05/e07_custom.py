@@ -4,8 +4,6 @@ from aurora_lab.course.region_view import RegionView
 from ..common import format_names, require_cluster
 from .common import CLUSTER, INSTANCE_QUERY, bash_cell, query_value
 
-_DELETE_ENDPOINT = "aws rds delete-db-cluster-endpoint --db-cluster-endpoint-identifier library-reports"
-
 
 def _create_endpoint(endpoint_type: str, members: str) -> str:
     return (
@@ -27,18 +25,15 @@ def _create_endpoint(endpoint_type: str, members: str) -> str:
             bash_cell(_create_endpoint("ANY", "--static-members library-3")),
             "Only an endpoint of the type READER drops a member that becomes the writer [3.15]. Correct "
             "`--endpoint-type`.",
-            bash_cell(_DELETE_ENDPOINT),
         ),
         "list-of-exceptions": Wrong(
             bash_cell(_create_endpoint("READER", "--excluded-members library-2")),
             "With an exclusion list, every reader that you add later joins the endpoint [3.15]. Use "
             "`--static-members`.",
-            bash_cell(_DELETE_ENDPOINT),
         ),
         "other-members": Wrong(
             bash_cell(_create_endpoint("READER", "--static-members library-2 library-3")),
             "With this endpoint, the report could run on an instance other than library-3. List only that one.",
-            bash_cell(_DELETE_ENDPOINT),
         ),
     },
 )

@@ -5,10 +5,6 @@ from ..common import SQL_QUOTES_ADVICE, format_names, require_cluster, require_w
 from .common import CLUSTER, LOGIN, SLEEP_TTL, bash_cell, fetch_book_writers, psql
 
 _INSERT_BOOK = psql("WRITER", "insert into books (title, year) values ('After the failover', 2026)")
-_RESET = """
-lab.cluster("library").fail_over("library-1")
-lab.cluster("library").query("delete from books where title = 'After the failover'")
-"""
 
 
 def _fail_over(target: str) -> str:
@@ -35,24 +31,20 @@ lab.cluster("library").fail_over("library-2")
             bash_cell(_INSERT_BOOK),
             "Only a failover turns a reader into the writer. Read what `aws rds failover-db-cluster` prints: its "
             "target has to be a reader.",
-            _RESET,
         ),
         "other-target": Wrong(
             bash_cell(_fail_over(""), _INSERT_BOOK),
             "Name library-2 with `--target-db-instance-identifier`. Without that option, Aurora chooses a reader "
             "itself.",
-            _RESET,
         ),
         "no-row": Wrong(
             bash_cell(_fail_over("library-2"), _INSERT_BOOK.replace("$WRITER", "$READER")),
             'The failover worked. The insert needs `"$WRITER"` and the exact title: read what psql printed. '
             f"{SQL_QUOTES_ADVICE}",
-            _RESET,
         ),
         "written-before": Wrong(
             bash_cell(_INSERT_BOOK, _fail_over("library-2")),
             "That row is from before the failover. Move the `psql` command below the `sleep`.",
-            _RESET,
         ),
     },
     prediction=Prediction(

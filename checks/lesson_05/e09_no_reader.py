@@ -12,7 +12,6 @@ from ..common import (
 from .common import (
     CLUSTER,
     SLEEP_TTL,
-    add_instance_code,
     bash_cell,
     delete_instance,
     fetch_book_writers,
@@ -48,16 +47,12 @@ lab.cluster("library").delete_instances("library-1", "library-3")
                 _WAIT_FOR_OLD_WRITER, delete_instance("library-1"), SLEEP_TTL, psql("READER", _INSERT_BOOK)
             ),
             "The reader endpoint still points to this reader. Delete it too, and then insert the book.",
-            add_instance_code("library-1", "us-west-2a"),
         ),
         "through-the-writer": Wrong(
             bash_cell(
                 delete_instance("library-1"), delete_instance("library-3"), psql("WRITER", _INSERT_BOOK)
             ),
             'This exercise tests the reader endpoint. Insert the book through `"$READER"`.',
-            add_instance_code("library-1", "us-west-2a")
-            + add_instance_code("library-3", "us-west-2c")
-            + """lab.cluster("library").query("delete from books where title = 'Through the reader endpoint'")\n""",
         ),
     },
     prediction=Prediction(

@@ -2,10 +2,9 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Wron
 from aurora_lab.course.region_view import RegionView
 
 from ..common import format_names, last_deleted_at
-from .common import CLUSTER, add_instance_code, bash_cell, delete_instance
+from .common import CLUSTER, bash_cell, delete_instance
 
 _DELETE_CLUSTER = "aws rds delete-db-cluster --db-cluster-identifier library"
-_RECREATE_INSTANCE = add_instance_code("library-2", "us-west-2b")
 
 
 @exercise(
@@ -26,17 +25,11 @@ _RECREATE_INSTANCE = add_instance_code("library-2", "us-west-2b")
             bash_cell(delete_instance("library-2")),
             "The volume belongs to the cluster, and on AWS you keep paying for it [8.1]. `delete-db-cluster` takes "
             "the cluster's name, `library`, not an instance's. Read what that command prints.",
-            _RECREATE_INSTANCE,
         ),
         "stopped": Wrong(
             bash_cell("aws rds stop-db-cluster --db-cluster-identifier library\n"),
             "A stopped cluster still exists, and you still pay for its volume [8.1]. Use the commands from the task "
             "to delete it instead.",
-            """
-lab.cluster("library").wait_for_status("stopped")
-rds.start_db_cluster(DBClusterIdentifier="library")
-lab.cluster("library").wait_until_available()
-""",
         ),
     },
 )

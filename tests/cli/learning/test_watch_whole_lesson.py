@@ -114,7 +114,7 @@ def test_watch_handles_hints_interrupt_reset_and_all_solutions_of_lesson(learner
     (backup,) = (learner.file.parent / "backups").iterdir()
     assert "time.sleep(600)" in backup.read_text()
 
-    learner.save_answer("05.1", f"{wrong.undo}\n")
+    learner.save_answer("05.1", 'lab.cluster("library").delete()\n')
     learner.expect("Checking 05.1", "not yet")
     for exercise in LESSON.exercises.values():
         learner.save_answer(exercise.id, find_solution(load_source("05"), exercise.id))
