@@ -22,7 +22,6 @@ SHUTDOWN_EVENT = "DB instance shutdown."
 LAST_OPENING_ORDER = 20
 """The crash must come after this order. Those up to it may have been taken before the exercise."""
 
-_TRUNCATE_ORDERS = query_code("truncate orders")
 _COUNT_MISSING = query_code("select 200 - count(*) from orders where id <= 200", "missing")
 _ORDERS_WITH_CRASH = 'wait = lab.take_orders(cluster_endpoint, 1, 200, fault="instance bakery-1")\n'
 
@@ -44,7 +43,6 @@ bakery.query("insert into orders select generate_series(1, 200)")
         "no-crash": Wrong(
             "wait = lab.take_orders(cluster_endpoint, 1, 200)\n" + _COUNT_MISSING,
             'To crash the instance during the orders, pass `fault="instance bakery-1"` to `lab.take_orders`.',
-            _TRUNCATE_ORDERS,
         ),
         "shut-down": Wrong(
             "wait = lab.take_orders(cluster_endpoint, 1, 100)\n"
@@ -53,23 +51,19 @@ bakery.query("insert into orders select generate_series(1, 200)")
             "wait = lab.take_orders(cluster_endpoint, 101, 200)\n" + _COUNT_MISSING,
             "A reboot isn't a crash: PostgreSQL writes everything to disk before it shuts down. Use the `fault` "
             "argument of `lab.take_orders` instead.",
-            _TRUNCATE_ORDERS,
         ),
         "nobody-waited": Wrong(
             'wait = lab.take_orders(cluster_endpoint, 1, 200)\nlab.fault("instance", "bakery-1")\n'
             "lab.take_orders(cluster_endpoint, 201, 240)\n" + _COUNT_MISSING,
             "The crash came too late to affect these orders. Use the `fault` argument of `lab.take_orders` instead.",
-            _TRUNCATE_ORDERS,
         ),
         "other-count": Wrong(
             _ORDERS_WITH_CRASH + query_code("select count(*) from orders where id <= 200", "missing"),
             "Count the orders up to number 200, and subtract that count from 200 inside the SQL: `select 200 - ...`.",
-            _TRUNCATE_ORDERS,
         ),
         "constant": Wrong(
             _ORDERS_WITH_CRASH + "missing = 0\n",
             "Get the number from the database: run your count with `lab.query` after `lab.take_orders` has returned.",
-            _TRUNCATE_ORDERS,
         ),
     },
     variables=("wait", "missing"),

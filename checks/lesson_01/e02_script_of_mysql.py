@@ -10,7 +10,6 @@ _CREATE_CUSTOMERS = (
     "create table customers (id integer generated always as identity primary key, name varchar(40));"
 )
 _INSERT_CUSTOMERS = "insert into customers (name) values ('Ada'), ('Grace');"
-_DROP_CUSTOMERS = query_code("drop table customers")
 
 
 @exercise(
@@ -38,12 +37,10 @@ _DROP_CUSTOMERS = query_code("drop table customers")
                 "insert into customers values (1, 'Ada'), (2, 'Grace');"
             ),
             "Put `generated always as identity` where the original script has `auto_increment`.",
-            _DROP_CUSTOMERS,
         ),
         "no-rows": Wrong(
             query_code(_CREATE_CUSTOMERS),
             "The table is correct, but rows are missing. Keep the script's `insert`, and remove its backticks too.",
-            _DROP_CUSTOMERS,
         ),
     },
     prediction=Prediction(

@@ -8,9 +8,6 @@ RETENTION_DAYS = 7
 MAINTENANCE_WINDOW = "mon:03:00-mon:04:00"
 
 _MONDAY_WINDOW = 'PreferredMaintenanceWindow="Mon:03:00-Mon:04:00"'
-_RESET_SETTINGS = modify_cluster_code(
-    'BackupRetentionPeriod=1, PreferredMaintenanceWindow="Sat:07:00-Sat:07:30"'
-)
 
 
 @exercise(
@@ -29,18 +26,15 @@ _RESET_SETTINGS = modify_cluster_code(
             modify_cluster_code(_MONDAY_WINDOW),
             "One day is the default [11.1]. Set `BackupRetentionPeriod`. If the API rejects one argument, it "
             "changes nothing, so fix any error first.",
-            _RESET_SETTINGS,
         ),
         "other-days": Wrong(
             modify_cluster_code(f"BackupRetentionPeriod=35, {_MONDAY_WINDOW}"),
             "The owner asked for seven days. Set `BackupRetentionPeriod` to that number.",
-            _RESET_SETTINGS,
         ),
         "other-window": Wrong(
             modify_cluster_code("BackupRetentionPeriod=7"),
             "The retention period is correct. Also set `PreferredMaintenanceWindow` to the expected window. If the "
             "API says that two windows overlap, also change `PreferredBackupWindow`.",
-            _RESET_SETTINGS,
         ),
     },
     prediction=Prediction(

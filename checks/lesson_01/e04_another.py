@@ -15,10 +15,8 @@ from .common import (
 
 CREATED_EVENT = "DB instance created."
 
-_ADD_BAKERY_1 = 'bakery.add_instance("bakery-1", "us-west-2a")\n'
 _ADD_BAKERY_2 = 'bakery.add_instance("bakery-2", "us-west-2b")\n'
 _DELETE_BAKERY_1 = 'bakery.delete_instances("bakery-1")\n'
-_DELETE_BAKERY_2 = 'bakery.delete_instances("bakery-2")\n'
 
 
 @exercise(
@@ -45,34 +43,28 @@ while bakery.query("select count(*) from aurora_lab_storage_nodes()") != [(6,)]:
             _ADD_BAKERY_2,
             "The cluster has to have no instances at some point. Start your answer by deleting bakery-1. If your "
             "cell ended with an error, read the message.",
-            _DELETE_BAKERY_2,
         ),
         "never-empty": Wrong(
             _ADD_BAKERY_2 + _DELETE_BAKERY_1,
             "The cluster always had an instance. Delete bakery-1 before you add bakery-2.",
-            _ADD_BAKERY_1 + _DELETE_BAKERY_2,
         ),
         "reader-remained": Wrong(
             'bakery.add_instance("bakery-3", "us-west-2c")\n' + _DELETE_BAKERY_1 + _ADD_BAKERY_2,
             "A reader could take over, so this doesn't show that the data outlives the instances. Add only "
             "bakery-2, after you delete bakery-1. The readers come in 01.5.",
-            'bakery.delete_instances("bakery-2", "bakery-3")\n' + _ADD_BAKERY_1,
         ),
         "no-instance": Wrong(
             _DELETE_BAKERY_1,
             "Step 1 worked. Step 2 adds bakery-2: the name comes first, and then the AZ. If your cell ended with an "
             "error, read the message.",
-            _ADD_BAKERY_1,
         ),
         "other-az": Wrong(
             _DELETE_BAKERY_1 + 'bakery.add_instance("bakery-2", "us-west-2c")\n',
             "Any AZ would work, because the volume spans all three. But 01.5 uses the other two, so use us-west-2b.",
-            _DELETE_BAKERY_2 + _ADD_BAKERY_1,
         ),
         "skipped-query": Wrong(
             _DELETE_BAKERY_1 + _ADD_BAKERY_2,
             "Step 3 is missing: end your answer with the query. If your cell ended with an error, read the message.",
-            _DELETE_BAKERY_2 + _ADD_BAKERY_1,
         ),
     },
     prediction=Prediction(

@@ -10,7 +10,6 @@ _COUNT_NODES_QUERY = "select count(*) from aurora_lab_storage_nodes()"
 _COUNT_INSTANCES_QUERY = "select count(*) from aurora_replica_status()"
 _ADD_FIRST_READER = 'bakery.add_instance("bakery-3", "us-west-2c")\n'
 _ADD_READERS = _ADD_FIRST_READER + 'bakery.add_instance("bakery-4", "us-west-2a")\n'
-_DELETE_READERS = 'bakery.delete_instances("bakery-3", "bakery-4")\n'
 
 
 @exercise(
@@ -37,24 +36,20 @@ _DELETE_READERS = 'bakery.delete_instances("bakery-3", "bakery-4")\n'
             + query_code(_COUNT_NODES_QUERY, "after"),
             "The task needs both readers. Compare their names with it. If your cell ended with an error, read the "
             "message.",
-            'bakery.delete_instances("bakery-3")\n',
         ),
         "counted-instances": Wrong(
             query_code(_COUNT_INSTANCES_QUERY, "before")
             + _ADD_READERS
             + query_code(_COUNT_INSTANCES_QUERY, "after"),
             "Those are the numbers of instances. To count storage nodes, run the query in `count_copies`.",
-            _DELETE_READERS,
         ),
         "query-text": Wrong(
             _ADD_READERS + f'before = after = "{_COUNT_NODES_QUERY}"\n',
             "Run the query with `lab.query(cluster_endpoint, count_copies)`, and store what that returns.",
-            _DELETE_READERS,
         ),
         "constant": Wrong(
             _ADD_READERS + "before, after = 6, 6\n",
             "Get `after` from the database: run the query in `count_copies` after you add the readers.",
-            _DELETE_READERS,
         ),
     },
     variables=("before", "after"),

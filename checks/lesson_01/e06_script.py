@@ -13,7 +13,7 @@ from ..common import (
     require_available_writer,
     require_cluster,
 )
-from .common import CLUSTER, fetch_orders, query_code, time_range
+from .common import CLUSTER, fetch_orders, time_range
 
 ORDER_RANGE = (301, 330)
 READ_CONNECTIONS = 30
@@ -21,7 +21,6 @@ RERUN_ADVICE = "Did the script stop early? Read what its cell printed."
 
 _WRITER_HOST, _READER_HOST = "cluster_endpoint", "reader_endpoint"
 _ONE_READER_HOST = 'bakery.instances()["bakery-3"]["Endpoint"]["Address"]'
-_DELETE_ORDERS = query_code("delete from orders where id between 301 and 330")
 
 
 def _script_code(to_write: str, to_read: str) -> str:
@@ -54,7 +53,6 @@ for _ in range(30):
                 '[item["Endpoint"]["Address"] for item in bakery.instances().values()]', _READER_HOST
             ),
             "Only the writer accepts orders, and readers reject them. Send all orders to the cluster endpoint.",
-            _DELETE_ORDERS,
         ),
         "none-stored": Wrong(
             _script_code(f"[{_READER_HOST}]", _READER_HOST),
@@ -64,31 +62,26 @@ for _ in range(30):
         "readers-this-time": Wrong(
             _script_code(f"[{_WRITER_HOST}]", _READER_HOST) + _script_code(f"[{_READER_HOST}]", _READER_HOST),
             "The reader endpoint points to readers, which can't write. Send the orders to the cluster endpoint.",
-            _DELETE_ORDERS,
         ),
         "one-writer-by-name": Wrong(
             _script_code('[bakery.instances()["bakery-2"]["Endpoint"]["Address"]]', _READER_HOST),
             "An instance endpoint stops working for writes when its instance is deleted or becomes a reader. Use the "
             "cluster endpoint, which always points to the current writer.",
-            _DELETE_ORDERS,
         ),
         "read-from-the-writer": Wrong(
             _script_code(f"[{_WRITER_HOST}]", _ONE_READER_HOST)
             + _script_code(f"[{_WRITER_HOST}]", _WRITER_HOST),
             "The writer is doing all the work while the readers are idle. Send the reads to the reader endpoint.",
-            _DELETE_ORDERS,
         ),
         "one-reader-by-name": Wrong(
             _script_code(f"[{_WRITER_HOST}]", _ONE_READER_HOST),
             "An instance endpoint stops working when its instance is deleted. Use the reader endpoint, which points to "
             "the current readers.",
-            _DELETE_ORDERS,
         ),
         "skipped-reads": Wrong(
             _script_code(f"[{_WRITER_HOST}]", _WRITER_HOST) + "to_read = reader_endpoint\n",
             "The endpoints are correct, but the script hasn't run with them. Keep the script below them in the same "
             "cell.",
-            _DELETE_ORDERS,
         ),
     },
     variables=("to_write", "to_read"),

@@ -25,10 +25,6 @@ _ORDERS_WITH_CRASH = (
 )
 _ORDERS_WITHOUT_CRASH = "gap = lab.take_orders(cluster_endpoint, 501, 700)\n"
 _COUNT_MISSING = query_code("select 200 - count(*) from orders where id between 501 and 700", "missing")
-_DELETE_ORDERS = """
-for name in bakery.instances():
-    rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier=name)
-""" + query_code("delete from orders where id > 500")
 
 
 @exercise(
@@ -56,13 +52,11 @@ for _ in range(100):
             + _COUNT_MISSING,
             "A reader's crash doesn't affect writes. Use the name that `bakery.writer()` returns: the writer changes "
             "with each failover.",
-            _DELETE_ORDERS,
         ),
         "no-crash": Wrong(
             _ORDERS_WITHOUT_CRASH + _COUNT_MISSING,
             "There was no failover during these orders. The cluster needs a reader, and `lab.take_orders` needs a "
             "`fault` that names the current writer.",
-            _DELETE_ORDERS,
         ),
         "nobody-waited": Wrong(
             _ORDERS_WITHOUT_CRASH
@@ -70,19 +64,16 @@ for _ in range(100):
             + _COUNT_MISSING,
             "These orders were all stored before the failover. Crash the current writer with the `fault` argument "
             "instead.",
-            _DELETE_ORDERS,
         ),
         "other-count": Wrong(
             _ORDERS_WITH_CRASH
             + query_code("select count(*) from orders where id between 501 and 700", "missing"),
             "Count only orders 501 to 700, and subtract that count from 200. The table also has older orders, so "
             "the query needs a `where` clause.",
-            _DELETE_ORDERS,
         ),
         "constant": Wrong(
             _ORDERS_WITH_CRASH + "missing = 0\n",
             "Ask the new writer: count the orders with `lab.query` after `lab.take_orders` has returned.",
-            _DELETE_ORDERS,
         ),
     },
     variables=("gap", "missing"),

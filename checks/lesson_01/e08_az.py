@@ -12,7 +12,6 @@ from .common import (
     completed_failovers,
     event_times,
     fetch_orders,
-    query_code,
     require_all_orders,
 )
 
@@ -24,14 +23,6 @@ writer = bakery.writer()
 readers = [name for name in zones if name != writer]
 """
 _DELETE_READER = "bakery.delete_instances(readers[0])\n"
-_RESET_CLUSTER = """
-for name in zones:
-    if name not in bakery.instances():
-        bakery.add_instance(name, zones[name])
-for name in zones:
-    rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier=name)
-lab.take_orders(cluster_endpoint, 1001, 1001)
-""" + query_code("delete from orders where id > 800")
 
 
 def _fail_az_code(instance: str, options: str = "") -> str:
@@ -57,7 +48,6 @@ def _restore_az_code(instance: str) -> str:
         "one-too-many": Wrong(
             _FIND_ZONES + _fail_az_code("writer") + _restore_az_code("writer"),
             "One reader is enough to take over. Keep only one of the readers.",
-            _RESET_CLUSTER,
         ),
         "too-cheap": Wrong(
             _FIND_ZONES
@@ -66,28 +56,23 @@ def _restore_az_code(instance: str) -> str:
             + _restore_az_code("writer"),
             "Without a reader, nothing can take over, and Aurora doesn't start an instance in another AZ for you "
             "[4.12]. Keep a reader.",
-            _RESET_CLUSTER,
         ),
         "the-readers-az": Wrong(
             _FIND_ZONES + _DELETE_READER + _fail_az_code("readers[1]") + _restore_az_code("readers[1]"),
             "That was the reader's AZ, so no failover was needed. Use the writer's AZ in steps 2 and 3.",
-            _RESET_CLUSTER,
         ),
         "nobodys-az": Wrong(
             _FIND_ZONES + _DELETE_READER + _fail_az_code("readers[0]") + _restore_az_code("readers[0]"),
             "The outage didn't affect any instance. Use the writer's AZ in steps 2 and 3.",
-            _RESET_CLUSTER,
         ),
         "skipped-outage": Wrong(
             _FIND_ZONES + _DELETE_READER + "gap = 1.0\n",
             "The number of instances is right. To test it, also pass a `fault` with the writer's AZ to "
             "`lab.take_orders`.",
-            _RESET_CLUSTER,
         ),
         "still-out": Wrong(
             _FIND_ZONES + _DELETE_READER + _fail_az_code("writer"),
             'Step 3 is missing. End your answer with `lab.fault("az", ..., "undo")` for the AZ that failed.',
-            _restore_az_code("writer") + _RESET_CLUSTER,
         ),
     },
     variables=("gap",),

@@ -12,7 +12,6 @@ _SET_CAPACITY_RANGE = modify_cluster_code(
 _QUERY_REPORT_INSTANCE = """
 lab.query(bakery.instances()["bakery-report"]["Endpoint"]["Address"], "select count(*) from orders")
 """
-_DELETE_REPORT_INSTANCE = 'bakery.delete_instances("bakery-report")\n'
 
 
 @exercise(
@@ -46,20 +45,17 @@ except rds.exceptions.ClientError as error:
             + 'bakery.add_instance("bakery-report", "us-west-2a")\n'
             + _QUERY_REPORT_INSTANCE,
             'By default, `add_instance` creates an instance of a fixed size. Pass `size="db.serverless"`.',
-            _DELETE_REPORT_INSTANCE,
         ),
         "other-range": Wrong(
             modify_cluster_code('ServerlessV2ScalingConfiguration={"MinCapacity": 0.5, "MaxCapacity": 128}')
             + 'bakery.add_instance("bakery-report", "us-west-2a", size="db.serverless")\n'
             + _QUERY_REPORT_INSTANCE,
             "The top of the range caps the bill for each serverless instance [5.1]. Correct the range.",
-            _DELETE_REPORT_INSTANCE,
         ),
         "skipped-query": Wrong(
             _SET_CAPACITY_RANGE
             + 'bakery.add_instance("bakery-report", "us-west-2a", size="db.serverless")\n',
             "The instance is ready. End your answer by counting the orders through its instance endpoint.",
-            _DELETE_REPORT_INSTANCE,
         ),
     },
     prediction=Prediction(
