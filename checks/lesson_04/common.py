@@ -173,7 +173,3 @@ def describe_probes(counts: set[int]) -> str:
 
 def node_fault_code(*nodes: str, action: str = "kill") -> str:
     return "".join(f'lab.fault("storage-node", "{node}", "{action}", "weather")\n' for node in nodes)
-
-
-def query_code(statement: str) -> str:
-    return f'weather.query("{statement}")\n'

@@ -3,14 +3,13 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.quorum import AURORA_QUORUM
 
 from ..common import format_names, require_available, require_cluster
-from .common import CLUSTER, FAIL_AZ_CODE, measurement_time, query_code, storage_history, storage_state_at
+from .common import CLUSTER, FAIL_AZ_CODE, measurement_time, storage_history, storage_state_at
 
 FAILED_ZONE = "us-west-2c"
 FAILED_NODES = frozenset({"c1", "c2"})
 """The storage nodes of the AZ that fails."""
 
 _SEND_MEASUREMENT = "commit = lab.run_in_background(WRITER, INSERT, 1)\ncommit.print_state()\n"
-_RESET = "lab.restore_storage(WRITER)\n" + query_code("delete from measurements where number = 1")
 
 
 @exercise(
@@ -26,28 +25,23 @@ _RESET = "lab.restore_storage(WRITER)\n" + query_code("delete from measurements 
         "sent-before": Wrong(
             _SEND_MEASUREMENT + FAIL_AZ_CODE,
             "The AZ is down now, but measurement 1 was stored before that. Put the fault first.",
-            _RESET,
         ),
         "no-fault": Wrong(
             _SEND_MEASUREMENT,
             "All six nodes were up when you sent it. Start your answer by taking the AZ down.",
-            _RESET,
         ),
         "one-node": Wrong(
             'lab.fault("storage-node", "c1")\n' + _SEND_MEASUREMENT,
             "That's only one node, and an AZ has two. Take down the whole AZ with the fault `az`.",
-            _RESET,
         ),
         "other-az": Wrong(
             'lab.fault("az", "us-west-2b")\n' + _SEND_MEASUREMENT,
             "Take down `us-west-2c` instead, the AZ that has only storage nodes.",
-            _RESET,
         ),
         "back-already": Wrong(
             FAIL_AZ_CODE + _SEND_MEASUREMENT + 'lab.fault("az", "us-west-2c", "undo")\n',
             "Your measurement worked, but 04.2 begins with the AZ still down. If you haven't done 04.2 yet, remove "
             "the line that brings it back.",
-            _RESET,
         ),
     },
     prediction=Prediction(

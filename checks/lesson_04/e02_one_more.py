@@ -5,11 +5,9 @@ from aurora_lab.models.quorum import AURORA_QUORUM
 from ..common import format_names, require_available, require_cluster
 from .common import (
     CLUSTER,
-    FAIL_AZ_CODE,
     StorageState,
     measurement_time,
     node_fault_code,
-    query_code,
     storage_history,
     storage_state_at,
 )
@@ -17,11 +15,6 @@ from .common import (
 _KILL_NODE = 'lab.fault("storage-node", "a2", cluster="weather")\n'
 _SEND_MEASUREMENT = "commit = lab.run_in_background(WRITER, INSERT, 2)\ncommit.print_state(1)\n"
 _READ_BOTH_ENDPOINTS = "print(lab.query(WRITER, READ))\nprint(lab.query(READER, READ))\n"
-_RESET = (
-    "lab.restore_storage(WRITER)\ncommit.print_state(10)\n"
-    + query_code("delete from measurements where number = 2")
-    + FAIL_AZ_CODE
-)
 
 
 @exercise(
@@ -39,14 +32,12 @@ _RESET = (
             _SEND_MEASUREMENT + _KILL_NODE + _READ_BOTH_ENDPOINTS,
             "Four nodes are a write quorum, so the commit didn't have to wait. The AZ has to be down from 04.1. Kill "
             "`a2` before you send measurement 2.",
-            _RESET,
         ),
         "nobody-read": Wrong(
             _KILL_NODE + _READ_BOTH_ENDPOINTS + _SEND_MEASUREMENT,
             "The reads only count while the commit is waiting. Read through both `WRITER` and `READER` after you "
             "send measurement 2, and before you bring the node back. The check sees only connections that are "
             "opened during the wait.",
-            _RESET,
         ),
         "the-whole-az": Wrong(
             _KILL_NODE
@@ -55,7 +46,6 @@ _RESET = (
             + 'lab.fault("az", "us-west-2c", "undo")\ncommit.print_state(10)\n',
             "That works, but it's more than you needed. One node is enough for a fourth copy, and `a2` isn't in the "
             "AZ that's down. Bring back only `a2`.",
-            _RESET,
         ),
         "mended": Wrong(
             _KILL_NODE
@@ -64,13 +54,11 @@ _RESET = (
             + "lab.restore_storage(WRITER)\ncommit.print_state(10)\n",
             "That repairs everything at once, so you can't tell whether one node was enough. Use "
             '`lab.fault("storage-node", "a2", "undo")` instead.',
-            _RESET,
         ),
         "still-waits": Wrong(
             _KILL_NODE + node_fault_code("b1") + _SEND_MEASUREMENT + _READ_BOTH_ENDPOINTS,
             "With fewer than four nodes, a commit keeps waiting. Kill only `a2`, send the measurement, and read "
             'through both `WRITER` and `READER`. After that, `a2` has to come back with `"undo"`.',
-            _RESET,
         ),
     },
     prediction=Prediction(

@@ -10,7 +10,6 @@ from .common import (
     SLOW_NODE,
     StorageState,
     nodes_down_now,
-    query_code,
     query_writer,
     storage_history,
 )
@@ -26,7 +25,6 @@ _PAUSE_NODE = 'lab.fault("storage-node", "{}", "pause")\n'
 _RUN_NO_SPARE = _SLOW + '    storage.time_commits("no_spare", 1)\n'
 _PAUSE_TWO_NODES = _PAUSE_NODE.format("c1") + _PAUSE_NODE.format("c2")
 _RESTORE = "lab.restore_storage(WRITER)\n"
-_RESET = _RESTORE + query_code("truncate pace")
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,31 +56,26 @@ class _Run:
         "no-run": Wrong(
             _RUN_WELL + _RUN_ONE_SLOW,
             "A run is missing. The check looks for exactly these names: `well`, `one_slow` and `no_spare`.",
-            _RESET,
         ),
         "nothing-slow": Wrong(
             _RUN_WELL + 'storage.time_commits("one_slow", 1)\n' + _PAUSE_TWO_NODES + _RUN_NO_SPARE + _RESTORE,
             "In that run, `b1` was as fast as the other nodes. The call must be indented under the `with` line. The "
             "check uses the latest run with each name.",
-            _RESET,
         ),
         "still-a-spare": Wrong(
             _RUN_WELL + _RUN_ONE_SLOW + _PAUSE_NODE.format("c1") + _RUN_NO_SPARE + _RESTORE,
             "At least four nodes were fast, and four are enough. Pause both `c1` and `c2` before the third run, and "
             "restore them only after it.",
-            _RESET,
         ),
         "no-spare-yet": Wrong(
             _RUN_WELL + _PAUSE_TWO_NODES + _RUN_ONE_SLOW + _RUN_NO_SPARE + _RESTORE,
             "With two more nodes down, the second run is the same as the third. Pause `c1` and `c2` only after "
             "`one_slow`.",
-            _RESET,
         ),
         "left-hanging": Wrong(
             _RUN_WELL + _RUN_ONE_SLOW + _PAUSE_TWO_NODES + _RUN_NO_SPARE,
             "The runs are done, but some storage nodes are still down. End your answer with "
             "`lab.restore_storage(WRITER)`, which brings them back.",
-            _RESET,
         ),
     },
     prediction=Prediction(

@@ -33,7 +33,6 @@ seconds = storage.wait_for_repair("b1")
         "killed-only": Wrong(
             'lab.fault("storage-node", "b1")\nlab.fault("storage-node", "b1", "undo")\nseconds, segment = 1.0, 10\n',
             'A node that was killed still has its copy, and only has to catch up. With `"destroy"`, the copy is gone.',
-            "lab.restore_storage(WRITER)\n",
         ),
         "other-time": Wrong(
             _DESTROY_AND_WAIT + "seconds, segment = seconds + 10, 10\n",
@@ -44,12 +43,12 @@ seconds = storage.wait_for_repair("b1")
             ),
         ),
         "the-largest": Wrong(
-            'seconds = storage.repair_time("b1")\nsegment = 10000\n',
+            _DESTROY_AND_WAIT + "segment = 10000\n",
             "A segment that big takes hours to repair, and one copy is missing the whole time. Look at the plot: "
             "it's far above the line.",
         ),
         "the-smallest": Wrong(
-            'seconds = storage.repair_time("b1")\nsegment = 1\n',
+            _DESTROY_AND_WAIT + "segment = 1\n",
             "The risk is below the target, but so is the risk of a larger size. Segments this small mean ten times as "
             "many to manage, so take the largest one that's safe enough.",
         ),

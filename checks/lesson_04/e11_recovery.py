@@ -19,7 +19,6 @@ NO_READ_QUORUM_EVENT = "The cluster volume has no read quorum"
 
 _KILL_FOUR_NODES = node_fault_code("a1", "a2", "b1", "c1")
 _CRASH_WRITER = _KILL_FOUR_NODES + 'lab.fault("instance", weather.writer())\n' + PROBE_CODE
-_RESET = "weather.wait_until_available()\n"
 
 
 @exercise(
@@ -40,19 +39,16 @@ _RESET = "weather.wait_until_available()\n"
         "no-crash": Wrong(
             _KILL_FOUR_NODES + 'lab.fault("instance", "weather-2")\n' + RESTORE_CODE,
             "Crash the writer, `weather.writer()`, while four nodes are down. Then probe before you bring one back.",
-            _RESET,
         ),
         "not-with-three": Wrong(
             _CRASH_WRITER + node_fault_code("a1", "a2", action="undo") + PROBE_CODE + RESTORE_CODE,
             'Bring back just one of the nodes that are down, with `"undo"`, and probe. That shows what three nodes '
             "are enough for.",
-            _RESET,
         ),
         "not-with-four": Wrong(
             _CRASH_WRITER + node_fault_code("a1", action="undo") + PROBE_CODE + RESTORE_CODE,
             "With three nodes, there's a writer, but its commits wait. Bring back exactly one more of the nodes that "
             "are down, and probe again.",
-            _RESET,
         ),
     },
     prediction=Prediction(
