@@ -7,7 +7,6 @@ from .common import LOGIN, PRIMARY, require_instance_available, require_rds_inst
 STORAGE_GIB, INSTANCE_CLASS = 20, "db.r6g.large"
 
 _READ_STANDBY_AZ = 'standby = describe_instance("rds-shop")["SecondaryAvailabilityZone"]\n'
-_DELETE_PRIMARY = 'lab.delete_instances("rds-shop")\n'
 
 
 def _create_instance_code(arguments: str, instance_class: str = "db.r6g.large") -> str:
@@ -33,7 +32,6 @@ lab.wait_until_available("rds-shop")
             _create_instance_code('DBName="shop"')
             + 'standby = describe_instance("rds-shop")["AvailabilityZone"]\n',
             "RDS creates a standby only if you ask for one. Use `MultiAZ=True`.",
-            _DELETE_PRIMARY,
         ),
         "standby-pending": Wrong(
             _create_instance_code('DBName="shop"')
@@ -41,24 +39,20 @@ lab.wait_until_available("rds-shop")
             + 'standby = describe_instance("rds-shop").get("SecondaryAvailabilityZone")\n',
             "The change is waiting for the next maintenance window. Pass `MultiAZ=True` to `rds.create_db_instance` "
             "instead.",
-            _DELETE_PRIMARY,
         ),
         "no-database": Wrong(
             _create_instance_code("MultiAZ=True") + _READ_STANDBY_AZ,
             "Compare your `DBName`, `MasterUsername` and `MasterUserPassword` with the task.",
-            _DELETE_PRIMARY,
         ),
         "other-class": Wrong(
             _create_instance_code('DBName="shop", MultiAZ=True', instance_class="db.t4g.medium")
             + _READ_STANDBY_AZ,
             "Both shops should run on servers of the same size. Correct `DBInstanceClass`.",
-            _DELETE_PRIMARY,
         ),
         "other-az": Wrong(
             _create_instance_code('DBName="shop", MultiAZ=True')
             + 'standby = describe_instance("rds-shop")["AvailabilityZone"]\n',
             "That's the primary's AZ. The standby's AZ is in the field `SecondaryAvailabilityZone`.",
-            _DELETE_PRIMARY,
         ),
     },
     variables=("standby",),

@@ -21,7 +21,6 @@ _REPLICA_HOST = 'describe_instance("rds-copy")["Endpoint"]["Address"]'
 _QUERY_ALL_HOSTS = (
     f"for host in (rds_endpoint, {_REPLICA_HOST}, reader_endpoint):\n    print(count_roles(host))\n"
 )
-_DELETE_REPLICA = 'lab.delete_instances("rds-copy")\n'
 
 
 @exercise(
@@ -49,12 +48,10 @@ _DELETE_REPLICA = 'lab.delete_instances("rds-copy")\n'
             + _QUERY_ALL_HOSTS
             + "rds_machines, aurora_machines = 2, 2\n",
             "The replica belongs in an AZ that rds-shop doesn't use. Correct `AvailabilityZone`.",
-            _DELETE_REPLICA,
         ),
         "skipped-queries": Wrong(
             _CREATE_REPLICA_IN_2C + "rds_machines, aurora_machines = 2, 2\n",
             "Measure before you count: call `count_roles` with each endpoint that you haven't connected to yet.",
-            _DELETE_REPLICA,
         ),
         "counted-the-standby": Wrong(
             _CREATE_REPLICA_IN_2C + _QUERY_ALL_HOSTS + "rds_machines, aurora_machines = 3, 2\n",
@@ -62,7 +59,6 @@ _DELETE_REPLICA = 'lab.delete_instances("rds-copy")\n'
                 "There are three servers, but only the primary and the read replica have an endpoint. You can't "
                 "connect to the standby."
             ),
-            _DELETE_REPLICA,
         ),
     },
     variables=("rds_machines", "aurora_machines"),

@@ -33,13 +33,6 @@ _REBOOT_AURORA = """
 def fail_aurora():
     rds.reboot_db_instance(DBInstanceIdentifier="aurora-1", ForceFailover=True)
 """
-_DELETE_ORDERS = """
-lab.wait_until_available("rds-shop", "rds-copy", "aurora-1", "aurora-2", "aurora-3")
-lab.take_orders(rds_endpoint, 1, 1)
-lab.take_orders(cluster_endpoint, 1, 1)
-lab.query(rds_endpoint, "delete from orders")
-lab.query(cluster_endpoint, "delete from orders")
-"""
 
 
 @exercise(
@@ -60,7 +53,6 @@ lab.query(cluster_endpoint, "delete from orders")
             + _REBOOT_AURORA
             + _TAKE_ORDERS,
             "Read the errors that your cell printed, and compare both functions with the table in the task.",
-            _DELETE_ORDERS,
         ),
         "only-rebooted": Wrong(
             _FAIL_RDS.format(force=False) + _FAIL_AURORA + _TAKE_ORDERS,
@@ -68,13 +60,11 @@ lab.query(cluster_endpoint, "delete from orders")
                 "For RDS, call `reboot_db_instance` with `ForceFailover=True`. Without that argument, the same "
                 "server restarts. If you already use this call, read what your cell printed."
             ),
-            _DELETE_ORDERS,
         ),
         "only-rds": Wrong(
             _FAIL_RDS.format(force=True) + _REBOOT_AURORA + _TAKE_ORDERS,
             "For Aurora, call `failover_db_cluster`. A plain reboot restarts the same instance, and "
             "`ForceFailover` is rejected [7.7]. If you already use this call, read what your cell printed.",
-            _DELETE_ORDERS,
         ),
         "after-closing-time": Wrong(
             _FAIL_RDS.format(force=True)
@@ -85,7 +75,6 @@ lab.query(cluster_endpoint, "delete from orders")
             'rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="aurora-shop")\n'
             'lab.wait_until_available("rds-shop")\n',
             "Pass each function to `lab.take_orders` as `half_way`, without parentheses.",
-            _DELETE_ORDERS,
         ),
     },
     variables=("rds_gap", "aurora_gap"),

@@ -60,7 +60,6 @@ _SET_UP = "zone = shops.set_up()\n"
         "constant": Wrong(
             _PROMOTE + _WAIT_FOR_AURORA + "rds_lost = 100\n",
             "Get the numbers from the databases: call `count_missing` after the promotion.",
-            _SET_UP + _OUTAGES,
         ),
         "other-count": Wrong(
             _PROMOTE
@@ -68,7 +67,6 @@ _SET_UP = "zone = shops.set_up()\n"
             + "rds_lost = count_missing(cluster_endpoint, 301, 400)\n",
             "`rds_lost` is what `count_missing` returns for `replica_endpoint`, and `aurora_lost` is what it "
             "returns for `cluster_endpoint`.",
-            _SET_UP + _OUTAGES,
         ),
     },
     variables=("rds_lost", "aurora_lost"),

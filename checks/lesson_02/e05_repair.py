@@ -14,10 +14,6 @@ from .common import (
 MORNING_ORDERS = (401, 410)
 
 _RESTORE_PRIMARY_AZ = 'lab.fault("az", zone, "undo")\nlab.wait_until_available("rds-shop")\n'
-_DELETE_COPIED_ORDERS = """
-lab.query(replica_endpoint, "delete from orders where id between 301 and 400")
-lab.query(rds_endpoint, "delete from orders where id > 400")
-"""
 
 
 @exercise(
@@ -40,7 +36,6 @@ lab.query(rds_endpoint, "delete from orders where id > 400")
             + "print(count_missing(rds_endpoint, 301, 410), count_missing(replica_endpoint, 301, 410))\n",
             "Replication ended with the promotion. Read the orders from rds-shop, and insert them "
             "into rds-copy.",
-            _DELETE_COPIED_ORDERS,
         ),
         "partly-copied": Wrong(
             _RESTORE_PRIMARY_AZ
@@ -49,12 +44,10 @@ for row in lab.query(rds_endpoint, "select id, at from orders where id > 300 and
     lab.query(replica_endpoint, "insert into orders values (%s, %s)", *row)
 """,
             "Does your query include both 301 and 400? Did the cell run to the end?",
-            _DELETE_COPIED_ORDERS,
         ),
         "sold-again": Wrong(
             _RESTORE_PRIMARY_AZ + "lab.take_orders(replica_endpoint, 301, 400)\n",
             "The times have to match those in rds-shop exactly. Copy the rows with both columns, unchanged.",
-            _DELETE_COPIED_ORDERS,
         ),
         "wrong-way": Wrong(
             _RESTORE_PRIMARY_AZ
@@ -63,7 +56,6 @@ for row in lab.query(replica_endpoint, "select id, at from orders where id > 400
     lab.query(rds_endpoint, "insert into orders values (%s, %s)", *row)
 """,
             "The shop uses rds-copy now, so that's where the orders have to go. Copy the other way.",
-            _DELETE_COPIED_ORDERS,
         ),
     },
     prediction=Prediction(

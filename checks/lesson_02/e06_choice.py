@@ -20,16 +20,6 @@ _DELETE_READER = "lab.delete_instances(others[0])\n"
 _RUN_REPORTS = "reports = count_roles(reader_endpoint)\n"
 _FAIL_WRITER_AZ = 'gap = lab.take_orders(cluster_endpoint, 601, 800, fault="az " + zones[writer])\n'
 _RESTORE_WRITER_AZ = 'lab.fault("az", zones[writer], "undo")\n'
-_RESET_CLUSTER = """
-there = [item["DBInstanceIdentifier"] for item in rds.describe_db_instances()["DBInstances"]]
-for name in zones:
-    if name not in there:
-        aurora.add_instance(name, zones[name], size="db.r6g.large")
-lab.wait_until_available(*zones)
-rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="aurora-shop")
-count_missing(cluster_endpoint, 601, 800)
-lab.query(cluster_endpoint, "delete from orders where id > 600")
-"""
 
 
 @exercise(
@@ -48,14 +38,12 @@ lab.query(cluster_endpoint, "delete from orders where id > 600")
         "one-too-many": Wrong(
             _FIND_WRITER + _RUN_REPORTS + _FAIL_WRITER_AZ + _RESTORE_WRITER_AZ,
             "The owner wants to pay for only two servers. Delete a reader at the start of your answer.",
-            _RESET_CLUSTER,
         ),
         "skipped-reports": Wrong(
             _FIND_WRITER + _DELETE_READER + 'reports = "none"\n' + _FAIL_WRITER_AZ + _RESTORE_WRITER_AZ,
             (
                 "The reader has to serve the reports too. Call `count_roles(reader_endpoint)` before the orders."
             ),
-            _RESET_CLUSTER,
         ),
         "the-writer-stayed": Wrong(
             _FIND_WRITER
@@ -64,7 +52,6 @@ lab.query(cluster_endpoint, "delete from orders where id > 600")
             + 'gap = lab.take_orders(cluster_endpoint, 601, 800, fault="az " + zones[others[1]])\n'
             + 'lab.fault("az", zones[others[1]], "undo")\n',
             "That was the reader's AZ, so no failover was needed. Make the writer's AZ fail.",
-            _RESET_CLUSTER,
         ),
         "nobodys-az": Wrong(
             _FIND_WRITER
@@ -73,13 +60,11 @@ lab.query(cluster_endpoint, "delete from orders where id > 600")
             + 'gap = lab.take_orders(cluster_endpoint, 601, 800, fault="az " + zones[others[0]])\n'
             + 'lab.fault("az", zones[others[0]], "undo")\n',
             "None of your instances was in that AZ, so nothing had to take over. Make the writer's own AZ fail.",
-            _RESET_CLUSTER,
         ),
         "still-out": Wrong(
             _FIND_WRITER + _DELETE_READER + _RUN_REPORTS + _FAIL_WRITER_AZ,
             'The shop runs on a single instance until the AZ is back. End your answer with `lab.fault("az", ..., '
             '"undo")`.',
-            _RESTORE_WRITER_AZ + _RESET_CLUSTER,
         ),
     },
     variables=("reports", "gap"),
