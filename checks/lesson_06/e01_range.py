@@ -4,7 +4,6 @@ from aurora_lab.course.region_view import RegionView
 from ..common import require_available, require_cluster
 from .common import CLUSTER, MAX_ACUS, MIN_ACUS, capacity_range
 
-_DELETE_CLUSTER = "ferry.delete()\n"
 _RETRY_ADVICE = " Correct the range."
 
 
@@ -25,17 +24,14 @@ def _create_code(minimum: float, maximum: float) -> str:
         "may-pause": Wrong(
             _create_code(0, 16),
             "With a minimum of 0, the cluster pauses when it's idle. Use the next step up." + _RETRY_ADVICE,
-            _DELETE_CLUSTER,
         ),
         "gib-for-acus": Wrong(
             _create_code(0.5, 32),
             "The range is in ACUs of about 2 GiB each, so 32 ACUs is 64 GiB." + _RETRY_ADVICE,
-            _DELETE_CLUSTER,
         ),
         "not-the-smallest": Wrong(
             _create_code(1, 16),
             "You pay for the minimum in every idle hour. One step of 0.5 above 0 is enough." + _RETRY_ADVICE,
-            _DELETE_CLUSTER,
         ),
     },
     prediction=Prediction(

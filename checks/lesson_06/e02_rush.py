@@ -36,18 +36,17 @@ _REPEAT_ADVICE = "Use `began` from the latest load, and read the metric after `a
         ),
         "a-point": Wrong(_RUN_LOAD + f"peak, share = {_VALUES}, 9\n", CURVE_POINT_EXPLANATION),
         "not-the-highest": Wrong(
-            f"peak = min({_VALUES})\nshare = 100 * peak / 16\n",
+            _RUN_LOAD + f"peak = min({_VALUES})\nshare = 100 * peak / 16\n",
             f"That's the idle capacity, and the peak is the highest value. {_REPEAT_ADVICE}",
         ),
         "share-of-itself": Wrong(
-            f"peak = max({_VALUES})\nshare = 100\n",
+            _RUN_LOAD + f"peak = max({_VALUES})\nshare = 100\n",
             "`ACUUtilization` doesn't say how busy the instance is. It compares the current capacity with the "
             "maximum of the range.",
         ),
         "not-percent": Wrong(
-            f"peak = max({_VALUES})\nshare = peak / 16\n",
+            _RUN_LOAD + f"peak = max({_VALUES})\nshare = peak / 16\n",
             "The ratio is right, but the metric is a percentage. Multiply by 100.",
-            'ferry.query("truncate rush")\n',
         ),
     },
     variables=("peak", "share"),

@@ -20,7 +20,6 @@ from .common import (
 FLEET = (WRITER, FOLLOWING_READER, INDEPENDENT_READER)
 
 _CONSTANT_PEAKS = 'peaks = {"ferry-1": 6, "ferry-2": 6, "ferry-3": 0.5}\n'
-_WAIT = "app.wait_for_min_capacity()\n"
 
 
 def _set_tier_code(instance: str, tier: int) -> str:
@@ -55,23 +54,19 @@ ferry.add_instance("ferry-3", size="db.serverless", tier=15)
             "The readers didn't exist during the earlier load. Run a new one with `began = app.run_load()`.",
         ),
         "nobody-follows": Wrong(
-            _set_tier_code("ferry-2", 15) + _CONSTANT_PEAKS,
+            _set_tier_code("ferry-2", 15) + _set_tier_code("ferry-3", 15) + _CONSTANT_PEAKS,
             "With both readers in high tiers, there's nothing to compare. Leave `ferry-2` in tier 1.",
-            _set_tier_code("ferry-2", 1),
         ),
         "asked-the-readers": Wrong(
-            'began = app.run_load(ferry.describe()["ReaderEndpoint"], seconds=1)\n' + _CONSTANT_PEAKS,
+            _set_tier_code("ferry-3", 15)
+            + 'began = app.run_load(ferry.describe()["ReaderEndpoint"], seconds=1)\n'
+            + _CONSTANT_PEAKS,
             "This load went to a reader. Call `app.run_load()` without arguments, so that only the writer gets load.",
-            _WAIT,
         ),
         "rush-before-the-change": Wrong(
-            _set_tier_code("ferry-3", 1)
-            + "began = app.run_load(seconds=1)\n"
-            + _set_tier_code("ferry-3", 15)
-            + _CONSTANT_PEAKS,
+            "began = app.run_load(seconds=1)\n" + _set_tier_code("ferry-3", 15) + _CONSTANT_PEAKS,
             "The tiers are right now, but the load ran with the old ones. Change the tier first, and then run the "
             "load.",
-            _WAIT,
         ),
     },
     variables=("peaks",),

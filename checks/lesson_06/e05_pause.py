@@ -17,6 +17,7 @@ from .common import (
     set_range_code,
 )
 
+_ALLOW_PAUSE = set_range_code(0, 16)
 _WAIT = "app.wait_until_paused()\n"
 _WRONG_LOGIN = 'login_result = try_login("wrong")\n'
 _RIGHT_LOGIN = 'login_result = try_login("gang-way-16")\n'
@@ -41,26 +42,25 @@ _RETRY_ADVICE = 'Run `app.wait_until_paused()`, and then `login_result = try_log
             "With a minimum above 0, the cluster never pauses. Set the minimum to 0 with `modify_db_cluster`.",
         ),
         "skipped-login": Wrong(
-            set_range_code(0, 16) + _WAIT + 'login_result = "password authentication failed"\n',
+            _ALLOW_PAUSE + _WAIT + 'login_result = "password authentication failed"\n',
             'The cluster stays paused until a client connects. Run `login_result = try_login("wrong")`.',
         ),
-        "let-in": Wrong(_WAIT + _RIGHT_LOGIN, f"That was the right password. {_RETRY_ADVICE}"),
+        "let-in": Wrong(_ALLOW_PAUSE + _WAIT + _RIGHT_LOGIN, f"That was the right password. {_RETRY_ADVICE}"),
         "already-awake": Wrong(
-            _WAIT + _RIGHT_LOGIN + _WRONG_LOGIN,
+            _ALLOW_PAUSE + _WAIT + _RIGHT_LOGIN + _WRONG_LOGIN,
             f"The wrong password has to be the first attempt after the pause. {_RETRY_ADVICE}",
         ),
         "no-snapshot": Wrong(
-            _WAIT + _WRONG_LOGIN,
+            _ALLOW_PAUSE + _WAIT + _WRONG_LOGIN,
             "Step 2 is missing. Run `app.wait_until_paused()`, and take the snapshot while the cluster is paused.",
         ),
         "snapshot-awake": Wrong(
-            _RIGHT_LOGIN
+            _ALLOW_PAUSE
             + 'rds.create_db_cluster_snapshot(DBClusterIdentifier="ferry", DBClusterSnapshotIdentifier="night")\n'
             + _WAIT
             + _WRONG_LOGIN,
             "That doesn't show whether a snapshot resumes the cluster. Run `app.wait_until_paused()`, and only then "
             "take the snapshot.",
-            'rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier="night")',
         ),
     },
     variables=("login_result", "login_attempts"),

@@ -28,7 +28,6 @@ PROGRAMS = ("website", CULPRIT, "report")
             set_range_code(0, 16, SecondsUntilAutoPause=3600) + 'culprit = "kiosk"\n',
             "The timer doesn't start while a connection is open. Leave `SecondsUntilAutoPause` at 300, and close the "
             "connection.",
-            set_range_code(0, 16, SecondsUntilAutoPause=300),
         ),
         "other-program": Wrong(
             'culprit = "website"\n',
