@@ -7,7 +7,6 @@ INDEXED_COLUMNS_QUERY = """select attname::text
   from pg_index join pg_attribute on attrelid = indrelid and attnum = any (indkey)
   where indrelid = 'seat'::regclass and (not indisprimary or attname = 'buyer')"""
 
-_DROP_TABLE = 'run("drop table seat")\n'
 _CREATE_INDEX = 'run("create index async on seat (buyer)")\n'
 
 
@@ -29,22 +28,18 @@ _CREATE_INDEX = 'run("create index async on seat (buyer)")\n'
             "run(CREATE_TABLE)\nrun(INSERT_SEATS)\nrun(CREATE_INDEX)\n",
             "Only the index is missing. In DSQL, the statement starts with `create index async`. Keep the other two "
             "statements in the cell.",
-            _DROP_TABLE,
         ),
         "other-column": Wrong(
             "run(CREATE_TABLE)\nrun(INSERT_SEATS)\n" + _CREATE_INDEX.replace("buyer", "number"),
             "Your index is on another column. Create it on `buyer` instead.",
-            _DROP_TABLE,
         ),
         "empty-hall": Wrong(
             f"run(CREATE_TABLE)\n{_CREATE_INDEX}",
             "The table exists, but no seats have been committed. Insert them with `run`, which commits for you.",
-            _DROP_TABLE,
         ),
         "other-seats": Wrong(
             f'run(CREATE_TABLE)\nrun("insert into seat select generate_series(0, 49)")\n{_CREATE_INDEX}',
             "The seats have to be numbered 1 to 50. Insert them with `INSERT_SEATS`.",
-            _DROP_TABLE,
         ),
     },
     prediction=Prediction(

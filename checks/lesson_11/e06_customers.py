@@ -9,9 +9,6 @@ CUSTOMER_COUNTS_QUERY = (
 )
 
 """Loading only the missing rows would pass here, but not when the notebook is graded on an empty cluster."""
-_DELETE_CUSTOMERS = "".join(
-    f'run("delete from customer where id <= {last}")\n' for last in range(2500, 10001, 2500)
-)
 
 
 @exercise(
@@ -39,7 +36,6 @@ _DELETE_CUSTOMERS = "".join(
             "    with connect() as session:\n"
             "        load(session, customers[start : start + 3000])\n",
             "The end of the list is missing. The loop has to include the last batch, even if it's shorter.",
-            _DELETE_CUSTOMERS,
         ),
         "gaps": Wrong(
             "for start in range(0, 10000, 2500):\n"
@@ -47,13 +43,11 @@ _DELETE_CUSTOMERS = "".join(
             "        load(session, customers[start : start + 2499])\n",
             "There are gaps in the IDs. Each batch has to begin where the last one ended. `customers[0:2500]` stops "
             "just before position 2500, so the next batch starts there.",
-            _DELETE_CUSTOMERS,
         ),
         "other-people": Wrong(
             "for start in range(1, 10001, 2500):\n"
             "    run(f\"insert into customer select n, 'customer' from generate_series({start}, {start + 2499}) n\")\n",
             "Some rows aren't from the list `customers`. `load` only the rows from the list.",
-            _DELETE_CUSTOMERS,
         ),
     },
     prediction=Prediction(
