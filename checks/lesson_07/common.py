@@ -22,7 +22,6 @@ CELL_SECONDS = 90
 TARGET_ARGUMENTS = (
     'ServiceNamespace="rds", ResourceId="cluster:rail", ScalableDimension="rds:cluster:ReadReplicaCount"'
 )
-DELETE_READERS_CODE = "app.set_connections(0)\nrail.delete_instances(*rail.readers())\n"
 DEREGISTER_CODE = f"scaling.deregister_scalable_target({TARGET_ARGUMENTS})\n"
 
 

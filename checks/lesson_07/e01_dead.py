@@ -6,8 +6,6 @@ from .common import (
     CLUSTER,
     CONNECTIONS_METRIC,
     CPU_METRIC,
-    DELETE_READERS_CODE,
-    DEREGISTER_CODE,
     MAX_READERS,
     POOL_SIZE,
     TARGET_CONNECTIONS,
@@ -33,23 +31,19 @@ from .common import (
             register_code(1) + policy_code() + "app.watch(1)\n",
             "With a minimum of 1, a reader is created regardless of the load. This exercise tests a minimum of 0. "
             "Register with `MinCapacity=0`.",
-            DEREGISTER_CODE + DELETE_READERS_CODE,
         ),
         "other-metric": Wrong(
             register_code(0) + policy_code(metric=CPU_METRIC),
             "The policy tracks another metric, which idle connections don't affect. Track the number of connections.",
-            DEREGISTER_CODE,
         ),
         "other-target": Wrong(
             register_code(0) + policy_code(target=8),
             "The target is an average per reader, not a total. Set it to 2 connections.",
-            DEREGISTER_CODE,
         ),
         "other-state": Wrong(
             register_code(0) + policy_code() + 'state = "OK"\n',
             "OK and ALARM both mean that the metric has data, and this one has none. Read the state from "
             "`describe_alarms`.",
-            DEREGISTER_CODE,
         ),
         "no-target": Wrong(
             'state = "INSUFFICIENT_DATA"\n',

@@ -3,7 +3,6 @@ from aurora_lab.course.region_view import RegionView
 
 from ..common import format_names, read_number
 from .common import (
-    DELETE_READERS_CODE,
     MANUAL_READERS,
     POOL_SIZE,
     auto_scaled_readers,
@@ -38,17 +37,14 @@ _RECONNECT = "app.set_connections(0)\napp.set_connections(8)\napp.watch(4)\n"
             _ADD_MANUAL_READERS + "added_count = len(rail.readers()) - 2\n",
             "The metric counts only connections to readers, and the app's first connections went to the writer. "
             "Close them, and open 8 new ones. Then wait with `app.watch(4)`.",
-            DELETE_READERS_CODE,
         ),
         "by-the-minimum": Wrong(
             _ADD_MANUAL_READERS + register_code(4) + "app.watch(4)\nadded_count = 2\n",
             "A higher minimum adds readers regardless of the load. Leave it at 0, and let the policy add them.",
-            register_code(0) + DELETE_READERS_CODE,
         ),
         "other-number": Wrong(
             _ADD_MANUAL_READERS + _RECONNECT + "added_count = 4\n",
             "That's the total number of readers. Subtract the two that you added yourself.",
-            DELETE_READERS_CODE,
         ),
     },
     variables=("added_count",),

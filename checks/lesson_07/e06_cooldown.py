@@ -4,10 +4,8 @@ from aurora_lab.course.region_view import DNS_TTL_SECONDS, RegionView
 from .common import (
     CLUSTER,
     CONNECTIONS_METRIC,
-    DEREGISTER_CODE,
     fetch_readers,
     policy_code,
-    register_code,
     require_tracking_config,
     scale_out_activities,
     scale_out_times,
@@ -21,19 +19,6 @@ PEAK_READERS = 6
 _SCALE_IN_COOLDOWN = "You set the cooldown after a scale-in. The one after a scale-out is `ScaleOutCooldown`."
 _OTHER_DURATION = "`ScaleOutCooldown` is in seconds, as on AWS. Ten hours are 36000 seconds."
 _LONG_COOLDOWN = policy_code(ScaleOutCooldown=COOLDOWN_SECONDS)
-_RESET_TO_FIVE_READERS = (
-    "app.set_connections(0)\n"
-    + DEREGISTER_CODE
-    + 'rail.delete_instances(*[name for name in rail.readers() if name.startswith("application-")][2:])\n'
-    + register_code(0)
-    + policy_code()
-    + "app.set_connections(10)\napp.watch(5)\n"
-)
-"""Undo code that goes back to five readers.
-
-It deletes the extra readers itself, because on a busy machine, waiting for the low alarm to remove them would exceed
-the cell's time limit.
-"""
 
 
 @exercise(
@@ -51,18 +36,15 @@ the cell's time limit.
         "other-cooldown": Wrong(
             policy_code(ScaleInCooldown=COOLDOWN_SECONDS),
             _SCALE_IN_COOLDOWN,
-            policy_code(),
         ),
-        "other-duration": Wrong(policy_code(ScaleOutCooldown=600), _OTHER_DURATION, policy_code()),
+        "other-duration": Wrong(policy_code(ScaleOutCooldown=600), _OTHER_DURATION),
         "set-afterwards": Wrong(
             "app.set_connections(12)\napp.watch(6)\n" + _LONG_COOLDOWN,
             f"The sixth reader was added before you set the long cooldown. {ORDER_ADVICE}",
-            _RESET_TO_FIVE_READERS,
         ),
         "skipped-load": Wrong(
             _LONG_COOLDOWN,
             "The cooldown is set. After that, go up to 12 connections, and wait for the sixth reader.",
-            policy_code(),
         ),
     },
     prediction=Prediction(

@@ -8,14 +8,11 @@ from .common import (
     MANUAL_READERS,
     auto_scaled_readers,
     fetch_readers,
-    policy_code,
-    register_code,
     require_scalable_target,
 )
 
 NOT_SCALED_REASON = "AlreadyAtMinCapacity"
 
-_RESTORE_MINIMUM = register_code(3) + policy_code()
 _LEFT = "left = sorted(rail.readers())\n"
 
 
@@ -49,7 +46,6 @@ _LEFT = "left = sorted(rail.readers())\n"
             'reason = "AlreadyAtMinCapacity"\n' + DEREGISTER_CODE + _LEFT,
             "In the lab, deregistering deletes the policy and keeps its readers. Instead, register the target with "
             "`MinCapacity=0`, and wait for the low alarm.",
-            _RESTORE_MINIMUM,
         ),
     },
     variables=("reason", "left"),

@@ -2,16 +2,9 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..common import format_names
-from .common import CPU_METRIC, TARGET_ARGUMENTS, require_scalable_target, require_tracking_config
+from .common import CPU_METRIC, require_scalable_target, require_tracking_config
 
 CPU_RANGE, CPU_TARGET = (0, 3), 60.0
-
-_DELETE_CPU_POLICY = f"""
-scaling.delete_scaling_policy({TARGET_ARGUMENTS}, PolicyName="cpu")
-scaling.register_scalable_target(
-    {TARGET_ARGUMENTS}, MaxCapacity=6, SuspendedState={{"DynamicScalingOutSuspended": False}}
-)
-"""
 
 
 def _script_code(target_value: float = 60, *, suspended: bool = False, disable_scale_in: bool = False) -> str:
@@ -41,19 +34,16 @@ tracking = {{
             _script_code(suspended=True),
             "While scaling is suspended, the alarms have no effect, and you get no error. Set it to False. If you "
             "only omit the setting, it keeps its value.",
-            _DELETE_CPU_POLICY,
         ),
         "a-fraction": Wrong(
             _script_code(0.6),
             "The target is a percentage, so 60% is written as 60. A target below 1% would keep the cluster at its "
             "maximum.",
-            _DELETE_CPU_POLICY,
         ),
         "never-in": Wrong(
             _script_code(disable_scale_in=True),
             "With `DisableScaleIn`, the policy never removes a reader, so you keep paying after each peak. Set it to "
             "False.",
-            _DELETE_CPU_POLICY,
         ),
     },
     prediction=Prediction(
