@@ -19,9 +19,6 @@ MAX_QUIET_SHARE = 0.1
 _CANCEL_UPGRADE = (
     'rds.modify_db_cluster(DBClusterIdentifier="depot", EngineVersion=MINOR, ApplyImmediately=True)\n'
 )
-_SCHEDULE_UPGRADE = (
-    'rds.modify_db_cluster(DBClusterIdentifier="depot", EngineVersion=MAJOR, AllowMajorVersionUpgrade=True)\n'
-)
 
 
 def _set_window_code(hours: str) -> str:
@@ -32,9 +29,6 @@ day = format(datetime.now(UTC) + timedelta(days=2), "%a")
 window = "{{0}}:{{1}}-{{0}}:{{2}}".format(day, *"{hours}".split())
 rds.modify_db_cluster(DBClusterIdentifier="depot", PreferredMaintenanceWindow=window)
 """
-
-
-_SET_NIGHT_WINDOW = _set_window_code("08:00 08:30")
 
 
 @exercise(
@@ -58,19 +52,16 @@ scanners.run_maintenance_window()
             _set_window_code("21:00 21:30"),
             "The upgrade will start as soon as the window opens. To cancel it, request the cluster's current version, "
             "with `ApplyImmediately=True`.",
-            _SET_NIGHT_WINDOW,
         ),
         "busy-window": Wrong(
             _CANCEL_UPGRADE,
             "Maintenance in that window would interrupt the depot's work again. Pick an hour that has no bar in the "
             "chart, and convert it to UTC.",
-            _SCHEDULE_UPGRADE,
         ),
         "local-time": Wrong(
             _CANCEL_UPGRADE + _set_window_code("13:00 13:30"),
             "In Portland time, that would be a quiet hour. But the window is in UTC, which is 8 hours ahead of "
             "Portland, or 7 in summer.",
-            _SET_NIGHT_WINDOW + _SCHEDULE_UPGRADE,
         ),
     },
     prediction=Prediction(

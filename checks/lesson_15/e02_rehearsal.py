@@ -17,7 +17,6 @@ from .common import (
 FUNCTION_BY_JOB = {"count": "count_parcels", "tidy up": "forget_scans"}
 
 _TO_TEXT = "alter table nightly alter call type text"
-_TO_REGPROC = "alter table nightly alter call type regproc using call::regproc"
 
 
 @exercise(
@@ -47,27 +46,19 @@ rehearsal.wait_until_available()
             'rehearsal.query("alter table nightly drop column call")\n',
             "The nightly jobs no longer know which function to call. Change the column's type to `text`, which "
             "keeps the names.",
-            """
-rehearsal.query("alter table nightly add call regproc")
-rehearsal.query(
-    "update nightly set call = case job when 'count' then 'count_parcels' else 'forget_scans' end::regproc")
-""",
         ),
         "another-reg-type": Wrong(
             'rehearsal.query("alter table nightly alter call type regprocedure using call::oid")\n',
             "That type also stores object IDs, so the precheck still fails. Change the column's type to `text`.",
-            'rehearsal.query("alter table nightly alter call type regproc")\n',
         ),
         "fixed-elsewhere": Wrong(
             f'depot.query("{_TO_TEXT}")\n',
             "The column was changed in production, but not in the clone. Use `rehearsal.query(...)`.",
-            f'depot.query("{_TO_REGPROC}")\n',
         ),
         "not-again": Wrong(
             f'rehearsal.query("{_TO_TEXT}")\n',
             "The column's type has changed. Keep the call of `upgrade()` below that change. If the upgrade still "
             "fails, the cell that prints the log shows why.",
-            f'rehearsal.query("{_TO_REGPROC}")\n',
         ),
     },
     prediction=Prediction(

@@ -18,13 +18,6 @@ rds.delete_blue_green_deployment(
     BlueGreenDeploymentIdentifier=deployment["BlueGreenDeploymentIdentifier"], DeleteTarget=True)
 scanners.wait_for_deployment("deleted")
 """
-_CREATE_INVALID_DEPLOYMENT = """
-rds.create_blue_green_deployment(BlueGreenDeploymentName="again", Source=depot.describe()["DBClusterArn"])
-scanners.wait_for_deployment("AVAILABLE")
-depot.query("alter table routes add note text")
-deployment = scanners.wait_for_deployment("INVALID_CONFIGURATION")
-depot.query("alter table routes drop note")
-"""
 
 
 @exercise(
@@ -59,7 +52,6 @@ deployment = scanners.wait_for_deployment("AVAILABLE")
             'depot.query("alter table parcels drop photo")\n',
             "Your colleague's feature needs that column, and a deployment can't be repaired by dropping it. Keep "
             "it, and recreate the deployment.",
-            'depot.query("alter table parcels add photo text")\n',
         ),
         "repaired-by-hand": Wrong(
             """
@@ -73,7 +65,6 @@ with psycopg.connect(host=host, autocommit=True, options="-c default_transaction
         "no-deployment": Wrong(
             _DELETE_DEPLOYMENT,
             "Create a new deployment with `rds.create_blue_green_deployment`, as in the cell above the prediction.",
-            _CREATE_INVALID_DEPLOYMENT,
         ),
     },
     prediction=Prediction(

@@ -25,9 +25,6 @@ def _modify_tacoma_code(arguments: str) -> str:
     return f'rds.modify_db_cluster(DBClusterIdentifier="tacoma", {arguments})\n'
 
 
-_CANCEL_UPGRADE = _modify_tacoma_code("EngineVersion=OLD, ApplyImmediately=True")
-
-
 @exercise(
     "15.6",
     "Plan an upgrade",
@@ -47,18 +44,15 @@ _CANCEL_UPGRADE = _modify_tacoma_code("EngineVersion=OLD, ApplyImmediately=True"
                 "Aurora never starts a major upgrade on its own. Request it without "
                 "`ApplyImmediately`, and Aurora waits for the window."
             ),
-            _modify_tacoma_code('PreferredMaintenanceWindow="wed:10:00-wed:10:30"'),
         ),
         "only-a-minor": Wrong(
             _modify_tacoma_code('EngineVersion=MINOR, PreferredMaintenanceWindow="sun:20:00-sun:20:30"'),
             "That's only a minor upgrade. Request `MAJOR`, which also needs `AllowMajorVersionUpgrade=True`.",
-            _CANCEL_UPGRADE + _modify_tacoma_code('PreferredMaintenanceWindow="wed:10:00-wed:10:30"'),
         ),
         "working-day": Wrong(
             _modify_tacoma_code("EngineVersion=MAJOR, AllowMajorVersionUpgrade=True"),
             "The upgrade is scheduled, but during Tacoma's working hours. The window is in UTC, which is 8 hours "
             "ahead of Tacoma, or 7 in summer. Noon on Sunday in Tacoma is about `sun:20:00`.",
-            _CANCEL_UPGRADE,
         ),
     },
 )
