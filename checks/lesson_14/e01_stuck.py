@@ -43,7 +43,6 @@ rows = clients.query_each_connection(pool, query)
             + "stuck, where = 0, florist.writer()\n",
             "There is nothing to count. Run the cell that opens the pool and the cell that fails over, and then "
             "count before you close the pool.",
-            'clients.fail_over_with_stale_dns(sell, "Tuesday")',
         ),
     },
     variables=("stuck", "where"),

@@ -12,7 +12,6 @@ OLD_CONNECTIONS_ADVICE = (
 )
 
 _SET_TIME_ZONE = "\"set timezone to 'Europe/Dublin'\""
-_DELETE_VISITS = "florist.query(\"delete from visits where name = 'shared'\")"
 
 
 @exercise(
@@ -37,18 +36,15 @@ florist.query("insert into visits (name) values ('shared')")
             f'START = {_SET_TIME_ZONE}\nclients.run_clients(PROXY, START, "shared")\n',
             "A `set` in `START` pins its client, even if the proxy has an initialization query. Let the proxy set the "
             "time zone, and make `START` empty.",
-            _DELETE_VISITS,
         ),
         "no-zone": Wrong(
             'START = ""\nclients.run_clients(PROXY, START, "shared")\n',
             "The clients share connections, but they have the wrong time zone. Set it in the proxy's initialization "
             "query.",
-            _DELETE_VISITS,
         ),
         "not-through-the-proxy": Wrong(
             'START = ""\nclients.run_clients(WRITER, START, "shared")\n',
             "Only the proxy can share connections. Its host name is in `PROXY`.",
-            _DELETE_VISITS,
         ),
         "skipped-clients": Wrong(
             """
@@ -56,7 +52,6 @@ florist.query("insert into visits (name, client, host, zone) values ('shared', 1
 """,
             "All of the clients have to write their rows. Run the answer cell with its last line, and look for errors "
             "in its output.",
-            _DELETE_VISITS,
         ),
     },
     prediction=Prediction(

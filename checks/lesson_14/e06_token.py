@@ -7,8 +7,6 @@ from .common import latest_logins
 TOKEN_LIFETIME_SECONDS = 9.0
 """15 minutes (FACTS 7.44) on a lab clock that runs 100 times faster than real time."""
 
-_DELETE_LOGINS = "florist.query(\"delete from logins where name = 'reports'\")\n"
-
 
 def _login_code(setup: str, password: str, user: str = "reporter") -> str:
     return f"""
@@ -36,17 +34,14 @@ reports = clients.log_in_twice(login, "reports", meanwhile=twenty_minutes)
             _login_code("", "TOKEN"),
             "The answer cell prints the error. A token is only valid for 15 minutes, and for one user on one host. "
             "Create it inside `login()`, for `reporter` on `WRITER`.",
-            _DELETE_LOGINS,
         ),
         "only-the-first": Wrong(
             _login_code('fresh = rds.generate_db_auth_token(WRITER, PORT, "reporter")', "fresh"),
             "A token expires after 15 minutes. Create it inside `login()`, so that every connection gets a new one.",
-            _DELETE_LOGINS,
         ),
         "other-user": Wrong(
             _login_code("", 'os.environ["PGPASSWORD"]', "florist"),
             "A password doesn't expire, but it has to be stored somewhere. Log in as `reporter`, with a token.",
-            _DELETE_LOGINS,
         ),
     },
     variables=("reports",),

@@ -6,10 +6,6 @@ from aurora_lab.course.region_view import RegionView
 from ..common import format_names, read_number
 from .common import CLUSTER, MASTER_USER, latest_logins, require_shop_cluster
 
-_DELETE_LOGINS = """
-with psycopg.connect(host=WRITER, user="florist", password=read_secret()["password"]) as session:
-    session.execute("delete from logins where name = 'checkout'")
-"""
 _RETURN_CURRENT_LOGIN = 'return {"host": WRITER, "user": "florist", "password": read_secret()["password"]}'
 
 
@@ -42,7 +38,6 @@ sales = clients.log_in_twice(checkout_login, "checkout", meanwhile={meanwhile})
             ),
             "After a rotation, only the new password works. Call `read_secret()` inside your function, so that it "
             "runs for every connection.",
-            _DELETE_LOGINS,
         ),
         "none-worked": Wrong(
             _login_code(
@@ -51,12 +46,10 @@ sales = clients.log_in_twice(checkout_login, "checkout", meanwhile={meanwhile})
             ),
             "The answer cell prints the error. Your function has to return `host`, `user` and `password`. Only "
             "`read_secret()` has the current password: the proxy's secret and `PGPASSWORD` still have the old one.",
-            _DELETE_LOGINS,
         ),
         "same-password": Wrong(
             _login_code("", _RETURN_CURRENT_LOGIN, "lambda: None"),
             "Without a rotation, any client works. Keep `meanwhile=rotate_password` in the last line.",
-            _DELETE_LOGINS,
         ),
         "not-the-master": Wrong(
             _login_code(
@@ -65,7 +58,6 @@ sales = clients.log_in_twice(checkout_login, "checkout", meanwhile={meanwhile})
                 '    return {"host": WRITER, "user": "reporter", "password": token}',
             ),
             "This client has to log in as the master user, whose password is in the secret.",
-            _DELETE_LOGINS,
         ),
     },
     variables=("sales",),

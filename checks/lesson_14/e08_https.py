@@ -5,11 +5,6 @@ from .common import CLUSTER, query_writer, require_shop_cluster
 
 _ENABLE_DATA_API = 'arn = florist.describe()["DBClusterArn"]\nrds.enable_http_endpoint(ResourceArn=arn)\n'
 _INSERT = "insert into orders (number) values (2000)"
-_DELETE_ORDER = """
-with psycopg.connect(host=WRITER, user="florist", password=read_secret()["password"]) as session:
-    session.execute("delete from orders where number = 2000")
-"""
-_DISABLE_DATA_API = 'rds.disable_http_endpoint(ResourceArn=florist.describe()["DBClusterArn"])\n'
 
 
 @exercise(
@@ -29,7 +24,6 @@ _DISABLE_DATA_API = 'rds.disable_http_endpoint(ResourceArn=florist.describe()["D
             _ENABLE_DATA_API,
             "The Data API is on. After you turn it on, call `execute_statement`. If you started a transaction, also "
             "call `commit_transaction`.",
-            _DISABLE_DATA_API,
         ),
         "by-connection": Wrong(
             _ENABLE_DATA_API
@@ -38,7 +32,6 @@ with psycopg.connect(host=WRITER, user="florist", password=read_secret()["passwo
     session.execute("{_INSERT}")
 """,
             ("That was an ordinary database connection. Send the order with `execute_statement`."),
-            _DELETE_ORDER + _DISABLE_DATA_API,
         ),
         "not-enabled": Wrong(
             f"""
