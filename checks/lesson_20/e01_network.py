@@ -9,7 +9,6 @@ rds.create_db_subnet_group(
     DBSubnetGroupName="shop-aurora", DBSubnetGroupDescription="Aurora", SubnetIds=subnet_ids
 )
 """
-_DELETE_SUBNET_GROUP = 'rds.delete_db_subnet_group(DBSubnetGroupName="shop-aurora")\n'
 
 
 @exercise(
@@ -28,12 +27,10 @@ _DELETE_SUBNET_GROUP = 'rds.delete_db_subnet_group(DBSubnetGroupName="shop-auror
         "no-security-group": Wrong(
             _CREATE_SUBNET_GROUP,
             "The DB subnet group is done. Add `ec2.create_security_group` with `VpcId=vpc_id`.",
-            _DELETE_SUBNET_GROUP,
         ),
         "other-vpc": Wrong(
             f'{_CREATE_SUBNET_GROUP}group = ec2.create_security_group(GroupName="shop-aurora", Description="Aurora")\n',
             "A cluster can only use a security group from its own VPC [3.31]. Add `VpcId=vpc_id`.",
-            f'{_DELETE_SUBNET_GROUP}ec2.delete_security_group(GroupId=group["GroupId"])\n',
         ),
     },
 )

@@ -16,7 +16,6 @@ def _rule(explanation: str, port: str = "port", source: str = VPC_RANGE, from_po
     return Wrong(
         f"ec2.authorize_security_group_ingress({arguments})",
         explanation,
-        f"ec2.revoke_security_group_ingress({arguments})",
     )
 
 

@@ -5,7 +5,6 @@ from aurora_lab.course.scenarios.lesson_20 import PAST_ORDERS, TRIAL_CLUSTER
 from .common import DATABASE, require_trial_writer
 
 _RESTORE = '%%bash\npg_restore --host="$TRIAL" --single-transaction {} shop.dump\n'
-_DROP_TABLES = '%%bash\npsql --host="$TRIAL" --dbname={} --command="drop table orders, products"\n'
 _OWNER_QUERY = "select tableowner from pg_tables where schemaname = 'public' and tablename = 'orders'"
 _INDEXES_QUERY = "select count(*) from pg_indexes where schemaname = 'public' and tablename = 'orders'"
 
@@ -31,13 +30,11 @@ shop.restore_dump(trial_host)
         "other-database": Wrong(
             _RESTORE.format("--dbname=postgres --no-owner"),
             "A cluster has several databases, and the shop connects to `shop`. Restore with `--dbname=shop`.",
-            _DROP_TABLES.format("postgres"),
         ),
         "no-rows": Wrong(
             _RESTORE.format("--dbname=shop --no-owner --schema-only"),
             "The tables exist, but rows are missing. Restore the whole dump, with `--clean --if-exists` to replace "
             "the tables.",
-            _DROP_TABLES.format("shop"),
         ),
     },
     prediction=Prediction(

@@ -22,10 +22,6 @@ for host in (trial_host, old_host):
     lab.query(host, "create role shop_app login password 'only-selling-20'; {grants}")
 """,
         explanation,
-        """
-for host in (trial_host, old_host):
-    lab.query(host, "revoke all on products, orders from shop_app; drop role shop_app")
-""",
     )
 
 

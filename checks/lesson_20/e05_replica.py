@@ -33,29 +33,24 @@ _NETWORK = 'DBSubnetGroupName="shop-aurora", VpcSecurityGroupIds=[group_id]'
             _CREATE.format(f'MasterUsername="postgres", MasterUserPassword="moving-day-20", {_NETWORK}'),
             "A cluster can't become a replica later. Create it with `ReplicationSourceIdentifier` instead of a "
             "user and a password.",
-            "new.delete()",
         ),
         "other-network": Wrong(
             _CREATE.format(_SOURCE),
             "A replica doesn't inherit the network of its source. Pass your DB subnet group and your security group.",
-            "new.delete()",
         ),
         "unlogged": Wrong(
             _CREATE.format(f"{_SOURCE}, {_NETWORK}") + "new.add_instance()\n",
             "In 20.5, run `alter table gift_cards set logged` on `old_host`, before you create the replica.",
-            "new.delete()",
         ),
         "cards-lost": Wrong(
             'lab.query(old_host, "drop table gift_cards")\n'
             + _CREATE.format(f"{_SOURCE}, {_NETWORK}")
             + "new.add_instance()\n",
             "Customers have paid for these cards. In 20.5, keep the table and its rows, and make it logged.",
-            "new.delete()\nshop.set_up(all_tables=True)\nshop.log_in_as('shop_app', 'only-selling-20')",
         ),
         "no-instance": Wrong(
             _CREATE.format(f"{_SOURCE}, {_NETWORK}"),
             "The cluster has the data, but only an instance can answer queries. Add `new.add_instance()`.",
-            "new.delete()",
         ),
     },
 )

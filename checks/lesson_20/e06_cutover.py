@@ -20,7 +20,6 @@ _PROMOTE = """
 rds.promote_read_replica_db_cluster(DBClusterIdentifier="shop-new")
 rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="shop-new")
 """
-_START_OVER = "shop.restore_replica()"
 _LAST_ORDER_QUERY = (
     f"select extract(epoch from max(ordered_at))::float8 from orders where id < {FIRST_PHONE_ORDER}"
 )
@@ -39,24 +38,20 @@ _LAST_ORDER_QUERY = (
             f"{_PAUSE}shop.resume(new_host)\n",
             "If your cell ended with an error, follow its advice. Otherwise, add the promotion: until then, the "
             "replica is read-only.",
-            "shop.resume(old_host)",
         ),
         "skipped-wait": Wrong(
             f"shop.pause()\n{_PROMOTE}shop.resume(new_host)\n",
             "No order was lost, but only because the lab's replica is fast. Call `wait_for_replica()` between the "
             "pause and the promotion.",
-            _START_OVER,
         ),
         "not-switched": Wrong(
             f"{_PAUSE}{_PROMOTE}",
             "A promotion doesn't redirect clients. End with `shop.resume(new_host)`.",
-            _START_OVER,
         ),
         "orders-lost": Wrong(
             f"{_PROMOTE}shop.resume(old_host)\nshop.pause()\nshop.resume(new_host)\n",
             "The shop wrote to `shop-old` after replication stopped. It must be paused from before the promotion "
             "until it resumes on `shop-new`.",
-            _START_OVER,
         ),
     },
     prediction=Prediction(

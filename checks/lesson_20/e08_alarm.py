@@ -14,7 +14,7 @@ cloudwatch.put_metric_alarm(
     EvaluationPeriods=1, ComparisonOperator="GreaterThanThreshold", Threshold={threshold},
 )
 """
-    return Wrong(source, explanation, f'cloudwatch.delete_alarms(AlarmNames=["{ALARM}"])')
+    return Wrong(source, explanation)
 
 
 @exercise(

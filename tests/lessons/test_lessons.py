@@ -26,6 +26,8 @@ from support.plugins import recorder
 PLACES = find_places()
 LESSONS = {number: load_lesson(PLACES.checks_path(number)) for number in PLACES.lesson_numbers()}
 GRADER_FAILURES = ("check-broke", "region-gone", "too-slow", "too-loud", "kernel-died")
+LARGE_SAVEPOINTS = ("09", "20")
+"""These lessons' savepoints may not fit into the memory in which the fork server keeps a region's data."""
 
 pytestmark = pytest.mark.timeout(GRADING_TEST_TIMEOUT_SECONDS)
 
@@ -72,6 +74,8 @@ def test_wrong_answers_fail_with_their_own_mistakes(
 ) -> None:
     """Each exercise is tried unanswered, then with each wrong answer, and then with its solution."""
     monkeypatch.setenv(recorder.OUTPUT_VARIABLE, str(tmp_path / "recording.json"))
+    if lesson in LARGE_SAVEPOINTS:
+        shared = SharedResources(shared.templates)
     results = grade_lesson(lesson, plugin=recorder.__name__, prove=True, shared=shared)
     assert_full_points(lesson, results)
     assert [
