@@ -28,14 +28,14 @@ _HOURS = 'meter.billed_hours("db.r6g.xlarge")'
         "still-there": Wrong(
             _ADD_INSTANCE + f"minutes = 60 * {_HOURS}\n",
             "The billed time keeps growing until the instance is gone. Delete it with `parcels.delete_instances(...)`.",
-            _DELETE_INSTANCE,
         ),
         "its-life": Wrong(
             _ADD_INSTANCE + _DELETE_INSTANCE + "minutes = 2\n",
             f"More minutes than that were billed. Read them from the bill: `60 * {_HOURS}`.",
         ),
         "in-hours": Wrong(
-            f"minutes = {_HOURS}\n", "That's the billed time in hours. Multiply it by 60 to get minutes."
+            _ADD_INSTANCE + _DELETE_INSTANCE + f"minutes = {_HOURS}\n",
+            "That's the billed time in hours. Multiply it by 60 to get minutes.",
         ),
     },
     variables=("minutes",),

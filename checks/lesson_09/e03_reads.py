@@ -24,7 +24,6 @@ _MEASURE_BEFORE = "before = meter.execute(LOOKUP).reads\n"
 _CREATE_ADDRESS_INDEX = 'parcels.query("create index parcel_address on parcel (address)")\n'
 _MEASURE_AFTER = "meter.execute(LOOKUP)\nafter = meter.execute(LOOKUP).reads\n"
 _PRICE_SAVING = "saved = (before - after) * 10 * 730 * 3600 * IO\n"
-_DROP_INDEXES = 'parcels.query("drop index if exists parcel_address, other_index")\n'
 
 
 def _other_index_code(columns: str) -> str:
@@ -52,35 +51,29 @@ def _other_index_code(columns: str) -> str:
         "other-column": Wrong(
             _other_index_code("delivered"),
             "The query uses none of these indexes. It needs a plain index on `address`.",
-            _DROP_INDEXES,
         ),
         "other-name": Wrong(
             _other_index_code("address"),
             "It's the right index, but the next part expects the name `parcel_address`. Use that name in `create "
             "index`.",
-            _DROP_INDEXES,
         ),
         "whole-index": Wrong(
             _other_index_code("id, address"),
             "An index is sorted by its first column. To search another column, PostgreSQL reads the whole index. "
             "Make `address` the first column.",
-            _DROP_INDEXES,
         ),
         "measured-too-late": Wrong(
             _CREATE_ADDRESS_INDEX + _MEASURE_AFTER + _MEASURE_BEFORE + _PRICE_SAVING,
             "Without the index, the query reads hundreds of pages. Store `.reads` in `before`, and create the "
             "index after that.",
-            _DROP_INDEXES,
         ),
         "more-than-there-is": Wrong(
             "before = 50_000\n" + _CREATE_ADDRESS_INDEX + _MEASURE_AFTER + _PRICE_SAVING,
             "A query reads each page at most once. Measure with `meter.execute(LOOKUP).reads`.",
-            _DROP_INDEXES,
         ),
         "once-a-second": Wrong(
             _MEASURE_BEFORE + _CREATE_ADDRESS_INDEX + _MEASURE_AFTER + _PRICE_SAVING.replace("* 10 ", ""),
             "That's the saving for one query per second, and there are ten.",
-            _DROP_INDEXES,
         ),
     },
     variables=("before", "after", "saved"),

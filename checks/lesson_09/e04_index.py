@@ -14,17 +14,16 @@ ADDRESS_INDEX_PREFIX, NOTE_INDEX_PREFIX = "(address", "(note"
 """The start of the column list in an index definition."""
 MIN_WRITES = 20
 """A lower bound for the log writes of 300 new parcels, whose 120 KB are billed as 30 writes."""
-MIN_READS_WITH_INDEX = 100
-"""A lower bound for the page reads while the index on `note` exists: nearly every insert then reads another page."""
+MIN_READS_WITH_INDEX = 180
+"""A lower bound for the page reads while the index on `note` exists: nearly every insert then reads another page.
+
+Without that index, the inserts still read about 100 pages after a rollback, which empties the cache.
+"""
 
 _MEASURE_WITH = "with_index = meter.execute(ADD_PARCELS)\n"
 _MEASURE_WITHOUT = "without_index = meter.execute(ADD_PARCELS)\n"
 _DROP_NOTE_INDEX = 'parcels.query("drop index parcel_note")\n'
 _DROP_ADDRESS_INDEX = 'parcels.query("drop index parcel_address")\n'
-_RECREATE_INDEXES = (
-    'parcels.query("create index if not exists parcel_address on parcel (address)")\n'
-    'parcels.query("create index if not exists parcel_note on parcel (note)")\n'
-)
 
 
 @exercise(
@@ -43,27 +42,22 @@ _RECREATE_INDEXES = (
         "the-wrong-one": Wrong(
             _MEASURE_WITH + _DROP_ADDRESS_INDEX + _MEASURE_WITHOUT,
             "The lookups by address need that index. Drop the one whose `idx_scan` is 0.",
-            _RECREATE_INDEXES,
         ),
         "all-gone": Wrong(
             _MEASURE_WITH + _DROP_ADDRESS_INDEX + _DROP_NOTE_INDEX + _MEASURE_WITHOUT,
             "Without an index on the address, each lookup reads the whole table. Drop only the unused one.",
-            _RECREATE_INDEXES,
         ),
         "dropped-first": Wrong(
             _DROP_NOTE_INDEX + _MEASURE_WITH + _MEASURE_WITHOUT,
             "The first measurement has too few reads for a table with that index. Measure before you drop it.",
-            _RECREATE_INDEXES,
         ),
         "measured-too-early": Wrong(
             _MEASURE_WITH + _MEASURE_WITHOUT + _DROP_NOTE_INDEX,
             "The second measurement still has many reads. Take it after you drop the index.",
-            _RECREATE_INDEXES,
         ),
         "not-the-arrivals": Wrong(
             (_MEASURE_WITH + _DROP_NOTE_INDEX + _MEASURE_WITHOUT).replace("ADD_PARCELS", "LOOKUP"),
             "Inserting 300 parcels takes more log writes than that. Measure `ADD_PARCELS` both times.",
-            _RECREATE_INDEXES,
         ),
     },
     variables=("with_index", "without_index"),
@@ -118,7 +112,7 @@ def check_unused_index_dropped(region: RegionView, evidence: Evidence) -> Passed
                 if is_rebuilt
                 else Mistake("not-the-arrivals", seen, "The I/Os of inserting 300 parcels.")
             )
-    if with_index[0] - without_index[0] < 20 or without_index[0] > with_index[0] / 3:
+    if with_index[0] < MIN_READS_WITH_INDEX or without_index[0] > with_index[0] / 3:
         seen = f"Page reads in `with_index`: {with_index[0]:g}, in `without_index`: {without_index[0]:g}."
         expected = "Many with the index, and few without it."
         if is_rebuilt:

@@ -13,11 +13,11 @@ INTACT_PARCELS_SQL = """select count(distinct id) from parcel where not delivere
 LOST_NEW_PARCELS_SQL = """select count(manifest.id) from manifest left join parcel
   on parcel.id = manifest.id and md5(address || note) = checksum and not delivered where parcel.id is null"""
 
-_DELETE = 'parcels.query("delete from parcel where delivered")\n'
 _RELOAD = "meter.create_parcel_table()\n"
+"""Brings back the rows that the lesson's cell has deleted and vacuumed."""
+_DELETE = 'parcels.query("delete from parcel where delivered")\n'
 _COPY = 'parcels.query("create table kept as select * from parcel where not delivered")\n'
 _REPLACE = 'parcels.query("drop table parcel")\nparcels.query("alter table kept rename to parcel")\n'
-_DROP_COPY = 'parcels.query("drop table kept")\n'
 
 
 @exercise(
@@ -33,47 +33,40 @@ _DROP_COPY = 'parcels.query("drop table kept")\n'
             "parcels.query(\"insert into parcel values (60000, 'Lane 1', false, 'new')\")\n"
             "meter.record_new_parcels()\n" + _COPY.replace("not delivered", "id <= 50000") + _REPLACE,
             "The parcels that were added later have to stay, too.",
-            _RELOAD,
         ),
         "changed-parcels": Wrong(
             _COPY.replace("*", "id, address, delivered, null::text as note") + _REPLACE,
             "The remaining parcels have to keep their values. Copy the rows unchanged, with `select *`.",
-            _RELOAD,
         ),
         "only-deleted": Wrong(
-            _DELETE,
+            _RELOAD + _DELETE,
             "The rows are gone, but their pages remain. Copy the other rows into a new table, and drop the old one.",
         ),
         "only-vacuumed": Wrong(
             'meter.execute("vacuum parcel")\n',
             "VACUUM lets new rows reuse the space, but frees only empty pages at the end of the table. Copy the "
             "remaining rows into a new table.",
-            _RELOAD,
         ),
         "rewritten-too-early": Wrong(
-            'parcels.query("vacuum full parcel")\n' + _DELETE,
+            _RELOAD + 'parcels.query("vacuum full parcel")\n' + _DELETE,
             "The table was rewritten, but it's still large. `VACUUM FULL` keeps deleted rows while a reader may need "
             "them [7.52]. Wait a few seconds between the `delete` and `VACUUM FULL`.",
         ),
         "only-copied": Wrong(
             _COPY,
             "A copy frees nothing while the old table exists. Drop `parcel`, and rename the copy.",
-            _DROP_COPY,
         ),
         "no-table": Wrong(
             _COPY + 'parcels.query("drop table parcel")\n',
             "After you drop `parcel`, rename the copy with `alter table kept rename to parcel`.",
-            _DROP_COPY + _RELOAD,
         ),
         "lost-parcels": Wrong(
             'parcels.query("truncate parcel")\n',
             "Some undelivered parcels are missing. Keep every row in which `delivered` is false.",
-            _RELOAD,
         ),
         "old-table-kept": Wrong(
             _COPY + _REPLACE.replace("drop table parcel", "alter table parcel rename to old"),
             "`parcel` is small now, but you pay for every table on the volume. Drop the large one.",
-            'parcels.query("drop table old")\n' + _RELOAD,
         ),
     },
     prediction=Prediction(

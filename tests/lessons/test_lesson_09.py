@@ -99,6 +99,7 @@ def test_unbatched_scans_card_advises_begin_in_same_call() -> None:
         (LARGE, [478, 96], [0, 1], "not-the-arrivals"),
         (LARGE, [2, 46], [478, 96], "swapped"),
         (LARGE, [4, 46], [2, 46], "dropped-first"),
+        (LARGE, [104, 60], [0, 46], "dropped-first"),
         (LARGE, [478, 96], [470, 96], "measured-too-early"),
         (SMALL, [4, 46], [2, 46], "too-small"),
         (LARGE, 478, 2, "not-numbers"),
