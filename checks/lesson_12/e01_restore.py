@@ -10,7 +10,6 @@ from .common import (
     LIBRARY,
     RESTORED_CLUSTER,
     accidental_delete_time,
-    delete_cluster_code,
     format_loan_range,
     loan_times,
     query_writer,
@@ -55,7 +54,6 @@ friday.add_instance()
             + ADD_RESTORED_INSTANCE_CODE,
             "The restored cluster includes Pat's mistake: you restored to the latest time, or to one after the "
             "`delete`. Restore to a moment before `deleted`.",
-            delete_cluster_code("friday"),
         ),
         "too-early": Wrong(
             'earliest = library.describe()["EarliestRestorableTime"]\n'
@@ -63,14 +61,12 @@ friday.add_instance()
             + ADD_RESTORED_INSTANCE_CODE,
             "At that moment, the loans hadn't been recorded yet. They came only two seconds before the `delete`. "
             "Don't go back as far.",
-            delete_cluster_code("friday"),
         ),
         "no-instance": Wrong(
             _READ_DELETE_TIME
             + restore_cluster_code("library-friday", "RestoreToTime=deleted - timedelta(seconds=1)"),
             "The volume is restored, but nothing can run queries: a restored cluster has no instance [11.3]. Give it "
             "one with `friday.add_instance()`.",
-            ADD_RESTORED_INSTANCE_CODE + delete_cluster_code("friday"),
         ),
     },
     copied=accidental_delete_time,

@@ -41,26 +41,22 @@ library.query("insert into loans select * from json_populate_recordset(null::loa
             query_code("library", "truncate loans"),
             "Loans that came after Pat's mistake are missing now. Delete nothing from `library`, and add only the "
             "loans that the restored cluster has.",
-            "library.query(ADD_LOANS, 61, 80)\n",
         ),
         "wrong-way": Wrong(
             _copy_loans_code("library", "friday"),
             "The rows went into the restored cluster, but the application uses `library`. Copy in the other "
             "direction.",
-            query_code("friday", "delete from loans where number > 60"),
         ),
         "made-up": Wrong(
             query_code("library", "insert into loans select n, 'unknown' from generate_series(1, 60) n"),
             "The numbers are right, but these rows don't have their original times. Copy all three columns from "
             "the restored cluster.",
-            query_code("library", "delete from loans where number <= 60"),
         ),
         "constant": Wrong(
             query_code(
                 "library", "insert into loans select n, 'unknown', '2020-01-01' from generate_series(1, 60) n"
             ),
             "These aren't the rows that the restored cluster has. Insert the values that `friday.query` returns.",
-            query_code("library", "delete from loans where number <= 60"),
         ),
     },
     prediction=Prediction(

@@ -2,20 +2,12 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from .common import (
-    ADD_RESTORED_INSTANCE_CODE,
     RESTORED_CLUSTER,
     create_snapshot_code,
     delete_cluster_code,
-    restore_cluster_code,
 )
 
 FINAL_SNAPSHOT = "friday-evidence"
-
-_DELETE_SNAPSHOT = (
-    'rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier="friday-evidence")\n'
-    'rds.get_waiter("db_cluster_snapshot_deleted").wait(DBClusterSnapshotIdentifier="friday-evidence")\n'
-)
-_RESTORE_FRIDAY = restore_cluster_code("library-friday", "RestoreToTime=moment") + ADD_RESTORED_INSTANCE_CODE
 
 
 @exercise(
@@ -32,18 +24,15 @@ _RESTORE_FRIDAY = restore_cluster_code("library-friday", "RestoreToTime=moment")
             create_snapshot_code("friday-evidence", "library-friday"),
             "The snapshot exists, but so does the cluster, with an instance that you pay for by the hour. Delete "
             "the cluster, and let that call take the snapshot.",
-            _DELETE_SNAPSHOT,
         ),
         "nothing-left": Wrong(
             delete_cluster_code("friday"),
             ("That snapshot doesn't exist. Delete the cluster with a final snapshot."),
-            _RESTORE_FRIDAY,
         ),
         "other-cluster": Wrong(
             create_snapshot_code("friday-evidence", "library") + delete_cluster_code("friday"),
             "The auditors need Friday's data, but this snapshot shows `library` as it is now. Delete the restored "
             "cluster with a final snapshot.",
-            _DELETE_SNAPSHOT + _RESTORE_FRIDAY,
         ),
     },
     prediction=Prediction(

@@ -5,7 +5,6 @@ from ..common import read_number, require_cluster, was_cluster_deleted, was_volu
 from .common import (
     CLONE_CLUSTER,
     LIBRARY,
-    delete_cluster_code,
     query_code,
     query_writer,
     restore_cluster_code,
@@ -47,8 +46,6 @@ _MEASURE_FRESH, _MEASURE_CHANGED = "fresh = volume_mb(clone)\n", "changed = volu
         "on-the-original": Wrong(
             _CREATE_CLONE + _MEASURE_FRESH + query_code("library", _UPPERCASE_SQL) + _MEASURE_CHANGED,
             "The update ran on `library`, which is production. Run it with `clone.query` instead.",
-            query_code("library", "update catalogue set text = lower(text) where number <= 2000")
-            + delete_cluster_code("clone"),
         ),
         "full-copy": Wrong(
             restore_cluster_code("library-try", "UseLatestRestorableTime=True")
@@ -58,7 +55,6 @@ _MEASURE_FRESH, _MEASURE_CHANGED = "fresh = volume_mb(clone)\n", "changed = volu
             + _MEASURE_CHANGED,
             "This is a full copy: it has its own copy of every page, and you pay for all of them. `RestoreType` "
             "makes the difference.",
-            delete_cluster_code("clone"),
         ),
         "too-much": Wrong(
             _CREATE_CLONE
@@ -68,18 +64,15 @@ _MEASURE_FRESH, _MEASURE_CHANGED = "fresh = volume_mb(clone)\n", "changed = volu
             + _MEASURE_CHANGED,
             "The right rows are in uppercase, but the clone has grown far more than this update needs. Update "
             "only the rows up to 2000, once.",
-            delete_cluster_code("clone"),
         ),
         "constant": Wrong(
             _CREATE_CLONE + query_code("clone", _UPPERCASE_SQL) + "fresh, changed = 4, 9\n",
             "Both numbers have to come from `volume_mb(clone)`. Measure once before the update, and once after "
             "it.",
-            delete_cluster_code("clone"),
         ),
         "not-measured-apart": Wrong(
             _CREATE_CLONE + query_code("clone", _UPPERCASE_SQL) + _MEASURE_FRESH + _MEASURE_CHANGED,
             "The update has to come between the two measurements. Measure the clone before you write.",
-            delete_cluster_code("clone"),
         ),
     },
     variables=("fresh", "changed"),

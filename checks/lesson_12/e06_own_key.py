@@ -8,16 +8,11 @@ from .common import (
     LIBRARY,
     TOTAL_LOANS,
     create_snapshot_code,
-    delete_cluster_code,
     format_loan_range,
     loan_times,
 )
 
 _CREATE_SNAPSHOT = create_snapshot_code("library-move", "library")
-_DELETE_SNAPSHOT = (
-    'rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier="library-move")\n'
-    'rds.get_waiter("db_cluster_snapshot_deleted").wait(DBClusterSnapshotIdentifier="library-move")\n'
-)
 
 
 def _restore_snapshot_code(key_argument: str) -> str:
@@ -54,13 +49,11 @@ def _restore_snapshot_code(key_argument: str) -> str:
             _restore_snapshot_code(""),
             "A restore keeps the source's encryption, unless you name a key. Restore the snapshot with "
             "`KmsKeyId=key`.",
-            delete_cluster_code("moved") + _DELETE_SNAPSHOT,
         ),
         "managed-key": Wrong(
             _restore_snapshot_code('KmsKeyId="alias/aws/rds", '),
             "`alias/aws/rds` is a key in your account that AWS manages, so the library can't disable it. Restore "
             "the snapshot with `KmsKeyId=key`.",
-            delete_cluster_code("moved") + _DELETE_SNAPSHOT,
         ),
     },
     variables=("key",),

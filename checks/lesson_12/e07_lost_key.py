@@ -40,12 +40,10 @@ _START_CLUSTER = (
         "key-still-off": Wrong(
             _DISABLE_KEY + _WAIT_UNTIL_INACCESSIBLE,
             "The key is still disabled, so nobody can read the volume. Enable it, then start the cluster.",
-            _ENABLE_KEY + _START_CLUSTER,
         ),
         "not-started": Wrong(
             _DISABLE_KEY + _WAIT_UNTIL_INACCESSIBLE + _ENABLE_KEY,
             "The key is enabled, but an inaccessible cluster doesn't start on its own: use `rds.start_db_cluster`.",
-            _START_CLUSTER,
         ),
     },
     prediction=Prediction(

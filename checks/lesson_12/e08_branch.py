@@ -2,14 +2,10 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..common import require_cluster
-from .common import BRANCH, LIBRARY, delete_cluster_code, require_branch, restore_cluster_code
+from .common import BRANCH, LIBRARY, require_branch, restore_cluster_code
 
 TTL_DAYS, DAY_SECONDS = 3, 24 * 60 * 60
 
-_DELETE_BRANCH = (
-    'rds.delete_branch(BranchName="pr-7", DBClusterIdentifier="library")\n'
-    'rds.get_waiter("branch_deleted").wait(DBClusterIdentifier="library")\n'
-)
 _RECREATE_ADVICE = "You can't change the lifetime of an existing branch, so correct the call that creates it"
 
 
@@ -35,17 +31,14 @@ def _create_branch_code(extra_arguments: str) -> str:
         "a-day": Wrong(
             _create_branch_code(""),
             f"By default, a branch expires after 24 hours [17.2]. {_RECREATE_ADVICE}, with `TtlSeconds`.",
-            _DELETE_BRANCH,
         ),
         "other-life": Wrong(
             _create_branch_code(", TtlSeconds=3 * 60 * 60"),
             f"`TtlSeconds` takes seconds: 3 days × 24 hours × 60 × 60. {_RECREATE_ADVICE}.",
-            _DELETE_BRANCH,
         ),
         "a-clone": Wrong(
             restore_cluster_code("pr-7", 'RestoreType="copy-on-write", UseLatestRestorableTime=True'),
             "That's a cluster, which never expires. Call `rds.create_branch` instead.",
-            delete_cluster_code('lab.cluster("pr-7")'),
         ),
     },
     prediction=Prediction(

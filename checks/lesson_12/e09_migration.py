@@ -12,9 +12,6 @@ def _branch_code(statement: str) -> str:
     return f'lab.query(BRANCH, "{statement}")\n'
 
 
-_DROP_TITLES = _branch_code("drop table if exists titles")
-
-
 @exercise(
     "12.9",
     "Fix the migration",
@@ -30,7 +27,6 @@ _DROP_TITLES = _branch_code("drop table if exists titles")
             query_code("library", f"{_CREATE_TITLES}; {_INSERT_TITLES}"),
             "The migration ran in production, before the pull request was merged. Run it with `lab.query(BRANCH, "
             "...)`.",
-            query_code("library", "drop table titles"),
         ),
         "other-data": Wrong(
             _branch_code(
@@ -39,12 +35,10 @@ _DROP_TITLES = _branch_code("drop table if exists titles")
             ),
             "The branch no longer has production's loans, so a test there proves nothing. Change the migration "
             "instead of the data.",
-            _branch_code("truncate loans; insert into loans table saved; drop table saved"),
         ),
         "missing-titles": Wrong(
             _branch_code(f"{_CREATE_TITLES}; insert into titles select min(book) from loans"),
             "The migration runs, but the table has to have every title. Leave out only the duplicates.",
-            _DROP_TITLES,
         ),
         "written-out": Wrong(
             _branch_code(
@@ -53,7 +47,6 @@ _DROP_TITLES = _branch_code("drop table if exists titles")
             ),
             "Production will have different titles by the time the migration runs, so it has to read them from "
             "`loans`.",
-            _DROP_TITLES,
         ),
     },
 )
