@@ -30,23 +30,19 @@ def _create_cluster_code(options: str) -> str:
             _create_cluster_code("--backtrack-window 86400"),
             "The identifier names the cluster, and `--database-name` names the first database in it. Both are "
             "`school`.",
-            "school.delete()",
         ),
         "no-backtrack": Wrong(
             _create_cluster_code("--database-name school"),
             "You can't turn Backtrack on later [12.11], so the command needs `--backtrack-window`.",
-            "school.delete()",
         ),
         "short-window": Wrong(
             _create_cluster_code("--database-name school --backtrack-window 24"),
             "The window is in seconds, and an hour has 3,600 of them.",
-            "school.delete()",
         ),
         "no-instance": Wrong(
             _create_cluster_code("--database-name school --backtrack-window 86400"),
             "A new cluster has no instances [1.26]. It gets its writer from `aws rds create-db-instance`. Keep all "
             "three commands in your answer cell.",
-            "school.delete()",
         ),
     },
 )

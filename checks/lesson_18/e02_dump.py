@@ -14,8 +14,6 @@ STALE_VIEW_QUERY = """select max(if(table_name = 'averages', create_time, null))
 The dump creates the view last, so an older view is left over from an earlier load.
 """
 
-_DROP_TABLES = f'{MYSQL_COMMAND} -e "drop table if exists students, grades; drop view if exists averages"'
-
 
 def _load_dump(*excluded: str) -> str:
     """Return a command that loads the dump without the lines that match any of the patterns."""
@@ -45,32 +43,27 @@ _LOAD_ALL = _load_dump("SQL_LOG_BIN", "GTID_PURGED", "DEFINER=")
             bash_cell(_load_dump("GTID_PURGED")),
             "The import didn't load all rows into `school`. `mysql` stops at the first error, and this dump has more "
             "than one line that fails. Filter out those lines, but keep the `CREATE TABLE` and `INSERT` lines.",
-            bash_cell(_DROP_TABLES),
         ),
         "no-view": Wrong(
             bash_cell(_LOAD_TABLES),
             "The lines in `/*!…*/` only look like comments. MySQL runs them, and they create the view. Of those, "
             "filter out only the line with the definer.",
-            bash_cell(_DROP_TABLES),
         ),
         "old-view": Wrong(
             bash_cell(_LOAD_ALL, "sleep 1", _LOAD_TABLES),  # MySQL records creation times in whole seconds
             "The view is older than the tables, so the last import left it out. The lines in `/*!…*/` only look "
             "like comments.",
-            bash_cell(_DROP_TABLES),
         ),
         "no-definer": Wrong(
             bash_cell(_LOAD_WITH_DEFINER),
             "A view runs with its definer's privileges, and a dump of one database has no users. So a query gets "
             '"Access denied", although your password is fine. Import the view without its `DEFINER`, or create '
             "that user and let it read `school`.",
-            bash_cell(_DROP_TABLES),
         ),
         "view-fails": Wrong(
             bash_cell(_LOAD_WITH_DEFINER, f'{MYSQL_COMMAND} -e "create user office@localhost"'),
             "The view runs with its definer's privileges, so that user has to be able to read `grades`. Run "
             "`grant select on school.* to ...` for it.",
-            bash_cell(_DROP_TABLES, f'{MYSQL_COMMAND} -e "drop user office@localhost"'),
         ),
     },
     prediction=Prediction(

@@ -14,10 +14,6 @@ from .common import (
 STRICT_MODES = ("STRICT_TRANS_TABLES", "STRICT_ALL_TABLES", "TRADITIONAL")
 
 _SET_STRICT_MODE = set_parameter_command("sql_mode", "STRICT_TRANS_TABLES", "immediate")
-_RESET_GROUP = (
-    f"aws rds reset-db-cluster-parameter-group --db-cluster-parameter-group-name {PARAMETER_GROUP} "
-)
-_RESET_GROUP += "--reset-all-parameters"
 
 
 def _attach_group(group: str) -> tuple[str, ...]:
@@ -26,9 +22,6 @@ def _attach_group(group: str) -> tuple[str, ...]:
         f"--db-cluster-parameter-group-name {group}",
         *WAIT_COMMANDS,
     )
-
-
-_UNDO = bash_cell(*_attach_group("default.aurora-mysql8.4"), _RESET_GROUP)
 
 
 @exercise(
@@ -46,19 +39,16 @@ _UNDO = bash_cell(*_attach_group("default.aurora-mysql8.4"), _RESET_GROUP)
         "default-group": Wrong(
             bash_cell(_SET_STRICT_MODE),
             "A group has no effect until a cluster uses it. Attach yours with `aws rds modify-db-cluster`.",
-            bash_cell(_RESET_GROUP),
         ),
         "not-strict": Wrong(
             bash_cell(*_attach_group(PARAMETER_GROUP)),
             "A new group has the default values. Set `sql_mode` in this one, with "
             "`aws rds modify-db-cluster-parameter-group`.",
-            _UNDO,
         ),
         "not-rebooted": Wrong(
             bash_cell(_SET_STRICT_MODE, *_attach_group(PARAMETER_GROUP)),
             "`immediate` applies to changes in a group that an instance already uses. An instance only picks up a "
             "different group when it's rebooted [12.22]. Run `aws rds reboot-db-instance` for the writer.",
-            _UNDO,
         ),
     },
     prediction=Prediction(

@@ -12,7 +12,6 @@ QUERY_SEPARATOR = "\n--------------\n"
 """`mysql -v` prints this line before the query. What precedes it in a cell's output comes from other commands."""
 
 _COLUMNS = "@@aurora_server_id, @@innodb_read_only"
-_REMOVE_READER = 'school.delete_instances("school-b")'
 
 
 def _answer(zone: str = "us-west-2b", host: str = "READER", columns: str = _COLUMNS) -> str:
@@ -48,28 +47,23 @@ def _answer(zone: str = "us-west-2b", host: str = "READER", columns: str = _COLU
             _answer(host=""),
             "An application only knows the reader endpoint, not the instances behind it. Run the query with "
             "`mysql`, through `$READER`.",
-            _REMOVE_READER,
         ),
         "same-az": Wrong(
             _answer("us-west-2a"),
             "If that AZ fails, no instance is left to take over [4.16]. Add the reader in another AZ.",
-            _REMOVE_READER,
         ),
         "other-variable": Wrong(
             _answer(columns="@@aurora_server_id, @@read_only"),
             "On Aurora, `@@aurora_server_id` is the instance's name, and `@@innodb_read_only` says whether it's a "
             "reader [12.23]. Select just these two.",
-            _REMOVE_READER,
         ),
         "constant": Wrong(
             _answer(columns="'school-b', @@innodb_read_only"),
             "The reader endpoint can point to any reader, so the query has to ask the server for its name.",
-            _REMOVE_READER,
         ),
         "the-writer": Wrong(
             _answer(host="WRITER"),
             "The query has to go to `$READER`. If it did, DNS didn't have the new reader yet, so try again.",
-            _REMOVE_READER,
         ),
     },
     variables=["output", "query"],  # `query` is optional
