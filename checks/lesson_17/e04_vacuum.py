@@ -8,7 +8,6 @@ PROGRAM_XMIN_QUERY = """select application_name, backend_xmin is not null from p
 SCREEN_PID_QUERY = "select pid from pg_stat_activity where application_name = 'screen'"
 MAX_DEAD_ROWS = 2500
 """Half the number of dead rows that one price update leaves."""
-_RESTART_SCREENS = "auction.start_idle_transactions()\nauction.update_and_vacuum()"
 
 
 def _terminate_sessions_code(where: str) -> str:
@@ -43,7 +42,6 @@ auction.update_and_vacuum()
                 "The program `guide` doesn't block vacuum, so it should stay connected. End only the session that "
                 "has a `backend_xmin`."
             ),
-            _RESTART_SCREENS,
         ),
         "not-yet": Wrong(
             _terminate_sessions_code("application_name = 'screen'").replace(

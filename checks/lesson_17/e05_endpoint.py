@@ -9,12 +9,6 @@ from .common import (
     require_no_blocked_visitors,
 )
 
-_DELETE_ENDPOINT = """
-rds.delete_db_cluster_endpoint(DBClusterEndpointIdentifier="visitors")
-while len(rds.describe_db_cluster_endpoints(DBClusterIdentifier="hammer")["DBClusterEndpoints"]) > 2:
-    time.sleep(0.1)
-"""
-
 
 def _create_endpoint_code(members: str) -> str:
     return f"""
@@ -42,7 +36,6 @@ auction.run_report_during_ddl(VISITORS)
         "waited": Wrong(
             _create_endpoint_code('ExcludedMembers=["hammer-2"]'),
             "The report runs on that instance. Create an endpoint that excludes `hammer-3`.",
-            _DELETE_ENDPOINT,
         ),
         "reader-endpoint": Wrong(
             "VISITORS = READER\nauction.run_report_during_ddl(VISITORS)\n",

@@ -30,7 +30,6 @@ auction.run_report_during_ddl({host})
         "canceled": Wrong(
             _set_standby_delay_code("1000"),
             "The report takes longer than the delay that you've set. It's in milliseconds, and 30000 is the maximum.",
-            _set_standby_delay_code("3000").replace("auction.run_report_during_ddl(VISITORS)\n", ""),
         ),
         "not-set": Wrong(
             "auction.run_report_during_ddl(VISITORS)\n",
