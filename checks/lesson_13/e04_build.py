@@ -24,8 +24,6 @@ REQUIRED_SETTINGS = {"Engine": "aurora-postgresql", "DatabaseName": CLUSTER, "Ma
 
 PASSWORD = "two-wheels-13"
 
-_DELETE_CLUSTER = "bikes.delete()\n"
-
 
 def _create_cluster_code(
     *,
@@ -67,29 +65,24 @@ def _create_cluster_code(
         "other-password": Wrong(
             _create_cluster_code(zones="", password="another-password"),
             f'The next cells log in with that password. Create the cluster with `MasterUserPassword="{PASSWORD}"`.',
-            _DELETE_CLUSTER,
         ),
         "alone": Wrong(
             _create_cluster_code(zones="a"),
             "One instance writes, and another one takes over if it fails. Create both with `bikes.add_instance`.",
-            _DELETE_CLUSTER,
         ),
         "one-az": Wrong(
             _create_cluster_code(zones="aa"),
             "If this AZ fails, all instances fail together. Create one of the instances in another AZ.",
-            _DELETE_CLUSTER,
         ),
         "small": Wrong(
             _create_cluster_code(max_acus=2),
             "Serverless instances stop growing at `MaxCapacity`, and 1 ACU has 2 GiB [5.1]. Correct it in "
             "`rds.create_db_cluster`.",
-            _DELETE_CLUSTER,
         ),
         "high-minimum": Wrong(
             _create_cluster_code(min_acus=2, max_acus=8),
             "An instance never shrinks below `MinCapacity`, so this costs more than you planned. It's in ACUs, and 1 "
             "ACU has 2 GiB [5.1]. Correct it in `rds.create_db_cluster`.",
-            _DELETE_CLUSTER,
         ),
         "default-retention": Wrong(
             _create_cluster_code(retention_argument=""),
@@ -97,12 +90,10 @@ def _create_cluster_code(
                 "How long backups are kept is set by `BackupRetentionPeriod`, which is one day by default [11.1]. "
                 "Pass it to `rds.create_db_cluster`."
             ),
-            _DELETE_CLUSTER,
         ),
         "not-the-plan": Wrong(
             _create_cluster_code(size="db.r6g.large"),
             "This isn't what you priced. Build what the plan says, or change the plan and check 13.3 again.",
-            _DELETE_CLUSTER,
         ),
     },
     variables=("plan",),

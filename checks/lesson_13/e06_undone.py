@@ -20,7 +20,6 @@ _COPY_ALL = (
     'for row in restored.query("select * from report"):\n'
     '    bikes.query("insert into report values (%s, %s, %s, %s, %s)", *row)\n'
 )
-_START_OVER = 'lab.cluster("bikes-before").delete()\nfleet.delete_by_mistake(report)\n'
 
 
 @exercise(
@@ -44,13 +43,11 @@ _START_OVER = 'lab.cluster("bikes-before").delete()\nfleet.delete_by_mistake(rep
             _RESTORE + 'bikes.query("truncate report")\n' + _COPY_ALL,
             "Reports from after the mistake are gone, as they would be with Backtrack. Copy only the deleted "
             "reports.",
-            _START_OVER,
         ),
         "still-missing": Wrong(
             _RESTORE + _COPY_ALL,
             "Some deleted reports are still missing. Check that `bikes-before` has them, and that the copy ended "
             "without an error. An insert fails if its row already exists.",
-            _START_OVER,
         ),
         "made-up": Wrong(
             'bikes.query("""insert into report (number, bike)\n'
@@ -58,7 +55,6 @@ _START_OVER = 'lab.cluster("bikes-before").delete()\nfleet.delete_by_mistake(rep
             '  where first = (select max(first) from ride) on conflict do nothing""")\n',
             "All the numbers are there, but the times are wrong. Copy the original rows from the restored "
             "cluster.",
-            _START_OVER,
         ),
         "without-sensors": Wrong(
             _RESTORE
@@ -66,7 +62,6 @@ _START_OVER = 'lab.cluster("bikes-before").delete()\nfleet.delete_by_mistake(rep
             '    bikes.query("insert into report (number, bike, at, taken_by) values (%s, %s, %s, %s)", *row)\n',
             "If an insert omits `sensors`, that column gets new random data. Copy all five columns from the "
             "restored cluster.",
-            _START_OVER,
         ),
     },
     copied=lambda region: max(at for at, _ in recorded_typos(region)),
