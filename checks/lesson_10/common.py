@@ -24,7 +24,6 @@ CREATE_IRELAND_CODE = (
     'rds["ireland"].create_db_cluster(DBClusterIdentifier="ireland", Engine="aurora-postgresql",\n'
     '    GlobalClusterIdentifier="tickets")\n'
 )
-DELETE_IRELAND_CODE = "ireland.delete()\n"
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,7 +4,6 @@ from aurora_lab.course.region_view import RegionView
 from ..common import count_connections, format_names, require_cluster
 from .common import (
     CREATE_IRELAND_CODE,
-    DELETE_IRELAND_CODE,
     cluster_region,
     global_members,
     ireland_hosts,
@@ -27,12 +26,6 @@ _CREATE_STANDALONE_IRELAND = (
     'rds["ireland"].create_db_cluster(DBClusterIdentifier="ireland", Engine="aurora-postgresql",\n'
     f"    {_STANDALONE_ARGUMENTS})\n"
 )
-_DETACH_OREGON = (
-    'rds["oregon"].remove_from_global_cluster(GlobalClusterIdentifier="tickets",\n'
-    "    DbClusterIdentifier=OREGON_ARN)\n"
-    "oregon.wait_until_available()\n"
-)
-_DELETE_GLOBAL = 'rds["ireland"].delete_global_cluster(GlobalClusterIdentifier="tickets")\n'
 
 
 @exercise(
@@ -54,7 +47,6 @@ _DELETE_GLOBAL = 'rds["ireland"].delete_global_cluster(GlobalClusterIdentifier="
             _CREATE_GLOBAL + CREATE_IRELAND_CODE,
             "A new cluster has no instances, so nobody can read the secondary yet. Give it one with "
             '`ireland.add_instance(size="db.r6g.large")`.',
-            DELETE_IRELAND_CODE + _DETACH_OREGON + _DELETE_GLOBAL,
         ),
         "other-class": Wrong(
             _CREATE_GLOBAL
@@ -62,7 +54,6 @@ _DELETE_GLOBAL = 'rds["ireland"].delete_global_cluster(GlobalClusterIdentifier="
             + 'ireland.add_instance()\ntry_to_sell(ireland.describe()["ReaderEndpoint"], "Aoife")\n',
             "After a failover, this instance takes over Oregon's load, so it should be the same size. Use "
             '`ireland.add_instance(size="db.r6g.large")`.',
-            DELETE_IRELAND_CODE + _DETACH_OREGON + _DELETE_GLOBAL,
         ),
         "own-shop": Wrong(
             _CREATE_GLOBAL
@@ -70,7 +61,6 @@ _DELETE_GLOBAL = 'rds["ireland"].delete_global_cluster(GlobalClusterIdentifier="
             + 'ireland.add_instance(size="db.r6g.large")\ntry_to_sell(ireland.describe()["ReaderEndpoint"], "Aoife")\n',
             "This `ireland` is a standalone cluster, not a secondary. A secondary needs "
             "`GlobalClusterIdentifier`, and no user or password.",
-            DELETE_IRELAND_CODE + _DETACH_OREGON + _DELETE_GLOBAL,
         ),
         "two-shops": Wrong(
             'rds["oregon"].create_global_cluster(\n'
@@ -78,7 +68,6 @@ _DELETE_GLOBAL = 'rds["ireland"].delete_global_cluster(GlobalClusterIdentifier="
             + CREATE_IRELAND_CODE.replace(")\n", f",\n    {_STANDALONE_ARGUMENTS})\n"),
             "The first member of a global database becomes its primary. Here that's Ireland, which has no data. "
             "Create the global database with `SourceDBClusterIdentifier`.",
-            DELETE_IRELAND_CODE,  # also deletes the global database, since Ireland is its only member
         ),
     },
     prediction=Prediction(

@@ -6,8 +6,6 @@ from aurora_lab.course.region_view import RegionView
 
 from ..common import count_connections
 from .common import (
-    CREATE_IRELAND_CODE,
-    DELETE_IRELAND_CODE,
     cluster_region,
     global_members,
     is_region_up,
@@ -23,7 +21,6 @@ BUYER, MIN_SIMILARITY = "niamh", 0.75
 
 _FAILOVER_ARGUMENTS = 'GlobalClusterIdentifier="tickets",\n    TargetDbClusterIdentifier=IRELAND_ARN'
 _END_OUTAGE = 'lab.fault("region", "us-west-2", "undo")\n'
-_REPLAY_SATURDAY = "receipts = shop.sell_until_outage()\n"
 
 
 @exercise(
@@ -62,7 +59,6 @@ try_to_sell(GLOBAL, "Niamh")
             "The outage ended before Ireland took over. On AWS, you can't end an outage yourself. Leave Oregon down, "
             "and fail over. If you ended the outage outside your answer, go back to the cell with "
             "`sell_until_outage`.",
-            _REPLAY_SATURDAY,
         ),
         "alone": Wrong(
             'rds["ireland"].remove_from_global_cluster(GlobalClusterIdentifier="tickets",\n'
@@ -70,11 +66,6 @@ try_to_sell(GLOBAL, "Niamh")
             'rds["ireland"].get_waiter("db_cluster_available").wait(DBClusterIdentifier="ireland")\n',
             "That's a manual failover [9.9]. `ireland` accepts writes now, but the global endpoint still points to "
             "Oregon, so both could sell the same seats. Fail over the global database instead.",
-            _END_OUTAGE
-            + DELETE_IRELAND_CODE
-            + CREATE_IRELAND_CODE
-            + 'ireland.add_instance(size="db.r6g.large")\noregon.wait_until_available()\n'
-            + _REPLAY_SATURDAY,
         ),
     },
     prediction=Prediction(

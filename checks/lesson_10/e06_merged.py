@@ -72,7 +72,6 @@ oregon.wait_until_available()
                 _RESTORE_SALES, f"insert into sorry select seat, sales.fan {_FROM_RESOLD_SEATS}"
             ),
             "An apology goes to the fan in `old_sales`, and only if the seat has a different fan in `sales`.",
-            "shop.reset_sales()\n",
         ),
     },
     prediction=Prediction(
