@@ -68,6 +68,11 @@ def derive_fault_key(token: str) -> str:
     return hmac.new(token.encode(), b"fault", hashlib.sha256).hexdigest()
 
 
+def derive_undo_key(token: str) -> str:
+    """Return the key that also authorizes savepoints. A solved notebook gets it as its `fault_key` under `--prove`."""
+    return hmac.new(token.encode(), b"undo", hashlib.sha256).hexdigest()
+
+
 def default_home() -> Path:
     """Return `$AURORA_LAB_HOME`, or else the user's data folder.
 

@@ -15,7 +15,7 @@ from urllib.parse import parse_qsl, unquote
 import psutil
 
 from aurora_lab.common.disk import disk_full_message, is_disk_full_error
-from aurora_lab.common.home import TOKEN_HEADER, derive_fault_key
+from aurora_lab.common.home import TOKEN_HEADER, derive_fault_key, derive_undo_key
 from aurora_lab.emulator.controlplane.api.codec.wsgi import (
     HttpRequest,
     HttpResponse,
@@ -183,6 +183,8 @@ class LabApi:
         token = self._region.identity.token
         presented_token = request.header(TOKEN_HEADER.lower())
         valid_tokens = [token, derive_fault_key(token)] if route in ("fault", "global-lag") else [token]
+        if route in ("fault", "global-lag", "savepoints"):
+            valid_tokens.append(derive_undo_key(token))
         if not any(
             hmac.compare_digest(presented_token.encode(), valid_token.encode())
             for valid_token in valid_tokens

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from aurora_lab.common.home import Home
+from aurora_lab.common.home import Home, derive_undo_key
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
@@ -62,6 +62,11 @@ def test_fault_key_permits_fault_injection_only(region: LocalRegion) -> None:
         assert client.call_lab_api(home, "fault", {**fault, "action": "kill"}) == {**fault, "action": "kill"}
     finally:
         assert client.call_lab_api(home, "fault", {**fault, "action": "undo"}) == {**fault, "action": "undo"}
+    for name in ("stop", "scale", "sql", "savepoints"):
+        with pytest.raises(RegionError, match="token"):
+            client.call_lab_api(home, name, {})
+    home.info = lambda: replace(guest, fault_key=derive_undo_key(region.info.token))  # type: ignore[method-assign]
+    assert client.call_lab_api(home, "savepoints", {"action": "progress", "lesson": "90"}) == {"bytes": 0}
     for name in ("stop", "scale", "sql"):
         with pytest.raises(RegionError, match="token"):
             client.call_lab_api(home, name, {})
