@@ -29,9 +29,6 @@ _ORDERS_WITH_CRASH = 'wait = lab.take_orders(cluster_endpoint, 1, 200, fault="in
 @exercise(
     "01.1",
     "Crash the instance",
-    leaves="""
-bakery.query("insert into orders select generate_series(1, 200)")
-""",
     hints=[
         "Copy both lines from the task. The first blank is the name of the cluster's only instance.",
         "`count(*)` tells you how many orders are in the table. Subtract that from 200, inside the SQL.",

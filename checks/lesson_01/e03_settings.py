@@ -13,7 +13,6 @@ _MONDAY_WINDOW = 'PreferredMaintenanceWindow="Mon:03:00-Mon:04:00"'
 @exercise(
     "01.3",
     "Change the settings",
-    leaves="",
     hints=[
         "Copy the `rds.modify_db_cluster` call from the cell above, and change its arguments.",
         "`BackupRetentionPeriod` is a number of days. `PreferredMaintenanceWindow` is a string, and Monday is `Mon`.",

@@ -22,14 +22,6 @@ _DELETE_BAKERY_1 = 'bakery.delete_instances("bakery-1")\n'
 @exercise(
     "01.4",
     "Replace the instance",
-    leaves="""
-import time
-
-bakery.delete_instances("bakery-1")
-bakery.add_instance("bakery-2", "us-west-2b")
-while bakery.query("select count(*) from aurora_lab_storage_nodes()") != [(6,)]:
-    time.sleep(0.1)  # the next exercise counts them
-""",
     hints=[
         "Write one line for each step. Delete the old instance before you add the new one.",
         "The lesson's first cell shows how to call `bakery.add_instance`. Run the query with `lab.query`.",

@@ -20,28 +20,16 @@ REPLICA_ZONE = "us-west-2c"
 
 START_OVER_ADVICE = "Run the cell with the outages again, unchanged, and then your answer."
 
-_OUTAGES = """
-lab.fault("az", "us-west-2c")
-for host in (rds_endpoint, cluster_endpoint):
-    lab.query(host, "insert into orders select generate_series(301, 400)")
-lab.fault("az", zone)
-lab.fault("az", "us-west-2c", "undo")
-"""
 _PROMOTE = """
 rds.promote_read_replica(DBInstanceIdentifier="rds-copy")
 lab.wait_until_available("rds-copy")
 """
 _WAIT_FOR_AURORA = "aurora_lost = count_missing(cluster_endpoint, 301, 400)\n"
-_SET_UP = "zone = shops.set_up()\n"
 
 
 @exercise(
     "02.4",
     "Promote the replica",
-    leaves='rds.modify_db_instance(DBInstanceIdentifier="rds-shop", MultiAZ=False, ApplyImmediately=True)\n'
-    + _SET_UP
-    + _OUTAGES
-    + _PROMOTE,
     hints=[
         "You need four lines: promote, wait, and one count for each shop.",
         'Wait with `lab.wait_until_available("rds-copy")`. After the promotion, the RDS shop is at `replica_endpoint`.',

@@ -41,7 +41,6 @@ class _Run:
 @exercise(
     "04.3",
     "Time commits with a slow node",
-    leaves="lab.restore_storage(WRITER)",
     hints=[
         "It's the same call three times. The node `b1` is slow only inside the `with` block.",
         "The second run is two lines: the `with` line, and the indented call. The third has two `lab.fault` calls "

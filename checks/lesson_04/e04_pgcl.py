@@ -16,7 +16,6 @@ def _pgcl_code(expression: str) -> str:
 @exercise(
     "04.4",
     "Compute the PGCL",
-    leaves="",
     hints=[
         "Write down six positions, largest first. Which of them have four nodes reached?",
         "`sorted(scls, reverse=True)` puts the largest first. Python counts from 0.",

@@ -20,7 +20,6 @@ seconds = storage.wait_for_repair("b1")
 @exercise(
     "04.7",
     "Measure a repair, and choose a segment size",
-    leaves="",
     hints=[
         "The repair starts on its own. You only have to wait for it.",
         "`storage.wait_for_repair` returns the duration. For the size, find the last circle below the dotted line.",

@@ -20,7 +20,6 @@ REQUIRED_COUNTS = {5, 4, 3, 2}
 @exercise(
     "04.10",
     "Remove the nodes one by one",
-    leaves="",
     cell_seconds=90,
     hints=[
         "It's the same two steps four times: kill a node, and probe.",

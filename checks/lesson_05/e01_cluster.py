@@ -20,9 +20,6 @@ def _create_cluster(
 @exercise(
     "05.1",
     "Create the cluster",
-    leaves="""
-lab.cluster("library").create()
-""",
     hints=[
         "Keep `%%bash` as the cell's first line, and paste both commands below it.",
         "Both `...` become `library`, without quotes. Nothing may follow a `\\` on its line, not even a space.",

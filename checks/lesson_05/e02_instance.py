@@ -8,9 +8,6 @@ from .common import CLUSTER, bash_cell, create_instance, require_available_statu
 @exercise(
     "05.2",
     "Add an instance",
-    leaves="""
-lab.cluster("library").add_instance("library-1", "us-west-2a", size="db.r6g.large")
-""",
     hints=[
         "There are three blanks. Two are the instance's name, and one is its AZ.",
         "The instance is `library-1`, and its cluster is `library`. It needs no login: that belongs to the cluster.",

@@ -12,10 +12,6 @@ READERS = {"library-2", "library-3"}
 @exercise(
     "05.4",
     "Add two readers",
-    leaves="""
-for name, zone in (("library-2", "us-west-2b"), ("library-3", "us-west-2c")):
-    lab.cluster("library").add_instance(name, zone, size="db.r6g.large")
-""",
     hints=[
         "You create a reader with the same command as the writer. It becomes a reader because a writer already exists.",
         "Copy both commands from 05.2, twice. In each copy, change the AZ, and the instance's name in two places.",

@@ -21,7 +21,6 @@ _INSERT = f"insert into books (title, year) values ('{TITLE}', 1922)"
 @exercise(
     "05.5",
     "Try to insert on a reader",
-    leaves="",
     hints=[
         "This insert is supposed to fail. The check looks for its error in the readers' logs.",
         'The host is `"$READER"`. The statement is in double quotes, so put the title in single quotes.',

@@ -14,7 +14,6 @@ def _loop(variable: str) -> str:
 @exercise(
     "05.6",
     "Count the connections per instance",
-    leaves="",
     cell_seconds=180,  # a learner who pauses for AWS's DNS TTL of 5 s, 16 times for each endpoint, needs 160 s
     hints=[
         "You need two loops, one below the other. Each begins with `for`, and ends with `done`.",

@@ -15,6 +15,7 @@ def _create_endpoint(endpoint_type: str, members: str) -> str:
 @exercise(
     "05.7",
     "Create a custom endpoint",
+    needs=("05.4",),
     hints=[
         "Which of the two lists keeps out a reader that you add later?",
         "The last blank is an option and its value: `--static-members`, followed by the instance's name.",

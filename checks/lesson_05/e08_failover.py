@@ -18,9 +18,7 @@ def _fail_over(target: str) -> str:
 @exercise(
     "05.8",
     "Fail over, and write again",
-    leaves="""
-lab.cluster("library").fail_over("library-2")
-""",
+    needs=("05.4",),
     hints=[
         "The target is the instance that should become the writer. The insert comes last, after the `sleep`.",
         'The host is `"$WRITER"`. The values are the title in single quotes, a comma, and the year.',

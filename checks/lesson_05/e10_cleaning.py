@@ -10,6 +10,7 @@ _DELETE_CLUSTER = "aws rds delete-db-cluster --db-cluster-identifier library"
 @exercise(
     "05.10",
     "Delete everything",
+    needs=("05.8",),
     hints=[
         "You can't delete a cluster while it has instances. `lab.map()` shows which ones are left.",
         "Since the failover, the writer is library-2. The cluster is library.",

@@ -14,7 +14,6 @@ def _create_code(minimum: float, maximum: float) -> str:
 @exercise(
     "06.1",
     "Set a range",
-    leaves=_create_code(0.5, 16) + 'ferry.add_instance("ferry-1", size="db.serverless")\n',
     hints=[
         "You need two numbers, both in ACUs. Leave out `SecondsUntilAutoPause`.",
         "One ACU is about 2 GiB. The smallest minimum that never pauses is one step above 0.",

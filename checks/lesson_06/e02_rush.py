@@ -23,7 +23,6 @@ _REPEAT_ADVICE = "Use `began` from the latest load, and read the metric after `a
     "06.2",
     "Measure the peak",
     cell_seconds=90,  # the load and the scale-down take 30 s on the default clock
-    leaves="",
     hints=[
         "Copy the three lines from step 1 into the answer cell, above your own lines.",
         "`metric_values(...)` returns a list of numbers. Python's `max(...)` returns the highest one.",

@@ -10,7 +10,6 @@ REQUIRED_CONNECTIONS = 4500
 @exercise(
     "06.3",
     "Allow 4,500 connections",
-    leaves="",
     hints=[
         "Start from the code in the cell above. Its maximum is already large enough.",
         "A minimum of 0 or 0.5 caps the limit at 2,000. Capacity comes in steps of 0.5, so which minimum is next?",

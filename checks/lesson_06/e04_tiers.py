@@ -33,10 +33,6 @@ def _set_tier_code(instance: str, tier: int) -> str:
     "06.4",
     "Compare two tiers",
     cell_seconds=90,  # the load and the scale-down take 30 s on the default clock
-    leaves="""
-ferry.add_instance("ferry-2", size="db.serverless", tier=1)
-ferry.add_instance("ferry-3", size="db.serverless", tier=15)
-""",
     hints=[
         "The order matters: change the tier, run the load, wait for the minimum, and then read the metrics.",
         "`peaks` needs three entries. Calculate each one like `peak` in 06.2.",

@@ -27,7 +27,6 @@ _RETRY_ADVICE = 'Run `app.wait_until_paused()`, and then `login_result = try_log
 @exercise(
     "06.5",
     "Find out what resumes a cluster",
-    leaves=set_range_code(0, 16),
     hints=[
         "Follow the steps in order. Any connection before the pause restarts the five-minute timer.",
         'Copy the code from step 1, and use `"MinCapacity": 0` and `"MaxCapacity": 16`.',

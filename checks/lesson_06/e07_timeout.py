@@ -15,7 +15,6 @@ RESUME_SECONDS, DEEP_RESUME_SECONDS = 15, 30
     "06.7",
     "Choose a timeout",
     cell_seconds=180,  # a learner who waits two real minutes needs 120 s
-    leaves="",
     hints=[
         "Copy the four lines from step 1 into the answer cell. Then reread the first paragraph of this part.",
         "A weekend is longer than 24 hours. How long does resuming take after that?",

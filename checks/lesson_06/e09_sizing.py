@@ -21,7 +21,6 @@ BUDGET_DOLLARS = 2700
 @exercise(
     "06.9",
     "Choose the range",
-    leaves=set_range_code(6, 13),
     needs=("06.1",),
     hints=[
         "The minimum depends only on the working set. The maximum depends on the peak, `max(needed)`.",

@@ -18,7 +18,6 @@ _RECONNECT = "app.set_connections(0)\napp.set_connections(8)\napp.watch(4)\n"
 @exercise(
     "07.2",
     "Trigger a scale-out",
-    leaves=_ADD_MANUAL_READERS + _RECONNECT,
     hints=[
         "Adding two readers isn't enough. The metric counts only connections to readers. Where are the app's?",
         "They were opened before there was a reader, so they are on the writer. `app.set_connections(0)` closes them.",

@@ -24,8 +24,6 @@ _LONG_COOLDOWN = policy_code(ScaleOutCooldown=COOLDOWN_SECONDS)
 @exercise(
     "07.6",
     "Add load during a cooldown",
-    # Without the wait, the next exercise may start while readers are still being added.
-    leaves="app.set_connections(12)\napp.watch(6)",
     hints=[
         "Set the cooldown first, and add the load afterward.",
         '`"ScaleOutCooldown": 36000` goes into the dictionary that has `"TargetValue"`. The rest of the call is the '

@@ -22,7 +22,7 @@ tracking = {{
 @exercise(
     "07.8",
     "Find the mistakes",
-    needs=("07.1", "07.2", "07.7"),
+    needs=("07.1",),
     hints=[
         "The API reports two mistakes, one at a time. The other three cause no error.",
         "Check the resource ID, the range, the suspended state, the target's unit, and `DisableScaleIn`.",

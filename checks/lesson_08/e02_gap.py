@@ -19,7 +19,6 @@ def _measure_code(name: str, incident: str) -> str:
 @exercise(
     "08.2",
     "Measure a planned failover and a crash",
-    leaves="",
     hints=[
         "You need two `with` blocks, one after the other. The first one is in the text above.",
         "The name goes in quotes, and the line ends with a colon. Indent the next line by four spaces.",

@@ -54,7 +54,7 @@ def _measure_code(name: str = "after", incident: str = "toll.kill_writer()") -> 
 @exercise(
     "08.4",
     "Fix the client's settings",
-    leaves="",
+    needs=("08.1",),
     hints=[
         "Two of the five entries are already there, but need new values. The other three are missing. Leave the "
         "keepalives as they are.",

@@ -29,7 +29,7 @@ session.close()
 @exercise(
     "08.5",
     "Handle the driver's failover error",
-    leaves="",
+    needs=("08.1",),
     hints=[
         "The error says that the connection has changed, and that you should set up the session again. What happened "
         "to the insert that got the error?",

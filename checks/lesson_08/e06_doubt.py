@@ -19,7 +19,7 @@ def _answer_code(stored: list[int], *inserted: int) -> str:
 @exercise(
     "08.6",
     "Add the missing payments",
-    leaves="",
+    needs=("08.1",),
     hints=[
         "The errors don't tell you which commits succeeded, but the table does. The cell above printed it.",
         "Put the two cars that are in the table into `stored`. The other two need an `insert`.",

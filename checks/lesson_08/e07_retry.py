@@ -36,6 +36,7 @@ bridge.run_day(TABLE, take, PAYMENTS)
 @exercise(
     "08.7",
     "Give each payment a key",
+    needs=("08.1",),
     hints=[
         "How could the table know that the second row is the same payment, and not the customer's second crossing?",
         "With a column `key uuid primary key`. `take` creates the key on its first line, outside the loop, and sends "

@@ -31,7 +31,7 @@ def _outage_code(action: str, start: str = _START) -> str:
 @exercise(
     "08.8",
     "Recover from an AZ outage",
-    leaves="",
+    needs=("08.1",),
     hints=[
         "Aurora won't create an instance in another AZ, so your code has to, while `us-west-2a` is down.",
         "Put the call directly below the first `lab.fault`, with the same indentation. Both names go in quotes.",

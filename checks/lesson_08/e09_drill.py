@@ -55,7 +55,7 @@ for number in itertools.count(1):
 @exercise(
     "08.9",
     "Make a program survive a failover",
-    leaves="",
+    needs=("08.1",),
     hints=[
         "Connecting also fails while there's no writer, so one retry isn't enough. That's why `pay` needs a loop.",
         "The loop is the first half. The second half is two changes: one in `TABLE`, and one in `INSERT`.",

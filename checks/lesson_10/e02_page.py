@@ -32,7 +32,6 @@ def _page_code(*lines: str) -> str:
 @exercise(
     "10.2",
     "Read your own writes",
-    leaves="",
     hints=[
         "The application knows who has just bought a ticket, because `buy` was called for them.",
         "Have `buy` add the fan to a set. Then `my_seats` can choose which host to query.",

@@ -33,7 +33,6 @@ _EXPECTED = "A switchover to `ireland`, and one back to `oregon`."
 @exercise(
     "10.3",
     "Switch over, and back",
-    leaves="",
     hints=[
         "The two targets are `IRELAND_ARN` and `OREGON_ARN`.",
         "Look at the first plot. Which client found the new primary? In the second block, give the other one the "

@@ -26,16 +26,6 @@ _END_OUTAGE = 'lab.fault("region", "us-west-2", "undo")\n'
 @exercise(
     "10.4",
     "Fail over to Ireland",
-    leaves="""
-receipts = shop.sell_until_outage()
-rds["ireland"].failover_global_cluster(
-    GlobalClusterIdentifier="tickets",
-    TargetDbClusterIdentifier=IRELAND_ARN,
-    AllowDataLoss=True,
-)
-ireland.wait_until_available()
-try_to_sell(GLOBAL, "Niamh")
-""",
     hints=[
         "The error names one more argument. Its name tells you what a failover costs.",
         "Without `AllowDataLoss=True`, a failover is just a switchover [9.7]: it would wait for Oregon.",

@@ -19,10 +19,6 @@ def _run_statements_code(*statements: str) -> str:
 @exercise(
     "10.6",
     "Merge the old sales",
-    leaves="""
-lab.fault("region", "us-west-2", "undo")
-oregon.wait_until_available()
-""",
     hints=[
         "Both statements are `insert into ... select ... from old_sales`. The first has to skip the seats that are "
         "taken.",

@@ -15,7 +15,6 @@ reserve_seat("Ben", ben)
 @exercise(
     "11.2",
     "Ben gets the seat",
-    leaves="",  # otherwise the two transactions would be started, and never end
     hints=[
         "It doesn't matter who wrote first. What does?",
         "`commit(name, session)` ends a transaction and prints the result. You need it twice.",

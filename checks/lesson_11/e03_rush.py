@@ -12,10 +12,6 @@ _TEST_RETRIES = "trial = tickets.test_retries(sell, first_free_seat)\n"
 @exercise(
     "11.3",
     "Everyone gets a ticket",
-    leaves='''
-run("""create table payment (id uuid primary key default gen_random_uuid(),
-    customer text, seat int, at timestamptz default now())""")
-''',
     hints=[
         "After `OC000`, the whole transaction has been rolled back. So which lines have to run again?",
         "Put a loop around **both** lines, `sale(...)` and `session.commit()`. Return when both have succeeded, and "

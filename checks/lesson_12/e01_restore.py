@@ -22,22 +22,6 @@ _READ_DELETE_TIME = "((deleted,),) = library.query(\"select at from diary where 
 @exercise(
     "12.1",
     "Restore to just before the mistake",
-    leaves="""
-LEND = "insert into loans select n, 'Encyclopedia, volume ' || mod(n, 15) from generate_series({}, {}) n"
-library.query(LEND.format(1, 60))
-time.sleep(1)
-((deleted,),) = library.query(
-    "insert into diary (who, did) values ('Pat', 'delete from loans') returning at"
-)
-library.query("delete from loans")
-library.query(LEND.format(61, 80))
-rds.restore_db_cluster_to_point_in_time(
-    DBClusterIdentifier="library-friday",
-    SourceDBClusterIdentifier="library",
-    RestoreToTime=deleted - timedelta(seconds=0.5),
-)
-friday.add_instance()
-""",
     hints=[
         "Any moment between loan 60 and Pat's mistake works. The source is `library`, and the new cluster is "
         "`library-friday`.",

@@ -25,10 +25,6 @@ def _copy_loans_code(source: str, target: str) -> str:
 @exercise(
     "12.2",
     "Copy back the deleted rows",
-    leaves="""
-rows = friday.query("select json_agg(loans)::text from loans")[0][0]
-library.query("insert into loans select * from json_populate_recordset(null::loans, %s)", rows)
-""",
     hints=[
         "Loans 61 to 80 have to stay as they are. The restored cluster has everything that's missing.",
         "Read all three columns from `friday`, and insert each row into `library`.",

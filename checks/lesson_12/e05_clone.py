@@ -30,7 +30,6 @@ _MEASURE_FRESH, _MEASURE_CHANGED = "fresh = volume_mb(clone)\n", "changed = volu
     "12.5",
     "Update a clone",
     needs=(),
-    leaves="",
     hints=[
         "You create a clone with the same call as a restore. The order matters: clone, measure, update, measure.",
         "The update goes to the clone, with `clone.query(...)`, not to `library`.",

@@ -18,7 +18,6 @@ _START_CLUSTER = (
     "12.7",
     "Disable the key, and recover",
     needs=("12.6",),
-    leaves="",
     hints=[
         "Two calls to KMS, and one to RDS. Look at the status after each one.",
         'After `kms.disable_key`, wait with `moved.wait_for_status("inaccessible")`. To recover, enable the '

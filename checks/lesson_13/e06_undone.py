@@ -25,7 +25,6 @@ _COPY_ALL = (
 @exercise(
     "13.6",
     "Recover the deleted rows",
-    leaves="",
     hints=[
         "The `delete` left the reports of some bikes alone, and new reports have arrived since. Which rows are "
         "missing?",

@@ -16,7 +16,6 @@ engine.dispose()
 @exercise(
     "14.3",
     "Fix the engine",
-    leaves="",
     hints=[
         "Use the setting from 14.2. The only question is where SQLAlchemy expects it.",
         "`connect_args` is a dictionary with the setting's name and its value.",

@@ -17,11 +17,7 @@ _SET_TIME_ZONE = "\"set timezone to 'Europe/Dublin'\""
 @exercise(
     "14.4",
     "Stop the pinning",
-    leaves="""
-from aurora_lab.course.scenarios.lesson_14 import FlowerShopScenario
-PROXY = FlowerShopScenario(florist).create_proxy()
-florist.query("insert into visits (name) values ('shared')")
-""",
+    needs=(),
     hints=[
         "The log shows the statement. Can the proxy run it instead, once per database connection?",
         "Pass the statement as the `InitQuery`. Then `START` can be empty.",

@@ -19,7 +19,7 @@ alive = {"direct": clients.count_live_connections(direct), "through": clients.co
 @exercise(
     "14.5",
     "Fail over behind a proxy",
-    leaves="",
+    needs=("14.4",),
     hints=[
         "Open all ten connections first, and then fail over.",
         "`[psycopg.connect(host=WRITER, autocommit=True) for _ in range(5)]` is a list of five connections.",

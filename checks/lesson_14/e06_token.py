@@ -21,6 +21,7 @@ reports = clients.log_in_twice(login, "reports", meanwhile=twenty_minutes)
 @exercise(
     "14.6",
     "Handle token expiration",
+    needs=(),
     hints=[
         "When is the token created, and when is it used?",
         '`rds.generate_db_auth_token(WRITER, PORT, "reporter")` creates a new token. Call it inside `login()`.',

@@ -22,6 +22,7 @@ sales = clients.log_in_twice(checkout_login, "checkout", meanwhile={meanwhile})
 @exercise(
     "14.7",
     "Survive a rotation",
+    needs=("14.6",),
     hints=[
         "`cached` keeps the value that the secret had when the cell started.",
         "`read_secret()` returns the current value. Call it inside the function.",

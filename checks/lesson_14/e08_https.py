@@ -10,7 +10,7 @@ _INSERT = "insert into orders (number) values (2000)"
 @exercise(
     "14.8",
     "Use the Data API",
-    leaves="",
+    needs=("14.7",),
     hints=[
         "Two calls to two services: `rds` turns it on, and `rds-data` runs the SQL.",
         "`resourceArn` is the cluster's ARN. `secretArn` is the secret that holds the login: `SECRET`.",

@@ -38,7 +38,7 @@ for number in itertools.count(1):
 @exercise(
     "14.9",
     "Pass the drill",
-    leaves="",
+    needs=(),
     hints=[
         "Which setting kept the pool in 14.2 from connecting to a reader?",
         "It's `target_session_attrs`. SQLAlchemy takes psycopg's settings in the dictionary `connect_args`.",

@@ -22,11 +22,6 @@ _DATABASES_QUERY = "select datname from pg_database where datallowconn and not d
 CELL_SECONDS = 120
 """A generous time limit, because some cells wait for an upgrade."""
 
-SCENARIO_CODE = """
-from aurora_lab.course.scenarios.lesson_15 import ParcelDepotScenario
-scanners = ParcelDepotScenario(depot)
-"""
-"""Starts a `leaves` cell, so that it doesn't depend on the notebook for `scanners`."""
 
 REHEARSAL_HOST_CODE, GREEN_HOST_CODE, BOTH_DATABASES_CODE = (
     'rehearsal.describe()["Endpoint"]',

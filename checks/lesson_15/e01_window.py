@@ -6,7 +6,6 @@ from aurora_lab.course.region_view import RegionView
 from ..common import require_available, require_cluster
 from .common import (
     CLUSTER,
-    SCENARIO_CODE,
     TIME_ZONE,
     parse_maintenance_window,
     pending_engine_version,
@@ -34,11 +33,6 @@ rds.modify_db_cluster(DBClusterIdentifier="depot", PreferredMaintenanceWindow=wi
 @exercise(
     "15.1",
     "Move the maintenance window",
-    leaves=SCENARIO_CODE
-    + """
-rds.modify_db_cluster(DBClusterIdentifier="depot", EngineVersion=MINOR)
-scanners.run_maintenance_window()
-""",
     hints=[
         "Call `rds.modify_db_cluster` twice: first for the version, and then for the window.",
         "The cluster's current version is `MINOR`. Pick an hour that has no bar in the chart, and add 8 hours to get "

@@ -22,19 +22,6 @@ _TO_TEXT = "alter table nightly alter call type text"
 @exercise(
     "15.2",
     "Fix the failed precheck",
-    leaves="""
-rds.restore_db_cluster_to_point_in_time(
-    SourceDBClusterIdentifier="depot",
-    DBClusterIdentifier="rehearsal",
-    RestoreType="copy-on-write",
-    UseLatestRestorableTime=True,
-)
-rehearsal = lab.cluster("rehearsal")
-rehearsal.add_instance("rehearsal-1")
-rehearsal.query("alter table nightly alter call type text")
-upgrade()
-rehearsal.wait_until_available()
-""",
     hints=[
         "Read the log above. It names a column, and says what to do with it.",
         "The column `call` of the table `nightly` holds function names. `alter table` can change a column's type "

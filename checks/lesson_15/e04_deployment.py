@@ -4,7 +4,6 @@ from aurora_lab.course.region_view import RegionView
 from ..common import require_cluster
 from .common import (
     CLUSTER,
-    SCENARIO_CODE,
     green_cluster_name,
     has_switched_over,
     latest_major_version,
@@ -24,19 +23,6 @@ scanners.wait_for_deployment("deleted")
     "15.4",
     "Recreate the deployment",
     needs=("15.1",),
-    leaves=SCENARIO_CODE
-    + """
-scanners.modify_nightly_table()
-scanners.enable_logical_replication()
-depot.wait_until_available()
-rds.create_blue_green_deployment(
-    BlueGreenDeploymentName="next-version",
-    Source=depot.describe()["DBClusterArn"],
-    TargetEngineVersion=MAJOR,
-    TargetDBClusterParameterGroupName=f"default.aurora-postgresql{MAJOR.split('.')[0]}",
-)
-deployment = scanners.wait_for_deployment("AVAILABLE")
-""",
     hints=[
         'The identifier is `deployment["BlueGreenDeploymentIdentifier"]`.',
         "Deleting takes a while, so wait for it. Then copy the `rds.create_blue_green_deployment` call from above.",

@@ -17,7 +17,7 @@ _NAME_CAUSE = 'cause_2 = "transactionid", "stocktake"\n'
 @exercise(
     "16.2",
     "Terminate the blocking session",
-    leaves="",
+    needs=(),
     hints=[
         "Which pid appears in `blocked_by`, and belongs to a session that isn't blocked itself?",
         "It isn't running anything, so there's nothing to cancel. Its pid is in the first column.",

@@ -54,7 +54,7 @@ pizzeria.deploy(till=sell)
 @exercise(
     "16.3",
     "Hold the lock briefly",
-    leaves="",
+    needs=(),
     hints=[
         "How long does a till keep the row in `takings` locked, and what does it do in the meantime?",
         "A lock is held until the transaction ends. Which step doesn't have to be in the transaction?",

@@ -45,7 +45,7 @@ pizzeria.deploy(scooters=save)
 @exercise(
     "16.4",
     "Commit less often",
-    leaves="",
+    needs=(),
     hints=[
         "In autocommit mode, every statement is a transaction, and ends with a commit.",
         "`sell` used a `with` block to run several statements in one transaction.",

@@ -26,7 +26,7 @@ _RESTART_INCIDENT = "pizzeria.start_incident(5, seed=16)\n"
 @exercise(
     "16.5",
     "Migrate with a lock timeout",
-    leaves="",
+    needs=(),
     hints=[
         "Which pid is in the tills' `blocked_by`? That session hasn't done any work yet, so it's safe to cancel.",
         "`pg_cancel_backend(pid)` cancels the migration's statement. Then run `alter table` yourself, in a loop, in a "

@@ -24,6 +24,7 @@ def _reset_timeout_code(target: str) -> str:
 @exercise(
     "16.6",
     "Set a timeout",
+    needs=(),
     hints=[
         "Set the timeout for just one user: the one whose program leaves its transaction open.",
         "In 16.2 you found out which program that is. Its user has the same name.",

@@ -19,7 +19,7 @@ _EXPECTED = "New statistics, with which the planner uses the index that exists."
 @exercise(
     "16.7",
     "Get the old plan back",
-    leaves="",
+    needs=(),
     hints=[
         "The plot shows the wait event, and the first row of `slowest` has the program.",
         "The index is fine. What is wrong is what the planner believes about the column.",

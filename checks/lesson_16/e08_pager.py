@@ -34,6 +34,7 @@ def _subscription_code(arguments: str = "") -> str:
 @exercise(
     "16.8",
     "Set an alarm, and subscribe to events",
+    needs=(),
     cell_seconds=180,
     variables=["pages"],
     hints=[

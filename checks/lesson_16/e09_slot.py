@@ -16,6 +16,7 @@ _RESTART_INCIDENT = "pizzeria.start_incident(8, seed=16)\n"
 @exercise(
     "16.9",
     "Let vacuum catch up",
+    needs=("16.8",),
     cell_seconds=120,
     hints=[
         "The abandoned slot is the one that is far behind. Look at the columns `age` and `lag`.",

@@ -9,7 +9,6 @@ LETTERS, WRITER_READS = frozenset("abcde"), frozenset("be")
 @exercise(
     "17.1",
     "Sort the reads",
-    leaves="",
     hints=[
         "For each read, imagine that its result is one second old. Does anyone lose money?",
         "A display-only read can be stale. A read that a write depends on can't.",

@@ -21,7 +21,6 @@ auction.update_and_vacuum()
 @exercise(
     "17.4",
     "Unblock vacuum",
-    leaves="",
     hints=[
         "The lowest `feedback_xmin` belongs to the reader that needs the oldest rows.",
         "On that reader: `select pid, application_name, state, backend_xmin from pg_stat_activity`. A session without "

@@ -28,7 +28,6 @@ _LOAD_ALL = _load_dump("SQL_LOG_BIN", "GTID_PURGED", "DEFINER=")
 @exercise(
     "18.2",
     "Import the dump",
-    leaves=f'scenario.write_dump("school.sql")\n!{_LOAD_ALL}\n',  # `%%bash` can't follow a line of Python
     hints=[
         "`mysql` stops at the first error, and names the line. Find that line in the dump, filter it out, and try "
         "again. When there are no more errors, query the view.",

@@ -27,7 +27,6 @@ def _attach_group(group: str) -> tuple[str, ...]:
 @exercise(
     "18.3",
     "Turn on strict mode",
-    needs=("18.1", "18.2"),
     hints=[
         "The group needs the value, the cluster needs the group, and the instance has to pick it up. Keep all of "
         "these commands in the cell.",

@@ -30,7 +30,6 @@ scenario.run_exam_with_failover(submit)
     "18.5",
     "Store all ten answers",
     needs=("18.1", "18.4"),
-    leaves="",
     hints=[
         (
             "DNS is up to date after a moment, but the errors continue. When does a program look up a host name? "

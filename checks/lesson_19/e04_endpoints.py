@@ -17,7 +17,6 @@ _QUERY = '-c "select aurora_db_instance_identifier(), count(*) from tickets"'
 @exercise(
     "19.4",
     "Query the reader endpoint",
-    leaves="",
     hints=[
         "It's a psql command like those in 19.2, with another host.",
         "The reader endpoint has `cluster-ro` in its name. The variable `$READER` holds it.",

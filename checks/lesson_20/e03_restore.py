@@ -12,10 +12,6 @@ _INDEXES_QUERY = "select count(*) from pg_indexes where schemaname = 'public' an
 @exercise(
     "20.3",
     "Restore the dump",
-    leaves="""
-lab.query(trial_host, "create role agency")
-shop.restore_dump(trial_host)
-""",
     hints=[
         "The statement that failed was `ALTER TABLE ... OWNER TO agency`. You can leave those statements out.",
         "To find the option, run `pg_restore --help | grep owner` in the answer cell.",

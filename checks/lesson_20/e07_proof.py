@@ -24,7 +24,6 @@ missing = {{"trial": count_missing(trial_host), "new": count_missing(new_host)}}
     "20.7",
     "Count the lost orders",
     variables=["missing"],
-    needs=("20.1", "20.2", "20.3", "20.5", "20.6"),
     hints=[
         "`confirmed` and `stored` are both sets of order numbers. Add a `return` line to the function.",
         "For two sets, `a - b` has the elements of `a` that aren't in `b`.",

@@ -3,9 +3,7 @@ from aurora_lab.course.region_view import RegionView
 
 from .common import (
     CLUSTER_TYPE,
-    LIFECYCLE,
     cluster_cell,
-    cluster_text,
     require_prevent_destroy,
     require_resource,
     require_safe_plan,
@@ -16,7 +14,6 @@ from .common import (
     "21.2",
     "Stop the replacement",
     variables=["zones_plan", "resource_id"],
-    leaves=f"import pathlib\npathlib.Path('toyshop/cluster.tf').write_text({cluster_text(LIFECYCLE)!r})",
     hints=[
         "Which argument is marked `forces replacement` in the plan?",
         "You need both settings from the table. They go into one block, `lifecycle { ... }`, each on its own line.",

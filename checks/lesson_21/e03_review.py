@@ -20,7 +20,6 @@ _FORCE_REPLACEMENT = {"master_username", "storage_encrypted"}
     "21.3",
     "Keep the safe changes",
     variables=["review_plan", "resource_id"],
-    needs=("21.1", "21.2"),
     hints=[
         "In the plan above, which lines end with `forces replacement`?",
         "Of the five changes, two force a replacement. The other three are updates in place.",
