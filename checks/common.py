@@ -31,7 +31,8 @@ A concurrent program may have been stopped while some of its writes were still i
 """
 
 NUMBER_PATTERN = re.compile(r"[-+]?(\d{1,3}(,\d{3})+|[\d_]+|(?=\.\d))(\.\d*)?(e[-+]?\d+)?", re.IGNORECASE)
-SECONDS_UNIT, MINUTES_UNIT = "s|secs?|seconds?", "mins?|minutes?"
+SECONDS_UNIT = "s|secs?|seconds?"
+MINUTES_UNIT = "mins?|minutes?"
 MAX_VALUE_CHARS = 100
 """A card truncates a variable's value to this length."""
 SQL_QUOTES_ADVICE = (
@@ -174,10 +175,8 @@ def verify_trials(run_query: Callable[[str], list[tuple[Any, ...]]], count_query
         f"select seed, ended is not null, ({count_query}) from trials t "
         "where run = (select max(run) from trials) order by number"
     )
-    passed, attempted = (
-        sum(ended and row_count == 1 for seed, ended, row_count in trials if seed),
-        sum(bool(row[0]) for row in trials),
-    )
+    passed = sum(ended and row_count == 1 for seed, ended, row_count in trials if seed)
+    attempted = sum(bool(row[0]) for row in trials)
     for seed, ended, row_count in trials:
         if not ended or row_count != 1:
             raise Mistake(
@@ -205,7 +204,8 @@ def verify_drill(region: RegionView, first_line: str, table: str, first_number: 
     """
     _, cluster_name, *_ = first_line.split()
     writes = _read_drill_writes(region, first_line, table)
-    (first_at, *_), (last_at, *_) = writes[0], writes[-1]
+    (first_at, *_) = writes[0]
+    (last_at, *_) = writes[-1]
     failover_times = [
         event["Date"]
         for event in region.events(cluster_name)

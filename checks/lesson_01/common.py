@@ -12,7 +12,8 @@ CLUSTER = "bakery"
 LOGIN = Login("baker", "fresh-bread-1", "bakery")
 DELETED_EVENT = "DB instance deleted."
 RESTARTED_EVENT = "DB instance restarted."
-FIRST_ORDER, LAST_ORDER = 1, 200
+FIRST_ORDER = 1
+LAST_ORDER = 200
 READER_ZONES = {"bakery-3": "us-west-2c", "bakery-4": "us-west-2a"}
 
 

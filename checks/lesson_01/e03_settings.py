@@ -50,7 +50,8 @@ _MONDAY_WINDOW = 'PreferredMaintenanceWindow="Mon:03:00-Mon:04:00"'
 def check_settings(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that the cluster keeps backups for seven days and has its maintenance window on Mondays."""
     cluster = require_cluster(region, CLUSTER)
-    days, window = cluster["BackupRetentionPeriod"], cluster["PreferredMaintenanceWindow"].lower()
+    days = cluster["BackupRetentionPeriod"]
+    window = cluster["PreferredMaintenanceWindow"].lower()
     retention = "1 day" if days == 1 else f"{days} days"
     seen = f"`{CLUSTER}` keeps its backups for {retention}; its maintenance window is {window}."
     expected = f"{RETENTION_DAYS} days, and {MAINTENANCE_WINDOW}."

@@ -79,10 +79,8 @@ def check_replacement_instance(region: RegionView, _evidence: Evidence) -> Passe
     if "bakery-1" in instances:
         status = instances["bakery-1"]["DBInstanceStatus"]
         raise Mistake("still-there", f"`bakery-1` is still there ({status}).", "Only `bakery-2`.")
-    deletion_times, creation_times = (
-        event_times(region, "bakery-1", DELETED_EVENT),
-        event_times(region, "bakery-2", CREATED_EVENT),
-    )
+    deletion_times = event_times(region, "bakery-1", DELETED_EVENT)
+    creation_times = event_times(region, "bakery-2", CREATED_EVENT)
     if not instances:
         raise Mistake(
             "no-instance",

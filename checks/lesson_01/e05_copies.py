@@ -93,7 +93,8 @@ def check_storage_copies(region: RegionView, evidence: Evidence) -> Passed:
     for name in ("before", "after"):
         if "aurora_lab_storage_nodes" in str(need(evidence, name)):
             raise Mistake("query-text", f"`{name}` holds the text of the query.", "The query's result.")
-    before, after = read_number(evidence, "before"), read_number(evidence, "after")
+    before = read_number(evidence, "before")
+    after = read_number(evidence, "after")
     if (before, after) == (1, 3):
         raise Mistake("counted-instances", "`before` is 1 and `after` is 3.", "The number of storage nodes.")
     if (before, after) != (COPIES, len(nodes)):

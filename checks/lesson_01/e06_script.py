@@ -19,7 +19,8 @@ ORDER_RANGE = (301, 330)
 READ_CONNECTIONS = 30
 RERUN_ADVICE = "Did the script stop early? Read what its cell printed."
 
-_WRITER_HOST, _READER_HOST = "cluster_endpoint", "reader_endpoint"
+_WRITER_HOST = "cluster_endpoint"
+_READER_HOST = "reader_endpoint"
 _ONE_READER_HOST = 'bakery.instances()["bakery-3"]["Endpoint"]["Address"]'
 
 
@@ -103,7 +104,8 @@ def check_script_endpoints(region: RegionView, evidence: Evidence) -> Passed:
     recent connections to them.
     """
     cluster = require_cluster(region, CLUSTER)
-    to_write, to_read = read_names(evidence, "to_write"), read_string(evidence, "to_read")
+    to_write = read_names(evidence, "to_write")
+    to_read = read_string(evidence, "to_read")
     if isinstance(evidence["to_write"], str) or not isinstance(evidence["to_read"], str):
         raise Mistake(
             "not-a-list",

@@ -89,7 +89,8 @@ def check_serverless_reader(region: RegionView, _evidence: Evidence) -> Passed:
             f"`bakery-report` has the class {report_instance['DBInstanceClass']}.",
             "The class db.serverless.",
         )
-    min_acus, max_acus = scaling.get("MinCapacity"), scaling.get("MaxCapacity")
+    min_acus = scaling.get("MinCapacity")
+    max_acus = scaling.get("MaxCapacity")
     if (min_acus, max_acus) != CAPACITY_RANGE:
         raise Mistake("other-range", f"The range is {min_acus:g} to {max_acus:g} ACUs.", "0.5 to 8 ACUs.")
     if report_instance["DBInstanceStatus"] != "available":
@@ -108,10 +109,8 @@ def check_serverless_reader(region: RegionView, _evidence: Evidence) -> Passed:
             "A query on bakery-report itself.",
         )
     writer = require_available_writer(region, cluster)
-    reader_orders, writer_orders = (
-        fetch_orders(region, "bakery-report", 1, 2000),
-        fetch_orders(region, writer, 1, 2000),
-    )
+    reader_orders = fetch_orders(region, "bakery-report", 1, 2000)
+    writer_orders = fetch_orders(region, writer, 1, 2000)
     if len(reader_orders) != len(writer_orders):
         raise Pending(
             "behind",

@@ -8,7 +8,8 @@ from aurora_lab.course.region_view import Document, Login, RegionView, SqlError
 from ..common import from_epoch
 
 CLUSTER = "aurora-shop"
-PRIMARY, REPLICA = "rds-shop", "rds-copy"
+PRIMARY = "rds-shop"
+REPLICA = "rds-copy"
 LOGIN = Login("baker", "fresh-bread-1", "shop")
 AURORA_FAILOVER_COMPLETED = "Completed failover to DB instance: "
 NIGHT_ORDERS = (301, 400)
@@ -29,7 +30,8 @@ def require_rds_instance(region: RegionView, name: str) -> Document:
 
 def require_instance_available(instance: Document) -> Document:
     """Return the instance unchanged. Raise Mistake unless its status is "available"."""
-    name, status = instance["DBInstanceIdentifier"], instance["DBInstanceStatus"]
+    name = instance["DBInstanceIdentifier"]
+    status = instance["DBInstanceStatus"]
     if status != "available":
         raise Mistake(
             "not-available",

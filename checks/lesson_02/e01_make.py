@@ -4,7 +4,8 @@ from aurora_lab.course.region_view import RegionView, SqlError
 from ..common import read_string
 from .common import LOGIN, PRIMARY, require_instance_available, require_rds_instance
 
-STORAGE_GIB, INSTANCE_CLASS = 20, "db.r6g.large"
+STORAGE_GIB = 20
+INSTANCE_CLASS = "db.r6g.large"
 
 _READ_STANDBY_AZ = 'standby = describe_instance("rds-shop")["SecondaryAvailabilityZone"]\n'
 

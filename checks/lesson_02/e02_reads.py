@@ -77,7 +77,8 @@ def check_readable_instances(region: RegionView, evidence: Evidence) -> Passed:
 
     All three endpoints must have been queried.
     """
-    cluster, primary = require_cluster(region, CLUSTER), require_rds_instance(region, PRIMARY)
+    cluster = require_cluster(region, CLUSTER)
+    primary = require_rds_instance(region, PRIMARY)
     replica = region.instance(REPLICA)
     if replica is None:
         raise Mistake("no-replica", f"There is no instance `{REPLICA}`.", f"A read replica of `{PRIMARY}`.")
@@ -108,7 +109,8 @@ def check_readable_instances(region: RegionView, evidence: Evidence) -> Passed:
             + ".",
             f"Connections to each. None yet: {', '.join(unused)}.",
         )
-    rds_count, aurora_count = read_number(evidence, "rds_machines"), read_number(evidence, "aurora_machines")
+    rds_count = read_number(evidence, "rds_machines")
+    aurora_count = read_number(evidence, "aurora_machines")
     if rds_count != 2:
         raise Mistake(
             "counted-the-standby" if rds_count == 3 else "other-count",

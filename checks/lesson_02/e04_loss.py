@@ -116,7 +116,8 @@ def check_data_loss(region: RegionView, evidence: Evidence) -> Passed:
             f"If your answer ends that outage, save this step for 02.5. {START_OVER_ADVICE}",
         )
     order_count = NIGHT_ORDERS[1] - NIGHT_ORDERS[0] + 1
-    rds_lost, aurora_lost = read_number(evidence, "rds_lost"), read_number(evidence, "aurora_lost")
+    rds_lost = read_number(evidence, "rds_lost")
+    aurora_lost = read_number(evidence, "aurora_lost")
     if (rds_lost, aurora_lost) != (order_count, 0):
         raise Mistake(
             "other-count"

@@ -94,7 +94,8 @@ def check_two_instance_cluster(region: RegionView, evidence: Evidence) -> Passed
         )
     writer = require_available_writer(region, require_cluster(region, CLUSTER))
     order_times = require_order_times(region, writer, *ORDER_RANGE)
-    since, until = min(order_times.values()), max(order_times.values())
+    since = min(order_times.values())
+    until = max(order_times.values())
     deletion_times = [
         at
         for name in ("aurora-1", "aurora-2", "aurora-3")

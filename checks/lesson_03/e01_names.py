@@ -4,11 +4,9 @@ from aurora_lab.course.region_view import RegionView
 from ..common import count_connections, format_names, parse_string, read_dict, require_cluster
 from .common import CLUSTER, instance_endpoint
 
-_WRITER_HOST, _READER_HOST, _INSTANCE_HOST = (
-    "tickets.cluster-{suffix}",
-    "tickets.cluster-ro-{suffix}",
-    "tickets-2.{suffix}",
-)
+_WRITER_HOST = "tickets.cluster-{suffix}"
+_READER_HOST = "tickets.cluster-ro-{suffix}"
+_INSTANCE_HOST = "tickets-2.{suffix}"
 
 
 def _connect_to_hosts_code(writer: str, reader: str, instance: str) -> str:

@@ -139,7 +139,8 @@ def check_pool(region: RegionView, evidence: Evidence) -> Passed:
             f"{POOL_SIZE} connections through the reader endpoint, one at a time, with the same number of queries on "
             "each.",
         )
-    pause, ttl = evidence.get("pause"), region.dns_ttl()
+    pause = evidence.get("pause")
+    ttl = region.dns_ttl()
     if isinstance(pause, str):
         raise Mistake(
             "a-string",

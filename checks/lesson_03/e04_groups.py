@@ -85,7 +85,8 @@ def check_custom_endpoints(region: RegionView, _evidence: Evidence) -> Passed:
     """
     cluster = require_cluster(region, CLUSTER)
     since = cluster["ClusterCreateTime"]
-    report, website = require_custom_endpoint(region, "report"), require_custom_endpoint(region, "website")
+    report = require_custom_endpoint(region, "report")
+    website = require_custom_endpoint(region, "website")
     for name, endpoint in (("report", report), ("website", website)):
         if endpoint["CustomEndpointType"] != "READER":
             raise Mistake(

@@ -79,12 +79,11 @@ def check_report_after_promotion(region: RegionView, _evidence: Evidence) -> Pas
             f"{REPORT_READER}, after it was promoted.",
             "Run the cell above first.",
         )
-    report, website = require_custom_endpoint(region, "report"), require_custom_endpoint(region, "website")
+    report = require_custom_endpoint(region, "report")
+    website = require_custom_endpoint(region, "website")
     instances = set(region.instances(CLUSTER))
-    report_targets, website_targets = (
-        _resolve_custom_endpoint(report, writer, instances),
-        _resolve_custom_endpoint(website, writer, instances),
-    )
+    report_targets = _resolve_custom_endpoint(report, writer, instances)
+    website_targets = _resolve_custom_endpoint(website, writer, instances)
     if writer in report_targets or report["CustomEndpointType"] != "READER":
         raise Mistake(
             "on-the-writer",

@@ -96,7 +96,8 @@ def check_read_only_job(region: RegionView, evidence: Evidence) -> Passed:
     rows = region.sql(
         writer, "select count(*), extract(epoch from min(since))::float8 from kept", database=DATABASE
     )
-    row_count, since = int(rows[0][0]), rows[0][1]
+    row_count = int(rows[0][0])
+    since = rows[0][1]
     if not row_count:
         raise Mistake(
             "deleted", f"`kept` is empty. The job's result: {output[:80]}", "All the rows in `kept`."

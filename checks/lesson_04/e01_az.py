@@ -55,7 +55,8 @@ _SEND_MEASUREMENT = "commit = lab.run_in_background(WRITER, INSERT, 1)\ncommit.p
 def check_commit_without_az(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that measurement 1 was sent during the AZ's outage, and that the AZ is still down."""
     require_available(require_cluster(region, CLUSTER))
-    history, sent_at = storage_history(region), measurement_time(region, 1)
+    history = storage_history(region)
+    sent_at = measurement_time(region, 1)
     if sent_at is None:
         raise Mistake(
             "not-sent" if history[-1].down <= FAILED_NODES else "other-az",

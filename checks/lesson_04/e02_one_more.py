@@ -79,7 +79,8 @@ def check_lost_write_quorum(region: RegionView, _evidence: Evidence) -> Passed:
     Both endpoints must have been queried during the wait.
     """
     cluster = require_available(require_cluster(region, CLUSTER))
-    history, sent_at = storage_history(region), measurement_time(region, 2)
+    history = storage_history(region)
+    sent_at = measurement_time(region, 2)
     if not AURORA_QUORUM.can_write(AURORA_QUORUM.copies - len(history[-1].down)):
         # Check this first: a row stored by an earlier attempt says nothing about the commit that is waiting now.
         raise Mistake(

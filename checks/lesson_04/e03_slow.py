@@ -90,7 +90,8 @@ class _Run:
 def check_slow_node(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that there are three runs: all nodes healthy, b1 slow, and b1 slow with no spare node."""
     require_available(require_cluster(region, CLUSTER))
-    history, runs = storage_history(region), _fetch_runs(region)
+    history = storage_history(region)
+    runs = _fetch_runs(region)
     missing = [name for name in RUN_NAMES if name not in runs]
     if missing:
         raise Mistake(

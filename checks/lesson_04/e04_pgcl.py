@@ -64,7 +64,8 @@ def _pgcl_code(expression: str) -> str:
 def check_pgcl(region: RegionView, evidence: Evidence) -> Passed:
     """Check that the learner's function returns the PGCL for three fixed cases and for the live SCLs."""
     require_available(require_cluster(region, CLUSTER))
-    live_answer, case_answers = read_number(evidence, "mine"), read_case_results(evidence, "others")
+    live_answer = read_number(evidence, "mine")
+    case_answers = read_case_results(evidence, "others")
     mismatches = [
         (scls, answer)
         for scls, answer in zip(SCL_CASES, case_answers, strict=False)

@@ -92,8 +92,10 @@ def vdl(cpls, complete):
 )
 def check_vcl_and_vdl(_region: RegionView, evidence: Evidence) -> Passed:
     """Check that the learner's VCL and VDL functions are right for cases that expose common mistakes."""
-    vcls, vdls = read_case_results(evidence, "vcls"), read_case_results(evidence, "vdls")
-    seen, expected = f"VCL: {_format_numbers(vcls)}.", "The VCL for each of the three cases."
+    vcls = read_case_results(evidence, "vcls")
+    vdls = read_case_results(evidence, "vdls")
+    seen = f"VCL: {_format_numbers(vcls)}."
+    expected = "The VCL for each of the three cases."
     for name, rule in {
         "the-minimum": lambda _, pgcls: min(pgcls.values()),
         "the-maximum": lambda _, pgcls: max(pgcls.values()),
@@ -110,7 +112,8 @@ def check_vcl_and_vdl(_region: RegionView, evidence: Evidence) -> Passed:
             expected,
             "Go through the records in order, and stop at the first one that its own group doesn't cover.",
         )
-    seen, expected = f"VDL: {_format_numbers(vdls)}.", "The VDL for each of the three cases."
+    seen = f"VDL: {_format_numbers(vdls)}."
+    expected = "The VDL for each of the three cases."
     if vdls == [max(cpls) for cpls, _ in VDL_CASES]:
         raise Mistake("above-the-vcl", seen, expected)
     if vdls == [max((cpl for cpl in cpls if cpl < complete), default=0) for cpls, complete in VDL_CASES]:

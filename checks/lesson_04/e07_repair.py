@@ -8,8 +8,9 @@ from .common import CLUSTER, cluster_events
 
 SEGMENT_SIZES_GB = [1, 10, 100, 1000, 10000]
 MAX_RISK = 1e-8
-MAX_UNDER_SECONDS, MAX_OVER_SECONDS = 0.1, 2.0
-"""How far `seconds` may be below the logged repair time (rounding) and above it (the learner's polling interval)."""
+# How far `seconds` may be below the logged repair time (rounding) and above it (the learner's polling interval).
+MAX_UNDER_SECONDS = 0.1
+MAX_OVER_SECONDS = 2.0
 
 _DESTROY_AND_WAIT = """
 lab.fault("storage-node", "b1", "destroy")
@@ -97,7 +98,8 @@ def check_repair(region: RegionView, evidence: Evidence) -> Passed:
             "How long the repair took.",
             'After the fault, store the duration: `seconds = storage.wait_for_repair("b1")`.',
         )
-    seconds, segment = read_number(evidence, "seconds", SECONDS_UNIT), read_number(evidence, "segment")
+    seconds = read_number(evidence, "seconds", SECONDS_UNIT)
+    segment = read_number(evidence, "segment")
     # Accept any repair's duration: a second attempt destroys the copy again, and a busy machine may repair it twice.
     repair_times = [at for at, text in events if "has been rebuilt from" in text and at > destroy_times[0]]
     durations = [
@@ -115,7 +117,8 @@ def check_repair(region: RegionView, evidence: Evidence) -> Passed:
         )
     repair_seconds = min(matching_durations, key=lambda duration: abs(duration - seconds))
     risks = {size: _quorum_loss_risk(size) for size in SEGMENT_SIZES_GB}
-    seen, expected = f"`segment` is {segment:g} GB.", "The largest size whose risk is under 1 in 100 million."
+    seen = f"`segment` is {segment:g} GB."
+    expected = "The largest size whose risk is under 1 in 100 million."
     if segment == max(SEGMENT_SIZES_GB):
         raise Mistake("the-largest", seen, expected)
     if segment == min(SEGMENT_SIZES_GB):

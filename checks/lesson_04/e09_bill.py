@@ -80,7 +80,8 @@ def check_storage_bill(region: RegionView, evidence: Evidence) -> Passed:
             "What 100 GB costs per month.",
             "100 GB at 0.10 dollars each.",
         )
-    before, after = read_number(evidence, "before"), read_number(evidence, "after")
+    before = read_number(evidence, "before")
+    after = read_number(evidence, "after")
     cluster = require_cluster(region, CLUSTER)
     if not was_volume_size_reported(region, CLUSTER, cluster["ClusterCreateTime"], before, TOLERANCE_MB):
         raise Mistake(

@@ -59,7 +59,8 @@ def check_connections(region: RegionView, _evidence: Evidence) -> Passed:
     Which readers they reach depends on chance and on the machine's speed, so it doesn't affect the verdict.
     """
     cluster = require_cluster(region, CLUSTER)
-    writer, instances = require_writer(cluster), region.instances(CLUSTER)
+    writer = require_writer(cluster)
+    instances = region.instances(CLUSTER)
     readers = set(instances) - {writer}
     if len(readers) < 2:
         raise Mistake(

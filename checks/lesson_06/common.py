@@ -10,18 +10,22 @@ from aurora_lab.models.billing import HOURS_PER_MONTH
 from aurora_lab.models.price_book import price_book
 
 CLUSTER = DATABASE = "ferry"
-WRITER, FOLLOWING_READER, INDEPENDENT_READER = "ferry-1", "ferry-2", "ferry-3"
-PAUSING_EVENT, PAUSED_EVENT, RESUMING_EVENT, RESUMED_EVENT = (
-    "Initiated pause for the DB instance.",
-    "Successfully paused the DB instance.",
-    "Initiated resume for the DB instance.",
-    "Successfully resumed the DB instance.",
-)
-MIN_ACUS, MAX_ACUS = 0.5, 16.0
-"""The lesson's capacity range. 16 ACUs are 32 GiB (FACTS 5.1)."""
+WRITER = "ferry-1"
+FOLLOWING_READER = "ferry-2"
+INDEPENDENT_READER = "ferry-3"
+PAUSING_EVENT = "Initiated pause for the DB instance."
+PAUSED_EVENT = "Successfully paused the DB instance."
+RESUMING_EVENT = "Initiated resume for the DB instance."
+RESUMED_EVENT = "Successfully resumed the DB instance."
+# The lesson's capacity range. 16 ACUs are 32 GiB (FACTS 5.1).
+MIN_ACUS = 0.5
+MAX_ACUS = 16.0
+
 PRODUCTION_INSTANCES = 2
-PRODUCTION_MIN_ACUS, PRODUCTION_MAX_ACUS = 6.0, 13.0
-"""The smallest range that fits the ferry company's working set and load."""
+# The smallest range that fits the ferry company's working set and load.
+PRODUCTION_MIN_ACUS = 6.0
+PRODUCTION_MAX_ACUS = 13.0
+
 NEEDED_ACUS = (*[0.5] * 6, 3, 10, 8, *[2] * 7, 3, 9, 8, 2, 2, 2, 0.5, 0.5)
 """The lesson's `needed`: the load in each hour of the day."""
 ABSOLUTE_TOLERANCE = 0.01
@@ -171,10 +175,13 @@ class Resume:
 
 def completed_resumes(region: RegionView, name: str) -> list[Resume]:
     """Return an instance's completed resumes, oldest first."""
-    resumes, pause_started_at, started_at = list[Resume](), None, None
+    resumes = list[Resume]()
+    pause_started_at = None
+    started_at = None
     for at, text in instance_events(region, name):
         if text == PAUSING_EVENT:
-            pause_started_at, started_at = at, None
+            pause_started_at = at
+            started_at = None
         elif text == RESUMING_EVENT:
             started_at = at
         elif text == RESUMED_EVENT and pause_started_at and started_at:

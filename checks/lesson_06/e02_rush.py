@@ -71,7 +71,8 @@ def check_peak_capacity(region: RegionView, evidence: Evidence) -> Passed:
             "skipped-load", "No load has been run.", "A burst of load, and its metrics from CloudWatch."
         )
     reject_curve_point("peak", need(evidence, "peak"))
-    peak, share = read_number(evidence, "peak", "ACUs?"), read_number(evidence, "share", "%|percent")
+    peak = read_number(evidence, "peak", "ACUs?")
+    share = read_number(evidence, "share", "%|percent")
     actual_peak = peak_acus(region, WRITER, rush.started_at)
     if actual_peak <= MIN_ACUS:
         raise Mistake(

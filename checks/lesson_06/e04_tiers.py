@@ -97,10 +97,8 @@ def check_reader_scaling(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake("both-follow", seen, f"Tier 15 for `{INDEPENDENT_READER}`.")
     if tiers[FOLLOWING_READER] > 1:
         raise Mistake("nobody-follows", seen, f"The default tier for `{FOLLOWING_READER}`.")
-    rush, last_created_at = (
-        latest_rush(region),
-        max(document["InstanceCreateTime"] for document in instances.values()).timestamp(),
-    )
+    rush = latest_rush(region)
+    last_created_at = max(document["InstanceCreateTime"] for document in instances.values()).timestamp()
     if rush is None or rush.started_at < last_created_at:
         raise Mistake(
             "skipped-load", "No load has been run since the readers were added.", "Load on the writer."

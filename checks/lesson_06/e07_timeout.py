@@ -7,8 +7,9 @@ from ..common import SECONDS_UNIT, read_number, read_string, require_available, 
 from .common import CLUSTER, WRITER, completed_resumes
 
 TIMEOUT_CHOICES = (5, 10, 20, 60)
-RESUME_SECONDS, DEEP_RESUME_SECONDS = 15, 30
-"""How long a resume takes normally, and after a pause of more than a day (FACTS 5.15)."""
+# How long a resume takes normally, and after a pause of more than a day (FACTS 5.15).
+RESUME_SECONDS = 15
+DEEP_RESUME_SECONDS = 30
 
 
 @exercise(

@@ -61,10 +61,8 @@ def check_cheaper_days(_region: RegionView, evidence: Evidence) -> Passed:
     prices = price_book()
     provisioned_cost = 24 * float(prices.get("instance.db.r6g.large").price)
     acu_price = float(prices.get("acu.standard").price)
-    chosen, expected = (
-        _read_chosen_days(evidence),
-        {name for name in DAILY_PROFILES if acu_price * areas[name] < provisioned_cost},
-    )
+    chosen = _read_chosen_days(evidence)
+    expected = {name for name in DAILY_PROFILES if acu_price * areas[name] < provisioned_cost}
     if chosen != expected:
         wrong_answers = {
             "the-peak": {

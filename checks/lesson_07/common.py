@@ -8,13 +8,17 @@ from aurora_lab.course.region_view import Document, RegionView
 
 from ..common import format_names, require_cluster
 
-CLUSTER, USER = "rail", "announcer"
+CLUSTER = "rail"
+USER = "announcer"
 WRITER = "rail-1"
 MANUAL_READERS = frozenset({"rail-2", "rail-3"})
 AUTO_SCALED_PREFIX = "application-autoscaling-"
 TRACKING_CONFIG_KEY = "TargetTrackingScalingPolicyConfiguration"
-CONNECTIONS_METRIC, CPU_METRIC = "RDSReaderAverageDatabaseConnections", "RDSReaderAverageCPUUtilization"
-TARGET_CONNECTIONS, MAX_READERS, POOL_SIZE = 2.0, 6, 8
+CONNECTIONS_METRIC = "RDSReaderAverageDatabaseConnections"
+CPU_METRIC = "RDSReaderAverageCPUUtilization"
+TARGET_CONNECTIONS = 2.0
+MAX_READERS = 6
+POOL_SIZE = 8
 
 CELL_SECONDS = 90
 """The low alarm alone takes 15 seconds."""

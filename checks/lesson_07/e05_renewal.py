@@ -106,7 +106,9 @@ def _verify_renewal(record: Document, reader_endpoint: str) -> None:
             expected,
             "Run the cell with `app.rebalance(renew)`. If it ends with an error, fix `renew()`.",
         )
-    closed, removed, hosts = record["closed"], record["removed"], record["hosts"]
+    closed = record["closed"]
+    removed = record["removed"]
+    hosts = record["hosts"]
     seen = f"One call of `renew()` closed {len(closed)} of the pool's connections, and added {len(hosts)}."
     if not (closed or removed or hosts):
         raise Mistake("skipped-renew", seen, expected)

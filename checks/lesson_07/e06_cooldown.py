@@ -63,11 +63,14 @@ def check_cooldown(region: RegionView, _evidence: Evidence) -> Passed:
     cooldown = tracking.get("ScaleOutCooldown")
     if cooldown != COOLDOWN_SECONDS:
         if tracking.get("ScaleInCooldown") == COOLDOWN_SECONDS:
-            name, explanation = "other-cooldown", _SCALE_IN_COOLDOWN
+            name = "other-cooldown"
+            explanation = _SCALE_IN_COOLDOWN
         elif cooldown is not None:
-            name, explanation = "other-duration", _OTHER_DURATION
+            name = "other-duration"
+            explanation = _OTHER_DURATION
         else:
-            name, explanation = "no-cooldown", "Add `ScaleOutCooldown` to the policy's configuration."
+            name = "no-cooldown"
+            explanation = "Add `ScaleOutCooldown` to the policy's configuration."
         if len(readers) >= PEAK_READERS:  # correcting the policy is no longer enough
             name = "load-without-cooldown"
             explanation += " The sixth reader was added without it."

@@ -4,7 +4,8 @@ from aurora_lab.course.region_view import RegionView
 from ..common import format_names
 from .common import CPU_METRIC, require_scalable_target, require_tracking_config
 
-CPU_RANGE, CPU_TARGET = (0, 3), 60.0
+CPU_RANGE = (0, 3)
+CPU_TARGET = 60.0
 
 
 def _script_code(target_value: float = 60, *, suspended: bool = False, disable_scale_in: bool = False) -> str:

@@ -6,7 +6,8 @@ from aurora_lab.course.region_view import RegionView
 from ..common import require_cluster, require_writer
 from .common import CLUSTER, completed_failovers
 
-SMALL_READER, LARGE_READER = "toll-3", "toll-2"
+SMALL_READER = "toll-3"
+LARGE_READER = "toll-2"
 
 _FAIL_OVER = 'rds.failover_db_cluster(DBClusterIdentifier="toll")\ntoll.wait_until_available()\n'
 

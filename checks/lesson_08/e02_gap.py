@@ -3,10 +3,12 @@ from aurora_lab.course.region_view import RegionView
 
 from .common import fetch_gate_payments, fetch_story, require_failover
 
-KILLED_MARKERS, PLANNED_MARKERS = ("fault: instance",), ("administrator command", "is shutting down")
-"""Phrases that a measurement records only if the writer was killed, or only if it was shut down."""
+# Phrases that a measurement records only if the writer was killed, or only if it was shut down.
+KILLED_MARKERS = ("fault: instance",)
+PLANNED_MARKERS = ("administrator command", "is shutting down")
 
-_FAIL_OVER, _KILL = 'rds.failover_db_cluster(DBClusterIdentifier="toll")', "toll.kill_writer()"
+_FAIL_OVER = 'rds.failover_db_cluster(DBClusterIdentifier="toll")'
+_KILL = "toll.kill_writer()"
 _DELETE_PAYMENTS = """toll.wait_until_available()
 toll.query("delete from payment where gate in ('planned', 'killed')")
 """

@@ -120,7 +120,8 @@ def check_idempotent_retry(region: RegionView, _evidence: Evidence) -> Passed:
         for (name,) in query_writer(region, "select customer from ledger where cents = %s", PRICE_CENTS)
     ]
     payments = Counter(name for name in customers if not name.startswith(TRIAL_PREFIX))
-    duplicates, missing = payments - EXPECTED_PAYMENTS, EXPECTED_PAYMENTS - payments
+    duplicates = payments - EXPECTED_PAYMENTS
+    missing = EXPECTED_PAYMENTS - payments
     unique_keys = _ledger_unique_keys(region)
     seen = f"{payments.total()} rows for {EXPECTED_PAYMENTS.total()} payments."
     if len(failovers) < 2:

@@ -23,15 +23,20 @@ RELATIVE_TOLERANCE = 0.02
 """The relative error that an amount may have, because learners round, or take a month of 30 or 31 days."""
 MAX_DECIMALS = 15
 """The number of decimal digits that a float can represent."""
-CORRECT, OTHER_AMOUNT = "right", "other-amount"
+CORRECT = "right"
+OTHER_AMOUNT = "other-amount"
 IO_KIND_COUNT = 2
 """`meter.execute` returns two numbers: page reads and log writes."""
 SMALL_TABLE_BYTES = 8_000_000
 """A table below this size counts as small. The fully loaded table is three times as large."""
-MIN_REQUEST_READS, MAX_REQUEST_READS = 2.5, 11
-"""A tracking request needs ten pages of `event` and one of its index. About half of them are cached."""
-MIN_REQUEST_WRITES, MAX_REQUEST_WRITES = 0.9, 2
-"""A tracking request commits once. The meter also counts the server's background work."""
+# A tracking request needs ten pages of `event` and one of its index. About half of them are cached.
+MIN_REQUEST_READS = 2.5
+MAX_REQUEST_READS = 11
+
+# A tracking request commits once. The meter also counts the server's background work.
+MIN_REQUEST_WRITES = 0.9
+MAX_REQUEST_WRITES = 2
+
 REQUESTS_PER_SECOND = (8 * 300 + 16 * 30) / 24
 """The tracking page's average over a day."""
 

@@ -75,7 +75,8 @@ def check_minimum_billing(region: RegionView, evidence: Evidence) -> Passed:
     )
     outcome = classify_amount(minutes, billed_minutes, {"in-hours": billed_minutes / 60})
     if outcome != CORRECT and not is_close(minutes, billed_minutes, 0.02):
-        seen, expected = f"`minutes` is {minutes:.4g}.{restart_note}", "All minutes billed for this class."
+        seen = f"`minutes` is {minutes:.4g}.{restart_note}"
+        expected = "All minutes billed for this class."
         if outcome == "in-hours":
             raise Mistake(outcome, seen, expected)
         if 0 < minutes < float(60 * MIN_BILLED_HOURS):

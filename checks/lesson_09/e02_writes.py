@@ -75,10 +75,8 @@ _PRICE_MONTH = 'month = {"single": single * 730 * 3600 * IO, "batch": batch * 73
 )
 def check_batched_writes(region: RegionView, evidence: Evidence) -> Passed:
     """Check that the scans ran one by one and as a batch, and that their log writes and prices are right."""
-    single_sizes, batch_sizes = (
-        _latest_transaction_sizes(region, "single"),
-        _latest_transaction_sizes(region, "batch"),
-    )
+    single_sizes = _latest_transaction_sizes(region, "single")
+    batch_sizes = _latest_transaction_sizes(region, "batch")
     if len(single_sizes) < SCANS:
         raise Mistake(
             "one-transaction",
@@ -92,7 +90,8 @@ def check_batched_writes(region: RegionView, evidence: Evidence) -> Passed:
             f"One transaction with all {SCANS}.",
             "Put one `begin` before the first scan, and one `commit` after the last.",
         )
-    single, batch = read_io_count(evidence, "single"), read_io_count(evidence, "batch")
+    single = read_io_count(evidence, "single")
+    batch = read_io_count(evidence, "batch")
     if not MIN_BATCH_WRITES <= batch < MIN_SINGLE_WRITES <= single:
         raise Mistake(
             "not-the-writes",

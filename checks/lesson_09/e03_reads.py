@@ -113,7 +113,8 @@ def check_index_saves_reads(region: RegionView, evidence: Evidence) -> Passed:
             "The number with the index, from the second run.",
             "After you create the index, run `after = meter.execute(LOOKUP).reads` twice.",
         )
-    saved, correct = read_number(evidence, "saved"), (before - after) * 10 * MONTH_SECONDS * io_price()
+    saved = read_number(evidence, "saved")
+    correct = (before - after) * 10 * MONTH_SECONDS * io_price()
     if (outcome := classify_amount(saved, correct, {"once-a-second": correct / 10})) != CORRECT:
         raise Mistake(
             outcome,

@@ -10,8 +10,10 @@ from .common import (
     table_too_small_mistake,
 )
 
-ADDRESS_INDEX_PREFIX, NOTE_INDEX_PREFIX = "(address", "(note"
-"""The start of the column list in an index definition."""
+# The start of the column list in an index definition.
+ADDRESS_INDEX_PREFIX = "(address"
+NOTE_INDEX_PREFIX = "(note"
+
 MIN_WRITES = 20
 """A lower bound for the log writes of 300 new parcels, whose 120 KB are billed as 30 writes."""
 MIN_READS_WITH_INDEX = 180
@@ -100,10 +102,8 @@ def check_unused_index_dropped(region: RegionView, evidence: Evidence) -> Passed
             expected,
             "The primary key keeps the same parcel from being stored twice. Drop only the unused index.",
         )
-    with_index, without_index = (
-        _read_io_counts(evidence, "with_index"),
-        _read_io_counts(evidence, "without_index"),
-    )
+    with_index = _read_io_counts(evidence, "with_index")
+    without_index = _read_io_counts(evidence, "without_index")
     for name, (reads, writes) in (("with_index", with_index), ("without_index", without_index)):
         if writes < MIN_WRITES:
             seen = f"`{name}` has {reads:g} page reads and {writes:g} log writes."

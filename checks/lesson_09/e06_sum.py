@@ -16,7 +16,8 @@ from .common import (
     unit_price,
 )
 
-LARGE, XLARGE = "db.r6g.large", "db.r6g.xlarge"
+LARGE = "db.r6g.large"
+XLARGE = "db.r6g.xlarge"
 ROUNDS_TO_ZERO_DOLLARS = 0.5
 RETRY_ADVICE = "Run `used = meter.usage()` again, and then your answer."
 
@@ -104,11 +105,9 @@ def check_bill_parts(region: RegionView, evidence: Evidence) -> Passed:
                 RETRY_ADVICE,
             )
     answer = read_number_dict(evidence, "costs", "compute", "storage", "I/O")
-    large_price, xlarge_price, price_per_io = (
-        unit_price(f"instance.{LARGE}"),
-        unit_price(f"instance.{XLARGE}"),
-        io_price(),
-    )
+    large_price = unit_price(f"instance.{LARGE}")
+    xlarge_price = unit_price(f"instance.{XLARGE}")
+    price_per_io = io_price()
     correct = {
         "compute": used[LARGE] * large_price + used[XLARGE] * xlarge_price,
         "storage": used["volume"] * unit_price("storage.standard"),

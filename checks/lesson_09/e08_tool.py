@@ -12,7 +12,8 @@ DESIGNS = (
 )
 """The arguments of the learner's function: hourly price, instances, GB, I/Os, and whether it is I/O-Optimized."""
 
-_CORRECT_FACTOR, _CORRECT_IO = "(1.30 if optimized else 1)", "(0 if optimized else ios * IO)"
+_CORRECT_FACTOR = "(1.30 if optimized else 1)"
+_CORRECT_IO = "(0 if optimized else ios * IO)"
 
 
 def _calculator_code(factor: str, ios: str) -> str:

@@ -80,8 +80,10 @@ def _savings_code(
 def check_four_savings(_region: RegionView, evidence: Evidence) -> Passed:
     """Check that the monthly savings of the four teams match the price book."""
     savings = read_number_dict(evidence, "savings", "A", "B", "C", "D")
-    backup_price, acu_price = unit_price("backup"), unit_price("acu.standard")
-    vcpu_price, cross_az_price = unit_price("support.years-1-2.vcpu"), unit_price("transfer.cross-az")
+    backup_price = unit_price("backup")
+    acu_price = unit_price("acu.standard")
+    vcpu_price = unit_price("support.years-1-2.vcpu")
+    cross_az_price = unit_price("transfer.cross-az")
     correct = {
         "A": 1095 * 500 * backup_price,
         "B": 2 * 8 * vcpu_price * MONTH_HOURS,

@@ -26,7 +26,8 @@ MEMORY_GIB = {
 all other families.
 """
 MIN_MEMORY_GIB = 16
-DAY_HOURS, NIGHT_HOURS = range(8, 18), (*range(8), *range(18, 24))
+DAY_HOURS = range(8, 18)
+NIGHT_HOURS = (*range(8), *range(18, 24))
 
 _DIFFERENCES = """
 storage_saving, instance_saving = 248.62, 416.6
@@ -144,7 +145,8 @@ def check_cheapest_plan(_region: RegionView, evidence: Evidence) -> Passed:
         MONTH_HOURS,
     ).total
     for name, other_cost in (("storage_saving", standard_cost), ("instance_saving", serverless_cost)):
-        answer, correct = read_number(evidence, name), float(other_cost - cost)
+        answer = read_number(evidence, name)
+        correct = float(other_cost - cost)
         if is_close(answer, float(other_cost)):
             raise Mistake(
                 "a-total", f"`{name}` is {format_dollars(answer)}.", "The difference between two totals."

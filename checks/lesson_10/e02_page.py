@@ -83,14 +83,13 @@ def check_read_your_writes(region: RegionView, evidence: Evidence) -> Passed:
     global_cluster = require_global_cluster(region)
     visits = read_dict(evidence, "visits")
     try:
-        started_at, browsing_ended_at = (
-            from_epoch(visits["began"]),
-            from_epoch(visits.get("looked", visits["began"])),
-        )
+        started_at = from_epoch(visits["began"])
+        browsing_ended_at = from_epoch(visits.get("looked", visits["began"]))
         pages = [(page["bought"], page["shown"]) for page in visits["pages"]]
         seconds = [float(page["seconds"]) for page in visits["pages"]]
         # Allow one more second: on a busy machine, the fans don't all start at once.
-        fastest_seconds, ended_at = min(seconds), browsing_ended_at + timedelta(seconds=max(seconds) + 1)
+        fastest_seconds = min(seconds)
+        ended_at = browsing_ended_at + timedelta(seconds=max(seconds) + 1)
     except (KeyError, TypeError, ValueError, OverflowError, OSError):
         raise Mistake(
             "no-evening",

@@ -85,7 +85,8 @@ _EXPECTED = "A switchover to `ireland`, and one back to `oregon`."
 def check_switchover_and_back(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that switchovers moved the writer to Ireland and back, and that both clients kept selling."""
     require_oregon_up(region)
-    global_cluster, all_changes = require_global_cluster(region), primary_changes(region)
+    global_cluster = require_global_cluster(region)
+    all_changes = primary_changes(region)
     planned_changes = _exclude_outage_changes(all_changes)
     latest_by_target = {change.new_primary: change for change in planned_changes}
     if global_cluster["Status"] == "switching-over" and not (
@@ -112,7 +113,8 @@ def check_switchover_and_back(region: RegionView, _evidence: Evidence) -> Passed
         )
     if any(change.kind == "failover" for change in latest_by_target.values()):
         raise Mistake("lossy", "The primary was changed by a failover.", _EXPECTED)
-    returned_at, primary = latest_by_target["oregon"].at, primary_cluster_name(global_cluster)
+    returned_at = latest_by_target["oregon"].at
+    primary = primary_cluster_name(global_cluster)
     start_times = _client_start_times(region, primary)
     if start_times and start_times[-1] > all_changes[-1].at:
         raise Mistake(

@@ -16,8 +16,9 @@ from .common import (
     require_global_cluster,
 )
 
-BUYER, MIN_SIMILARITY = "niamh", 0.75
-"""A name this similar counts as hers, so that misspellings such as "Naimh" pass."""
+# A name this similar counts as hers, so that misspellings such as "Naimh" pass.
+BUYER = "niamh"
+MIN_SIMILARITY = 0.75
 
 _FAILOVER_ARGUMENTS = 'GlobalClusterIdentifier="tickets",\n    TargetDbClusterIdentifier=IRELAND_ARN'
 _END_OUTAGE = 'lab.fault("region", "us-west-2", "undo")\n'
@@ -82,7 +83,8 @@ def check_global_failover(region: RegionView, _evidence: Evidence) -> Passed:
             "After the failover, your answer has to call `ireland.wait_until_available()`, and then "
             '`try_to_sell(GLOBAL, "Niamh")`.',
         )
-    primary, failover = primary_cluster_name(global_cluster), latest_outage_failover(region)
+    primary = primary_cluster_name(global_cluster)
+    failover = latest_outage_failover(region)
     if not is_region_up(region, "oregon"):
         if primary != "ireland":
             raise Mistake("still-closed", "Oregon is down, and `oregon` is still the primary.", expected)

@@ -63,7 +63,8 @@ def check_lost_sales(region: RegionView, evidence: Evidence) -> Passed:
     Every receipt from the first missing one onward counts as lost, even if Ireland has that sale now. Exercise 10.6
     puts some of the lost sales back, and this check must still pass afterward.
     """
-    receipts, lost = _read_receipts(evidence), _read_receipts(evidence, "lost")
+    receipts = _read_receipts(evidence)
+    lost = _read_receipts(evidence, "lost")
     require_outage_failover(region)
     ireland_sales = dict(query_cluster(region, "ireland", "select seat, fan from sales"))
     first_lost = min((seat for seat, fan in receipts.items() if ireland_sales.get(seat) != fan), default=None)

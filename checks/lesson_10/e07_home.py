@@ -10,8 +10,12 @@ from .common import (
     require_outage_failover,
 )
 
-STORAGE_GB, MILLION_WRITES, MONTH_HOURS = 100, 300, 730
-GB_MONTH_PRICE, MILLION_WRITES_PRICE, INSTANCE_HOUR_PRICE = 0.10, 0.20, 0.26
+STORAGE_GB = 100
+MILLION_WRITES = 300
+MONTH_HOURS = 730
+GB_MONTH_PRICE = 0.10
+MILLION_WRITES_PRICE = 0.20
+INSTANCE_HOUR_PRICE = 0.26
 
 _SWITCH_BACK = """
 rds["oregon"].switchover_global_cluster(GlobalClusterIdentifier="tickets", TargetDbClusterIdentifier=OREGON_ARN)
@@ -64,12 +68,11 @@ rds["oregon"].switchover_global_cluster(GlobalClusterIdentifier="tickets", Targe
 )
 def check_headless_price_and_failback(region: RegionView, evidence: Evidence) -> Passed:
     """Check that the secondary's price is right with and without an instance, and Oregon is the writer."""
-    full, headless = read_number(evidence, "full"), read_number(evidence, "headless")
-    storage_cost, writes_cost, instance_cost = (
-        STORAGE_GB * GB_MONTH_PRICE,
-        MILLION_WRITES * MILLION_WRITES_PRICE,
-        MONTH_HOURS * INSTANCE_HOUR_PRICE,
-    )
+    full = read_number(evidence, "full")
+    headless = read_number(evidence, "headless")
+    storage_cost = STORAGE_GB * GB_MONTH_PRICE
+    writes_cost = MILLION_WRITES * MILLION_WRITES_PRICE
+    instance_cost = MONTH_HOURS * INSTANCE_HOUR_PRICE
     seen = f"`full` is {full:,.2f}, and `headless` is {headless:,.2f}."
     expected = "Dollars a month, just for the secondary in Oregon."
     headless_cost = storage_cost + writes_cost

@@ -14,7 +14,8 @@ CLUSTER_TAG = "tickets"
 CONFLICT = "OC000"
 COMMITTED = "committed"
 UNDEFINED_TABLE = "42P01"
-SEATS, CUSTOMERS = 50, 24
+SEATS = 50
+CUSTOMERS = 24
 
 
 @dataclass(frozen=True, slots=True)

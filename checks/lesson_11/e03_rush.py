@@ -110,7 +110,8 @@ def check_retry_on_conflict(region: RegionView, evidence: Evidence) -> Passed:
     trial = read_dict(evidence, "trial") if evidence.get("trial") else {}
     payment_rows = query_dsql(region, "select customer, seat from payment")
     taken_seats = query_dsql(region, "select buyer, number from seat where buyer is not null")
-    payments, seats = Counter(name for name, _ in payment_rows), Counter(seat for _, seat in payment_rows)
+    payments = Counter(name for name, _ in payment_rows)
+    seats = Counter(seat for _, seat in payment_rows)
     seen = f"{len(payments)} customers have paid, for {len(seats)} seats, and {len(taken_seats)} seats are taken."
     expected = f"{CUSTOMERS} customers, {CUSTOMERS} payments, {CUSTOMERS} seats."
     if max(seats.values()) > 1:

@@ -12,7 +12,8 @@ Reads are billed as at least 2,048 bytes, and writes as at least 1,024.
 DPUS_WITHOUT_MINIMUMS = 0.005 + 600 * 0.00000183105 + 300 * 0.00004883
 DPUS_WITHOUT_READ_MINIMUM = 0.005 + 600 * 0.00000183105 + 1_024 * 0.00004883
 DPU_PRICE = 8 / MILLION
-INSTANCE_HOUR_PRICE, MONTH_HOURS = 0.26, 730
+INSTANCE_HOUR_PRICE = 0.26
+MONTH_HOURS = 730
 BREAK_EVEN_SALES = INSTANCE_HOUR_PRICE * MONTH_HOURS / DPU_PRICE / DPUS_PER_SALE
 
 
@@ -61,7 +62,8 @@ def check_dsql_break_even(_region: RegionView, evidence: Evidence) -> Passed:
 
     At that point, a month's sales cost as much as an instance.
     """
-    dpus, sales = read_number(evidence, "dpus"), read_number(evidence, "sales")
+    dpus = read_number(evidence, "dpus")
+    sales = read_number(evidence, "sales")
     seen = f"`dpus` is {dpus:.4g}, and `sales` is {sales:,.0f}."
     expected = "The DPUs for one sale, and the sales in a month."
     if _is_close(dpus, DPUS_WITHOUT_MINIMUMS):

@@ -14,9 +14,12 @@ from ..common import from_epoch, query_instance, require_cluster, require_writer
 LIBRARY = "library"
 RESTORED_CLUSTER = "library-friday"
 DATABASE = "library"
-DELETED_LOANS, TOTAL_LOANS = 60, 80
-"""The number of loans that Pat deleted, and the total including the loans made afterward."""
-CLONE_CLUSTER, CUSTOMER_KEY_CLUSTER = "library-try", "library-own"
+# The number of loans that Pat deleted, and the total including the loans made afterward.
+DELETED_LOANS = 60
+TOTAL_LOANS = 80
+
+CLONE_CLUSTER = "library-try"
+CUSTOMER_KEY_CLUSTER = "library-own"
 BRANCH = "pr-7"
 LOGIN = Login("librarian", "quiet-please-12", DATABASE)
 

@@ -3,8 +3,10 @@ from aurora_lab.course.region_view import RegionView
 
 from ..common import read_number
 
-SNAPSHOT_GB, GB_MONTH_PRICE = 200, 0.021
-NIGHTS, MONTHS = 365, 12
+SNAPSHOT_GB = 200
+GB_MONTH_PRICE = 0.021
+NIGHTS = 365
+MONTHS = 12
 
 
 @exercise(
@@ -47,7 +49,8 @@ def check_snapshot_price(_region: RegionView, evidence: Evidence) -> Passed:
 
     Slightly less is accepted too, because snapshots within the retention period are free.
     """
-    nightly, monthly = read_number(evidence, "nightly"), read_number(evidence, "monthly")
+    nightly = read_number(evidence, "nightly")
+    monthly = read_number(evidence, "monthly")
     snapshot_cost = SNAPSHOT_GB * GB_MONTH_PRICE
     seen = f"`nightly` is {nightly:,.2f}, and `monthly` is {monthly:,.2f}."
     expected = "Dollars a month, once there's a year's worth of snapshots."

@@ -23,7 +23,8 @@ _CREATE_CLONE = (
     + "clone.add_instance()\n"
 )
 _UPPERCASE_SQL = "update catalogue set text = upper(text) where number <= 2000"
-_MEASURE_FRESH, _MEASURE_CHANGED = "fresh = volume_mb(clone)\n", "changed = volume_mb(clone)\n"
+_MEASURE_FRESH = "fresh = volume_mb(clone)\n"
+_MEASURE_CHANGED = "changed = volume_mb(clone)\n"
 
 
 @exercise(
@@ -98,7 +99,8 @@ def check_copy_on_write_clone(region: RegionView, evidence: Evidence) -> Passed:
     ((table_mb,),) = query_writer(region, library, TABLE_MB_QUERY)
     if region.cluster(CLONE_CLUSTER) is None and was_cluster_deleted(region, CLONE_CLUSTER):
         # The lesson deletes the clone later, so only the measurements are left to check.
-        fresh, changed = read_number(evidence, "fresh"), read_number(evidence, "changed")
+        fresh = read_number(evidence, "fresh")
+        changed = read_number(evidence, "changed")
         if fresh < table_mb / 2 and table_mb / 40 <= changed - fresh < table_mb / 2:
             _require_reported(region, library, fresh, changed)
             return Passed(
@@ -124,7 +126,8 @@ def check_copy_on_write_clone(region: RegionView, evidence: Evidence) -> Passed:
             f"All of them up to {LAST_CHANGED_NUMBER}, and no others.",
             "Run the update from the task on the clone.",
         )
-    fresh, changed = read_number(evidence, "fresh"), read_number(evidence, "changed")
+    fresh = read_number(evidence, "fresh")
+    changed = read_number(evidence, "changed")
     if changed - fresh < table_mb / 40:
         raise Mistake(
             "not-measured-apart",

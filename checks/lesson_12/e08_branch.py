@@ -4,7 +4,8 @@ from aurora_lab.course.region_view import RegionView
 from ..common import require_cluster
 from .common import BRANCH, LIBRARY, require_branch, restore_cluster_code
 
-TTL_DAYS, DAY_SECONDS = 3, 24 * 60 * 60
+TTL_DAYS = 3
+DAY_SECONDS = 24 * 60 * 60
 
 _RECREATE_ADVICE = "You can't change the lifetime of an existing branch, so correct the call that creates it"
 

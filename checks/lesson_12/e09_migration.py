@@ -57,7 +57,8 @@ def check_migration_on_branch(region: RegionView, _evidence: Evidence) -> Passed
         raise Mistake(
             "on-the-original", f"`{LIBRARY}` has a table `titles`.", f"The table is only on `{BRANCH}`."
         )
-    host, expected = require_branch(region)["Endpoint"], "Each title in `loans`, once."
+    host = require_branch(region)["Endpoint"]
+    expected = "Each title in `loans`, once."
     ((source_loans,),) = query_writer(region, library, "select count(*) from loans")
     ((branch_loans, loan_titles),) = region.query(
         host, "select count(*), count(distinct book) from loans", LOGIN

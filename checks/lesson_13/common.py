@@ -30,14 +30,19 @@ from ..common import from_epoch, query_instance, require_cluster, require_writer
 CLUSTER = "bikes"
 MONTH_HOURS = 730
 GIB = 1 << 30
-RUSH_GIB, QUIET_GIB = 8, 2
+RUSH_GIB = 8
+QUIET_GIB = 2
 RUSH_HOURS = (7, 8, 16, 17, 18)
 """The hours of the day in which an instance needs RUSH_GIB of memory."""
 GIB_PER_ACU = 2
 """The memory of one ACU (FACTS 5.1)."""
-MONTHLY_REPORTS, MONTHLY_READS, STORAGE_GB = 105_000_000, 100_000_000, 1000
-RETENTION_DAYS, BUDGET_DOLLARS = 7, 500
-FIRST_DAY, LAST_DAY = 0, 29
+MONTHLY_REPORTS = 105_000_000
+MONTHLY_READS = 100_000_000
+STORAGE_GB = 1000
+RETENTION_DAYS = 7
+BUDGET_DOLLARS = 500
+FIRST_DAY = 0
+LAST_DAY = 29
 ROUNDING_FACTOR = Fraction(98, 100)
 """Scales down the required average ACUs, so that a rounded value such as 1.6 for 1.625 passes."""
 END_OF_RIDES = (sys.maxsize, datetime.max.replace(tzinfo=UTC))

@@ -7,7 +7,8 @@ from aurora_lab.course.region_view import RegionView
 from ..common import read_dict
 from .common import CANDIDATES, RULES, parse_candidates
 
-STANDBY_READS, LARGE_TRANSACTIONS = "readable standby", "10,000-row transactions"
+STANDBY_READS = "readable standby"
+LARGE_TRANSACTIONS = "10,000-row transactions"
 CUSTOMERS = {
     "choir": ["foreign keys", "scale to zero", "PostgreSQL extensions"],
     "shop": [LARGE_TRANSACTIONS, "MySQL compatibility", "foreign keys"],
@@ -119,7 +120,8 @@ def check_deciding_requirement(_region: RegionView, evidence: Evidence) -> Passe
             + "."
         )
     first_wrong_customer = wrong_customers[0]
-    requirement, requirements = str(answers[first_wrong_customer]), CUSTOMERS[first_wrong_customer]
+    requirement = str(answers[first_wrong_customer])
+    requirements = CUSTOMERS[first_wrong_customer]
     seen = (
         f"Without {requirement!r}, the {first_wrong_customer} would still get "
         f"`{_simplest_candidate(set(requirements) - {requirement})}`."

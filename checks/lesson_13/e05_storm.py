@@ -8,8 +8,10 @@ from ..common import format_names, verify_trials
 from .common import failed_azs, format_report_numbers, latest_ride, query_writer
 
 MAX_DOWNTIME_SECONDS = 60
-DUPLICATE_PERIOD, DUPLICATE_OFFSET = 10, 3
-"""In every ten reports, the one at this offset is sent twice."""
+# In every ten reports, the one at this offset is sent twice.
+DUPLICATE_PERIOD = 10
+DUPLICATE_OFFSET = 3
+
 TRIAL_ROW_COUNT_SQL = " + ".join(
     f"(select count(*) from {table} where number = -t.number)" for table in ("report", "past")
 )

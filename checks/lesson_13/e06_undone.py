@@ -88,10 +88,8 @@ def check_deleted_rows_recovered(region: RegionView, _evidence: Evidence) -> Pas
     typo_time, last_before_typo = ride_typos[-1]
     stolen_bike = TYPO_BIKE % 8
     missing = [number for number in ride.missing_numbers if number % 8 != stolen_bike]
-    missing_before, missing_after = (
-        [number for number in missing if number <= last_before_typo],
-        [number for number in missing if number > last_before_typo],
-    )
+    missing_before = [number for number in missing if number <= last_before_typo]
+    missing_after = [number for number in missing if number > last_before_typo]
     later_reports = [report for report in ride.reports if report.number > last_before_typo]
     seen = (
         f"{len(ride.reports)} reports, {len(later_reports)} of them since the `delete`. Missing from before it: "

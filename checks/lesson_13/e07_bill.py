@@ -79,7 +79,8 @@ _PRICE = 'month = price_plan(plan.replace("105_000_000", f"{105_000_000 * each:.
 )
 def check_measured_bill(region: RegionView, evidence: Evidence) -> Passed:
     """Check that the log writes per report match CloudWatch, and that the monthly price follows from them."""
-    writes_per_report, month = read_number(evidence, "each"), read_number(evidence, "month")
+    writes_per_report = read_number(evidence, "each")
+    month = read_number(evidence, "month")
     writes, reports = _measured_writes_and_reports(region)
     ratio = writes / reports
     seen = f"`each` is {writes_per_report:,.2f}."

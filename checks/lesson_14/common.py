@@ -10,7 +10,9 @@ from ..common import from_epoch, query_instance, require_available_writer, requi
 
 CELL_SECONDS = 120  # a drill is slow on a busy machine
 
-CLUSTER, DATABASE, MASTER_USER = "florist", "flowers", "florist"
+CLUSTER = "florist"
+DATABASE = "flowers"
+MASTER_USER = "florist"
 
 
 @dataclass(frozen=True, slots=True)

@@ -60,7 +60,8 @@ rows = clients.query_each_connection(pool, query)
 )
 def check_connections_on_reader(region: RegionView, evidence: Evidence) -> Passed:
     """Check that the learner counted the shop's connections to a reader, and named that reader."""
-    stuck, where = read_number(evidence, "stuck"), read_string(evidence, "where")
+    stuck = read_number(evidence, "stuck")
+    where = read_string(evidence, "where")
     sessions_by_reader = _count_sessions_by_reader(region)
     total = sum(sessions_by_reader.values())
     if not total:

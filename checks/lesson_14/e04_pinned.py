@@ -5,7 +5,8 @@ from ..common import format_names
 from .common import DATABASE, MASTER_USER, query_writer
 
 TIME_ZONE = "Europe/Dublin"
-CLIENTS, MAX_BACKENDS = 20, 10
+CLIENTS = 20
+MAX_BACKENDS = 10
 OLD_CONNECTIONS_ADVICE = (
     "A role's or a database's setting only applies to new connections. The proxy still has older ones. Set the time "
     "zone in its initialization query instead."

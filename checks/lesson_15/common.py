@@ -9,9 +9,14 @@ from aurora_lab.course.region_view import Document, RegionView, Row, SqlError
 
 from ..common import query_instance, require_available_writer, require_cluster
 
-CLUSTER, REHEARSAL, TACOMA, DATABASE = "depot", "rehearsal", "tacoma", "depot"
+CLUSTER = "depot"
+REHEARSAL = "rehearsal"
+TACOMA = "tacoma"
+DATABASE = "depot"
 TIME_ZONE = "America/Los_Angeles"
-HOURS_PER_DAY, MINUTES_PER_DAY, MINUTES_PER_WEEK = 24, 1440, 10080
+HOURS_PER_DAY = 24
+MINUTES_PER_DAY = 1440
+MINUTES_PER_WEEK = 10080
 _WEEKDAYS = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
 _WINDOW_BOUNDARY = re.compile(r"(\w{3}):(\d\d):(\d\d)")
 _UNANALYZED_TABLES_QUERY = """select c.oid::regclass::text from pg_class c
@@ -23,12 +28,10 @@ CELL_SECONDS = 120
 """A generous time limit, because some cells wait for an upgrade."""
 
 
-REHEARSAL_HOST_CODE, GREEN_HOST_CODE, BOTH_DATABASES_CODE = (
-    'rehearsal.describe()["Endpoint"]',
-    'green.describe()["Endpoint"]',
-    '("depot", "customs")',
-)
-"""Python expressions for `analyze_databases_code`."""
+# Python expressions for `analyze_databases_code`.
+REHEARSAL_HOST_CODE = 'rehearsal.describe()["Endpoint"]'
+GREEN_HOST_CODE = 'green.describe()["Endpoint"]'
+BOTH_DATABASES_CODE = '("depot", "customs")'
 
 
 @dataclass(frozen=True, slots=True)

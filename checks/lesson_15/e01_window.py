@@ -78,10 +78,8 @@ def check_maintenance_window(region: RegionView, _evidence: Evidence) -> Passed:
             f"The upgrade to {version} is still pending.",
             "No pending upgrade.",
         )
-    window_text, hours = (
-        cluster["PreferredMaintenanceWindow"],
-        parse_maintenance_window(cluster).hours_of_day(),
-    )
+    window_text = cluster["PreferredMaintenanceWindow"]
+    hours = parse_maintenance_window(cluster).hours_of_day()
     if _is_depot_quiet(region, hours, "UTC"):
         return Passed(f"No upgrade is pending, and the depot is quiet during the window {window_text} (UTC).")
     is_quiet_locally = _is_depot_quiet(region, hours, TIME_ZONE)

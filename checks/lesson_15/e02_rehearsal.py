@@ -78,7 +78,8 @@ def check_upgrade_rehearsal(region: RegionView, _evidence: Evidence) -> Passed:
         )
     version = cluster["EngineVersion"]
     if major_version(version) < latest_major_version(region):
-        seen, expected = f"`{REHEARSAL}` still has version {version}.", "The next major version."
+        seen = f"`{REHEARSAL}` still has version {version}."
+        expected = "The next major version."
         if pending_engine_version(cluster):
             raise Mistake(
                 "waits",

@@ -72,7 +72,8 @@ def check_tables_analyzed(region: RegionView, _evidence: Evidence) -> Passed:
 def _raise_missing_statistics(region: RegionView, missing: dict[str, list[str]]) -> None:
     """Raise the Mistake that best explains why these tables have no statistics."""
     seen = "; ".join(f"in `{database}`: {format_names(tables)}" for database, tables in missing.items())
-    seen, expected = f"There are no statistics for these tables: {seen}.", "Statistics for every table."
+    seen = f"There are no statistics for these tables: {seen}."
+    expected = "Statistics for every table."
     if CLUSTER not in missing:
         raise Mistake("one-database", seen, expected)
     if "parcels" not in missing[CLUSTER]:

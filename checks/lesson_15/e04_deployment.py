@@ -74,8 +74,10 @@ def check_blue_green_deployment(region: RegionView, _evidence: Evidence) -> Pass
     if has_switched_over(region):
         return Passed(f"The deployment has switched over: its green cluster is `{CLUSTER}` now.")
     deployment = require_deployment(region, CLUSTER)
-    status, green_name = deployment["Status"], green_cluster_name(deployment)
-    seen, expected = f"The deployment is {status}.", "A deployment that's AVAILABLE."
+    status = deployment["Status"]
+    green_name = green_cluster_name(deployment)
+    seen = f"The deployment is {status}."
+    expected = "A deployment that's AVAILABLE."
     if status == "INVALID_CONFIGURATION":
         is_repaired_by_hand = (
             green_name and region.cluster(green_name) and query_writer(region, green_name, column_query)[0][0]

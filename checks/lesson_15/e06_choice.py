@@ -59,8 +59,10 @@ def _modify_tacoma_code(arguments: str) -> str:
 def check_weekend_upgrade(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that an in-place major upgrade is pending for a maintenance window in Tacoma's weekend."""
     cluster = require_cluster(region, TACOMA)
-    version, pending = cluster["EngineVersion"], pending_engine_version(cluster)
-    window, window_text = parse_maintenance_window(cluster), cluster["PreferredMaintenanceWindow"]
+    version = cluster["EngineVersion"]
+    pending = pending_engine_version(cluster)
+    window = parse_maintenance_window(cluster)
+    window_text = cluster["PreferredMaintenanceWindow"]
     offset = _utc_offset_minutes(region, TACOMA) if cluster["Status"] == "available" else 0
     begin = (window.begin + offset) % MINUTES_PER_WEEK
     end = begin + (window.end - window.begin) % MINUTES_PER_WEEK

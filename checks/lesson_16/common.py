@@ -24,8 +24,10 @@ from ..common import (
     unwrap_singleton,
 )
 
-CLUSTER, DATABASE = "pizza", "pizza"
-SAMPLE_COUNT, POLL_SECONDS = 15, 0.1
+CLUSTER = "pizza"
+DATABASE = "pizza"
+SAMPLE_COUNT = 15
+POLL_SECONDS = 0.1
 RECONNECT_TIMEOUT_SECONDS = 5.0
 """How long to wait for disconnected tills to reconnect."""
 ERROR_REPORT_SECONDS = 0.5

@@ -12,8 +12,10 @@ from .common import (
     verify_cause,
 )
 
-SAMPLE_POSITIONS, MIN_POSITIONS_PER_COMMIT = 200, 20
-"""How many of one district's newest positions are inspected, and the minimum average number of positions per commit."""
+# How many of one district's newest positions are inspected, and the minimum average number of positions per commit.
+SAMPLE_POSITIONS = 200
+MIN_POSITIONS_PER_COMMIT = 20
+
 INSERT_TIMEOUT_SECONDS = 5.0
 """The time to wait for a new position. The scooters send several a second."""
 
@@ -127,10 +129,8 @@ def _require_new_positions(region: RegionView) -> None:
     before = query_writer(region, query)
     if wait_until(lambda: query_writer(region, query) != before, INSERT_TIMEOUT_SECONDS, POLL_SECONDS):
         return
-    seen, expected = (
-        "No new position has arrived for several seconds.",
-        "Each call of `save` commits its positions.",
-    )
+    seen = "No new position has arrived for several seconds."
+    expected = "Each call of `save` commits its positions."
     if query_writer(
         region,
         "select 1 from pg_stat_activity where application_name = 'scooters'"

@@ -6,8 +6,10 @@ from aurora_lab.course.scenarios.pizzeria_incidents import SLOT_LEAK
 from ..common import require_cluster, require_writer
 from .common import CLUSTER, require_incident
 
-_MIN_BYTES, _MAX_BYTES = 9_000_000, 11_000_000
-"""Both 10 MB and 10 MiB are right."""
+# Both 10 MB and 10 MiB are right.
+_MIN_BYTES = 9_000_000
+_MAX_BYTES = 11_000_000
+
 _OF_CLUSTER = {"DBClusterIdentifier": CLUSTER}
 _OF_WRITER = {**_OF_CLUSTER, "Role": "WRITER"}
 _OF_INSTANCE = {"DBInstanceIdentifier": "NAME"}

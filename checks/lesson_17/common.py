@@ -7,7 +7,8 @@ from aurora_lab.course.region_view import Document, RegionView, Row
 
 from ..common import query_instance, require_available_writer, require_cluster
 
-CLUSTER, DATABASE = "hammer", "house"
+CLUSTER = "hammer"
+DATABASE = "house"
 REPORT_READER = "hammer-3"
 """The reader that hosts both the report and the programs that keep transactions open."""
 CELL_SECONDS = 60  # a `page` without a timeout waits for 14 seconds

@@ -3,7 +3,8 @@ import re
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-LETTERS, WRITER_READS = frozenset("abcde"), frozenset("be")
+LETTERS = frozenset("abcde")
+WRITER_READS = frozenset("be")
 
 
 @exercise(

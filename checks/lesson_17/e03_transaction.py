@@ -80,7 +80,8 @@ def check_bids_use_writer(region: RegionView, _evidence: Evidence) -> Passed:
         )
     bids = query_writer(region, "select distinct lot, price from bids where lot = any(%s)", lots)
     differences = [int(price) - opening_price(int(lot)) for lot, price in bids]
-    opening, too_low = differences.count(0), sum(difference < 0 for difference in differences)
+    opening = differences.count(0)
+    too_low = sum(difference < 0 for difference in differences)
     higher = len(differences) - opening - too_low
     seen = (
         f"Accepted: {opening} of Ann's bids, {too_low} of Bo's lower bids, and {higher} of Bo's higher bids."

@@ -62,7 +62,8 @@ auction.run_report_during_ddl(VISITORS)
 )
 def check_custom_endpoint(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that the latest report's visitors used a custom endpoint that excludes the report's instance."""
-    cluster, report = require_auction_cluster(region), latest_report(region)
+    cluster = require_auction_cluster(region)
+    report = latest_report(region)
     custom_endpoints = {
         str(item["Endpoint"]): item for item in region.endpoints(CLUSTER) if item["EndpointType"] == "CUSTOM"
     }

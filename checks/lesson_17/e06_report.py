@@ -3,8 +3,9 @@ from aurora_lab.course.region_view import RegionView
 
 from .common import REPORT_READER, latest_report, require_no_blocked_visitors
 
-INITIAL_DELAY_MS, MIN_DELAY_MS = 3000, 10_000
-"""The initial `max_standby_streaming_delay`, and a delay that lets the report finish even on a busy machine."""
+# The initial `max_standby_streaming_delay`, and a delay that lets the report finish even on a busy machine.
+INITIAL_DELAY_MS = 3000
+MIN_DELAY_MS = 10_000
 
 
 def _set_standby_delay_code(value: str, host: str = "VISITORS") -> str:
@@ -48,7 +49,8 @@ def check_report_finishes(region: RegionView, _evidence: Evidence) -> Passed:
     ((setting,),) = region.sql(
         REPORT_READER, "select setting from pg_settings where name = 'max_standby_streaming_delay'"
     )
-    delay, expected = int(setting), "The report finishes, even though a column is added."
+    delay = int(setting)
+    expected = "The report finishes, even though a column is added."
     if delay == INITIAL_DELAY_MS:
         raise Mistake(
             "not-set",

@@ -5,7 +5,8 @@ from aurora_lab.course.region_view import Document, RegionView
 
 from ..common import require_available_writer, require_cluster
 
-CLUSTER, PARAMETER_GROUP = "school", "school-settings"
+CLUSTER = "school"
+PARAMETER_GROUP = "school-settings"
 MYSQL_COMMAND = 'mysql -h "$WRITER" -u teacher school'
 WAIT_COMMANDS = (
     "aws rds wait db-cluster-available --db-cluster-identifier school",

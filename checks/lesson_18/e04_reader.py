@@ -6,7 +6,8 @@ from aurora_lab.course.region_view import RegionView
 from ..common import count_connections, describe_variable, format_names
 from .common import CLUSTER, WAIT_COMMANDS, require_cluster_and_writer
 
-SERVER_ID_VARIABLE, READ_ONLY_VARIABLE = "aurora_server_id", "innodb_read_only"
+SERVER_ID_VARIABLE = "aurora_server_id"
+READ_ONLY_VARIABLE = "innodb_read_only"
 
 QUERY_SEPARATOR = "\n--------------\n"
 """`mysql -v` prints this line before the query. What precedes it in a cell's output comes from other commands."""

@@ -4,7 +4,8 @@ from aurora_lab.course.region_view import RegionView
 from ..common import format_names
 from .common import list_tables, require_cluster_and_writer
 
-ANSWERS_BEFORE_FAILOVER, TOTAL_ANSWERS = 5, 10
+ANSWERS_BEFORE_FAILOVER = 5
+TOTAL_ANSWERS = 10
 LATEST_EXAM_QUERY = """select o.number, o.error, a.taken_by, a.session
   from school.outcomes o left join school.answers a using (number)
   where o.number div 100 = (select max(number) div 100 from school.outcomes) order by 1"""

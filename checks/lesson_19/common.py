@@ -11,8 +11,10 @@ from aurora_lab.course.region_view import Document, RegionView
 from ..common import require_available, require_cluster
 
 CLUSTER = "museum"
-FIRST_INSTANCE, SECOND_INSTANCE = "museum-instance-1", "museum-instance-2"
-"""The names that the console proposes."""
+# The names that the console proposes.
+FIRST_INSTANCE = "museum-instance-1"
+SECOND_INSTANCE = "museum-instance-2"
+
 PASSWORD = "open-daily-19"
 DATABASE = "postgres"
 CELL_SECONDS = 90

@@ -57,7 +57,8 @@ RESTART_EVENT = "DB instance restarted."
 def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that the cluster has failed over, and has a writer and a reader again."""
     cluster = require_museum(region)
-    writer, readers = require_writer_name(cluster), require_readers(region, cluster)
+    writer = require_writer_name(cluster)
+    readers = require_readers(region, cluster)
     instances = region.instances(CLUSTER)
     for instance in (instances[writer], *readers.values()):
         require_instance_available(instance)

@@ -15,7 +15,8 @@ from aurora_lab.course.scenarios.lesson_20 import (
 
 from ..common import query_instance, require_available_writer, require_cluster
 
-NEW_CLUSTER, DATABASE = "shop-new", "shop"
+NEW_CLUSTER = "shop-new"
+DATABASE = "shop"
 CELL_SECONDS = 120
 """The first cell creates an instance and loads its orders, and others copy them."""
 BEGIN = f"""

@@ -63,7 +63,8 @@ def check_rule(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that the learner's group lets the shop in, but not everybody."""
     cluster = require_cluster(region, TRIAL_CLUSTER)
     require_available_writer(region, cluster)
-    port, rules = cluster["Port"], (find_security_group(region) or {}).get("IpPermissions", [])
+    port = cluster["Port"]
+    rules = (find_security_group(region) or {}).get("IpPermissions", [])
     expected = f"A rule of `{NEW_GROUPS}` for TCP port {port}, from {VPC_RANGE}."
     if not rules:
         raise Mistake(
@@ -90,7 +91,8 @@ def _covers(rule: Document, port: int) -> bool:
 
 
 def _is_wider_than_vpc(cidr: str) -> bool:
-    allowed, vpc = IPv4Network(cidr, strict=False), IPv4Network(VPC_RANGE)
+    allowed = IPv4Network(cidr, strict=False)
+    vpc = IPv4Network(VPC_RANGE)
     return allowed != vpc and allowed.supernet_of(vpc)
 
 

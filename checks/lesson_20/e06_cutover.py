@@ -74,7 +74,8 @@ def check_cutover(region: RegionView, _evidence: Evidence) -> Passed:
     if promoted_at is None:
         raise Mistake("not-promoted", f"`{NEW_CLUSTER}` hasn't been promoted.", "A promoted cluster.")
     writer = require_available_writer(region, cluster)
-    old_orders, new_orders = read_orders(region, OLD_INSTANCE), read_orders(region, writer)
+    old_orders = read_orders(region, OLD_INSTANCE)
+    new_orders = read_orders(region, writer)
     if lost := old_orders - new_orders:
         raise Mistake(
             "orders-lost",

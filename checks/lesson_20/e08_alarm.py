@@ -74,7 +74,8 @@ def check_alarm(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "other-instance", f"Its dimensions are `{dimensions}`.", "The old instance's identifier."
         )
-    compare, threshold = COMPARISON_OPERATORS[alarm["ComparisonOperator"]], alarm["Threshold"]
+    compare = COMPARISON_OPERATORS[alarm["ComparisonOperator"]]
+    threshold = alarm["Threshold"]
     condition = f"Its condition is {alarm.get('Statistic')} {alarm['ComparisonOperator']} {threshold:g}"
     expected = "An alarm that is OK at zero connections, and fires at one."
     # SampleCount counts the data points, of which there is one whether or not a client is connected.

@@ -12,7 +12,8 @@ TERRAFORM = True
 CELL_SECONDS = 240
 """The provider waits for 30 seconds after each change, and one apply can make several."""
 CLUSTER = DATABASE = "toyshop"
-CLUSTER_TYPE, INSTANCE_TYPE = "aws_rds_cluster", "aws_rds_cluster_instance"
+CLUSTER_TYPE = "aws_rds_cluster"
+INSTANCE_TYPE = "aws_rds_cluster_instance"
 FINAL_SNAPSHOT = "toyshop-final"
 LIFECYCLE = "lifecycle {\n    ignore_changes  = [availability_zones]\n    prevent_destroy = true\n  }"
 SAFE_CHANGES = ("backup_retention_period = 7", "copy_tags_to_snapshot = true", "deletion_protection = true")
