@@ -14,7 +14,15 @@ READ_ONLY_CALLS = re.compile(
     r"|Counter|datetime|timedelta|Path|partial|Fraction|\w+Scenario"
 )
 """Calls that only read or compute."""
-DEFINING_NODES = (ast.Import, ast.ImportFrom, ast.FunctionDef, ast.ClassDef, ast.Assign, ast.AnnAssign)
+DEFINING_NODES = (
+    ast.Import,
+    ast.ImportFrom,
+    ast.FunctionDef,
+    ast.ClassDef,
+    ast.Assign,
+    ast.AnnAssign,
+    ast.AugAssign,
+)
 
 Transform = Callable[[str], str]
 """Converts a cell to plain Python: IPython syntax (`!psql …`) becomes calls."""

@@ -104,6 +104,13 @@ def test_resume_recomputes_value_from_read_only_function(shell: Any, tmp_path: P
     assert shell.user_ns["HOST"] == "x.example"
 
 
+def test_value_that_is_built_in_two_statements_is_restored_whole() -> None:
+    namespace: dict[str, Any] = {}
+    source = "hours = [1, 2]\nhours += [3]\nhours += measure()"
+    definitions.execute_definitions(definitions.cell_definitions(source, str, set()), namespace)
+    assert namespace["hours"] == [1, 2, 3]
+
+
 def test_is_safe_definition_rejects_statements_with_side_effects() -> None:
     source = """
 import os
