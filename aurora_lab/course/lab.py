@@ -464,10 +464,11 @@ class Lab(LabHelpers, MySqlHelpers):
             return seconds
 
     def _exercise_metadata(self, identifier: str) -> dict[str, Any]:
+        lesson = str(identifier).partition(".")[0]
         if identifier not in self._metadata:
-            self.exercises(str(identifier).partition(".")[0])
+            self.exercises(lesson)
         if identifier not in self._metadata:
-            known = ", ".join(sorted(self._metadata))
+            known = ", ".join(name for name in self._metadata if name.startswith(f"{lesson}."))
             raise CourseError(f"There is no exercise {identifier!r}. This lesson has {known}.")
         return self._metadata[identifier]
 

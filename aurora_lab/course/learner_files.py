@@ -29,3 +29,7 @@ def set_learners_file_aside(path: Path, is_lab_content: IsLabContent) -> str:
     target = next(other for other in map(path.with_stem, stems) if not os.path.lexists(other))
     path.rename(target)
     return f"The lab needs the name {path.name}, so it has renamed your file to {target.name}."
+
+
+def list_files_set_aside(folder: Path) -> set[Path]:
+    return set(folder.glob("*.yours*"))

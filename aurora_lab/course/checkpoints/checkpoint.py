@@ -10,7 +10,7 @@ from collections.abc import Collection, Mapping
 from pathlib import Path
 
 from aurora_lab.course.checkpoints.replay import Replay
-from aurora_lab.course.checkpoints.replay_runner import Reporter, run_replay
+from aurora_lab.course.checkpoints.replay_runner import ERRORS_NOTICE, Reporter, run_replay
 from aurora_lab.course.exercises import Lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.answers import merge_answers
@@ -46,9 +46,11 @@ def replay_in_new_kernel(
         return output[-1].strip().rpartition("\n")[2]
 
     try:
-        run_replay(replay, folder, execute, report)
+        errors = run_replay(replay, folder, execute, report)
     finally:
         runner.close()
+    if errors:
+        report("\n  ".join([ERRORS_NOTICE, *errors]))
 
 
 def reload_instructions(exercise: str) -> str:

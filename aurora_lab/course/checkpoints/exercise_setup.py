@@ -17,7 +17,7 @@ from IPython.utils.capture import capture_output
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.course.checkpoints.cluster_removal import list_lesson_names, plan_removal, remove_clusters
 from aurora_lab.course.checkpoints.replay import Replay, Stop, plan_replay, to_python
-from aurora_lab.course.checkpoints.replay_runner import run_replay
+from aurora_lab.course.checkpoints.replay_runner import ERRORS_NOTICE, run_replay
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.exercises import Lesson, load_lesson
@@ -48,12 +48,11 @@ def set_up_exercise(
         if error := _execute(to_python(lesson.setup_cell), namespace):
             raise CourseError(f"The setup of lesson {lesson.id} failed. {error}")
         errors = replay_in_namespace(replay, namespace)
-    summary = "These errors occurred. They are harmless if they only say that something exists already."
     return Card(
         Status.PASS,
         f"{exercise} is set up.",
         (("", "Run your answer cell again, and then the check."),),
-        collapsed_rows=tuple(("", line) for line in (summary, *errors)) if errors else (),
+        collapsed_rows=tuple(("", line) for line in (ERRORS_NOTICE, *errors)) if errors else (),
     )
 
 

@@ -11,12 +11,17 @@ from pathlib import Path
 
 from aurora_lab.course.checkpoints.replay import DEFINITIONS, INTRODUCTION, Replay, to_python
 from aurora_lab.course.formats.lesson_source import GIVEN
+from aurora_lab.course.learner_files import list_files_set_aside
 from aurora_lab.course.places import CourseError
 
 WRITTEN_FILE = re.compile(
     r"""^(?:%%writefile |Path\(["'](?=[^"']*["']\)\.write_))(\w[\w./-]*)""", re.MULTILINE
 )
 BACKUP_FOLDER = "backups"
+ERRORS_NOTICE = (
+    "These errors occurred, so the setup may be incomplete. If one says that a name is taken, the lesson now uses "
+    "what has that name. That's harmless if an earlier run of the lesson made it."
+)
 
 Reporter = Callable[[str], None]
 Executor = Callable[[str], str]
@@ -30,6 +35,7 @@ def run_replay(replay: Replay, folder: Path, execute: Executor, report: Reporter
     But raise CourseError if the lesson's first cell fails, because it checks that the others are safe to run.
     """
     _back_up_files(replay, folder, report)
+    already_aside = list_files_set_aside(folder)
     errors = []
     sections = list(dict.fromkeys(cell.section for cell in replay.cells if cell.role != DEFINITIONS))
     labels = {INTRODUCTION: "Starting the lesson", replay.exercise: f"Preparing {replay.exercise}"}
@@ -46,6 +52,9 @@ def run_replay(replay: Replay, folder: Path, execute: Executor, report: Reporter
             # A definition may use a value that only its section's experiment creates.
             if error and cell.role != DEFINITIONS:
                 errors.append(error)
+    # The cell that renames a file says so, but its output is hidden.
+    for path in sorted(list_files_set_aside(folder) - already_aside):
+        report(f"The lesson needs the name of one of your files, so that file is now {path.name}.")
     return errors
 
 
