@@ -4,6 +4,7 @@ A package's entry covers its modules that kept their names. "" stands for a pack
 """
 
 MOVED = {
+    "cli.authoring.reference.facts": "cli.authoring.site.facts",
     "cli.bench.driver": "cli.bench.aws_driver",
     "cli.bench.proportion": "cli.bench.scaling",
     "cli.bench.sql": "cli.bench.failover",

@@ -24,6 +24,7 @@ def fake_region(*readers: str) -> Any:
         "DBClusterMembers": [{"DBInstanceIdentifier": "writer", "IsClusterWriter": True}],
         "Endpoint": "rw",
         "ReaderEndpoint": "ro",
+        "ClusterCreateTime": NOON,
         "MasterUserSecret": {},
     }
     region.instances.return_value = dict.fromkeys(["writer", *readers])
