@@ -52,7 +52,9 @@ def test_help_lists_each_command_once_under_audience_headings(run_cli: RunCli) -
     assert [names[0] for names in listed] == ["open", "start", "drill", "class", "build"]
 
 
-def test_short_help_option_lists_the_commands(run_cli: RunCli) -> None:
+def test_short_help_option_lists_the_commands(run_cli: RunCli, monkeypatch: pytest.MonkeyPatch) -> None:
+    # click caches this option, and another test may have built it from a context without the command's settings.
+    monkeypatch.setattr(main, "_help_option", None, raising=False)
     assert run_cli("-h").output == run_cli("--help").output
 
 
