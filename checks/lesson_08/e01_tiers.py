@@ -19,16 +19,6 @@ toll.wait_until_available()
 """
 
 
-_RESET_TIERS = f"""
-toll.wait_until_available()
-{_set_tier_code("toll-2", 1)}
-{_set_tier_code("toll-3", 0)}
-if toll.writer() != "toll-3":
-    rds.failover_db_cluster(DBClusterIdentifier="toll", TargetDBInstanceIdentifier="toll-3")
-    toll.wait_until_available()
-"""
-
-
 @exercise(
     "08.1",
     "Change the promotion order",
@@ -46,19 +36,16 @@ if toll.writer() != "toll-3":
             _FAIL_OVER,
             "`toll-3` is still in tier 0, so the next failover without a target would promote it again. Give it a "
             "higher tier number.",
-            _RESET_TIERS,
         ),
         "small-one-writes": Wrong(
             _set_tier_code("toll-3", 15),
             "The tier is right, but changing it doesn't move the writer: it takes effect at the next failover "
             "[4.11]. Fail over after you change it.",
-            _RESET_TIERS,
         ),
         "not-the-last": Wrong(
             _set_tier_code("toll-2", 0) + _FAIL_OVER,
             "Aurora could still promote toll-3 before one of the others. Put toll-3 in tier 15, and the other two in "
             "tier 1.",
-            _RESET_TIERS,
         ),
     },
     prediction=Prediction(

@@ -9,9 +9,6 @@ PLANNED_MARKERS = ("administrator command", "is shutting down")
 
 _FAIL_OVER = 'rds.failover_db_cluster(DBClusterIdentifier="toll")'
 _KILL = "toll.kill_writer()"
-_DELETE_PAYMENTS = """toll.wait_until_available()
-toll.query("delete from payment where gate in ('planned', 'killed')")
-"""
 
 
 def _measure_code(name: str, incident: str) -> str:
@@ -31,19 +28,16 @@ def _measure_code(name: str, incident: str) -> str:
             _measure_code("planned", _FAIL_OVER),
             'The check looks for two measurements, named exactly `"planned"` and `"killed"`. Each needs its own '
             "`with` block.",
-            _DELETE_PAYMENTS,
         ),
         "one-instance": Wrong(
             _measure_code("planned", _FAIL_OVER) + _measure_code("killed", "toll.kill_writer"),
             "The writer didn't change during this measurement. The call must be indented inside the `with` block, "
             "and needs its parentheses, as in `toll.kill_writer()`.",
-            _DELETE_PAYMENTS,
         ),
         "same-incident": Wrong(
             _measure_code("planned", _KILL) + _measure_code("killed", _KILL),
             "In `planned`, call `rds.failover_db_cluster`, which shuts the writer down cleanly. In `killed`, call "
             "`toll.kill_writer()`, which stops it without warning.",
-            _DELETE_PAYMENTS,
         ),
     },
     prediction=Prediction(

@@ -24,10 +24,6 @@ MIN_USER_TIMEOUT_MS = 1000
 MAX_USER_TIMEOUT_MS = 10_000
 MAX_KEEPALIVE_SECONDS = 10
 
-_DELETE_PAYMENTS = (
-    "toll.wait_until_available()\ntoll.query(\"delete from payment where gate in ('after', 'vanished')\")\n"
-)
-
 
 _RIGHT_SETTINGS = {
     "dns_cache_seconds": "0",
@@ -68,25 +64,21 @@ def _measure_code(name: str = "after", incident: str = "toll.kill_writer()") -> 
         "still-remembers": Wrong(
             _settings_code(dns_cache_seconds="3") + _measure_code(),
             "With a cached address, the client keeps going back to the old writer. Turn the cache off: set it to 0.",
-            _DELETE_PAYMENTS,
         ),
         "any-session": Wrong(
             _settings_code(target_session_attrs="") + _measure_code(),
             "The first host that responds may be a reader, which rejects the insert. Set `target_session_attrs` to "
             '`"read-write"`.',
-            _DELETE_PAYMENTS,
         ),
         "no-time-limit": Wrong(
             _settings_code(connect_timeout="") + _measure_code(),
             "A machine that has vanished doesn't respond to a new connection, and the client would wait two minutes "
             "before it tries the next host. Set `connect_timeout` to 2.",
-            _DELETE_PAYMENTS,
         ),
         "one-name": Wrong(
             _settings_code(host="WRITER") + _measure_code(),
             "For a few seconds after a failover, the cluster endpoint can still point to the old writer. The reader "
             "endpoint may already point to the new one [3.12], so list both.",
-            _DELETE_PAYMENTS,
         ),
         "quoted-variables": Wrong(
             _settings_code(host='"WRITER,READER"'),
@@ -115,7 +107,6 @@ def _measure_code(name: str = "after", incident: str = "toll.kill_writer()") -> 
             _settings_code() + _measure_code() + _measure_code("vanished"),
             "A crash closes the client's connection, so it doesn't test the timeouts. In the second `with` block, "
             "call `bridge.vanish_writer()`.",
-            _DELETE_PAYMENTS,
         ),
         "no-payments": Wrong(
             _settings_code(),

@@ -6,8 +6,6 @@ from .common import query_writer
 
 CARS = range(501, 561)
 
-_DELETE_INSERT_CARAGES = 'toll.wait_until_available()\ntoll.query("delete from passage")\n'
-
 
 def _record_cars_code(on_error: str) -> str:
     return f"""
@@ -45,18 +43,15 @@ session.close()
             _record_cars_code("        session.cursor().execute(INSERT_CAR, [car])"),
             "No car is missing, but the new session has lost the setting `toll.gate`. Run `SET_GATE` again, before "
             "you repeat the insert.",
-            _DELETE_INSERT_CARAGES,
         ),
         "car-lost": Wrong(
             _record_cars_code("        session.cursor().execute(SET_GATE)"),
             "The driver doesn't repeat the statement that got the error. In the `except` block, run `SET_GATE`, and "
             "then insert this car again.",
-            _DELETE_INSERT_CARAGES,
         ),
         "stopped": Wrong(
             _record_cars_code("        break"),
             "After the error, the driver already has a working connection. Continue the loop with the same `session`.",
-            _DELETE_INSERT_CARAGES,
         ),
     },
     prediction=Prediction(

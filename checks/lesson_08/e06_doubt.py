@@ -8,8 +8,6 @@ from .common import query_writer
 
 IN_DOUBT_CARS = range(601, 605)
 
-_DELETE_LATE_PAYMENTS = "toll.query(\"delete from ticket where paid = 'later'\")\n"
-
 
 def _answer_code(stored: list[int], *inserted: int) -> str:
     inserts = "".join(f'toll.query("insert into ticket (car) values ({car})")\n' for car in inserted)
@@ -29,18 +27,15 @@ def _answer_code(stored: list[int], *inserted: int) -> str:
         "twice": Wrong(
             _answer_code([601, 604], *IN_DOUBT_CARS),
             "Each `insert` adds a row, even if the car is already there. Insert only the missing cars, once.",
-            _DELETE_LATE_PAYMENTS,
         ),
         "missing": Wrong(
             _answer_code([601, 604]),
             "The commits of these cars never reached the database. Insert each of them once.",
-            _DELETE_LATE_PAYMENTS,
         ),
         "other-answer": Wrong(
             _answer_code([602, 603], 602, 603),
             "The table is right, but `stored` should list the cars that paid `at the gate`. Fix `stored`, and keep "
             "your inserts.",
-            _DELETE_LATE_PAYMENTS,
         ),
     },
     variables=("stored",),

@@ -18,7 +18,6 @@ _KEYED_COLUMNS = "key uuid primary key, customer text, cents integer"
 _RETRY_WITH_SAME_KEY = (
     "key = uuid.uuid4()\n    while not attempt(INSERT, [key, customer, cents]):\n        time.sleep(0.05)"
 )
-_DROP_TABLES = 'toll.wait_until_available()\ntoll.query("drop table if exists ledger, opened")\n'
 
 
 def _run_day_code(columns: str, take_body: str) -> str:
@@ -53,7 +52,6 @@ bridge.run_day(TABLE, take, PAYMENTS)
             _run_day_code("key uuid, customer text, cents integer", _RETRY_WITH_SAME_KEY),
             "The table can't tell one payment from another: unless the key is a `primary key` or `unique`, there's "
             "never a conflict.",
-            _DROP_TABLES,
         ),
         "another-key": Wrong(
             _run_day_code(
@@ -62,7 +60,6 @@ bridge.run_day(TABLE, take, PAYMENTS)
             ),
             "A retry must have the same key as the first attempt, or the table treats it as a new payment. Create the "
             "key once, before the loop, and store it in the unique column.",
-            _DROP_TABLES,
         ),
         "same-key": Wrong(
             "key = uuid.uuid4()"
@@ -71,13 +68,11 @@ bridge.run_day(TABLE, take, PAYMENTS)
             ),
             "If all payments have the same key, the table keeps only the first. Create the key inside `take`, so that "
             "each payment gets a new one.",
-            _DROP_TABLES,
         ),
         "not-sent-again": Wrong(
             _run_day_code(_KEYED_COLUMNS, "attempt(INSERT, [uuid.uuid4(), customer, cents])"),
             "If you give up after an error, you never charge twice, but sometimes you don't charge at all. With a key, "
             "it's safe to send the payment again.",
-            _DROP_TABLES,
         ),
         "unique-on-the-purchase": Wrong(
             _run_day_code(
@@ -87,7 +82,6 @@ bridge.run_day(TABLE, take, PAYMENTS)
             ),
             "Two customers crossed twice, and the table rejected their second payment. Customer and price don't "
             "identify a payment. Give each payment its own key.",
-            _DROP_TABLES,
         ),
         "not-each-time": Wrong(
             _run_day_code(
@@ -97,7 +91,6 @@ bridge.run_day(TABLE, take, PAYMENTS)
             ),
             "The second attempt can fail too, even after the cluster has recovered. Retry until the payment is "
             "confirmed.",
-            _DROP_TABLES,
         ),
     },
     prediction=Prediction(

@@ -14,7 +14,6 @@ KEEP_FIRST_LINE = "Keep the answer cell's first line: it leaves only `toll-1`, i
 
 _START = 'bridge.delete_instances_except("toll-1")\n'
 _RESTORE_AZ = 'lab.fault("az", "us-west-2a", "undo")\ntoll.wait_until_available()\n'
-_RESET_TO_ONE_INSTANCE = _START + "toll.query(\"delete from payment where gate = 'alone'\")\n"
 
 
 def _create_code(zone: str) -> str:
@@ -42,24 +41,20 @@ def _outage_code(action: str, start: str = _START) -> str:
             _outage_code('time.sleep(1)\n    lab.fault("az", "us-west-2a", "undo")'),
             "On AWS, you can't bring an AZ back, and nobody knows how long it will be down. Create an instance in "
             "another AZ.",
-            _RESET_TO_ONE_INSTANCE,
         ),
         "same-az": Wrong(
             _outage_code(_create_code("us-west-2a")) + _RESTORE_AZ,
             "An instance can't start in an AZ that's down. Choose `us-west-2b` or `us-west-2c`.",
-            _RESET_TO_ONE_INSTANCE,
         ),
         "still-out": Wrong(
             _outage_code(_create_code("us-west-2c")),
             "Payments work again, but `toll-1` can't run while its AZ is down. Keep the line that brings the AZ "
             'back: `lab.fault("az", "us-west-2a", "undo")`.',
-            _RESET_TO_ONE_INSTANCE,
         ),
         "skipped": Wrong(
             _outage_code("pass", _START + 'toll.add_instance("toll-4", "us-west-2c")\n') + _RESTORE_AZ,
             "With a reader, Aurora fails over by itself. Here, start with only `toll-1`, and create the new instance "
             "inside the `with` block.",
-            _RESET_TO_ONE_INSTANCE,
         ),
     },
     prediction=Prediction(

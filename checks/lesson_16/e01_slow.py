@@ -11,7 +11,6 @@ from .common import (
 )
 
 _NAME_CAUSE = 'cause_1 = "CPU", "vouchers"\n'
-_RESTART_INCIDENT = "pizzeria.start_incident(1, seed=16)\n"
 
 
 def _resize_instance_code(instance_class: str) -> str:
@@ -36,18 +35,15 @@ pizza.wait_until_available()
             _NAME_CAUSE + _resize_instance_code("db.r6g.4xlarge"),
             "On any instance class, a lookup without an index scans the whole table. Leave the class as it is, and "
             "build an index.",
-            _resize_instance_code("db.t4g.medium") + _RESTART_INCIDENT,
         ),
         "locked-out": Wrong(
             _NAME_CAUSE + 'pizza.query("create index on orders (voucher)")\n',
             "Here that only took a moment, but on a large table it would be a long outage. Build the index with "
             "`create index concurrently`.",
-            _RESTART_INCIDENT,
         ),
         "still-reads-all": Wrong(
             _NAME_CAUSE + 'pizza.query("create index concurrently on orders (price)")\n',
             "Look at the `where` clause of the statement with the most load. The index has to start with that column.",
-            _RESTART_INCIDENT,
         ),
     },
     variables=("cause_1",),

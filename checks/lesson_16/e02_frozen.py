@@ -2,7 +2,6 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from .common import (
-    START_INCIDENT_2_CODE,
     count_sessions,
     make_culprit_pid_finder,
     require_incident,
@@ -41,19 +40,16 @@ _NAME_CAUSE = 'cause_2 = "transactionid", "stocktake"\n'
                 "The tills are selling again, but a session that wasn't blocking anyone was disconnected, too. End "
                 "only the session that blocks the tills."
             ),
-            START_INCIDENT_2_CODE,
         ),
         "restarted": Wrong(
             _NAME_CAUSE
             + 'rds.reboot_db_instance(DBInstanceIdentifier="pizza-1")\npizza.wait_until_available()\n',
             "A reboot disconnects all programs to get rid of one. End only that program's session.",
-            START_INCIDENT_2_CODE,
         ),
         "other-program": Wrong(
             'cause_2 = "transactionid", "till"\npizza.query("""select pg_terminate_backend(pid) from pg_stat_activity\n'
             '  where application_name = \'till\'""")\n',
             "Follow the pids in `blocked_by`, from a till to the session that isn't blocked. End only that one.",
-            START_INCIDENT_2_CODE,
         ),
     },
     variables=("cause_2",),

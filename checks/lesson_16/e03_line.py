@@ -26,15 +26,6 @@ ORDER_TIMEOUT_SECONDS = 5.0
 
 _INSERT_ORDER = '    session.execute("insert into orders (price) values (%s)", [price])'
 _UPDATE_TAKINGS = '    session.execute("update takings set total = total + %s", [price])'
-_RESTART_INCIDENT = """
-def sell(session, price, pay):
-    with session.transaction():
-        session.execute("update takings set total = total + %s", [price])
-        pay()
-        session.execute("insert into orders (price) values (%s)", [price])
-
-pizzeria.start_incident(3, seed=16, till=sell)
-"""
 
 
 def _deploy_sell_code(*lines: str) -> str:
@@ -73,17 +64,14 @@ pizzeria.deploy(till=sell)
         "skipped-orders": Wrong(
             _deploy_sell_code(WITH_TRANSACTION_CODE, "    pay()"),
             "`sell` still has to insert the order, and commit it.",
-            _RESTART_INCIDENT,
         ),
         "books": Wrong(
             _deploy_sell_code("pay()", WITH_TRANSACTION_CODE, _INSERT_ORDER),
             "Each sale has to insert the order and update the total, in one transaction.",
-            _RESTART_INCIDENT,
         ),
         "paid-late": Wrong(
             _deploy_sell_code(WITH_TRANSACTION_CODE, _INSERT_ORDER, _UPDATE_TAKINGS, "pay()"),
             "`sell` has to call `pay()` before it commits the order.",
-            _RESTART_INCIDENT,
         ),
         "other-wait": Wrong(
             'cause_3 = "tuple", "till"\n',
@@ -93,7 +81,6 @@ pizzeria.deploy(till=sell)
         "another-instance": Wrong(
             'cause_3 = "transactionid", "till"\npizza.add_instance("pizza-2")\n',
             "A reader rejects every `insert`, so it can't help the tills. Change `sell` instead.",
-            'pizza.delete_instances("pizza-2")\n',
         ),
     },
     variables=("cause_3",),

@@ -21,13 +21,6 @@ INSERT_TIMEOUT_SECONDS = 5.0
 
 _FOR_EACH_POSITION = "for position in positions:"
 _INSERT = '    session.execute("insert into positions values (%s, %s, %s)", position)'
-_RESTART_INCIDENT = f"""
-def save(session, positions):
-    {_FOR_EACH_POSITION}
-    {_INSERT}
-
-pizzeria.start_incident(4, seed=16, scooters=save)
-"""
 
 
 def _deploy_save_code(*lines: str) -> str:
@@ -72,7 +65,6 @@ pizzeria.deploy(scooters=save)
         "no-commit": Wrong(
             _deploy_save_code('session.execute("begin")', _FOR_EACH_POSITION, _INSERT),
             "`save` has to commit each transaction that it starts.",
-            _RESTART_INCIDENT,
         ),
     },
     variables=("cause_4",),

@@ -20,7 +20,6 @@ _NAME_CAUSE = 'cause_5 = "relation", "migration"\n'
 _CANCEL_MIGRATION = """pizza.query(\"\"\"select pg_cancel_backend(pid) from pg_stat_activity
   where application_name = 'migration'\"\"\")
 """
-_RESTART_INCIDENT = "pizzeria.start_incident(5, seed=16)\n"
 
 
 @exercise(
@@ -49,19 +48,16 @@ _RESTART_INCIDENT = "pizzeria.start_incident(5, seed=16)\n"
         "report-lost": Wrong(
             _NAME_CAUSE + _CANCEL_MIGRATION.replace("cancel", "terminate").replace("migration", "accountant"),
             "The report has lost hours of work. Cancel only the session that hasn't done any work yet.",
-            _RESTART_INCIDENT,
         ),
         "no-column": Wrong(
             _NAME_CAUSE + _CANCEL_MIGRATION,
             "The tills are selling again. Also add the column: run `alter table` in a session with a short "
             "`lock_timeout`, and retry until it succeeds.",
-            _RESTART_INCIDENT,
         ),
         "queued-again": Wrong(
             _NAME_CAUSE + _CANCEL_MIGRATION + 'pizza.query("alter table orders add column gift boolean")\n',
             "While `alter table` waits, it blocks everyone else. It needs a short `lock_timeout` in the same "
             "session, and each `pizza.query` opens a new one.",
-            _RESTART_INCIDENT,
         ),
     },
     variables=("cause_5",),

@@ -17,10 +17,6 @@ def _set_timeout_code(target: str, value: str = "2s") -> str:
     )
 
 
-def _reset_timeout_code(target: str) -> str:
-    return f'pizza.query("alter {target} reset idle_in_transaction_session_timeout")\n'
-
-
 @exercise(
     "16.6",
     "Set a timeout",
@@ -35,12 +31,10 @@ def _reset_timeout_code(target: str) -> str:
             _set_timeout_code("role till"),
             "Set a timeout of 2 seconds for the user of the program that leaves its transaction open. Do that "
             "before the cell's last line.",
-            _reset_timeout_code("role till"),
         ),
         "harmed": Wrong(
             _set_timeout_code("database pizza"),
             "The timeout must not apply to other users. Set it for that one user.",
-            _reset_timeout_code("database pizza"),
         ),
         "no-night": Wrong(
             "pizza.query(\"alter role stocktake set idle_in_transaction_session_timeout = '2s'\")\n"

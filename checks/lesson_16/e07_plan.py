@@ -12,7 +12,6 @@ from .common import (
 )
 
 _NAME_CAUSE = 'cause_7 = "CPU", slowest[0][0]\n'
-_RESTART_INCIDENT = "pizzeria.start_incident(7, seed=16)\n"
 _EXPECTED = "New statistics, with which the planner uses the index that exists."
 
 
@@ -30,12 +29,10 @@ _EXPECTED = "New statistics, with which the planner uses the index that exists."
             _NAME_CAUSE + 'for column in ("customer", "phone", "voucher"):\n'
             '    pizza.query(f"create index concurrently on orders ({column})")\n',
             "The planner ignores a second index for the same reason as the first, and every insert has to update it.",
-            _RESTART_INCIDENT,
         ),
         "forced": Wrong(
             _NAME_CAUSE + 'pizza.query(f"alter role {slowest[0][0]} set enable_seqscan = off")\n',
             "That setting distorts all of this program's plans, and leaves the wrong statistics for the others.",
-            _RESTART_INCIDENT,
         ),
         "old-statistics": Wrong(
             _NAME_CAUSE + 'pizza.query("vacuum orders")\n',

@@ -18,7 +18,6 @@ pizzeria.start_incident(8, seed=16)
 pizzeria.wait_for_alarm()
 pages = read_pages()
 """
-_UNSUBSCRIBE = f'rds.delete_event_subscription(SubscriptionName="{SUBSCRIPTION}")\n'
 
 
 def _alarm_code(dimensions: dict[str, str], threshold: str = "10e6", actions: str = "[topic]") -> str:
@@ -58,19 +57,16 @@ def _subscription_code(arguments: str = "") -> str:
         "no-subscription": Wrong(
             _alarm_code(_OF_WRITER) + _subscription_code(', SourceType="db-cluster"'),
             "A reboot is an event of a DB instance, not of its cluster. Subscribe `topic` to the events of instances.",
-            _UNSUBSCRIBE,
         ),
         "other-dimensions": Wrong(
             _alarm_code(_OF_INSTANCE).replace("'NAME'", "pizza.writer()") + _subscription_code() + _NIGHT,
             "Only the writer has slots, and a failover changes which instance that is. Name the cluster and the "
             "role, spelled as in the table. CloudWatch accepts any dimensions, even if they have no data.",
-            _UNSUBSCRIBE,
         ),
         "no-failover": Wrong(
             _alarm_code(_OF_WRITER) + _subscription_code(', SourceType="db-instance"') + _NIGHT,
             "On Aurora, a failover is an event of the cluster, not of an instance [21.4]. Leave out `SourceType`, or "
             "add a second subscription.",
-            _UNSUBSCRIBE,
         ),
     },
 )

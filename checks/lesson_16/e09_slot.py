@@ -10,7 +10,6 @@ from .common import query_writer, require_incident
 _SLOT_LAGS_SQL = (
     "select slot_name::text, (pg_current_wal_lsn() - confirmed_flush_lsn)::bigint from pg_replication_slots"
 )
-_RESTART_INCIDENT = "pizzeria.start_incident(8, seed=16)\n"
 
 
 @exercise(
@@ -32,12 +31,10 @@ _RESTART_INCIDENT = "pizzeria.start_incident(8, seed=16)\n"
             f'''pizza.query("""select pg_terminate_backend(active_pid, 5000), pg_drop_replication_slot(slot_name)
   from pg_replication_slots where slot_name = '{LIVE_SLOT}'""")\n''',
             "That consumer was keeping up, and now has to copy everything again. Drop only the slot that is behind.",
-            _RESTART_INCIDENT,
         ),
         "slot-advanced": Wrong(
             f"pizza.query(\"select pg_replication_slot_advance('{ABANDONED_SLOT}', pg_current_wal_lsn())\")\n",
             "Nobody reads from this slot, so it's already falling behind again. Drop it.",
-            _RESTART_INCIDENT,
         ),
     },
     prediction=Prediction(

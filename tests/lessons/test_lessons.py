@@ -26,7 +26,7 @@ from support.plugins import recorder
 PLACES = find_places()
 LESSONS = {number: load_lesson(PLACES.checks_path(number)) for number in PLACES.lesson_numbers()}
 GRADER_FAILURES = ("check-broke", "region-gone", "too-slow", "too-loud", "kernel-died")
-LARGE_SAVEPOINTS = ("09", "20")
+LARGE_SAVEPOINTS = ("09", "16", "20")
 """These lessons' savepoints may not fit into the memory in which the fork server keeps a region's data."""
 
 pytestmark = pytest.mark.timeout(GRADING_TEST_TIMEOUT_SECONDS)
