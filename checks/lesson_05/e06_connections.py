@@ -2,7 +2,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..common import count_connections, format_counts, format_names, require_cluster, require_writer
-from .common import CLUSTER, INSTANCE_QUERY, bash_cell, create_instance, delete_instance, psql
+from .common import CLUSTER, INSTANCE_QUERY, bash_cell, psql
 
 MIN_CONNECTIONS = 10
 
@@ -35,10 +35,7 @@ def _loop(variable: str) -> str:
             'The loop for the cluster endpoint is fine. You also need one for `"$READER"`.',
         ),
         "not-the-cluster-endpoint": Wrong(
-            # A rollback keeps the earlier answer's connections, but they count only from the newest instance on.
-            bash_cell(
-                delete_instance("library-3"), create_instance("library-3", "us-west-2c"), _loop("READER")
-            ),
+            bash_cell(_loop("READER")),
             'You have run the loop for the reader endpoint. For comparison, add the same loop for `"$WRITER"`.',
         ),
     },

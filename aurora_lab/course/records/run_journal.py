@@ -35,6 +35,8 @@ class CellRun:
     """The content of the files that it changed, before and after."""
     workload_tables: list[str] = field(default_factory=list)
     """The tables to which the lesson's background clients write."""
+    period: list[str] = field(default_factory=list)
+    """When it began and ended, in ISO 8601. It is empty until it has ended."""
 
 
 def journal_path(home: Home, lesson: str) -> Path:

@@ -21,6 +21,7 @@ from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, Home, RegionInfo
 from aurora_lab.course.kernel.request_author import install_request_hook
 from aurora_lab.course.kernel.rerun.lesson_cells import LessonCells
 from aurora_lab.course.kernel.rerun.runner import CellRunner
+from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.dataplane.plane import ClusterPlane
 from support.fakes.region import MASTER_LOGIN, FakePlane, FakeRegion
 from support.fakes.served_region import start_served_region
@@ -118,6 +119,14 @@ class LessonRegion:
     def insert(self, cluster: str, row: str) -> None:
         with self._file(cluster).open("a") as file:
             file.write(f"{row}\n")
+
+    def connect(self, host: str, target: str) -> None:
+        """Log a connection that has its millisecond to itself, as a real one has."""
+        before = iso_timestamp()
+        eventually(lambda: iso_timestamp() > before, "the next millisecond")
+        self.region.connection_log.record(host, target)
+        after = iso_timestamp()
+        eventually(lambda: iso_timestamp() > after, "the next millisecond")
 
     def rows(self, cluster: str) -> list[str]:
         return self._file(cluster).read_text().split()

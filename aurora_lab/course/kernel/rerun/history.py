@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from IPython.utils.capture import capture_output
@@ -21,6 +21,7 @@ from aurora_lab.course.kernel.rerun.lesson_cells import LessonCell, LessonCells
 from aurora_lab.course.kernel.rerun.savepoint_client import SavepointClient
 from aurora_lab.course.records.run_journal import CellRun, read_journal, write_journal
 from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 
 MYSQL_PORT = 3306
 
@@ -35,6 +36,7 @@ class ActiveRun:
     attribution: ExitStack
     is_in_place: bool
     """Whether it runs without a rollback, although it or a later cell has run."""
+    began: str = field(default_factory=iso_timestamp)
 
 
 class History:
@@ -110,6 +112,13 @@ class History:
             start = ""
         return kept, start
 
+    def supersede(self, runs: Sequence[CellRun], cell: LessonCell) -> None:
+        """Forget the connections of the cell's last run. If it changed nothing else, no rollback does that."""
+        self._describe_lesson(runs)
+        for run in runs:
+            if run.cell_id == cell.id and run.period:
+                self._savepoints.supersede(*run.period)
+
     def undo_variables(self, cell_id: str) -> None:
         if (undo_log := self._undo_logs.get(cell_id)) is not None:
             undo_log.restore(self._shell.user_ns)
@@ -168,6 +177,7 @@ class History:
         assert active is not None, "a run has begun"
         active.attribution.close()
         run = active.run
+        run.period = [active.began, iso_timestamp()]
         namespace = self._shell.user_ns
         state = KernelState.capture(namespace)
         undo_log = self._undo_logs[run.cell_id] = active.state.undo_log(state)

@@ -184,6 +184,8 @@ class CellRunner:
         action = decide(
             replace(rerun, is_confirmed=bool(question and question.covers(cell, preview))), preview
         )
+        if cell.role == "answer" and action in (Action.ROLL_BACK, Action.RUN_IN_PLACE):
+            self._history.supersede(runs, cell)
         if action is Action.ROLL_BACK:
             self._roll_back(cell, source, runs, first, target, preview)
         elif action is Action.RUN_WITHOUT_UNDO:

@@ -46,6 +46,9 @@ class SavepointClient:
         options = {"accepted": list(accepted), "restart": restart}
         self._request("roll-back", savepoints, "Undoing this cell's last run", **options)
 
+    def supersede(self, since: str, until: str) -> None:
+        self._request("supersede", [], since=since, until=until)
+
     def _request(self, action: str, savepoints: Sequence[str], activity: str = "", **options: Any) -> Any:
         body = {
             "action": action,

@@ -31,6 +31,7 @@ class SavepointApi:
     finish     that of the run     the `changes` since it
     preview    those to undo       a `Preview`
     roll-back  those to undo       the `Preview` that was carried out
+    supersede                      nothing. Forgets the connections of the run from `since` to `until`
     progress                       the `bytes` copied so far. It doesn't wait for other requests
     creators                       the owner of each database, by data plane. It needs no lesson
     """
@@ -55,28 +56,38 @@ class SavepointApi:
         savepoints = _read_strings(body, "savepoints")
         if not re.fullmatch(r"[0-9]{2}", number) or not all(map(SAVEPOINT_ID.fullmatch, savepoints)):
             raise LabError("A lesson has two digits, and a savepoint's id has 19.")
-        if action not in ("begin", "finish", "preview", "roll-back") or not (savepoints or action == "begin"):
-            raise LabError("The action must be begin, or else finish, preview or roll-back with a savepoint.")
+        needs_savepoint = action in ("finish", "preview", "roll-back")
+        if not (savepoints if needs_savepoint else action in ("begin", "supersede")):
+            raise LabError(
+                "The action must be begin or supersede, or else finish, preview or roll-back with a savepoint."
+            )
         with self._lock:
             if number not in self._lessons:
                 self._lessons[number] = LessonSavepoints(
                     self._first_region, self._find_mount, self._storage, number
                 )
-            lesson = self._lessons[number]
-            lesson.names = _read_strings(body, "names")
-            request = UndoRequest(savepoints, _read_strings(body, "workload_tables"))
-            if action == "preview":
-                return lesson.preview(request)._asdict()
-            self._watch_ends.pop(number, threading.Event()).set()
-            if action == "begin":
-                identifier, problem = lesson.begin(savepoints)
-                return {"id": identifier, "problem": problem}
-            if action == "finish":
-                changes = lesson.finish(savepoints[0])
-                self._watch(number, savepoints[0])
-                return {"changes": changes}
-            accepted = read_changes(body.get("accepted", ()))
-            return lesson.roll_back(request, accepted, restart=bool(body.get("restart")))._asdict()
+            return self._run_action(number, savepoints, body)
+
+    def _run_action(self, number: str, savepoints: list[str], body: dict[str, Any]) -> dict[str, Any]:
+        action = body["action"]
+        lesson = self._lessons[number]
+        lesson.names = _read_strings(body, "names")
+        request = UndoRequest(savepoints, _read_strings(body, "workload_tables"))
+        if action == "preview":
+            return lesson.preview(request)._asdict()
+        if action == "supersede":
+            lesson.discard_connections(str(body.get("since")), str(body.get("until")))
+            return {}
+        self._watch_ends.pop(number, threading.Event()).set()
+        if action == "begin":
+            identifier, problem = lesson.begin(savepoints)
+            return {"id": identifier, "problem": problem}
+        if action == "finish":
+            changes = lesson.finish(savepoints[0])
+            self._watch(number, savepoints[0])
+            return {"changes": changes}
+        accepted = read_changes(body.get("accepted", ()))
+        return lesson.roll_back(request, accepted, restart=bool(body.get("restart")))._asdict()
 
     def _watch(self, number: str, savepoint: str) -> None:
         """Complete the savepoint's last mark in the background, so that a write from a terminal is noticed."""

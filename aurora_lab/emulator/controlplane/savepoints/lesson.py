@@ -166,6 +166,10 @@ class LessonSavepoints:
             raise LabError("Its databases haven't started again. `aurora-lab status` shows why.")
         return preview
 
+    def discard_connections(self, since: str, until: str) -> None:
+        """Drop a run's connections from the log. Otherwise a check would add them to those of the next try."""
+        self._first_region.connection_log.discard(since, {item.key for item in self._select()}, until)
+
     def _inspect(self, request: UndoRequest) -> tuple[Preview, Plan | None, set[str]]:
         stored = self._storage.open(self._lesson)
         has_databases = any(item.plane_id for item in self._select())

@@ -58,10 +58,14 @@ class ConnectionLog:
             self._watches[normalize_host(host)] = first_connections = dict[str, str]()
         return first_connections
 
-    def discard(self, since: str, instances: Collection[str]) -> None:
-        """Forget the connections to these instances that are later than the ISO 8601 time `since`."""
+    def discard(self, since: str, instances: Collection[str], until: str = "") -> None:
+        """Forget the connections to these instances after `since`, and up to `until` if given. Both are ISO 8601."""
+
+        def is_discarded(at: str, instance: str) -> bool:
+            return since < at <= (until or at) and instance in instances
+
         with self._lock:
-            kept = [entry for entry in self._entries if entry[0] <= since or entry[2] not in instances]
+            kept = [entry for entry in self._entries if not is_discarded(entry[0], entry[2])]
             self._entries = deque(kept, maxlen=self._entries.maxlen)
 
     def connections(self, host: str | None = None) -> list[dict[str, str]]:

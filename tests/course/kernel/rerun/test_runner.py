@@ -36,6 +36,18 @@ def test_correction_asks_nothing_and_says_what_the_lab_did(lab, kernel):
     assert lab.names("DBCluster") == {"shop"}
 
 
+@pytest.mark.parametrize("effect", ["", "lab.insert('shop', 'b')"])
+def test_second_try_forgets_only_the_connections_of_the_first(lab, shop, effect):
+    log = lab.region.connection_log
+    shop.run("3", f"lab.connect('first-try', 'shop'); lab.connect('other-cluster', 'own'); {effect}")
+    shop.run("3", "lab.connect('second-try', 'shop')")
+    lab.connect("terminal", "shop")
+    shop.run("4", "lab.connect('later-answer', 'shop')")
+    shop.run("3", "lab.connect('third-try', 'shop')")
+    hosts = [item["host"] for item in log.connections()]
+    assert hosts == ["other-cluster", "terminal", "later-answer", "third-try"]
+
+
 def test_deletion_and_rename_are_described_by_what_the_lab_did(lab, shop):
     shop.run("3", "lab.rename_cluster('shop', 'new')")
     assert "renamed `new` back to `shop`." in shop.run("3", "lab.delete_cluster('shop')")
