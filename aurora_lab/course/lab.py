@@ -27,6 +27,7 @@ from aurora_lab.course.display.cards import (
     format_passed_title,
     with_checkpoint_notice,
     with_outside_work_notice,
+    with_replay_notice,
 )
 from aurora_lab.course.display.error_advice import is_already_exists_error, may_be_outage
 from aurora_lab.course.display.outage_advice import outage_rows
@@ -52,6 +53,7 @@ from aurora_lab.course.real_aws.plan import DEFAULT_BUDGET_DOLLARS, DEFAULT_EXPI
 from aurora_lab.course.real_aws.session import PRICE_REGION, open_aws_session
 from aurora_lab.course.records.lesson_record import InvalidEvidenceError, LessonRecord, to_json_evidence
 from aurora_lab.course.records.progress import ProgressLog, format_lesson_progress, progress_card
+from aurora_lab.course.records.replay_record import ReplayRecord
 from aurora_lab.course.region_view import DNS_TTL_SECONDS
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.drill import build_drill_magic
@@ -150,7 +152,10 @@ class Lab(LabHelpers, MySqlHelpers):
         record.record_evidence(exercise, self._collect_evidence(metadata))
         evidence = record.entry(exercise).get("evidence", {})
         verdict = self._checker.request(op="check", exercise=exercise, evidence=evidence)
+        replay = ReplayRecord(self._home)
         if verdict["passed"]:
+            if "passed" not in record.entry(exercise) and replay.has_solved(exercise):
+                return with_replay_notice(self._passed_card(metadata, record, verdict), exercise)
             if is_answered_by_checkpoint(self._open_notebook(), exercise):
                 return with_checkpoint_notice(self._passed_card(metadata, record, verdict))
             log = self._cell_log
@@ -168,6 +173,7 @@ class Lab(LabHelpers, MySqlHelpers):
             )
         if verdict["name"] not in MISTAKES_WITHOUT_RETRY:
             self._cell_log.record_check(exercise, passed=False)
+            replay.discard(exercise)
         record.record_failure(exercise, verdict["name"], verdict["seen"])
         return self._failed_card(metadata, record, verdict)
 
@@ -465,6 +471,10 @@ class Lab(LabHelpers, MySqlHelpers):
 
     def _exercise_metadata(self, identifier: str) -> dict[str, Any]:
         lesson = str(identifier).partition(".")[0]
+        if not re.fullmatch(r"[0-9]{2}", lesson):
+            raise CourseError(
+                f'There is no exercise {identifier!r}. Write it with two digits before the dot, in quotes: "05.1".'
+            )
         if identifier not in self._metadata:
             self.exercises(lesson)
         if identifier not in self._metadata:

@@ -112,8 +112,11 @@ def find_places() -> CoursePaths:
 
 def _glob_single(folder: Path, pattern: str, error_message: str) -> Path:
     matches = sorted(folder.glob(pattern))
-    if len(matches) != 1:
-        raise CourseError(f"In {folder}: {error_message} ({pattern} matches {len(matches)} files).")
+    if not matches:
+        raise CourseError(f"In {folder}: {error_message}.")
+    if len(matches) > 1:
+        names = ", ".join(path.name for path in matches)
+        raise CourseError(f"In {folder}: only one file may match {pattern}, but these do: {names}.")
     return matches[0]
 
 

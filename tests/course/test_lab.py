@@ -25,6 +25,7 @@ from aurora_lab.course.lab import CHECK_MODE_ENV_VAR, CheckFailedError, Lab
 from aurora_lab.course.places import COURSE_ENV_VAR, CourseError, find_places
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import ProgressLog
+from aurora_lab.course.records.replay_record import ReplayRecord
 from aurora_lab.emulator.client import client
 
 EXERCISE_INFO = {
@@ -166,6 +167,48 @@ def test_answer_filled_in_by_checkpoint_does_not_count_as_solved(
     path.write_text(notebooks.dumps(document))
     assert notebook.lab.check("99.1").passed
     assert list(progress.solved_exercises()) == ["99.1"]
+
+
+@pytest.fixture
+def databases(tmp_path, monkeypatch):
+    """The owner of each database, after a replay that solved 99.1."""
+    owners = {"cluster-A": "99", "cluster-B": "99", "cluster-C": "user"}
+    monkeypatch.setattr(ReplayRecord, "_fetch_owners", lambda _: owners)
+    ReplayRecord(Home(tmp_path)).record("99", ["99.1", "99.2"])
+    return owners
+
+
+def test_exercise_that_a_replay_solved_counts_only_once_its_databases_are_gone(notebook, databases, tmp_path):
+    notebook.variables["x"] = 3
+    for name in ("cluster-A", "cluster-B"):
+        card = notebook.lab.check("99.1")
+        assert (card.status, card.passed) == (Status.INFO, False)
+        assert 'lab.set_up("99.1")' in repr(card)
+        assert EXERCISE_INFO["why"] not in repr(card)
+        assert ProgressLog(Home(tmp_path)).solved_exercises() == {}
+        del databases[name]
+    assert notebook.lab.check("99.1").passed
+
+
+@pytest.mark.usefixtures("databases")
+def test_exercise_that_a_replay_solved_counts_after_its_check_has_failed(notebook, tmp_path):
+    notebook.variables["x"] = 4
+    notebook.lab.check("99.1")
+    notebook.variables["x"] = 3
+    assert notebook.lab.check("99.1").passed
+    assert ReplayRecord(Home(tmp_path)).has_solved("99.2")
+
+
+@pytest.mark.usefixtures("databases")
+def test_replay_takes_no_earlier_pass_away(notebook):
+    notebook.lab._lesson_record("99.1").record_pass("99.1")
+    notebook.variables["x"] = 3
+    assert notebook.lab.check("99.1").passed
+
+
+@pytest.mark.parametrize("exercise", ["6.10", 5.1, "", "../05.1"])
+def test_misspelled_exercise_is_answered_with_an_example(notebook, exercise):
+    assert "two digits before the dot" in repr(notebook.lab.set_up(exercise))
 
 
 @pytest.mark.parametrize(("exercise", "imports_boto3"), [("01.5", True), ("09.1", False)])

@@ -69,11 +69,13 @@ def checkpoint_command(
     answers = replay.answers if replay else {}
     if replay:
         checkpoint.replay_in_new_kernel(
-            replay, learner_workspace.folder, environment, lambda message: click.echo(message, err=True)
+            replay, home, learner_workspace.folder, environment, lambda message: click.echo(message, err=True)
         )
-    for name in answers:
-        # `lab.resume()` restores the definitions only up to the last exercise in the lesson's record.
-        LessonRecord(home, number).record_evidence(name, {})
+        for name in answers:
+            # `lab.resume()` restores the definitions only up to the last exercise in the lesson's record, and
+            # would restore the solutions' results with them.
+            hidden = set(replay.hidden_variables).intersection(definition[name].variables)
+            LessonRecord(home, number).record_evidence(name, dict.fromkeys(hidden))
     original = replace(selected_lesson, path=edition.notebook_path(number))
     _fill_in_answers(learner_workspace, original, answers, ProgressLog(home).solved_exercises().keys())
     click.echo(f"The region is now at the start of {exercise or f'lesson {selected_lesson.number}'}.")
@@ -98,6 +100,9 @@ def _fill_in_answers(
         filled_text = checkpoint.fill_in_solutions(path, lesson.path, answers, solved_exercises)
         backup = workspace.back_up(path, now) if filled_text else None
     except notebooks.NotebookError:
+        click.echo(
+            f"Your notebook {lesson.name} can't be read, so it is replaced with the lesson's original."
+        )
         backup = workspace.reset_lesson(lesson, now)
         filled_text = checkpoint.fill_in_solutions(path, lesson.path, answers, solved_exercises)
     if filled_text:

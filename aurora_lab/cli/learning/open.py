@@ -92,7 +92,7 @@ def open_command(
     if port is None and (running_url := session.find_running_server()) is not None:
         _, notebook, replay = start_and_prepare()
         update_home_page(home, paths, folder)
-        _replay_in_kernel(session, running_url, notebook, replay)
+        _replay_in_kernel(home, session, running_url, notebook, replay)
         click.echo("JupyterLab is already running at:", err=True)
         _print_address(session.browser_url(running_url, notebook), browser)
         return
@@ -111,7 +111,7 @@ def open_command(
 
         def announce(address: str) -> None:
             try:
-                _replay_in_kernel(session, f"http://127.0.0.1:{jupyter_port}", notebook, replay)
+                _replay_in_kernel(home, session, f"http://127.0.0.1:{jupyter_port}", notebook, replay)
             except CommandError as error:  # in a thread, nothing else would report it
                 print_message(str(error), error=True)
             click.echo(f"The region {region} is ready. JupyterLab is at:", err=True)
@@ -128,12 +128,12 @@ def open_command(
 
 
 def _replay_in_kernel(
-    session: jupyter.JupyterSession, url: str, notebook: str | None, replay: Replay | None
+    home: Home, session: jupyter.JupyterSession, url: str, notebook: str | None, replay: Replay | None
 ) -> None:
     if notebook and replay:
         from aurora_lab.cli.learning import single_exercise  # noqa: PLC0415 - needs JupyterLab's modules
 
-        single_exercise.prepare_kernel(session, url, notebook, replay)
+        single_exercise.prepare_kernel(home, session, url, notebook, replay)
 
 
 def _print_address(address: str, open_browser: bool) -> None:

@@ -14,10 +14,11 @@ import click
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.learning.jupyter import JupyterSession
 from aurora_lab.cli.learning.removal_prompt import remove_lessons_clusters
+from aurora_lab.common.home import Home
 from aurora_lab.common.timeouts import StallTimeout, load_factor
 from aurora_lab.course.checkpoints import checkpoint
 from aurora_lab.course.checkpoints.replay import Replay, Stop, plan_replay, split_into_sections
-from aurora_lab.course.checkpoints.replay_runner import run_replay
+from aurora_lab.course.checkpoints.replay_runner import report_errors, run_replay
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.kernel.kernel_runner import KernelRunner
@@ -57,7 +58,7 @@ def reset_to_lesson_start(paths: CoursePaths, exercise: str, folder: Path, yes: 
     checkpoint.run_lesson_setup(lesson, KernelRunner(folder, environment, lesson.id, lambda _text: None))
 
 
-def prepare_kernel(session: JupyterSession, url: str, name: str, replay: Replay) -> None:
+def prepare_kernel(home: Home, session: JupyterSession, url: str, name: str, replay: Replay) -> None:
     """Run the cells in the kernel that the notebook will attach to. Raises CommandError."""
     from jupyter_client.blocking.client import BlockingKernelClient  # noqa: PLC0415 - JupyterLab has loaded it by now
 
@@ -69,7 +70,8 @@ def prepare_kernel(session: JupyterSession, url: str, name: str, replay: Replay)
         _wait_until_ready(client)
         # What the code creates is the lesson's, although no cell of the notebook runs it.
         _execute(client, f"__import__('os').environ.update({lesson_environment(name[:2])!r})")
-        run_replay(replay, session.workspace, partial(_execute, client), partial(click.echo, err=True))
+        report = partial(click.echo, err=True)
+        report_errors(run_replay(replay, home, session.workspace, partial(_execute, client), report), report)
         _execute(client, f"del __import__('os').environ[{APP_ID_VARIABLE!r}]")
         for variable in replay.hidden_variables:
             _execute(client, f"globals().pop({variable!r}, None);")

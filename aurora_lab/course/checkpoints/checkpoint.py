@@ -9,8 +9,9 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from pathlib import Path
 
+from aurora_lab.common.home import Home
 from aurora_lab.course.checkpoints.replay import Replay
-from aurora_lab.course.checkpoints.replay_runner import ERRORS_NOTICE, Reporter, run_replay
+from aurora_lab.course.checkpoints.replay_runner import Reporter, report_errors, run_replay
 from aurora_lab.course.exercises import Lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.answers import merge_answers
@@ -32,7 +33,7 @@ def run_lesson_setup(lesson: Lesson, runner: KernelRunner) -> None:
 
 
 def replay_in_new_kernel(
-    replay: Replay, folder: Path, environment: Mapping[str, str], report: Reporter
+    replay: Replay, home: Home, folder: Path, environment: Mapping[str, str], report: Reporter
 ) -> None:
     """Run the cells in a kernel that ends with them. Raises CourseError and OSError."""
     output: list[str] = []
@@ -46,11 +47,10 @@ def replay_in_new_kernel(
         return output[-1].strip().rpartition("\n")[2]
 
     try:
-        errors = run_replay(replay, folder, execute, report)
+        errors = run_replay(replay, home, folder, execute, report)
     finally:
         runner.close()
-    if errors:
-        report("\n  ".join([ERRORS_NOTICE, *errors]))
+    report_errors(errors, report)
 
 
 def reload_instructions(exercise: str) -> str:

@@ -16,6 +16,7 @@ from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.kernel.rerun.lesson_cells import find_database_names
 from aurora_lab.course.places import CourseError, CoursePaths
+from aurora_lab.course.records.replay_record import ReplayRecord
 from aurora_lab.course.records.run_journal import clear_journals
 from aurora_lab.course.scenarios.global_database import leave_global_database
 from aurora_lab.course.scenarios.waiting import StillWaitingError
@@ -132,6 +133,7 @@ def remove_clusters(
                 raise CourseError(
                     f"The DSQL cluster {cluster.name} could not be removed ({error})."
                 ) from error
+    ReplayRecord(home).clear()
 
 
 def _list_aurora_groups(create_client: ClientFactory, creators: Mapping[str, str]) -> Iterator[list[Cluster]]:

@@ -47,7 +47,7 @@ def set_up_exercise(
     with attributed_to(lesson.id):
         if error := _execute(to_python(lesson.setup_cell), namespace):
             raise CourseError(f"The setup of lesson {lesson.id} failed. {error}")
-        errors = replay_in_namespace(replay, namespace)
+        errors = replay_in_namespace(replay, home, namespace)
     return Card(
         Status.PASS,
         f"{exercise} is set up.",
@@ -74,11 +74,11 @@ def plan_setup(paths: CoursePaths, lesson: Lesson, exercise: str, notebook_path:
     return plan_replay(edition, lesson, exercise, Stop.ANSWER, only_needed=True, learner_notebook=notebook)
 
 
-def replay_in_namespace(replay: Replay, namespace: dict[str, Any]) -> list[str]:
+def replay_in_namespace(replay: Replay, home: Home, namespace: dict[str, Any]) -> list[str]:
     """Run the cells, and return their errors. The learner's earlier results keep their values."""
     results = {name: namespace[name] for name in replay.hidden_variables if name in namespace}
     try:
-        return run_replay(replay, Path.cwd(), partial(_execute, namespace=namespace), print_line)
+        return run_replay(replay, home, Path.cwd(), partial(_execute, namespace=namespace), print_line)
     finally:
         for name in replay.hidden_variables:
             namespace.pop(name, None)

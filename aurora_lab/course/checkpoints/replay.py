@@ -59,6 +59,8 @@ class Replay:
     """The answer to each earlier exercise."""
     hidden_variables: list[str]
     """Those that only hold a solution. If they stayed in the kernel, its check would pass without the learner."""
+    solved: tuple[str, ...] = ()
+    """The exercises whose solutions are among the cells, and whose checks need none of the hidden variables."""
 
 
 def plan_replay(
@@ -88,11 +90,17 @@ def plan_replay(
     ]
     if only_needed and not paths.edition:  # `needs` is written for the current edition
         replayed = list(_skip_sections(replayed, _needed_sections(lesson, exercise)))
+    earlier_answers = {cell.exercise: cell.source for cell in cells[:end] if cell.role == "answer"}
+    if learner_notebook:
+        return Replay(exercise, replayed, earlier_answers, [])
+    hidden = _answer_only_variables(lesson, cells[:end], cells[end:])
+    solved = (cell.exercise for cell in replayed if cell.role == "answer")
     return Replay(
         exercise,
         replayed,
-        {cell.exercise: cell.source for cell in cells[:end] if cell.role == "answer"},
-        [] if learner_notebook else _answer_only_variables(lesson, cells[:end], cells[end:]),
+        earlier_answers,
+        hidden,
+        tuple(name for name in solved if set(hidden).isdisjoint(lesson[name].variables)),
     )
 
 

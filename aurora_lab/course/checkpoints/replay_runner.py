@@ -5,14 +5,18 @@ from __future__ import annotations
 import ast
 import re
 import shutil
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
 
+from aurora_lab.common.home import Home
 from aurora_lab.course.checkpoints.replay import DEFINITIONS, INTRODUCTION, Replay, to_python
 from aurora_lab.course.formats.lesson_source import GIVEN
 from aurora_lab.course.learner_files import list_files_set_aside
 from aurora_lab.course.places import CourseError
+from aurora_lab.course.records.replay_record import ReplayRecord
+from aurora_lab.emulator.client.client import RegionError
 
 WRITTEN_FILE = re.compile(
     r"""^(?:%%writefile |Path\(["'](?=[^"']*["']\)\.write_))(\w[\w./-]*)""", re.MULTILINE
@@ -28,7 +32,7 @@ Executor = Callable[[str], str]
 """Runs code without showing its output, which would give answers away. Returns its error, or ""."""
 
 
-def run_replay(replay: Replay, folder: Path, execute: Executor, report: Reporter) -> list[str]:
+def run_replay(replay: Replay, home: Home, folder: Path, execute: Executor, report: Reporter) -> list[str]:
     """Run the cells, and return their errors. `folder` is the kernel's. Raises OSError.
 
     Each statement runs even if the one before it has failed: a snapshot or a group may exist from an earlier run.
@@ -36,6 +40,23 @@ def run_replay(replay: Replay, folder: Path, execute: Executor, report: Reporter
     """
     _back_up_files(replay, folder, report)
     already_aside = list_files_set_aside(folder)
+    try:
+        return _run_cells(replay, execute, report)
+    finally:
+        if replay.solved:
+            with suppress(RegionError):  # The cells' own errors say what is wrong with the region.
+                ReplayRecord(home).record(replay.exercise.partition(".")[0], replay.solved)
+        # The cell that renames a file says so, but its output is hidden.
+        for path in sorted(list_files_set_aside(folder) - already_aside):
+            report(f"The lesson needs the name of one of your files, so that file is now {path.name}.")
+
+
+def report_errors(errors: Sequence[str], report: Reporter) -> None:
+    if errors:
+        report("\n  ".join([ERRORS_NOTICE, *errors]))
+
+
+def _run_cells(replay: Replay, execute: Executor, report: Reporter) -> list[str]:
     errors = []
     sections = list(dict.fromkeys(cell.section for cell in replay.cells if cell.role != DEFINITIONS))
     labels = {INTRODUCTION: "Starting the lesson", replay.exercise: f"Preparing {replay.exercise}"}
@@ -52,9 +73,6 @@ def run_replay(replay: Replay, folder: Path, execute: Executor, report: Reporter
             # A definition may use a value that only its section's experiment creates.
             if error and cell.role != DEFINITIONS:
                 errors.append(error)
-    # The cell that renames a file says so, but its output is hidden.
-    for path in sorted(list_files_set_aside(folder) - already_aside):
-        report(f"The lesson needs the name of one of your files, so that file is now {path.name}.")
     return errors
 
 

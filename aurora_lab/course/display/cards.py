@@ -112,6 +112,19 @@ def with_checkpoint_notice(card: Card) -> Card:
     )
 
 
+def with_replay_notice(card: Card, exercise: str) -> Card:
+    """Turn a passed card into one that says that the check can't tell the learner's work from a replay's."""
+    rows = (
+        *card.rows[:1],
+        (
+            "Why",
+            "The lab ran its solution to set up a later exercise, so the check can't tell if your answer works.",
+        ),
+        ("To count", f'`lab.set_up("{exercise}")` takes you back to its start. Then run your own answer.'),
+    )
+    return Card(Status.INFO, f"{card.title}, but the lab did it for you", rows)
+
+
 def with_outside_work_notice(card: Card, work: str, *, is_needed: bool) -> Card:
     """Make a passed card lead with work that a grader won't see. `is_needed` says that the check failed without it."""
     advice = (

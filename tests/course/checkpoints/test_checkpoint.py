@@ -4,6 +4,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from aurora_lab.common.home import Home
 from aurora_lab.course.checkpoints import checkpoint
 from aurora_lab.course.checkpoints.replay import Replay, ReplayCell
 
@@ -14,7 +15,7 @@ def test_ctrl_c_ends_the_replay_and_its_kernel(monkeypatch, tmp_path):
     monkeypatch.setattr(checkpoint, "KernelRunner", lambda *_: runner)
     replay = Replay("05.2", [ReplayCell("first()\nsecond()", "answer", "05.1", "05.1")], {}, [])
     with pytest.raises(KeyboardInterrupt):
-        checkpoint.replay_in_new_kernel(replay, tmp_path, {}, print)
+        checkpoint.replay_in_new_kernel(replay, Home(tmp_path), tmp_path, {}, print)
     runner.run.assert_called_once_with("first()")
     runner.close.assert_called_once_with()
 
@@ -33,7 +34,7 @@ def test_errors_and_renamed_files_of_hidden_cells_are_reported(monkeypatch, tmp_
     monkeypatch.setattr(checkpoint, "KernelRunner", create_runner)
     messages = []
     replay = Replay("12.4", [ReplayCell("snapshot()", "answer", "12.3", "12.3")], {}, [])
-    checkpoint.replay_in_new_kernel(replay, tmp_path, {}, messages.append)
+    checkpoint.replay_in_new_kernel(replay, Home(tmp_path), tmp_path, {}, messages.append)
     _progress, renamed, errors = messages
     assert renamed.endswith("is now shop.yours.dump.")
     assert errors.endswith("\n  SnapshotExists: friday")

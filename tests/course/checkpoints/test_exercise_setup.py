@@ -9,11 +9,14 @@ from typing import Any
 
 import pytest
 
+from aurora_lab.common.home import Home
 from aurora_lab.course.checkpoints.exercise_setup import plan_setup, replay_in_namespace
 from aurora_lab.course.checkpoints.replay import Replay, ReplayCell
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.places import CourseError, CoursePaths, find_places
+
+UNUSED_HOME = Home(Path("unused"))
 
 
 @pytest.fixture
@@ -64,7 +67,7 @@ def test_plan_skips_sections_that_the_exercise_does_not_need() -> None:
 
 def test_cells_run_silently_and_continue_after_error(capsys: pytest.CaptureFixture[str]) -> None:
     namespace: dict[str, Any] = {}
-    errors = replay_in_namespace(replay_of("print('the answer')\n1 / 0\nx = 3", []), namespace)
+    errors = replay_in_namespace(replay_of("print('the answer')\n1 / 0\nx = 3", []), UNUSED_HOME, namespace)
     assert errors == ["ZeroDivisionError: division by zero"]
     assert namespace["x"] == 3
     assert capsys.readouterr().out == "(1/1) Doing 90.1 ...\n"
@@ -72,7 +75,9 @@ def test_cells_run_silently_and_continue_after_error(capsys: pytest.CaptureFixtu
 
 def test_solutions_results_do_not_replace_the_learners() -> None:
     namespace: dict[str, Any] = {"answered": "mine"}
-    replay_in_namespace(replay_of("answered = skipped = helper = 1", ["answered", "skipped"]), namespace)
+    replay_in_namespace(
+        replay_of("answered = skipped = helper = 1", ["answered", "skipped"]), UNUSED_HOME, namespace
+    )
     assert namespace["answered"] == "mine"
     assert namespace["helper"] == 1
     assert "skipped" not in namespace
@@ -82,7 +87,9 @@ def test_cell_can_await_while_the_kernels_event_loop_is_busy() -> None:
     namespace: dict[str, Any] = {}
 
     async def calling_cell() -> list[str]:
-        return replay_in_namespace(replay_of("import asyncio\nx = await asyncio.sleep(0, 3)", []), namespace)
+        return replay_in_namespace(
+            replay_of("import asyncio\nx = await asyncio.sleep(0, 3)", []), UNUSED_HOME, namespace
+        )
 
     assert asyncio.run(calling_cell()) == []
     assert namespace["x"] == 3

@@ -141,3 +141,9 @@ def test_variable_that_a_later_check_reads_is_not_hidden():
 def test_unknown_exercise_is_refused():
     with pytest.raises(CourseError, match=r"Lesson 08 has no exercise 08\.99\."):
         plan("08.99")
+
+
+def test_solved_exercises_are_those_whose_checks_need_nothing_from_the_learner():
+    assert plan("03.7").solved == ("03.2", "03.4", "03.5")
+    assert plan("03.7", learner_notebook=notebooks.read(PLACES.notebook_path("03"))).solved == ()
+    assert plan("05.3", changes={"05.3": {"needs": ("05.1",)}}, only_needed=True).solved == ("05.1",)

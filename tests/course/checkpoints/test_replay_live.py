@@ -49,7 +49,7 @@ def test_exercise_is_solved_after_the_sections_that_it_needs(exercise: str) -> N
         try:
             assert runner.run(lesson.setup_cell)
             errors = run_replay(
-                replay, region.home.folder, lambda code: "" if runner.run(code) else code, print
+                replay, region.home, region.home.folder, lambda code: "" if runner.run(code) else code, print
             )
             assert errors == [], "".join(output)[-4000:]
             assert not record.has_activity()

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import pytest
 
+from aurora_lab.common.home import Home
 from aurora_lab.course.checkpoints.replay import DEFINITIONS, Replay, ReplayCell
 from aurora_lab.course.checkpoints.replay_runner import run_replay
 from aurora_lab.course.places import CourseError
+from aurora_lab.course.records.replay_record import ReplayRecord
 
 WRITE_FILE = "%%writefile shop/cluster.tf\nsize = 2\n"
 
@@ -18,7 +20,7 @@ class Kernel:
 
     def run(self, folder, *cells):
         replay = Replay("90.3", [ReplayCell(*cell, "") for cell in cells], {}, [])
-        return run_replay(replay, folder, self._execute, self.messages.append)
+        return run_replay(replay, Home(folder), folder, self._execute, self.messages.append)
 
     def _execute(self, code):
         self.statements.append(code)
@@ -69,3 +71,14 @@ def test_missing_file_and_file_that_a_cell_wrote_need_no_backup(tmp_path):
     (tmp_path / "shop" / "cluster.tf").write_text("size = 2\n")
     Kernel().run(tmp_path, (WRITE_FILE, "given", ""))
     assert not (tmp_path / "backups").exists()
+
+
+def test_interrupted_replay_is_recorded_too(tmp_path, monkeypatch):
+    def interrupt(_code):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(ReplayRecord, "_fetch_owners", lambda _: {"cluster-A": "90"})
+    replay = Replay("90.3", [ReplayCell("solve()", "answer", "90.1", "90.1")], {}, [], ("90.1",))
+    with pytest.raises(KeyboardInterrupt):
+        run_replay(replay, Home(tmp_path), tmp_path, interrupt, print)
+    assert ReplayRecord(Home(tmp_path)).has_solved("90.1")

@@ -1,0 +1,36 @@
+"""Tests that a check passes only for what the answer cell does now, as in grading."""
+
+from __future__ import annotations
+
+import pytest
+
+from aurora_lab.common.home_layout import inspect_home
+from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.places import find_places
+from aurora_lab.course.records.progress import ProgressLog
+from support.course.learner_kernel import start_learner_kernel
+
+pytestmark = [
+    pytest.mark.slow(covers=("aurora_lab/course/checkpoints", "aurora_lab/course/kernel/rerun")),
+    pytest.mark.timeout(600),
+]
+
+
+def test_neither_a_replay_nor_two_half_answers_pass_an_exercise():
+    halves = load_lesson(find_places().checks_path("05"))["05.6"].wrong
+    with start_learner_kernel("05") as kernel:
+        kernel.solve_up_to("05.1")
+        assert "05.6 is set up" in kernel.run('lab.set_up("05.6")').text
+        kernel.answer("05.4", "print('readers')")
+        assert "but the lab did it for you" in kernel.check("05.4")
+        for mistake in ("not-the-reader-endpoint", "not-the-cluster-endpoint"):
+            kernel.answer("05.6", halves[mistake].source)
+            assert "not yet" in kernel.check("05.6")
+        kernel.answer("05.6")
+        kernel.check("05.6")
+        assert inspect_home(kernel.region.home.folder).others == []
+
+        assert "05.4 is set up" in kernel.run('lab.set_up("05.4", delete_clusters=True)').text
+        kernel.answer("05.4")
+        kernel.check("05.4")
+        assert set(ProgressLog(kernel.region.home).solved_exercises()) == {"05.4", "05.6"}
