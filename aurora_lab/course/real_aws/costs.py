@@ -84,4 +84,6 @@ def _instance_cost(item: Mapping[str, Any], max_acus: float) -> Cost:
             hourly += float(storage.price) * float(item.get("AllocatedStorage") or 0) / HOURS_PER_MONTH
     except PriceBookError:
         return Cost(description=f"the price book has no price for {instance_class or 'it'}", is_known=False)
+    if item.get("StorageType") in ("io1", "io2"):
+        return Cost(hourly, f"at least ${hourly:.3f} an hour, plus its provisioned IOPS", is_known=False)
     return Cost(hourly, f"{'up to ' if instance_class == SERVERLESS else ''}${hourly:.3f} an hour")

@@ -5,7 +5,7 @@ from fractions import Fraction
 import pytest
 
 from aurora_lab.course.real_aws import resource_kinds as kinds
-from aurora_lab.course.real_aws.costs import estimate_cost
+from aurora_lab.course.real_aws.costs import estimate_cost, format_total_cost
 from aurora_lab.models.billing import HOURS_PER_MONTH, bill, bill_rds_instance
 from aurora_lab.models.curves import Curve
 from aurora_lab.models.price_book import price_book
@@ -74,3 +74,9 @@ def test_aurora_instance(engine, storage_type, instance_class, compute):
 )
 def test_backup(kind, usage):
     assert estimate_cost(kind, {"AllocatedStorage": GB}).hourly == hourly_bill(usage)
+
+
+@pytest.mark.parametrize(("storage_type", "is_upper_bound"), [("gp3", True), ("io1", False), ("io2", False)])
+def test_total_with_provisioned_iops_is_no_upper_bound(storage_type, is_upper_bound):
+    item = {"Engine": "postgres", "DBInstanceClass": CLASS, "StorageType": storage_type}
+    assert format_total_cost([estimate_cost(kinds.INSTANCE, item)]).startswith("up to") == is_upper_bound
