@@ -60,7 +60,8 @@ def _set_tier_code(instance: str, tier: int) -> str:
             "This load went to a reader. Call `app.run_load()` without arguments, so that only the writer gets load.",
         ),
         "rush-before-the-change": Wrong(
-            "began = app.run_load(seconds=1)\n" + _set_tier_code("ferry-3", 15) + _CONSTANT_PEAKS,
+            # After a shorter load, the tier could change before the reader has followed the writer.
+            "began = app.run_load()\n" + _set_tier_code("ferry-3", 15) + _CONSTANT_PEAKS,
             "The tiers are right now, but the load ran with the old ones. Change the tier first, and then run the "
             "load.",
         ),
