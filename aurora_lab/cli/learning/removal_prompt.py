@@ -14,10 +14,9 @@ def remove_lessons_clusters(paths: CoursePaths, lesson: str, yes: bool) -> None:
 
     home = context.get_home()
     removal = cluster_removal.plan_removal(home, cluster_removal.list_lesson_names(paths, lesson))
-    if removal.removed:
+    if names := ", ".join(removal.names()):
         for label, text in removal.describe():
             click.echo(f"{label} {text}", err=True)
-        names = ", ".join(cluster.name for cluster in removal.removed)
         context.confirm(
             f"Remove {names} from the region?", f"This would remove {names} from the region.", yes
         )

@@ -1,10 +1,10 @@
-"""Removes the clusters that keep a lesson from starting over, and no others."""
+"""Removes the clusters and RDS instances that keep a lesson from starting over, and no others."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Callable, Collection, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any
 
@@ -44,11 +44,17 @@ class Removal:
     removed: list[Cluster]
     """The lessons' clusters, and others that have a name which this lesson needs. Those leave a snapshot."""
     kept: list[Cluster]
+    instances: list[str] = field(default_factory=list)
+    """The RDS instances to remove, replicas first. A lesson's cell made them, and this lesson needs their names."""
+
+    def names(self) -> list[str]:
+        return [*(item.name for item in self.removed), *self.instances]
 
     def describe(self) -> list[tuple[str, str]]:
         """Return rows for a card or a terminal."""
+        instances = [Cluster(name, self.region, is_lessons=True) for name in self.instances]
         groups = (
-            ("Deletes", [item for item in self.removed if item.is_lessons], "with all data."),
+            ("Deletes", [item for item in (*self.removed, *instances) if item.is_lessons], "with all data."),
             (
                 "Also deletes",
                 [item for item in self.removed if not item.is_lessons],
@@ -88,6 +94,7 @@ def plan_removal(home: Home, names: Collection[str], create_client: ClientFactor
                 removal.removed.extend(group)
             else:
                 removal.kept.extend(group)
+        removal.instances.extend(_select_instances(rds, names, creators, removal.names()))
     except (BotoCoreError, ClientError, client.RegionError) as error:
         raise CourseError(f"The region's clusters could not be listed ({error}).") from error
     for item in removal.removed:
@@ -133,7 +140,56 @@ def remove_clusters(
                 raise CourseError(
                     f"The DSQL cluster {cluster.name} could not be removed ({error})."
                 ) from error
+    for name in removal.instances:
+        report(f"Removing the instance {name} ...")
+        try:
+            _delete_instance(create_client("rds"), name)
+        except (BotoCoreError, ClientError) as error:
+            raise CourseError(f"The instance {name} could not be removed ({error}).") from error
     ReplayRecord(home).clear()
+
+
+def _select_instances(
+    rds: Any, names: Collection[str], creators: Mapping[str, str], removed_clusters: Collection[str]
+) -> list[str]:
+    """Return the RDS instances that have one of these names. Raise CourseError if the user's instance has one."""
+    instances = [
+        item
+        for item in rds.get_paginator("describe_db_instances").paginate().search("DBInstances")
+        if item["DBInstanceIdentifier"] in names and item.get("DBClusterIdentifier") not in removed_clusters
+    ]
+    for item in instances:
+        is_lessons = LESSON_NUMBER.fullmatch(creators.get(item["DbiResourceId"], ""))
+        replicas = [
+            *(name for name in item.get("ReadReplicaDBInstanceIdentifiers", ()) if name not in names),
+            *(
+                name
+                for name in item.get("ReadReplicaDBClusterIdentifiers", ())
+                if name not in removed_clusters
+            ),
+        ]
+        if not is_lessons or replicas:
+            reason = (
+                f"It has the replica {replicas[0]}" if is_lessons else "You made or protected it yourself"
+            )
+            raise CourseError(
+                f"The instance {item['DBInstanceIdentifier']} is in this lesson's way. {reason}, so the lab "
+                "doesn't delete it. Rename or delete it."
+            )
+    instances.sort(key=lambda item: "ReadReplicaSourceDBInstanceIdentifier" not in item)
+    return [item["DBInstanceIdentifier"] for item in instances]
+
+
+def _delete_instance(rds: Any, name: str) -> None:
+    (instance,) = rds.describe_db_instances(DBInstanceIdentifier=name)["DBInstances"]
+    if instance["DBInstanceStatus"] != "deleting":
+        if instance["DBInstanceStatus"] == "stopped":
+            rds.start_db_instance(DBInstanceIdentifier=name)
+        rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier=name)
+        if instance.get("DeletionProtection"):
+            rds.modify_db_instance(DBInstanceIdentifier=name, DeletionProtection=False, ApplyImmediately=True)
+        rds.delete_db_instance(DBInstanceIdentifier=name, SkipFinalSnapshot=True)
+    rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier=name)
 
 
 def _list_aurora_groups(create_client: ClientFactory, creators: Mapping[str, str]) -> Iterator[list[Cluster]]:

@@ -36,7 +36,7 @@ def set_up_exercise(
     replay = plan_setup(paths, lesson, exercise, Path(find_notebook_name(namespace)))
     home = Home(default_home())
     removal = plan_removal(home, list_lesson_names(paths, lesson.id))
-    if removal.removed and not delete_clusters:
+    if removal.names() and not delete_clusters:
         rows = (
             *removal.describe(),
             ("", "Your answers and your progress stay."),

@@ -1,8 +1,15 @@
 """Tests which clusters `lab.set_up` and `checkpoint` remove."""
 
+from unittest.mock import Mock
+
 import pytest
 
-from aurora_lab.course.checkpoints.cluster_removal import list_lesson_names, plan_removal, remove_clusters
+from aurora_lab.course.checkpoints.cluster_removal import (
+    _select_instances,
+    list_lesson_names,
+    plan_removal,
+    remove_clusters,
+)
 from aurora_lab.course.kernel.request_author import attributed_to
 from aurora_lab.course.places import CourseError, find_places
 from support.fakes.lesson_region import start_lesson_region
@@ -47,3 +54,40 @@ def test_lessons_cluster_that_the_learner_has_protected_is_kept(lab):
         lab.create_cluster("adopted")
     lab.rds.modify_db_cluster(DBClusterIdentifier="adopted", DeletionProtection=True)
     assert {cluster.name for cluster in plan_removal(lab.home, [], lab.client).kept} == {"adopted", "mine"}
+
+
+def instance(name, **fields):
+    return {"DBInstanceIdentifier": name, "DbiResourceId": f"db-{name}", **fields}
+
+
+def select(*instances, owner="02"):
+    rds = Mock()
+    rds.get_paginator().paginate().search.return_value = instances
+    creators = {"db-shop": owner, "db-copy": "02", "db-other": "02"}
+    return _select_instances(rds, ["shop", "copy", "member"], creators, ["removed"])
+
+
+def test_only_the_lessons_instances_with_a_needed_name_are_removed_and_replicas_first():
+    assert select(
+        instance(
+            "shop", ReadReplicaDBInstanceIdentifiers=["copy"], ReadReplicaDBClusterIdentifiers=["removed"]
+        ),
+        instance("copy", ReadReplicaSourceDBInstanceIdentifier="shop"),
+        instance("other"),
+        instance("mine"),
+        instance("member", DBClusterIdentifier="removed"),
+    ) == ["copy", "shop"]
+
+
+@pytest.mark.parametrize(
+    ("item", "owner", "reason"),
+    [
+        (instance("shop"), "user", "You made"),
+        (instance("member", DBClusterIdentifier="mine"), "02", "You made"),
+        (instance("shop", ReadReplicaDBInstanceIdentifiers=["mine"]), "02", "the replica mine"),
+        (instance("shop", ReadReplicaDBClusterIdentifiers=["mine"]), "02", "the replica mine"),
+    ],
+)
+def test_users_instance_in_the_way_is_refused(item, owner, reason):
+    with pytest.raises(CourseError, match=reason):
+        select(item, owner=owner)

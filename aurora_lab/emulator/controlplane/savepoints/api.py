@@ -33,7 +33,7 @@ class SavepointApi:
     roll-back  those to undo       the `Preview` that was carried out
     supersede                      nothing. Forgets the connections of the run from `since` to `until`
     progress                       the `bytes` copied so far. It doesn't wait for other requests
-    creators                       the owner of each database, by data plane. It needs no lesson
+    creators                       the owner of each database, by resource id. It needs no lesson
     """
 
     def __init__(self, first_region: RegionState, find_mount: MountFinder) -> None:
@@ -50,7 +50,11 @@ class SavepointApi:
         if action == "creators":
             databases = [item for item in list_resources(self._first_region) if item.plane_id]
             authors = read_authors(self._first_region, databases)
-            return {item.plane_id: _find_owner(item, authors[item.id]) for item in databases}
+            # Not by data plane, because an RDS instance shares that with its replicas.
+            return {
+                item.rules.unique_id(item.key, item.document): _find_owner(item, authors[item.id])
+                for item in databases
+            }
         if action == "progress":
             return {"bytes": self._lessons[number].bytes_done if number in self._lessons else 0}
         savepoints = _read_strings(body, "savepoints")
