@@ -152,9 +152,8 @@ class Lab(LabHelpers, MySqlHelpers):
         record.record_evidence(exercise, self._collect_evidence(metadata))
         evidence = record.entry(exercise).get("evidence", {})
         verdict = self._checker.request(op="check", exercise=exercise, evidence=evidence)
-        replay = ReplayRecord(self._home)
         if verdict["passed"]:
-            if "passed" not in record.entry(exercise) and replay.has_solved(exercise):
+            if "passed" not in record.entry(exercise) and ReplayRecord(self._home).has_solved(exercise):
                 return with_replay_notice(self._passed_card(metadata, record, verdict), exercise)
             if is_answered_by_checkpoint(self._open_notebook(), exercise):
                 return with_checkpoint_notice(self._passed_card(metadata, record, verdict))
@@ -173,7 +172,6 @@ class Lab(LabHelpers, MySqlHelpers):
             )
         if verdict["name"] not in MISTAKES_WITHOUT_RETRY:
             self._cell_log.record_check(exercise, passed=False)
-            replay.discard(exercise)
         record.record_failure(exercise, verdict["name"], verdict["seen"])
         return self._failed_card(metadata, record, verdict)
 
@@ -594,6 +592,7 @@ class Lab(LabHelpers, MySqlHelpers):
             any(entry.keys() & {"passed", "tries"} for entry in after)
             or any("set_up" in entry for entry in before)
             or is_cluster_gone
+            or (verdict["name"] != REGION_GONE and ReplayRecord(self._home).has_solved(exercise))
         )
         if is_out_of_order and self._can_set_up(exercise) and "passed" not in entries.get(exercise, {}):
             offer = f'If other exercises have changed what this one needs, `lab.set_up("{exercise}")` restores it.'

@@ -191,12 +191,13 @@ def test_exercise_that_a_replay_solved_counts_only_once_its_databases_are_gone(n
 
 
 @pytest.mark.usefixtures("databases")
-def test_exercise_that_a_replay_solved_counts_after_its_check_has_failed(notebook, tmp_path):
+def test_failed_check_offers_the_setup_and_does_not_make_the_replays_work_count(notebook, monkeypatch):
+    """An undo can bring back what the check has missed."""
+    monkeypatch.setattr(Lab, "_can_set_up", lambda *_: True)
     notebook.variables["x"] = 4
-    notebook.lab.check("99.1")
+    assert 'lab.set_up("99.1")' in repr(notebook.lab.check("99.1"))
     notebook.variables["x"] = 3
-    assert notebook.lab.check("99.1").passed
-    assert ReplayRecord(Home(tmp_path)).has_solved("99.2")
+    assert not notebook.lab.check("99.1").passed
 
 
 @pytest.mark.usefixtures("databases")

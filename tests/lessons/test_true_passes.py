@@ -34,3 +34,30 @@ def test_neither_a_replay_nor_two_half_answers_pass_an_exercise():
         kernel.answer("05.4")
         kernel.check("05.4")
         assert set(ProgressLog(kernel.region.home).solved_exercises()) == {"05.4", "05.6"}
+
+
+def test_lesson_is_done_from_the_top_after_its_last_exercise_was_set_up():
+    with start_learner_kernel("00") as kernel:
+        kernel.solve_up_to("00.1")
+        kernel.run('lab.set_up("00.6")')
+        kernel.answer("00.6")
+        assert ": passed" in kernel.check("00.6")
+        assert "not yet" in kernel.check("00.2")
+        assert "The lab can't go back to 00.2" in kernel.answer("00.2").text
+        assert not kernel.answer("00.2").error
+        kernel.check("00.2")
+        assert set(ProgressLog(kernel.region.home).solved_exercises()) == {"00.2", "00.6"}
+
+
+def test_setup_removes_the_rds_instances_of_an_earlier_one():
+    with start_learner_kernel("02") as kernel:
+        kernel.solve_up_to("02.1")
+        kernel.run('lab.set_up("02.3", delete_clusters=True)')
+        kernel.answer("02.1", 'standby = describe_instance("rds-shop")["SecondaryAvailabilityZone"]')
+        kernel.check("02.1")
+        assert not ProgressLog(kernel.region.home).solved_exercises()
+        assert "`rds-copy`, `rds-shop`" in kernel.run('lab.set_up("02.1")').text
+        kernel.run('lab.set_up("02.1", delete_clusters=True)')
+        assert not kernel.answer("02.1").error
+        kernel.check("02.1")
+        assert set(ProgressLog(kernel.region.home).solved_exercises()) == {"02.1"}

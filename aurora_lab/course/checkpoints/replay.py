@@ -18,7 +18,7 @@ from aurora_lab.course.exercises import Lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.lesson_source import GIVEN, strip_solution_markers
 from aurora_lab.course.formats.notebooks import Notebook
-from aurora_lab.course.kernel.definitions import cell_definitions
+from aurora_lab.course.kernel.definitions import cell_definitions, only_computes
 from aurora_lab.course.places import CourseError, CoursePaths
 
 INTRODUCTION = ""
@@ -60,7 +60,7 @@ class Replay:
     hidden_variables: list[str]
     """Those that only hold a solution. If they stayed in the kernel, its check would pass without the learner."""
     solved: tuple[str, ...] = ()
-    """The exercises whose solutions are among the cells, and whose checks need none of the hidden variables."""
+    """The exercises whose solutions are among the cells, unless those only compute a hidden variable."""
 
 
 def plan_replay(
@@ -94,14 +94,16 @@ def plan_replay(
     if learner_notebook:
         return Replay(exercise, replayed, earlier_answers, [])
     hidden = _answer_only_variables(lesson, cells[:end], cells[end:])
-    solved = (cell.exercise for cell in replayed if cell.role == "answer")
-    return Replay(
-        exercise,
-        replayed,
-        earlier_answers,
-        hidden,
-        tuple(name for name in solved if set(hidden).isdisjoint(lesson[name].variables)),
+    solved = tuple(
+        cell.exercise
+        for cell in replayed
+        if cell.role == "answer"
+        and (
+            set(hidden).isdisjoint(lesson[cell.exercise].variables)
+            or not only_computes(to_python(cell.source))
+        )
     )
+    return Replay(exercise, replayed, earlier_answers, hidden, solved)
 
 
 def split_into_sections(notebook: Notebook) -> dict[str, list[Notebook]]:

@@ -16,6 +16,7 @@ from aurora_lab.course.formats.lesson_source import GIVEN
 from aurora_lab.course.learner_files import list_files_set_aside
 from aurora_lab.course.places import CourseError
 from aurora_lab.course.records.replay_record import ReplayRecord
+from aurora_lab.course.records.run_journal import start_journal_after_replay
 from aurora_lab.emulator.client.client import RegionError
 
 WRITTEN_FILE = re.compile(
@@ -43,6 +44,8 @@ def run_replay(replay: Replay, home: Home, folder: Path, execute: Executor, repo
     try:
         return _run_cells(replay, execute, report)
     finally:
+        if replay.answers:
+            start_journal_after_replay(home, list(replay.answers)[-1])
         if replay.solved:
             with suppress(RegionError):  # The cells' own errors say what is wrong with the region.
                 ReplayRecord(home).record(replay.exercise.partition(".")[0], replay.solved)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import builtins
 import re
 from collections.abc import Callable, Collection, Iterator, MutableMapping
 from typing import Any
@@ -92,3 +93,12 @@ def _is_read_only(statement: ast.stmt, read_only_functions: Collection[str]) -> 
     """Return whether every call in the statement is in READ_ONLY_CALLS or `read_only_functions`."""
     calls = (ast.unparse(node.func) for node in ast.walk(statement) if isinstance(node, ast.Call))
     return all(READ_ONLY_CALLS.fullmatch(call) or call in read_only_functions for call in calls)
+
+
+def only_computes(python: str) -> bool:
+    """Return whether a cell calls nothing but built-in functions, and so can't depend on the region."""
+    try:
+        calls = [node.func for node in ast.walk(ast.parse(python)) if isinstance(node, ast.Call)]
+    except (SyntaxError, ValueError):
+        return True  # It won't run.
+    return all(isinstance(call, ast.Name) and hasattr(builtins, call.id) for call in calls)

@@ -10,7 +10,7 @@ from aurora_lab.course.formats.answer_insertion import BLOCK
 from aurora_lab.course.kernel.rerun.lesson_cells import find_database_names
 from aurora_lab.course.kernel.rerun.savepoint_client import SavepointClient
 from aurora_lab.course.records.lesson_record import LessonRecord
-from aurora_lab.course.records.run_journal import read_journal
+from aurora_lab.course.records.run_journal import REPLAY_ROLE, read_journal
 from aurora_lab.emulator.client.client import RegionError
 
 CODE_LINE = re.compile(r"^\s*(?!#|%%)\S", re.MULTILINE)
@@ -24,6 +24,8 @@ def find_outside_work(home: Home, exercise: str) -> list[Change]:
     """
     lesson = exercise.partition(".")[0]
     runs = read_journal(home, lesson)
+    # There is no savepoint from before a replay.
+    runs = runs[max((index + 1 for index, run in enumerate(runs) if run.role == REPLAY_ROLE), default=0) :]
     answers = [index for index, run in enumerate(runs) if run.role == "answer"]
     if not answers or (answer := runs[answers[-1]]).exercise != exercise:
         return []

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection
-from pathlib import Path
 
 from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.common.home import Home
@@ -12,25 +11,20 @@ from aurora_lab.emulator.client import client
 
 
 class ReplayRecord:
-    """It holds until the replay's databases are gone. Its methods raise RegionError and OSError."""
+    """It applies while one of the replay's databases exists. Its methods raise RegionError and OSError."""
 
     def __init__(self, home: Home) -> None:
         self._home = home
-        self._path: Path = home.folder / "course" / "replay.json"
+        self._path = home.folder / "course" / "replay.json"
 
     def record(self, lesson: str, exercises: Collection[str]) -> None:
         databases = [name for name, owner in self._fetch_owners().items() if owner == lesson]
-        self._write(exercises, databases)
+        self._path.parent.mkdir(parents=True, exist_ok=True)
+        write_atomically(self._path, json.dumps({"exercises": list(exercises), "databases": databases}))
 
     def has_solved(self, exercise: str) -> bool:
         exercises, databases = self._read()
         return exercise in exercises and not self._fetch_owners().keys().isdisjoint(databases)
-
-    def discard(self, exercise: str) -> None:
-        """Forget an exercise whose check has failed: what the replay left isn't enough to pass it."""
-        exercises, databases = self._read()
-        if exercise in exercises:
-            self._write(exercises - {exercise}, databases)
 
     def clear(self) -> None:
         self._path.unlink(missing_ok=True)
@@ -44,9 +38,3 @@ class ReplayRecord:
             return set(content["exercises"]), set(content["databases"])
         except (FileNotFoundError, ValueError, TypeError, KeyError):
             return set(), set()
-
-    def _write(self, exercises: Collection[str], databases: Collection[str]) -> None:
-        self._path.parent.mkdir(parents=True, exist_ok=True)
-        write_atomically(
-            self._path, json.dumps({"exercises": sorted(exercises), "databases": sorted(databases)})
-        )

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import json
+import time
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
 from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.common.home import Home
+
+REPLAY_ROLE = "replay"
 
 
 @dataclass(slots=True)
@@ -57,6 +60,16 @@ def write_journal(home: Home, lesson: str, runs: list[CellRun]) -> None:
     path = journal_path(home, lesson)
     path.parent.mkdir(parents=True, exist_ok=True)
     write_atomically(path, json.dumps([asdict(run) for run in runs]), mode=0o600)
+
+
+def start_journal_after_replay(home: Home, last_exercise: str) -> None:
+    """Stand in for the cells up to an exercise's answer with a run whose savepoint doesn't exist.
+
+    Without it, going back to one of those cells would restore the state after the replay.
+    """
+    cell_id = f"answer-{last_exercise.replace('.', '-')}"
+    run = CellRun(cell_id, REPLAY_ROLE, last_exercise, "", str(time.time_ns()))
+    write_journal(home, last_exercise.partition(".")[0], [run])
 
 
 def clear_journals(home: Home) -> None:

@@ -143,7 +143,7 @@ def test_unknown_exercise_is_refused():
         plan("08.99")
 
 
-def test_solved_exercises_are_those_whose_checks_need_nothing_from_the_learner():
-    assert plan("03.7").solved == ("03.2", "03.4", "03.5")
+def test_solved_exercises_are_those_whose_solutions_leave_something_behind():
+    assert plan("00.6").solved == ("00.2", "00.3", "00.4", "00.5")
     assert plan("03.7", learner_notebook=notebooks.read(PLACES.notebook_path("03"))).solved == ()
     assert plan("05.3", changes={"05.3": {"needs": ("05.1",)}}, only_needed=True).solved == ("05.1",)

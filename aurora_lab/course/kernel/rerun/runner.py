@@ -7,7 +7,6 @@ learner. The region's part is in `controlplane/savepoints/`.
 from __future__ import annotations
 
 import ast
-import builtins
 import os
 import time
 from collections.abc import Sequence
@@ -22,6 +21,7 @@ from aurora_lab.common.changes import Preview
 from aurora_lab.common.home import Home
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.kernel.console_calls import forget_calls_since
+from aurora_lab.course.kernel.definitions import only_computes
 from aurora_lab.course.kernel.kernel_connection import connect_to_region
 from aurora_lab.course.kernel.request_author import install_request_hook
 from aurora_lab.course.kernel.rerun import kernel_state, messages
@@ -171,7 +171,7 @@ class CellRunner:
         later = _list_later_exercises(cell, runs[first:])
         rerun = Rerun(
             is_answer=cell.role == "answer",
-            only_computes=_only_computes(self._shell.transform_cell(source)),
+            only_computes=only_computes(self._shell.transform_cell(source)),
             had_effects=runs[first].cell_id == cell.id and runs[first].changes_region,
             undone_had_effects=any(run.changes_region for run in runs[first:]),
             has_later_work=bool(later),
@@ -266,12 +266,3 @@ def _list_later_exercises(cell: LessonCell, undone: Sequence[CellRun]) -> list[s
         for run in undone
         if run.role == "answer" and run.cell_id != cell.id and run.changes_region
     ]
-
-
-def _only_computes(python: str) -> bool:
-    """Return whether a cell calls nothing but built-in functions, and so can't depend on the region."""
-    try:
-        calls = [node.func for node in ast.walk(ast.parse(python)) if isinstance(node, ast.Call)]
-    except (SyntaxError, ValueError):
-        return True  # It won't run.
-    return all(isinstance(call, ast.Name) and hasattr(builtins, call.id) for call in calls)

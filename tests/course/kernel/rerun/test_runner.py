@@ -7,7 +7,8 @@ import shutil
 
 import pytest
 
-from aurora_lab.course.records.run_journal import journal_path
+from aurora_lab.course.kernel.request_author import attributed_to
+from aurora_lab.course.records.run_journal import journal_path, start_journal_after_replay
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.lab_api.faults import apply_fault
 from aurora_lab.emulator.controlplane.savepoints import storage
@@ -46,6 +47,22 @@ def test_second_try_forgets_only_the_connections_of_the_first(lab, shop, effect)
     shop.run("3", "lab.connect('third-try', 'shop')")
     hosts = [item["host"] for item in log.connections()]
     assert hosts == ["other-cluster", "terminal", "later-answer", "third-try"]
+
+
+def test_cell_that_a_replay_ran_does_not_get_the_state_after_the_replay(lab, tmp_path):
+    path = write_lesson(tmp_path / "91.ipynb", "91")
+    path.write_text(path.read_text().replace('"id": "2"', '"id": "answer-91-2"'))
+    kernel = Kernel(lab, path)
+    with attributed_to("91"):
+        lab.create_cluster("shop")
+    start_journal_after_replay(lab.home, "91.2")
+    assert kernel.run("first", "import os") == ""
+    kernel.run("3", "lab.delete_cluster('shop')")
+    assert "brought back the cluster" in kernel.run("3", "lab.delete_cluster('shop')")
+    assert "can't go back to 91.1" in kernel.run("1", CREATE)
+    kernel.run("1", CREATE)
+    assert kernel.error is None
+    assert "Back at the start of 91.1" in kernel.run("1", CREATE)
 
 
 def test_deletion_and_rename_are_described_by_what_the_lab_did(lab, shop):
