@@ -122,7 +122,7 @@ def check_reader_scaling(region: RegionView, evidence: Evidence) -> Passed:
     for name, peak in read_dict(evidence, "peaks", *FLEET).items():
         reject_curve_point(f'peaks["{name}"]', peak)
     peaks = read_number_dict(evidence, "peaks", *FLEET)
-    mismatched = [name for name in FLEET if abs(peaks[name] - actual_peaks[name]) > ABSOLUTE_TOLERANCE]
+    mismatched = [name for name in FLEET if not _is_peak(region, name, rush.started_at, peaks[name])]
     if mismatched:
         raise Mistake(
             "other-peaks",
@@ -133,6 +133,14 @@ def check_reader_scaling(region: RegionView, evidence: Evidence) -> Passed:
     usage = {name: _billed_acu_seconds(region, name, rush.started_at, rush.ended_at + 5) for name in FLEET}
     billed = ", ".join(f"{name} {value / 3600:.2f}" for name, value in usage.items())
     return Passed(f"Peaks: {seen} ACUs. Billed: {billed} ACU-hours.")
+
+
+def _is_peak(region: RegionView, name: str, since: float, acus: float) -> bool:
+    """Allow for the metric's first data point, whose minute may have begun before the load at a higher capacity."""
+    _, _, scale = capacity_points(region, name)[-1]
+    lowest = peak_acus(region, name, since)
+    highest = peak_acus(region, name, since - 60 / scale - 1)
+    return lowest - ABSOLUTE_TOLERANCE <= acus <= highest + ABSOLUTE_TOLERANCE
 
 
 def _inconclusive_rush_mistake(region: RegionView, rush_started_at: float, seen: str) -> Mistake:

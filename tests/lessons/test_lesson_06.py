@@ -101,6 +101,23 @@ def test_rush_check_tells_wrong_host_tiers_and_timing_apart(
 
 
 @pytest.mark.parametrize(
+    ("seconds_before", "peak", "mistake"),
+    [(1, 1, ""), (1, 0.5, ""), (1, 1.5, "other-peaks"), (1, 0, "other-peaks"), (5, 1, "other-peaks")],
+)
+def test_peak_may_come_from_the_minute_in_which_the_load_began(seconds_before, peak, mistake):
+    """The independent reader scaled down from 1 ACU shortly before the load."""
+    view = region_after_rush((1, 1, 15), RUSH - 5, ENDPOINT, (8, 8, 0.5))
+    histories = view.capacity("ferry")
+    histories[-1]["points"] = [
+        {"at": START.timestamp(), "acus": 1, "scale": 50},
+        {"at": at(RUSH - seconds_before).timestamp(), "acus": 0.5, "scale": 50},
+    ]
+    view.capacity = lambda _: histories
+    peaks = dict(zip(FLEET, (8, 8, peak), strict=True))
+    assert run_check(LESSON["06.4"], view, {"peaks": peaks}).name == mistake
+
+
+@pytest.mark.parametrize(
     ("exercise", "answer"),
     [("06.2", {"peak": 2, "share": 12.5}), ("06.4", {"peaks": dict.fromkeys(FLEET, 0.5)})],
 )
