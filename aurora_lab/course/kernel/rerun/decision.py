@@ -78,5 +78,5 @@ def _needs_consent(rerun: Rerun, preview: Preview) -> bool:
     if preview.losses or preview.obstacles:
         return True
     if not preview.has_databases:  # After the lesson's cleanup, there is no later work to lose.
-        return not preview.has_copy and rerun.has_later_work and not rerun.is_first_cell
+        return not preview.has_copy and rerun.has_later_work and not (rerun.is_first_cell or rerun.is_run_all)
     return rerun.has_later_work and not (rerun.is_run_all and preview.has_copy)

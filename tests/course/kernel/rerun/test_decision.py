@@ -42,6 +42,7 @@ TABLE = {
     "first cell, later work": ({"is_first_cell": True, **GIVEN, **LATER}, CHANGED, Action.SKIP),
     "after the cleanup": (LATER, CLEANED_UP, Action.ROLL_BACK),
     "after the cleanup, no copy": (LATER, GONE, Action.ASK),
+    "Run All after the cleanup, no copy": ({"is_run_all": True, **LATER}, GONE, Action.RUN_WITHOUT_UNDO),
     "the cleanup again, no copy": ({}, GONE, Action.RUN_WITHOUT_UNDO),
     "first cell after the cleanup, no copy": ({"is_first_cell": True, **GIVEN, **LATER}, GONE, Action.RUN_WITHOUT_UNDO),
     "first cell after the cleanup, losses": ({"is_first_cell": True}, CLEANED_UP._replace(losses=CREATED), Action.ASK),
