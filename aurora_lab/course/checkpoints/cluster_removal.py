@@ -12,6 +12,7 @@ import boto3  # type: ignore[import-untyped]
 from botocore.exceptions import BotoCoreError, ClientError
 
 from aurora_lab.common.home import Home
+from aurora_lab.course.display.outage_advice import fetch_faults
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.kernel.rerun.lesson_cells import find_database_names
@@ -21,6 +22,7 @@ from aurora_lab.course.records.run_journal import clear_journals
 from aurora_lab.course.scenarios.global_database import leave_global_database
 from aurora_lab.course.scenarios.waiting import StillWaitingError
 from aurora_lab.emulator.client import client
+from aurora_lab.emulator.controlplane.lab_api.fault_requests import build_fault_request, format_fault_result
 
 Reporter = Callable[[str], None]
 ClientFactory = Callable[..., Any]
@@ -111,6 +113,7 @@ def remove_clusters(
 ) -> None:
     """Delete the clusters with their instances and endpoints, and wait until they are gone. Raises CourseError."""
     clear_journals(home)
+    _end_outages(home, removal, report)
     for cluster in removal.removed:
         service = create_client("dsql" if cluster.is_dsql else "rds", region_name=cluster.region)
         report(f"Removing the cluster {cluster.name} in {cluster.region} ...")
@@ -149,6 +152,24 @@ def remove_clusters(
     ReplayRecord(home).clear()
 
 
+def _end_outages(home: Home, removal: Removal, report: Reporter) -> None:
+    """End those that would stall the deletion or the setup. Several exercises leave one behind."""
+    for fault in fetch_faults(home):
+        region = fault.get("region", removal.region)
+        is_removed = any(
+            (item.region, item.name) == (region, fault.get("cluster")) for item in removal.removed
+        )
+        if "cluster" in fault and not is_removed:
+            continue
+        target = Home(home.folder)
+        target.region = fault.get("region", "")
+        request = build_fault_request(fault["kind"], fault["name"], "undo", fault.get("cluster"))
+        try:
+            report(format_fault_result(client.call_lab_api(target, "fault", request)))
+        except client.RegionError as error:
+            raise CourseError(f"The outage of {fault['name']} could not be ended ({error}).") from error
+
+
 def _select_instances(
     rds: Any, names: Collection[str], creators: Mapping[str, str], removed_clusters: Collection[str]
 ) -> list[str]:
@@ -168,13 +189,16 @@ def _select_instances(
                 if name not in removed_clusters
             ),
         ]
-        if not is_lessons or replicas:
-            reason = (
-                f"It has the replica {replicas[0]}" if is_lessons else "You made or protected it yourself"
-            )
+        blocked = f"The instance {item['DBInstanceIdentifier']} is in this lesson's way."
+        if not is_lessons:
             raise CourseError(
-                f"The instance {item['DBInstanceIdentifier']} is in this lesson's way. {reason}, so the lab "
-                "doesn't delete it. Rename or delete it."
+                f"{blocked} You made or protected it yourself, so the lab doesn't delete it. Rename it, or turn "
+                "off any deletion protection and delete it."
+            )
+        if replicas:
+            raise CourseError(
+                f"{blocked} The lab doesn't delete it while {replicas[0]} is its replica. Promote or delete the "
+                "replica."
             )
     instances.sort(key=lambda item: "ReadReplicaSourceDBInstanceIdentifier" not in item)
     return [item["DBInstanceIdentifier"] for item in instances]

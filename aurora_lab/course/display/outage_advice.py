@@ -28,14 +28,14 @@ def outage_rows(
     """
     return [
         ("Outage", _describe_outage(fault, intended))
-        for fault in _fetch_faults(home)
+        for fault in fetch_faults(home)
         if clusters is None or "cluster" not in fault or fault["cluster"] in clusters
     ]
 
 
 def describe_lost_read_quorum(home: Home, cluster: str) -> str:
     """Say why a cluster can't become available while too many of its storage nodes are down, or return ""."""
-    down = [fault for fault in _fetch_faults(home) if fault.get("cluster") == cluster]
+    down = [fault for fault in fetch_faults(home) if fault.get("cluster") == cluster]
     if AURORA_QUORUM.copies - len(down) >= AURORA_QUORUM.read:
         return ""
     return (
@@ -44,7 +44,7 @@ def describe_lost_read_quorum(home: Home, cluster: str) -> str:
     )
 
 
-def _fetch_faults(home: Home) -> list[dict[str, str]]:
+def fetch_faults(home: Home) -> list[dict[str, str]]:
     try:
         response = client.call_lab_api(home, "outages", seconds=REQUEST_TIMEOUT_SECONDS)
     except RegionError:

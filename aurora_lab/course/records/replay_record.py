@@ -30,7 +30,7 @@ class ReplayRecord:
         self._path.unlink(missing_ok=True)
 
     def _fetch_owners(self) -> dict[str, str]:
-        return client.call_lab_api(self._home, "savepoints", {"action": "creators"})
+        return dict(client.call_lab_api(self._home, "savepoints", {"action": "creators"}))
 
     def _read(self) -> tuple[set[str], set[str]]:
         try:

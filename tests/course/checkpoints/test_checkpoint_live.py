@@ -6,6 +6,9 @@ import pytest
 
 from aurora_lab.common.environment import use_environment
 from aurora_lab.course.checkpoints.cluster_removal import plan_removal, remove_clusters
+from aurora_lab.course.display.outage_advice import fetch_faults
+from aurora_lab.course.scenarios.faults import inject_fault
+from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from support.live.region import start_local_region
 
 
@@ -33,3 +36,24 @@ def test_global_database_is_listed_and_deleted_with_its_secondary(monkeypatch: p
             == other_rds.describe_db_clusters()["DBClusters"]
             == []
         )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["az", "network", "storage-node"])
+def test_cluster_is_removed_during_an_outage_and_the_users_storage_fault_stays(kind, monkeypatch):
+    monkeypatch.setattr("aurora_lab.course.scenarios.faults.injected_faults", [])
+    with start_local_region(scale=50.0) as region, use_environment(region.environment()):
+        monkeypatch.setattr("boto3.DEFAULT_SESSION", None)
+        name = region.create_cluster(2)
+        own = region.create_cluster(1)
+        zone = region.describe_instances(name)[region.writer_id(name)]["AvailabilityZone"]
+        targets = {"az": [zone], "storage-node": NODE_NAMES[:4]}.get(kind, ["us-west-2"])
+        for target in targets:
+            inject_fault(region.home, kind, target, None, name if kind == "storage-node" else None)
+        if kind == "storage-node":
+            inject_fault(region.home, kind, NODE_NAMES[0], None, own)
+        remove_clusters(region.home, plan_removal(region.home, [name]), print)
+        assert [item["DBClusterIdentifier"] for item in region.rds.describe_db_clusters()["DBClusters"]] == [
+            own
+        ]
+        assert [fault["cluster"] for fault in fetch_faults(region.home)] == [own] * (kind == "storage-node")

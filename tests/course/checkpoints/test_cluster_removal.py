@@ -84,8 +84,8 @@ def test_only_the_lessons_instances_with_a_needed_name_are_removed_and_replicas_
     [
         (instance("shop"), "user", "You made"),
         (instance("member", DBClusterIdentifier="mine"), "02", "You made"),
-        (instance("shop", ReadReplicaDBInstanceIdentifiers=["mine"]), "02", "the replica mine"),
-        (instance("shop", ReadReplicaDBClusterIdentifiers=["mine"]), "02", "the replica mine"),
+        (instance("shop", ReadReplicaDBInstanceIdentifiers=["mine"]), "02", "mine is its replica"),
+        (instance("shop", ReadReplicaDBClusterIdentifiers=["mine"]), "02", "mine is its replica"),
     ],
 )
 def test_users_instance_in_the_way_is_refused(item, owner, reason):
