@@ -126,6 +126,16 @@ def test_fresh_clone_of_main_uses_the_last_day_of_history(origin: Path, tmp_path
     assert changed_files(tmp_path / "fresh") == [set(), {"notes.md"}, {MODULE, "notes.md"}]
 
 
+@pytest.mark.slow(ci=True)
+def test_commit_is_ones_own_only_until_it_is_on_main(origin: Path, clone: Path) -> None:
+    commit(origin, MODULE)
+    git(clone, "pull")
+    assert selected(clone) == {"quick"}
+    assert "own" in selected(clone, "--ci")
+    commit(clone, "notes.md")
+    assert changed_files(clone, only_own=True) == [set(), {"notes.md"}, {"notes.md"}]
+
+
 def test_folder_without_git_has_no_changes(tmp_path: Path) -> None:
     assert changed_files(tmp_path) == [set(), set(), set()]
 

@@ -10,10 +10,11 @@ RECENT_SECONDS = 24 * 3600
 """On main, the commits of this long before the last one count as changes. They may have been pushed together."""
 
 
-def changed_files(root: Path) -> list[frozenset[str]]:
+def changed_files(root: Path, *, only_own: bool = False) -> list[frozenset[str]]:
     """Return the files that changed in the working tree, in the last commit, and in the commits before that.
 
-    Those are the commits of the branch, or the recent ones if it has none of its own. Without git, all are empty.
+    Those are the commits of the branch, or the recent ones if it has none of its own. `only_own` leaves out
+    commits that are on main already. Without git, all are empty.
     """
     uncommitted = _git(root, "diff", "--name-only", "HEAD") + _git(
         root, "ls-files", "--others", "--exclude-standard"
@@ -24,6 +25,8 @@ def changed_files(root: Path) -> list[frozenset[str]]:
     base = next(filter(None, (_git(root, "merge-base", "HEAD", name) for name in MAIN_BRANCHES)), head)
     if base != head:
         earlier = _git(root, "diff", "--name-only", *base, "HEAD")
+    elif only_own:
+        return [frozenset(uncommitted)]
     else:
         committed_at = int(*_git(root, "log", "-1", "--format=%ct"))
         earlier = _git(root, *log, f"--max-age={max(committed_at - RECENT_SECONDS, 0)}")

@@ -64,7 +64,7 @@ def _leave_out_slow_tests(config: pytest.Config, items: Sequence[pytest.Item]) -
         and not (config.option.ci and mark.kwargs.get("ci"))
         and item.path not in named_files
     }
-    changes = changed_files(config.rootpath) if marks else []
+    changes = changed_files(config.rootpath, only_own=not config.option.ci) if marks else []
 
     @cache
     def priority(subject: Subject) -> tuple[int, int] | None:

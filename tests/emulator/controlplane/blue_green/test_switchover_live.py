@@ -94,6 +94,7 @@ def test_deployment_survives_a_failover_of_the_blue_cluster(region: LocalRegion)
     delete_deployment(region, identifier)
 
 
+@pytest.mark.slow(ci=True)
 @on_each_runtime
 def test_switchover_to_next_major_version_under_load_keeps_writes_and_names(region: LocalRegion) -> None:
     name = create_blue_cluster(region, 2)

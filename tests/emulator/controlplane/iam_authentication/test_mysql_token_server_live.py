@@ -15,7 +15,10 @@ from support.live.mysql_cluster import require_mysql_runtime
 from support.live.region import MASTER_USERNAME, PASSWORD, LocalRegion, start_local_region
 from support.waiting import eventually
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the plugin is for Linux")
+pytestmark = [
+    pytest.mark.slow(ci=True),
+    pytest.mark.skipif(sys.platform != "linux", reason="the plugin is for Linux"),
+]
 IDENTITY_SQL = "SELECT CURRENT_USER(), @@innodb_read_only"
 
 
