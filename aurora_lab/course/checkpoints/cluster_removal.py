@@ -47,7 +47,7 @@ class Removal:
     """The lessons' clusters, and others that have a name which this lesson needs. Those leave a snapshot."""
     kept: list[Cluster]
     instances: list[str] = field(default_factory=list)
-    """The RDS instances to remove, replicas first. A lesson's cell made them, and this lesson needs their names."""
+    """The RDS instances to remove, replicas first. A lesson's cell made them, and they are in this lesson's way."""
 
     def names(self) -> list[str]:
         return [*(item.name for item in self.removed), *self.instances]
@@ -173,14 +173,26 @@ def _end_outages(home: Home, removal: Removal, report: Reporter) -> None:
 def _select_instances(
     rds: Any, names: Collection[str], creators: Mapping[str, str], removed_clusters: Collection[str]
 ) -> list[str]:
-    """Return the RDS instances that have one of these names. Raise CourseError if the user's instance has one."""
+    """Return the RDS instances that have these names, and their replicas. Raise CourseError if one is the user's."""
+    existing = list(rds.get_paginator("describe_db_instances").paginate().search("DBInstances"))
+    lessons = {
+        item["DBInstanceIdentifier"]
+        for item in existing
+        if LESSON_NUMBER.fullmatch(creators.get(item["DbiResourceId"], ""))
+    }
+    # Without the solutions, the names of what the answers create are unknown.
+    copies = {
+        item["DBInstanceIdentifier"]
+        for item in existing
+        if item.get("ReadReplicaSourceDBInstanceIdentifier") in names
+    }
+    names = {*names, *(copies & lessons)}
     instances = [
         item
-        for item in rds.get_paginator("describe_db_instances").paginate().search("DBInstances")
+        for item in existing
         if item["DBInstanceIdentifier"] in names and item.get("DBClusterIdentifier") not in removed_clusters
     ]
     for item in instances:
-        is_lessons = LESSON_NUMBER.fullmatch(creators.get(item["DbiResourceId"], ""))
         replicas = [
             *(name for name in item.get("ReadReplicaDBInstanceIdentifiers", ()) if name not in names),
             *(
@@ -190,7 +202,7 @@ def _select_instances(
             ),
         ]
         blocked = f"The instance {item['DBInstanceIdentifier']} is in this lesson's way."
-        if not is_lessons:
+        if item["DBInstanceIdentifier"] not in lessons:
             raise CourseError(
                 f"{blocked} You made or protected it yourself, so the lab doesn't delete it. Rename it, or turn "
                 "off any deletion protection and delete it."

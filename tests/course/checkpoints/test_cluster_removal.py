@@ -79,6 +79,16 @@ def test_only_the_lessons_instances_with_a_needed_name_are_removed_and_replicas_
     ) == ["copy", "shop"]
 
 
+def test_replica_with_an_unknown_name_is_removed_only_if_a_lesson_made_it():
+    def with_replica(name):
+        source = instance("shop", ReadReplicaDBInstanceIdentifiers=[name])
+        return source, instance(name, ReadReplicaSourceDBInstanceIdentifier="shop")
+
+    assert select(*with_replica("other")) == ["other", "shop"]
+    with pytest.raises(CourseError, match="mine is its replica"):
+        select(*with_replica("mine"))
+
+
 @pytest.mark.parametrize(
     ("item", "owner", "reason"),
     [
