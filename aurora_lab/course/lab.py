@@ -354,8 +354,9 @@ class Lab(LabHelpers, MySqlHelpers):
     def set_up(self, exercise: str, *, delete_clusters: bool = False) -> Card:
         """Take the region and this kernel to the start of an exercise, such as one that you skipped.
 
-        This deletes the lessons' clusters, so it first lists them and asks for `delete_clusters=True`. Your answers
-        and your progress are kept. While a notebook is being graded, it does nothing.
+        This deletes the lessons' clusters and this lesson's RDS instances, so it first lists them and asks for
+        `delete_clusters=True`. Your answers and your progress are kept. While a notebook is being graded, it does
+        nothing.
         """
         self._exercise_metadata(exercise)
         if is_being_graded(self._home):

@@ -32,10 +32,10 @@ def checkpoint_command(
 ) -> None:
     """Move the region and your notebook to the start of LESSON (a number or a name), or of an exercise such as 05.6.
 
-    This removes the lessons' clusters and their data, ends outages, and creates what the lesson needs. For lesson 02,
-    it also removes that lesson's RDS instances. For an exercise, the earlier ones are solved for you. Your progress,
-    your answers and your own clusters are kept. If one of those has a name that the lesson needs, it is deleted with a
-    final snapshot, unless it is protected.
+    This removes the lessons' clusters and this lesson's RDS instances with their data, ends outages, and creates what
+    the lesson needs. For an exercise, the earlier ones are solved for you. Your progress, your answers and your own
+    clusters are kept. If one of those has a name that the lesson needs, it is deleted with a final snapshot, unless it
+    is protected.
 
     To start a lesson over, use `aurora-lab reset LESSON`.
     """

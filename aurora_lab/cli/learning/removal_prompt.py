@@ -13,7 +13,8 @@ def remove_lessons_clusters(paths: CoursePaths, lesson: str, yes: bool) -> None:
     from aurora_lab.course.checkpoints import cluster_removal  # noqa: PLC0415 - boto3 is slow to import
 
     home = context.get_home()
-    removal = cluster_removal.plan_removal(home, cluster_removal.list_lesson_names(paths, lesson))
+    needed_names = cluster_removal.list_lesson_names(paths, lesson)
+    removal = cluster_removal.plan_removal(home, needed_names, lesson=lesson)
     if names := ", ".join(removal.names()):
         for label, text in removal.describe():
             click.echo(f"{label} {text}", err=True)

@@ -47,7 +47,7 @@ class Removal:
     """The lessons' clusters, and others that have a name which this lesson needs. Those leave a snapshot."""
     kept: list[Cluster]
     instances: list[str] = field(default_factory=list)
-    """The RDS instances to remove, replicas first. A lesson's cell made them, and they are in this lesson's way."""
+    """The RDS instances to remove, replicas first. This lesson made them, or another lesson with the same names."""
 
     def names(self) -> list[str]:
         return [*(item.name for item in self.removed), *self.instances]
@@ -82,7 +82,13 @@ def list_lesson_names(paths: CoursePaths, lesson: str) -> list[str]:
     return find_database_names([setup, *(cell.source for cell in cells)])
 
 
-def plan_removal(home: Home, names: Collection[str], create_client: ClientFactory = boto3.client) -> Removal:
+def plan_removal(
+    home: Home,
+    names: Collection[str],
+    create_client: ClientFactory = boto3.client,
+    *,
+    lesson: str | None = None,
+) -> Removal:
     """Decide what to remove before a lesson that needs these names starts over. Raises CourseError."""
     rds = create_client("rds")
     removal = Removal(rds.meta.region_name, [], [])
@@ -96,7 +102,7 @@ def plan_removal(home: Home, names: Collection[str], create_client: ClientFactor
                 removal.removed.extend(group)
             else:
                 removal.kept.extend(group)
-        removal.instances.extend(_select_instances(rds, names, creators, removal.names()))
+        removal.instances.extend(_select_instances(rds, lesson, names, creators, removal.names()))
     except (BotoCoreError, ClientError, client.RegionError) as error:
         raise CourseError(f"The region's clusters could not be listed ({error}).") from error
     for item in removal.removed:
@@ -171,22 +177,18 @@ def _end_outages(home: Home, removal: Removal, report: Reporter) -> None:
 
 
 def _select_instances(
-    rds: Any, names: Collection[str], creators: Mapping[str, str], removed_clusters: Collection[str]
+    rds: Any,
+    lesson: str | None,
+    names: Collection[str],
+    creators: Mapping[str, str],
+    removed_clusters: Collection[str],
 ) -> list[str]:
-    """Return the RDS instances that have these names, and their replicas. Raise CourseError if one is the user's."""
+    """Return the lesson's RDS instances, and those that have these names. Raise CourseError if one is the user's."""
     existing = list(rds.get_paginator("describe_db_instances").paginate().search("DBInstances"))
-    lessons = {
-        item["DBInstanceIdentifier"]
-        for item in existing
-        if LESSON_NUMBER.fullmatch(creators.get(item["DbiResourceId"], ""))
-    }
-    # Without the solutions, the names of what the answers create are unknown.
-    copies = {
-        item["DBInstanceIdentifier"]
-        for item in existing
-        if item.get("ReadReplicaSourceDBInstanceIdentifier") in names
-    }
-    names = {*names, *(copies & lessons)}
+    owners = {item["DBInstanceIdentifier"]: creators.get(item["DbiResourceId"], "") for item in existing}
+    standalone = [item["DBInstanceIdentifier"] for item in existing if "DBClusterIdentifier" not in item]
+    # The notebook doesn't show the names of what a scenario or an answer creates.
+    names = {*names, *(name for name in standalone if owners[name] == lesson)}
     instances = [
         item
         for item in existing
@@ -202,7 +204,7 @@ def _select_instances(
             ),
         ]
         blocked = f"The instance {item['DBInstanceIdentifier']} is in this lesson's way."
-        if item["DBInstanceIdentifier"] not in lessons:
+        if not LESSON_NUMBER.fullmatch(owners[item["DBInstanceIdentifier"]]):
             raise CourseError(
                 f"{blocked} You made or protected it yourself, so the lab doesn't delete it. Rename it, or turn "
                 "off any deletion protection and delete it."

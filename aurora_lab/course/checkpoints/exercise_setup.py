@@ -35,14 +35,14 @@ def set_up_exercise(
     lesson = load_lesson(paths.checks_path(exercise.partition(".")[0]))
     replay = plan_setup(paths, lesson, exercise, Path(find_notebook_name(namespace)))
     home = Home(default_home())
-    removal = plan_removal(home, list_lesson_names(paths, lesson.id))
+    removal = plan_removal(home, list_lesson_names(paths, lesson.id), lesson=lesson.id)
     if removal.names() and not delete_clusters:
         rows = (
             *removal.describe(),
             ("", "Your answers and your progress stay."),
             ("To go ahead", f'`lab.set_up("{exercise}", delete_clusters=True)`'),
         )
-        return Card(Status.INFO, f"Setting up {exercise} starts without the lessons' clusters.", rows)
+        return Card(Status.INFO, f"Setting up {exercise} starts without the lessons' databases.", rows)
     remove_clusters(home, removal, print_line)
     with attributed_to(lesson.id):
         if error := _execute(to_python(lesson.setup_cell), namespace):

@@ -63,28 +63,37 @@ def instance(name, **fields):
 def select(*instances, owner="02"):
     rds = Mock()
     rds.get_paginator().paginate().search.return_value = instances
-    creators = {"db-shop": owner, "db-copy": "02", "db-other": "02"}
-    return _select_instances(rds, ["shop", "copy", "member"], creators, ["removed"])
+    creators = {"db-shop": owner, "db-copy": "02", "db-unnamed": "02", "db-other": "20"}
+    return _select_instances(rds, "02", ["shop", "copy", "member"], creators, ["removed"])
 
 
-def test_only_the_lessons_instances_with_a_needed_name_are_removed_and_replicas_first():
+def test_only_this_lessons_instances_are_removed_and_replicas_first():
     assert select(
         instance(
             "shop", ReadReplicaDBInstanceIdentifiers=["copy"], ReadReplicaDBClusterIdentifiers=["removed"]
         ),
         instance("copy", ReadReplicaSourceDBInstanceIdentifier="shop"),
+        instance("unnamed"),
         instance("other"),
         instance("mine"),
         instance("member", DBClusterIdentifier="removed"),
-    ) == ["copy", "shop"]
+    ) == ["copy", "shop", "unnamed"]
 
 
-def test_replica_with_an_unknown_name_is_removed_only_if_a_lesson_made_it():
+def test_another_lessons_instance_is_removed_if_it_has_a_needed_name():
+    assert select(instance("shop"), owner="20") == ["shop"]
+
+
+def test_lessons_instance_stays_in_a_cluster_that_is_kept():
+    assert select(instance("unnamed", DBClusterIdentifier="adopted")) == []
+
+
+def test_replica_with_an_unknown_name_is_removed_only_if_the_lesson_made_it():
     def with_replica(name):
         source = instance("shop", ReadReplicaDBInstanceIdentifiers=[name])
         return source, instance(name, ReadReplicaSourceDBInstanceIdentifier="shop")
 
-    assert select(*with_replica("other")) == ["other", "shop"]
+    assert select(*with_replica("unnamed")) == ["unnamed", "shop"]
     with pytest.raises(CourseError, match="mine is its replica"):
         select(*with_replica("mine"))
 
