@@ -9,6 +9,7 @@ from __future__ import annotations
 import logging
 import threading
 from abc import abstractmethod
+from functools import cache
 
 from aurora_lab.common.home import Home
 from aurora_lab.emulator.controlplane.api.models import load_partitions
@@ -97,6 +98,7 @@ class RegionManager(RegionDirectory):
         return region
 
 
+@cache
 def rds_region_names() -> frozenset[str]:
     """Return the Regions in which AWS offers RDS, according to botocore."""
     return frozenset(

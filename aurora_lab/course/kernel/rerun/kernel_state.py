@@ -168,8 +168,9 @@ def open_sessions(ports: Iterable[int]) -> set[int]:
             if item.status == psutil.CONN_ESTABLISHED and item.raddr and item.raddr.port in wanted
         }
 
-    if find():
-        gc.collect(1)  # closes the connections that nothing refers to
+    if not find():
+        return set()
+    gc.collect(1)  # closes the connections that nothing refers to
     return find()
 
 
