@@ -5,7 +5,7 @@ An honesty table has the columns "real here", "simulated here" and "only on AWS"
 
 from __future__ import annotations
 
-import ast
+import re
 from functools import cache
 from pathlib import Path
 
@@ -20,10 +20,8 @@ TABLE_HEADER = "# | real here | simulated here | only on AWS |\n# |---|---|---|\
 
 @cache
 def _all_test_names() -> list[str]:
-    trees = [
-        ast.parse(file.read_text(encoding="utf-8")) for file in Path(__file__).parents[1].rglob("test_*.py")
-    ]
-    return [node.name for tree in trees for node in tree.body if isinstance(node, ast.FunctionDef)]
+    sources = (file.read_text(encoding="utf-8") for file in Path(__file__).parents[1].rglob("test_*.py"))
+    return [name for source in sources for name in re.findall(r"^def (test_\w+)\(", source, re.MULTILINE)]
 
 
 @pytest.mark.parametrize("lesson", PLACES.lesson_numbers())

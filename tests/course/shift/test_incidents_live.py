@@ -144,6 +144,7 @@ def test_shift_scores_fixed_and_ignored_incidents_and_saves_record(shop: Shop) -
     assert require_last_shift(shop.cluster.home) == record
 
 
+@pytest.mark.slow(ci=True)
 def test_shift_record_of_earlier_release_is_read_from_database(shop: Shop) -> None:
     old = {
         "seed": 7,
@@ -162,6 +163,7 @@ def test_shift_record_of_earlier_release_is_read_from_database(shop: Shop) -> No
     assert "Income: **$4 of $5**" in render_shift_report(require_last_shift(shop.cluster.home))
 
 
+@pytest.mark.slow(ci=True)
 def test_recreate_cluster_refuses_cluster_without_shift_tag(shop: Shop) -> None:
     rds = shop.cluster.rds
     arn = rds.describe_db_clusters(DBClusterIdentifier=CLUSTER)["DBClusters"][0]["DBClusterArn"]

@@ -54,6 +54,7 @@ def test_old_volume_without_instances_starts_writer_and_reader(old_cluster: Data
     assert cluster.query_value(cluster.two, "SELECT pg_is_in_recovery()")
 
 
+@pytest.mark.slow(ci=True)
 def test_half_bootstrapped_old_volume_starts_after_bootstrap_record_is_reset(
     old_cluster: DataPlaneCluster,
 ) -> None:

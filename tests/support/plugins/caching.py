@@ -1,13 +1,18 @@
-"""Caches service models and RSA keys, because one test process runs hundreds of regions."""
+"""Caches what one test process would otherwise compute hundreds of times."""
 
 from __future__ import annotations
 
 from collections import deque
+from functools import cache
 from pathlib import Path
 from typing import Any
 
 from botocore.loaders import JSONFileLoader
 from cryptography.hazmat.primitives.asymmetric import rsa
+
+from aurora_lab.course import exercises
+from aurora_lab.course.places import find_places
+from aurora_lab.grader.submissions import similarity
 
 KEY_POOL_SIZE = 16
 """The number of RSA keys to generate before the first is reused. A test needs only a few at a time."""
@@ -44,3 +49,19 @@ def reuse_rsa_keys() -> None:
         return key
 
     rsa.generate_private_key = generate_private_key
+
+
+def cache_compiled_checks() -> None:
+    """Cache the checks' bytecode by their source. Each `load_lesson` still reads and runs the files."""
+    original_compile = exercises._NoBytecodeLoader("", "").source_to_code
+    exercises._NoBytecodeLoader.source_to_code = staticmethod(cache(original_compile))
+
+
+def cache_course_features() -> None:
+    """Cache the trigrams of this repository's lessons, but not those of a course that a test writes and may change."""
+    original_extract = similarity._course_features
+    cached_extract = cache(original_extract)
+    places = find_places()
+    similarity._course_features = lambda lesson: (
+        cached_extract(lesson) if find_places() == places else original_extract(lesson)
+    )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import gc
 import os
 import signal
@@ -12,6 +13,7 @@ from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, settings
+from hypothesis.internal.conjecture import providers
 
 from support import TESTS_FOLDER
 from support.live.region import remove_template
@@ -27,6 +29,9 @@ settings.register_profile(
     suppress_health_check=[HealthCheck.too_slow],
 )
 settings.load_profile("busy machine")
+# Hypothesis would parse every loaded module for constants to try. That is slow, and the examples would depend on
+# which tests have run before.
+providers.is_local_module_file = lambda _path: False
 
 
 def pytest_configure() -> None:
@@ -47,6 +52,11 @@ def pytest_configure() -> None:
         os.environ["TMPDIR"] = tempfile.tempdir = "/tmp"
     caching.cache_service_models()
     caching.reuse_rsa_keys()
+    caching.cache_compiled_checks()
+    caching.cache_course_features()
+    # Otherwise Python warns at exit about sockets that libraries' modules hold. This runs after the full garbage
+    # collections of pytest and IPython, which would take seconds with all objects.
+    atexit.register(gc.unfreeze)
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -84,4 +94,3 @@ def pytest_collection(session: pytest.Session) -> Generator[None, object, object
 def pytest_unconfigure() -> None:
     """Delete the cluster template that the regions have shared."""
     remove_template()
-    gc.unfreeze()  # otherwise Python warns at exit about sockets that libraries' modules hold
