@@ -2,6 +2,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from .common import (
+    LIBRARY,
     RESTORED_CLUSTER,
     create_snapshot_code,
     delete_cluster_code,
@@ -47,6 +48,16 @@ FINAL_SNAPSHOT = "friday-evidence"
 def check_final_snapshot(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that the restored cluster was deleted, and that a snapshot of it exists."""
     snapshot = region.snapshots().get(FINAL_SNAPSHOT)
+    library = region.cluster(LIBRARY)
+    if snapshot and library and snapshot["SnapshotCreateTime"] < library["ClusterCreateTime"]:
+        raise Mistake(
+            "older-snapshot",
+            f"`{FINAL_SNAPSHOT}` is older than the cluster `{LIBRARY}`.",
+            f"A snapshot of the `{RESTORED_CLUSTER}` that you restored from it.",
+            "Snapshots stay when a lesson starts over. In a new cell, run "
+            f'`rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier="{FINAL_SNAPSHOT}")`. Then run your answer '
+            "again.",
+        )
     cluster = region.cluster(RESTORED_CLUSTER)
     if cluster is not None and cluster["Status"] != "deleting":
         expected = "The cluster is gone, and its final snapshot exists."

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from datetime import timedelta
 from types import SimpleNamespace
 from typing import Any
 from unittest.mock import create_autospec
@@ -91,3 +92,10 @@ def without_loans(*numbers: int) -> Edits:
 )
 def test_every_loan_must_be_back_unchanged(edits: Edits, mistake: str) -> None:
     assert replay_edited("12.2", edits).name == mistake
+
+
+def test_final_snapshot_from_before_the_lesson_started_over_does_not_pass() -> None:
+    def recreate(cluster):
+        return cluster | {"ClusterCreateTime": cluster["ClusterCreateTime"] + timedelta(days=1)}
+
+    assert replay_edited("12.3", {'cluster("library")': recreate}).name == "older-snapshot"
