@@ -741,15 +741,15 @@ lab.check("06.10")
 # %% [markdown]
 # ## Clean up
 #
-# This deletes your snapshots, and skips the final snapshot. In production, you would lose the data for good.
+# This deletes the cluster and the snapshot `night`, and skips the final snapshot. In production, you would lose the
+# data for good.
 
 # %%
 ferry.delete()
 snapshots = rds.describe_db_cluster_snapshots(SnapshotType="manual")["DBClusterSnapshots"]
 for snapshot in snapshots:
-    if snapshot["DBClusterIdentifier"] == "ferry":
-        name = snapshot["DBClusterSnapshotIdentifier"]
-        rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=name)
+    if snapshot["DBClusterSnapshotIdentifier"] == "night":
+        rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier="night")
 lab.clock(10)
 
 # %%

@@ -601,7 +601,7 @@ oregon.delete()
 lab.cluster("saturday", region="us-west-2").delete()
 for item in rds["oregon"].describe_db_cluster_snapshots()["DBClusterSnapshots"]:
     name = item["DBClusterSnapshotIdentifier"]
-    if "unplanned-global-failover" in name:
+    if item["DBClusterIdentifier"] == "oregon" and "unplanned-global-failover" in name:
         rds["oregon"].delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=name)
 lab.progress()
 

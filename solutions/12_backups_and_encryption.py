@@ -594,8 +594,8 @@ for branch in rds.describe_branches()["Branches"]:
 for name in ("library", "library-friday", "library-try", "library-own"):
     lab.cluster(name).delete()
 for item in rds.describe_db_cluster_snapshots(SnapshotType="manual")["DBClusterSnapshots"]:
-    if item["DBClusterIdentifier"].startswith("library"):
-        name = item["DBClusterSnapshotIdentifier"]
+    name = item["DBClusterSnapshotIdentifier"]
+    if name in ("friday-evidence", "library-move"):
         rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=name)
 kms = boto3.client("kms")
 for item in kms.list_keys()["Keys"]:

@@ -5,6 +5,7 @@ A parcel depot scans parcels all night, while its cluster is upgraded in place o
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -237,13 +238,16 @@ class ParcelDepotScenario(Scenario):
         clusters = [
             item["DBClusterIdentifier"] for item in self.cluster.rds.describe_db_clusters()["DBClusters"]
         ]
+        # These are the names that a deployment gives to its clusters. The learner's own may start the same way.
+        lessons_name = re.compile(rf"{self.cluster.name}(-old\d+|-green-[a-z0-9]{{6}})?")
         for name in clusters:
-            if name.startswith((f"{self.cluster.name}-old", f"{self.cluster.name}-green")):
+            if name != self.cluster.name and lessons_name.fullmatch(name):
                 LabCluster(name, self.cluster.region, self.cluster.dns_ttl).delete()
         self.cluster.delete()
         snapshots = self.cluster.rds.describe_db_cluster_snapshots(SnapshotType="manual")
         for item in snapshots["DBClusterSnapshots"]:
-            if item["DBClusterSnapshotIdentifier"].startswith(f"preupgrade-{self.cluster.name}-"):
+            is_preupgrade = item["DBClusterSnapshotIdentifier"].startswith("preupgrade-")
+            if is_preupgrade and lessons_name.fullmatch(item["DBClusterIdentifier"]):
                 self.cluster.rds.delete_db_cluster_snapshot(
                     DBClusterSnapshotIdentifier=item["DBClusterSnapshotIdentifier"]
                 )
@@ -258,7 +262,7 @@ class ParcelDepotScenario(Scenario):
         """Return the names of the cluster parameter groups that the lesson creates for this cluster."""
         groups = self.cluster.rds.describe_db_cluster_parameter_groups()["DBClusterParameterGroups"]
         names = (item["DBClusterParameterGroupName"] for item in groups)
-        return [name for name in names if name.startswith(self._parameter_group_name)]
+        return [name for name in names if re.fullmatch(rf"{self._parameter_group_name}(-\d+)?", name)]
 
     @contextmanager
     def _scan_parcels(self, belt: str) -> Iterator[Attempts]:

@@ -227,7 +227,8 @@ class PizzeriaScenario(Scenario):
         self.cluster.delete()
         rds = self.cluster.rds
         for subscription in rds.describe_event_subscriptions()["EventSubscriptionsList"]:
-            if subscription["CustSubscriptionId"].startswith(SUBSCRIPTION):
+            is_pagers = subscription["SnsTopicArn"].endswith(f":{PAGER}")
+            if is_pagers and subscription["CustSubscriptionId"].startswith(SUBSCRIPTION):
                 rds.delete_event_subscription(SubscriptionName=subscription["CustSubscriptionId"])
         if self._has_logical_group():
             rds.delete_db_cluster_parameter_group(DBClusterParameterGroupName=LOGICAL_GROUP)
