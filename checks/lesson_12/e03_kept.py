@@ -53,10 +53,11 @@ def check_final_snapshot(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "older-snapshot",
             f"`{FINAL_SNAPSHOT}` is older than the cluster `{LIBRARY}`.",
-            f"A snapshot of the `{RESTORED_CLUSTER}` that you restored from it.",
-            "Snapshots stay when a lesson starts over. In a new cell, run "
-            f'`rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier="{FINAL_SNAPSHOT}")`. Then run your answer '
-            "again.",
+            # A right answer fails on the taken name, and the card of a failed answer has no explanation.
+            "A new snapshot. In a new cell, run "
+            f'`rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier="{FINAL_SNAPSHOT}")`, and then '
+            '`lab.set_up("12.3")`.',
+            "Snapshots stay when a lesson starts over.",
         )
     cluster = region.cluster(RESTORED_CLUSTER)
     if cluster is not None and cluster["Status"] != "deleting":
