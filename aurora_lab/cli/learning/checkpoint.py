@@ -23,7 +23,7 @@ from aurora_lab.course.records.progress import ProgressLog
 
 @click.command("checkpoint")
 @click.argument("lesson")
-@click.option("--yes", is_flag=True, help="Do not ask before clusters are removed.")
+@click.option("--yes", is_flag=True, help="Do not ask before databases are removed.")
 @workspace_option
 @startup_options
 @home_option

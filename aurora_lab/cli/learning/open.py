@@ -45,7 +45,7 @@ EXIT_MESSAGE = "JupyterLab has stopped. The region keeps running; stop it with `
 @click.option(
     "--port", type=click.IntRange(1, 65535), help="JupyterLab's port (default: the first free one from 8888)."
 )
-@click.option("--yes", is_flag=True, help="With an exercise: do not ask before clusters are removed.")
+@click.option("--yes", is_flag=True, help="With an exercise: do not ask before databases are removed.")
 @workspace_option
 @startup_options
 @home_option

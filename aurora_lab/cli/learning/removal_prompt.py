@@ -13,8 +13,7 @@ def remove_lessons_clusters(paths: CoursePaths, lesson: str, yes: bool) -> None:
     from aurora_lab.course.checkpoints import cluster_removal  # noqa: PLC0415 - boto3 is slow to import
 
     home = context.get_home()
-    needed_names = cluster_removal.list_lesson_names(paths, lesson)
-    removal = cluster_removal.plan_removal(home, needed_names, lesson=lesson)
+    removal = cluster_removal.plan_lesson_removal(home, paths, lesson)
     if names := ", ".join(removal.names()):
         for label, text in removal.describe():
             click.echo(f"{label} {text}", err=True)

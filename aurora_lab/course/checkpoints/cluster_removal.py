@@ -28,6 +28,7 @@ Reporter = Callable[[str], None]
 ClientFactory = Callable[..., Any]
 """Like `boto3.client`."""
 LESSON_NUMBER = re.compile(r"\d\d")
+QUOTED_NAME = re.compile(r"`([a-z][a-z0-9-]*)`")
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,7 +48,7 @@ class Removal:
     """The lessons' clusters, and others that have a name which this lesson needs. Those leave a snapshot."""
     kept: list[Cluster]
     instances: list[str] = field(default_factory=list)
-    """The RDS instances to remove, replicas first. This lesson made them, or another lesson with the same names."""
+    """The RDS instances to remove, replicas first. A lesson's cell made them, and this lesson uses their names."""
 
     def names(self) -> list[str]:
         return [*(item.name for item in self.removed), *self.instances]
@@ -82,14 +83,25 @@ def list_lesson_names(paths: CoursePaths, lesson: str) -> list[str]:
     return find_database_names([setup, *(cell.source for cell in cells)])
 
 
+def plan_lesson_removal(home: Home, paths: CoursePaths, lesson: str) -> Removal:
+    """Decide what to remove before this lesson starts over. Raises CourseError and NotebookError."""
+    # Only the prose names what a scenario creates, or an answer if there are no solutions.
+    cells = notebooks.read(paths.notebook_path(lesson)).cells
+    mentioned = {name for cell in cells for name in QUOTED_NAME.findall(cell.source)}
+    return plan_removal(home, list_lesson_names(paths, lesson), mentioned=mentioned)
+
+
 def plan_removal(
     home: Home,
     names: Collection[str],
     create_client: ClientFactory = boto3.client,
     *,
-    lesson: str | None = None,
+    mentioned: Collection[str] = (),
 ) -> Removal:
-    """Decide what to remove before a lesson that needs these names starts over. Raises CourseError."""
+    """Decide what to remove before a lesson that needs `names` starts over. Raises CourseError.
+
+    An RDS instance with a `mentioned` name is removed if a lesson made it, and is otherwise left alone.
+    """
     rds = create_client("rds")
     removal = Removal(rds.meta.region_name, [], [])
     try:
@@ -102,7 +114,7 @@ def plan_removal(
                 removal.removed.extend(group)
             else:
                 removal.kept.extend(group)
-        removal.instances.extend(_select_instances(rds, lesson, names, creators, removal.names()))
+        removal.instances.extend(_select_instances(rds, names, mentioned, creators, removal.names()))
     except (BotoCoreError, ClientError, client.RegionError) as error:
         raise CourseError(f"The region's clusters could not be listed ({error}).") from error
     for item in removal.removed:
@@ -178,17 +190,20 @@ def _end_outages(home: Home, removal: Removal, report: Reporter) -> None:
 
 def _select_instances(
     rds: Any,
-    lesson: str | None,
     names: Collection[str],
+    mentioned: Collection[str],
     creators: Mapping[str, str],
     removed_clusters: Collection[str],
 ) -> list[str]:
-    """Return the lesson's RDS instances, and those that have these names. Raise CourseError if one is the user's."""
+    """Return the RDS instances to remove. Raise CourseError if one with a needed name is the user's."""
     existing = list(rds.get_paginator("describe_db_instances").paginate().search("DBInstances"))
-    owners = {item["DBInstanceIdentifier"]: creators.get(item["DbiResourceId"], "") for item in existing}
-    standalone = [item["DBInstanceIdentifier"] for item in existing if "DBClusterIdentifier" not in item]
-    # The notebook doesn't show the names of what a scenario or an answer creates.
-    names = {*names, *(name for name in standalone if owners[name] == lesson)}
+    lessons = {
+        item["DBInstanceIdentifier"]
+        for item in existing
+        if "DBClusterIdentifier" not in item
+        and LESSON_NUMBER.fullmatch(creators.get(item["DbiResourceId"], ""))
+    }
+    names = {*names, *lessons.intersection(mentioned)}
     instances = [
         item
         for item in existing
@@ -204,7 +219,7 @@ def _select_instances(
             ),
         ]
         blocked = f"The instance {item['DBInstanceIdentifier']} is in this lesson's way."
-        if not LESSON_NUMBER.fullmatch(owners[item["DBInstanceIdentifier"]]):
+        if item["DBInstanceIdentifier"] not in lessons:
             raise CourseError(
                 f"{blocked} You made or protected it yourself, so the lab doesn't delete it. Rename it, or turn "
                 "off any deletion protection and delete it."

@@ -15,7 +15,7 @@ from typing import Any
 from IPython.utils.capture import capture_output
 
 from aurora_lab.common.home import Home, default_home
-from aurora_lab.course.checkpoints.cluster_removal import list_lesson_names, plan_removal, remove_clusters
+from aurora_lab.course.checkpoints.cluster_removal import plan_lesson_removal, remove_clusters
 from aurora_lab.course.checkpoints.replay import Replay, Stop, plan_replay, to_python
 from aurora_lab.course.checkpoints.replay_runner import ERRORS_NOTICE, run_replay
 from aurora_lab.course.display.cards import Card, Status
@@ -35,7 +35,7 @@ def set_up_exercise(
     lesson = load_lesson(paths.checks_path(exercise.partition(".")[0]))
     replay = plan_setup(paths, lesson, exercise, Path(find_notebook_name(namespace)))
     home = Home(default_home())
-    removal = plan_removal(home, list_lesson_names(paths, lesson.id), lesson=lesson.id)
+    removal = plan_lesson_removal(home, paths, lesson.id)
     if removal.names() and not delete_clusters:
         rows = (
             *removal.describe(),

@@ -7,6 +7,7 @@ import pytest
 from aurora_lab.course.checkpoints.cluster_removal import (
     _select_instances,
     list_lesson_names,
+    plan_lesson_removal,
     plan_removal,
     remove_clusters,
 )
@@ -49,6 +50,14 @@ def test_names_come_from_python_and_shell_cells():
     assert "library" in list_lesson_names(find_places(), "05")
 
 
+@pytest.mark.parametrize(("lesson", "name"), [("02", "rds-copy"), ("20", "shop-old")])
+def test_instances_that_no_given_cell_creates_by_name_are_mentioned(lesson, name, monkeypatch):
+    plan = Mock()
+    monkeypatch.setattr("aurora_lab.course.checkpoints.cluster_removal.plan_removal", plan)
+    plan_lesson_removal(Mock(), find_places(), lesson)
+    assert {"rds-copy", "shop-old"} & plan.call_args.kwargs["mentioned"] == {name}
+
+
 def test_lessons_cluster_that_the_learner_has_protected_is_kept(lab):
     with attributed_to("91"):
         lab.create_cluster("adopted")
@@ -63,8 +72,8 @@ def instance(name, **fields):
 def select(*instances, owner="02"):
     rds = Mock()
     rds.get_paginator().paginate().search.return_value = instances
-    creators = {"db-shop": owner, "db-copy": "02", "db-unnamed": "02", "db-other": "20"}
-    return _select_instances(rds, "02", ["shop", "copy", "member"], creators, ["removed"])
+    creators = {"db-shop": owner, "db-copy": "02", "db-promoted": "02", "db-renamed": "02"}
+    return _select_instances(rds, ["shop", "copy", "member"], ["promoted", "mine"], creators, ["removed"])
 
 
 def test_only_this_lessons_instances_are_removed_and_replicas_first():
@@ -73,11 +82,11 @@ def test_only_this_lessons_instances_are_removed_and_replicas_first():
             "shop", ReadReplicaDBInstanceIdentifiers=["copy"], ReadReplicaDBClusterIdentifiers=["removed"]
         ),
         instance("copy", ReadReplicaSourceDBInstanceIdentifier="shop"),
-        instance("unnamed"),
-        instance("other"),
+        instance("promoted"),
+        instance("renamed"),
         instance("mine"),
         instance("member", DBClusterIdentifier="removed"),
-    ) == ["copy", "shop", "unnamed"]
+    ) == ["copy", "shop", "promoted"]
 
 
 def test_another_lessons_instance_is_removed_if_it_has_a_needed_name():
@@ -85,15 +94,15 @@ def test_another_lessons_instance_is_removed_if_it_has_a_needed_name():
 
 
 def test_lessons_instance_stays_in_a_cluster_that_is_kept():
-    assert select(instance("unnamed", DBClusterIdentifier="adopted")) == []
+    assert select(instance("promoted", DBClusterIdentifier="adopted")) == []
 
 
-def test_replica_with_an_unknown_name_is_removed_only_if_the_lesson_made_it():
+def test_replica_with_a_mentioned_name_is_removed_only_if_the_lesson_made_it():
     def with_replica(name):
         source = instance("shop", ReadReplicaDBInstanceIdentifiers=[name])
         return source, instance(name, ReadReplicaSourceDBInstanceIdentifier="shop")
 
-    assert select(*with_replica("unnamed")) == ["unnamed", "shop"]
+    assert select(*with_replica("promoted")) == ["promoted", "shop"]
     with pytest.raises(CourseError, match="mine is its replica"):
         select(*with_replica("mine"))
 
