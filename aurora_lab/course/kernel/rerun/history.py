@@ -133,9 +133,11 @@ class History:
             os.environ.update(run.environment)
             # Definitions may need the values, and would overwrite those that a later statement has changed.
             kernel_state.load_values(run.values, namespace)
-            execute_definitions(
+            _, failed = execute_definitions(
                 cell_definitions(run.source, self._shell.transform_cell, read_only_functions), namespace
             )
+            if "lab" in failed:  # Its import connects to the region. The next cell tries again.
+                raise client.RegionError("The region didn't answer. Run this cell again.")
             kernel_state.load_values(run.values, namespace)
             self._undo_logs[run.cell_id] = before.undo_log(KernelState.capture(namespace))
         if missing and (scale := runs[-1].clock_scale):  # A region starts with the default clock.

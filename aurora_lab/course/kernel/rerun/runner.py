@@ -138,9 +138,9 @@ class CellRunner:
             elif not self._has_resumed and (
                 runs := self._history.read()
             ):  # A check or a prediction comes first.
-                self._has_resumed = True
                 connect_to_region(self._home, os.environ)
                 self._history.resume(runs)
+                self._has_resumed = True
         except KeyboardInterrupt:
             self._refusal = Refusal(
                 messages.notice("You interrupted the lab before this cell began. Run it again.")
@@ -163,8 +163,8 @@ class CellRunner:
             connect_to_region(self._home, os.environ)
         first = self._history.find_first_undone(runs, cell)
         if not self._has_resumed:
-            self._has_resumed = True
             self._history.resume(runs[:first])
+            self._has_resumed = True
         if first is None:
             self._begin(cell, source, runs)
             return

@@ -8,6 +8,7 @@ import shutil
 import pytest
 
 from aurora_lab.course.kernel.request_author import attributed_to
+from aurora_lab.course.kernel.rerun import history, runner
 from aurora_lab.course.records.run_journal import journal_path, start_journal_after_replay
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.lab_api.faults import apply_fault
@@ -281,6 +282,25 @@ def test_journal_of_release_ca812e08_still_restores_variables(lab, tmp_path, ker
     again = Kernel(lab, tmp_path / "91.ipynb")
     again.run("2", "pass")
     assert again.shell.user_ns["kept"] == 7
+
+
+@pytest.mark.parametrize("cell_id", ["2", "a-check"])
+@pytest.mark.parametrize("failing", ["connection", "import"])
+def test_resume_is_tried_again_after_a_timeout(lab, tmp_path, kernel, monkeypatch, cell_id, failing):  # noqa: PLR0917
+    def time_out(*_):
+        raise client.RegionError("The region didn't answer.")
+
+    kernel.run("1", "kept = lambda: 7")
+    again = Kernel(lab, tmp_path / "91.ipynb")
+    monkeypatch.setattr(runner, "connect_to_region", lambda *_: None)
+    with monkeypatch.context() as patch:
+        if failing == "connection":
+            patch.setattr(history.History, "resume", time_out)
+        else:
+            patch.setattr(history, "execute_definitions", lambda *_: ([], ["lab"]))
+        assert "The region didn't answer." in again.run(cell_id, "kept()")
+    again.run(cell_id, "assert kept() == 7")
+    assert again.error is None
 
 
 def test_vs_code_names_a_cell_by_its_metadata_and_a_pasted_copy_is_the_learners(lab, kernel):
