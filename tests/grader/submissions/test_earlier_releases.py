@@ -43,7 +43,7 @@ def grade_with_release(release: str, folder: Path, *arguments: str) -> None:
     assert not (folder / "grades" / "assignments.json").exists()
 
 
-@pytest.mark.parametrize("release", dict.fromkeys([*RELEASES, "ca812e08"]))
+@pytest.mark.parametrize("release", list(RELEASES)[: list(RELEASES).index("ca812e08") + 1])
 def test_folder_keeps_counting_extras_until_the_instructor_changes_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, release: str
 ) -> None:

@@ -24,8 +24,10 @@ RELEASES = {
     "0f7fcccb": ("services", "mysql", "progress"),
     "115121be": ("services", "mysql", "progress", "migration"),
     "ca812e08": ("services", "mysql", "progress", "migration", "monitoring"),
+    "06f3f631": ("services", "mysql", "progress", "migration", "monitoring"),
 }
 """The released commits, each with the arguments of `releases/fill_home.py` for its home."""
+NEWEST_RELEASE = list(RELEASES)[-1]
 
 
 def releases_with(feature: str) -> list[str]:
