@@ -46,7 +46,7 @@ export function save(context) {
 export async function createPlugins(library) {
   const { INotebookCellExecutor, NotebookActions, runCell } = await library("@jupyterlab/notebook");
   const { ServerConnection } = await library("@jupyterlab/services");
-  const { showErrorMessage } = await library("@jupyterlab/apputils");
+  const { Notification, showErrorMessage } = await library("@jupyterlab/apputils");
   const { IDocumentManager } = await library("@jupyterlab/docmanager");
   document.head.append(create("link", { rel: "stylesheet", href: new URL("course_plugins.css", import.meta.url) }));
 
@@ -81,8 +81,23 @@ export async function createPlugins(library) {
     document.addEventListener("click", onClick, { capture: true });
   }
 
+  // A tab outlives its server. It keeps the scripts and lessons that it has loaded until it is reloaded.
+  async function activateUpdateNotice(app) {
+    const fetchRelease = () => request(app, "release").then(({ release }) => release, () => undefined);
+    let loaded = await fetchRelease();
+    const compare = async () => {
+      const release = await fetchRelease();
+      loaded ??= release;
+      if (!release || release === loaded) return;
+      loaded = release;
+      Notification.warning("The lab has been updated. Save your notebooks, and reload this page.", { autoClose: false });
+    };
+    window.addEventListener("focus", compare);
+  }
+
   const flows = new WeakMap(); // by the cells' notebook
 
+  // Of two plugins that provide a service, JupyterLab takes the later one. Its own stays enabled, in case this is missing.
   function activateCellExecutor() {
     return { runCell: (options) => flows.get(options.cell.parent)?.run(options, runCell) ?? runCell(options) };
   }
@@ -120,10 +135,12 @@ export async function createPlugins(library) {
       },
     });
     showElapsedTime(NotebookActions);
+    document.body.dataset.auroraLabPlugins = ""; // See CUSTOM_CSS in jupyter.py.
   }
 
   return [
     { id: "aurora-lab:home-page", autoStart: true, activate: activateHomePage },
+    { id: "aurora-lab:update-notice", autoStart: true, activate: (app) => void activateUpdateNotice(app) },
     { id: "aurora-lab:lessons", autoStart: true, requires: [IDocumentManager], activate: activateLessons },
     { id: "aurora-lab:cell-executor", autoStart: true, provides: INotebookCellExecutor, activate: activateCellExecutor },
   ];

@@ -1,4 +1,4 @@
-"""A Jupyter Server extension for course_plugins.js: the glossary, the facts, the path, and where to go on."""
+"""A Jupyter Server extension for course_plugins.js: the glossary, the facts, the path, and the release."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ from aurora_lab.course.glossary import load_terms
 from aurora_lab.course.learning_paths import LEARNING_PATHS
 from aurora_lab.course.places import find_places, read_catalog
 from aurora_lab.course.records.progress import ProgressLog
+from aurora_lab.emulator.controlplane.release import release_version
 
 
 def render_references() -> dict[str, Any]:
@@ -86,12 +87,25 @@ class LearningPathHandler(APIHandler):
         self.finish("{}")
 
 
+class ReleaseHandler(APIHandler):
+    """Lets an open tab, and a second `aurora-lab open`, notice an update."""
+
+    auth_resource = "contents"
+
+    @web.authenticated
+    @authorized
+    def get(self) -> None:
+        self.finish(json.dumps({"release": release_version()}))
+
+
 def _load_jupyter_server_extension(server: Any) -> None:
+    release_version()  # It is cached, so an update of the files doesn't change it.
     root = url_path_join(server.web_app.settings["base_url"], "aurora-lab")
     routes = [
         (f"{root}/references", ReferencesHandler),
         (f"{root}/learning-path", LearningPathHandler),
         (f"{root}/next-exercises", NextExercisesHandler),
+        (f"{root}/release", ReleaseHandler),
     ]
     server.web_app.add_handlers(".*$", routes)
 

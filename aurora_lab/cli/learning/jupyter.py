@@ -29,6 +29,7 @@ from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.learning import page_plugins
 from aurora_lab.cli.learning.reverse_proxy import ReverseProxy
 from aurora_lab.cli.learning.terminal import terminal_command, write_startup_files
+from aurora_lab.emulator.controlplane.release import release_version
 
 FIRST_PORT = 8888
 MAX_PORT_ATTEMPTS = 1000
@@ -55,8 +56,6 @@ DISABLED_EXTENSIONS = {
         "@jupyter-notebook/lab-extension",
         # The extension manager queries a package registry, and lessons need no extensions.
         "@jupyterlab/extensionmanager-extension",
-        # course_plugins.js provides its own.
-        "@jupyterlab/notebook-extension:cell-executor",
     ),
 }
 BROWSER_SETTINGS = {
@@ -78,6 +77,19 @@ BROWSER_SETTINGS = {
 CUSTOM_CSS = """/* Short lines of prose are easier to read, however wide the window is. Tables may use all of it. */
 .jp-Notebook .jp-MarkdownOutput > :is(p:not(:has(img)), ul, ol, blockquote) { max-width: 50em; }
 .jp-Notebook .jp-MarkdownOutput > table { margin-left: 0; }
+/* course_plugins.js sets this attribute. If it can't run, only a style sheet can say so. */
+body:not([data-aurora-lab-plugins])
+:is(.jp-Notebook .jp-Cell[data-windowed-list-index="0"], .jp-MarkdownViewer .jp-RenderedMarkdown)::before {
+  content: "The lab's plugins didn't load, so there are no buttons for hints, Points or the console. "
+    "Lessons still work: run every cell yourself, including predictions and checks. "
+    "To get the buttons back, reload this page, and allow its scripts if you use a blocker.";
+  display: block;
+  margin-bottom: 8px;
+  padding: 8px 12px;
+  border-left: 4px solid var(--jp-warn-color1);
+  background: var(--jp-layout-color2);
+  color: var(--jp-ui-font-color1);
+}
 """
 
 
@@ -158,10 +170,30 @@ class JupyterSession:
                 server_info = json.loads(path.read_text())
                 url = str(server_info["url"])
                 root = str(server_info["root_dir"])
-                if root == str(self.workspace) and _is_server_alive(url, self.get_or_create_token()):
+                if root == str(self.workspace) and self._fetch(url, "api/status"):
                     return url
             except (OSError, ValueError, KeyError, TypeError):
                 continue
+        return None
+
+    def runs_this_release(self, url: str) -> bool:
+        """Return whether the JupyterLab at `url` was started from the code that is installed now."""
+        return self._fetch(url, "aurora-lab/release") == {"release": release_version()}
+
+    def _fetch(self, url: str, route: str) -> object:
+        """Return a local JupyterLab's answer, or None if it has none."""
+        if urlsplit(url).hostname not in {"127.0.0.1", "localhost"}:
+            return None
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        headers = {"Authorization": f"token {self.get_or_create_token()}"}
+        request = urllib.request.Request(f"{url.rstrip('/')}/{route}", headers=headers)
+        try:
+            with opener.open(request, timeout=5) as response:
+                return json.load(response)
+        except urllib.error.HTTPError as error:
+            error.close()
+        except (OSError, ValueError):
+            pass
         return None
 
     def browser_url(self, url: str, notebook: str | None) -> str:
@@ -341,20 +373,6 @@ def _logging_config(path: Path) -> dict[str, object]:
     }
     apps = ("ServerApp", "LabApp", "TerminalsExtensionApp")
     return {"handlers": {"file": handler}, "loggers": {app: {"handlers": ["file"]} for app in apps}}
-
-
-def _is_server_alive(url: str, token: str) -> bool:
-    if urlsplit(url).hostname not in {"127.0.0.1", "localhost"}:
-        return False
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    request = urllib.request.Request(
-        f"{url.rstrip('/')}/api/status", headers={"Authorization": f"token {token}"}
-    )
-    try:
-        with opener.open(request, timeout=2) as response:
-            return bool(response.status == 200)
-    except (OSError, urllib.error.URLError, ValueError):
-        return False
 
 
 def _can_encrypt() -> bool:

@@ -37,6 +37,10 @@ if TYPE_CHECKING:
 
 EXERCISE_PATTERN = r"\d\d?\.\d+"
 EXIT_MESSAGE = "JupyterLab has stopped. The region keeps running; stop it with `aurora-lab stop`."
+OUTDATED_SERVER_MESSAGE = (
+    "The lab has been updated since JupyterLab started, and lessons may fail until it restarts. Save your "
+    "notebooks, choose File > Shut Down, and run `aurora-lab` again."
+)
 
 
 @click.command("open")
@@ -93,6 +97,8 @@ def open_command(
         _, notebook, replay = start_and_prepare()
         update_home_page(home, paths, folder)
         _replay_in_kernel(home, session, running_url, notebook, replay)
+        if not session.runs_this_release(running_url):
+            print_message(OUTDATED_SERVER_MESSAGE, error=True)
         click.echo("JupyterLab is already running at:", err=True)
         _print_address(session.browser_url(running_url, notebook), browser)
         return

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import pwd
+import re
 import shutil
 import socket
 import subprocess
@@ -143,6 +144,29 @@ def test_news_update_checks_and_extension_installs_are_disabled(lab: JupyterLab)
     assert setting["schema"]["properties"]["checkForUpdates"]["default"] is False
 
 
+def test_only_files_with_a_digest_in_their_address_are_cached(lab: JupyterLab) -> None:
+    page = lab.call_api("lab")
+    script = re.search(r'"load": "(static/[0-9a-f]{16}/page_plugins.js)"', page)
+    assert script
+    assert "aurora-lab:points" in lab.call_api(f"lab/extensions/aurora-lab/{script[1]}")
+    request = urllib.request.Request(
+        f"{lab.root}/custom/custom.css", headers={"Authorization": f"token {lab.token}"}
+    )
+    with urllib.request.urlopen(request, timeout=TIMEOUT_SECONDS) as response:
+        assert response.headers["Cache-Control"] == "no-cache"
+
+
+def test_server_that_started_before_an_update_is_recognized(
+    lab: JupyterLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    session = JupyterSession(tmp_path, tmp_path)
+    (tmp_path / "token").write_text(lab.token)
+    assert session.runs_this_release(lab.root)
+    assert not session.runs_this_release(f"{lab.root}/no-such-route")  # as in 06f3f631
+    monkeypatch.setattr("aurora_lab.cli.learning.jupyter.release_version", lambda: "0.1.0+newer")
+    assert not session.runs_this_release(lab.root)
+
+
 def test_autosave_runs_every_30_seconds(lab: JupyterLab) -> None:
     setting = lab.call_api("lab/api/settings/@jupyterlab/docmanager-extension:plugin")
     assert setting["schema"]["properties"]["autosave"]["default"] is True
@@ -159,6 +183,7 @@ def test_second_open_reuses_server_and_ctrl_c_stops_it_cleanly(tmp_path: Path, r
             check=True,
         )
         assert "JupyterLab is already running" in again.stderr
+        assert "updated" not in again.stderr
         assert again.stdout.strip() == first.url.replace("Home.md", "07_auto_scaling.ipynb")
         output = first.shut_down()
         assert first.process.returncode == 0

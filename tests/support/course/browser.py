@@ -10,6 +10,7 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 
 import pytest
 from playwright.sync_api import Locator, Page, expect, sync_playwright
@@ -53,17 +54,11 @@ def serve_lesson(lesson: str = "05", progress: str = "") -> Iterator[str]:
         name: value for name, value in os.environ.items() if not name.startswith(("AWS_", "PG", "JUPYTER"))
     }
     environment |= {"AURORA_LAB_HOME": f"{folder}/home", "AURORA_LAB_WORKSPACE": f"{folder}/work"}
-    command = [sys.executable, "-m", "aurora_lab.cli", "open", *([lesson] if lesson else []), "--no-browser"]
-    process = subprocess.Popen(
-        command, env=environment, cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True
-    )
-    assert process.stdout is not None
+    command = [sys.executable, "-m", "aurora_lab.cli", "open", *([lesson] if lesson else [])]
     try:
-        with process.stdout:
-            yield next((line.strip() for line in process.stdout if "token=" in line), "")
+        with serve(command, environment, folder) as url:
+            yield url
     finally:
-        process.send_signal(signal.SIGTERM)
-        process.wait(30)
         home = Home(folder / "home")
         client.stop_region(home)
         shutil.rmtree(home.data, ignore_errors=True)
@@ -71,12 +66,41 @@ def serve_lesson(lesson: str = "05", progress: str = "") -> Iterator[str]:
 
 
 @contextmanager
-def open_browser_page(url: str) -> Iterator[Page]:
+def serve(command: list[str], environment: dict[str, str], folder: Path) -> Iterator[str]:
+    """Run a command that opens JupyterLab, and yield the URL that it prints. The region outlives the block."""
+    process = subprocess.Popen(
+        [*command, "--no-browser"],
+        env=environment,
+        cwd=folder,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.DEVNULL,
+        text=True,
+    )
+    assert process.stdout is not None
+    try:
+        with process.stdout:
+            yield next((line.strip() for line in process.stdout if "token=" in line), "")
+    finally:
+        process.send_signal(signal.SIGTERM)
+        process.wait(TIMEOUT_SECONDS)
+
+
+@contextmanager
+def open_browser_page(url: str, profile: Path | None = None, blocked: str = "") -> Iterator[Page]:
+    """Without a `profile`, the browser starts with an empty cache. `blocked` is a pattern of addresses."""
     path = require_chromium()
     assert url, "aurora-lab printed no address"
     with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=path, args=CHROMIUM_ARGUMENTS)
-        page = browser.new_page(viewport={"width": 1200, "height": 1600})
+        options = {"executable_path": path, "args": CHROMIUM_ARGUMENTS}
+        viewport = {"width": 1200, "height": 1600}
+        if profile is None:
+            browser = playwright.chromium.launch(**options)
+            page = browser.new_page(viewport=viewport)
+        else:
+            browser = playwright.chromium.launch_persistent_context(profile, viewport=viewport, **options)
+            page = browser.new_page()
+        if blocked:
+            page.route(blocked, lambda route: route.fulfill(status=403))
         page.set_default_timeout(TIMEOUT_SECONDS * 1000)
         expect.set_options(timeout=TIMEOUT_SECONDS * 1000)
         # Chromium drops requests when a network interface is added or removed, which containers do. JupyterLab then

@@ -14,7 +14,9 @@ import sys
 import tarfile
 import tempfile
 import tomllib
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
 from pathlib import Path
 
 import platformdirs
@@ -66,36 +68,53 @@ def _git_command(root: Path) -> list[str]:
     return ["git", "-c", f"safe.directory={root}", "-C", str(root)]
 
 
-def _build_home_archive(release: str, features: Sequence[str], target: Path) -> None:
+@dataclass(frozen=True)
+class InstalledRelease:
+    """A release's source in `folder/source`, with its own environment. Its home is `folder/home`."""
+
+    commit: str
+    folder: Path
+    environment: dict[str, str]
+
+    def run(self, *command: str | Path) -> None:
+        result = run_command(command, env=self.environment, cwd=self.folder, timeout=TIMEOUT_SECONDS)
+        assert result.returncode == 0, f"release {self.commit}: {command}\n{result.stdout}{result.stderr}"
+
+
+@contextmanager
+def install_release(release: str) -> Iterator[InstalledRelease]:
+    """Skip the test if git's history or uv is missing."""
     uv = os.environ.get("UV") or shutil.which("uv")
     if reason := missing_commit_reason(release) or ("" if uv else "uv is not installed"):
-        pytest.skip(f"the home of release {release} can't be built: {reason}")
+        pytest.skip(f"release {release} can't be installed: {reason}")
     # Use a short path that other users can enter. When the tests run as root, the database servers run as another
     # user.
     with tempfile.TemporaryDirectory(prefix="release-", dir="/tmp") as name:
         folder = Path(name).resolve()
         folder.chmod(0o755)
-        source, home = folder / "source", folder / "home"
+        source = folder / "source"
         environment = {key: value for key, value in os.environ.items() if not key.startswith(_NOT_INHERITED)}
-        environment["AURORA_LAB_HOME"] = str(home)
+        environment["AURORA_LAB_HOME"] = str(folder / "home")
         environment["PATH"] = f"{source / '.venv' / 'bin'}{os.pathsep}{os.environ['PATH']}"
-
-        def run(*command: str | Path) -> None:
-            result = run_command(command, env=environment, cwd=folder, timeout=TIMEOUT_SECONDS)
-            assert result.returncode == 0, f"release {release}: {command}\n{result.stdout}{result.stderr}"
-
+        installed = InstalledRelease(release, folder, environment)
+        run = installed.run
         run(*_git_command(ROOT), "archive", "--prefix=source/", f"--output={folder / 'source.tar'}", release)
         run("tar", "-xf", "source.tar")
         run(str(uv), "sync", "--project", source, "--no-default-groups", "--python", _python_for(source))
+        yield installed
+
+
+def _build_home_archive(release: str, features: Sequence[str], target: Path) -> None:
+    with install_release(release) as installed:
         try:
-            run("aurora-lab", "start", "--runtime", "embedded")
+            installed.run("aurora-lab", "start", "--runtime", "embedded")
             in_region = 'eval "$(aurora-lab env --shell bash)" && exec python -P "$@"'
-            run("bash", "-c", in_region, "bash", FILL_SCRIPT, *features)
+            installed.run("bash", "-c", in_region, "bash", FILL_SCRIPT, *features)
         finally:
-            run("aurora-lab", "stop")
+            installed.run("aurora-lab", "stop")
         partial_file = target.with_suffix(".new")
         with tarfile.open(partial_file, "w:gz", compresslevel=1) as archive:
-            archive.add(home, "home")
+            archive.add(installed.folder / "home", "home")
         partial_file.replace(target)
 
 
