@@ -7,12 +7,30 @@ for. If that is empty, the core counts.
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
 
 from aurora_lab.grader.lesson_info import extra_exercise_ids, max_points_by_exercise
 
 CORE = "core"
 ALL = "all"
+
+
+@dataclass(frozen=True, slots=True)
+class CountRule:
+    """An assignment's choice of exercises. What `core` stands for is known only once a notebook has been graded."""
+
+    count: str = ""
+    counted: Sequence[str] = ()
+    """What `count` stood for when it was chosen."""
+
+    def resolve(self, lesson: str, core: Sequence[str]) -> Sequence[str]:
+        """Return the exercises that count in a notebook with this `Result.core`."""
+        words = (self.count or CORE).split(",")
+        if not core or CORE not in words:
+            return self.counted
+        chosen = ",".join([*core, *(word for word in words if word != CORE)])
+        return resolve_count(chosen, lesson)
 
 
 def parse_count(text: str) -> str:

@@ -6,14 +6,14 @@ import json
 import unicodedata
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any
 from xml.etree import ElementTree
 
 from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.course.checking.verdicts import CHECK_CRASHED, REGION_GONE, TOO_SLOW
-from aurora_lab.grader.counting import format_breakdown, is_counted
+from aurora_lab.grader.counting import CountRule, format_breakdown, is_counted
 from aurora_lab.grader.grade import Result
 from aurora_lab.grader.lesson_info import EARLIER_CORES, describe_name_mismatch
 
@@ -119,8 +119,13 @@ class Submission:
     """Equal for the files that a learner submitted together, or "" if that is unknown."""
     roster_id: str | None = None
     """The learner's id in the roster that it was graded with. "" if they weren't in it, and None without a roster."""
-    counted: Sequence[str] = ()
-    """The exercises that count; if empty, the core. They are the assignment's, which is where they are stored."""
+    rule: CountRule = field(default_factory=CountRule)
+    """The assignment's, which is where it is stored."""
+
+    @property
+    def counted(self) -> Sequence[str]:
+        """The exercises that count in this notebook's edition; if empty, today's core."""
+        return self.rule.resolve(self.lesson, self.core)
 
     @property
     def points(self) -> int:
@@ -153,7 +158,7 @@ class Submission:
     @property
     def without_extras(self) -> Submission:
         """A copy without the results of the lesson's extra exercises."""
-        return replace(self, counted=()).only_counted
+        return replace(self, rule=CountRule()).only_counted
 
     @property
     def only_counted(self) -> Submission:
@@ -161,13 +166,13 @@ class Submission:
         return replace(self, results=[result for result in self.results if self.counts(result)])
 
     def counts(self, result: Result) -> bool:
-        return not self.is_stray and is_counted(result.exercise, self.counted or self.core)
+        return not self.is_stray and is_counted(result.exercise, self.counted)
 
     def format_score(self, unit: str = " points") -> str:
         """Return the points that count, and the others beside them."""
         counted = self.only_counted
         max_points = {result.exercise: result.of for result in self.results}
-        breakdown = format_breakdown(self.as_attempt().exercises, max_points, self.counted or self.core)
+        breakdown = format_breakdown(self.as_attempt().exercises, max_points, self.counted)
         return f"{counted.points} of {counted.max_points}{unit}{breakdown}"
 
     @property

@@ -57,6 +57,7 @@ def test_nbval_fails_only_check_cells_of_wrong_answers(tmp_path: Path) -> None:
     )
     assert "00.1 Give an answer: not yet" in output
     assert "nobody" in output
+    assert "reset --yes" not in output  # it would reset the user's own region
     assert not (tmp_path / "region").exists()
     assert (tmp_path / "Home.md").read_text() == "mine"
 

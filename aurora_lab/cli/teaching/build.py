@@ -138,7 +138,11 @@ def handout_command(folder: Path, roster_file: Path | None, seed: str, like: Pat
     """Write a copy of the course for a graded class to a new FOLDER, without solutions, notes or wrong answers."""
     from aurora_lab.cli.authoring.handout import write_handout, write_personal_handouts  # noqa: PLC0415 - slow import
     from aurora_lab.grader.submissions.roster import RosterError, read_roster  # noqa: PLC0415
-    from aurora_lab.grader.submissions.uploads import read_upload_paths, write_upload_zip  # noqa: PLC0415
+    from aurora_lab.grader.submissions.uploads import (  # noqa: PLC0415
+        describe_upload,
+        read_upload_paths,
+        write_upload_zip,
+    )
 
     if bool(roster_file) != bool(seed):
         raise CommandError(
@@ -161,8 +165,7 @@ def handout_command(folder: Path, roster_file: Path | None, seed: str, like: Pat
                 )
                 click.echo(
                     f"{folder / 'upload.zip'} contains {len(upload_paths)} of these courses. Upload it to the "
-                    "platform that "
-                    f"exported {like.name}."
+                    f"platform that exported {like.name}. {describe_upload(upload_paths)}".strip()
                 )
             return
         write_handout(find_places(), folder)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
 
@@ -32,6 +33,7 @@ from aurora_lab.grader.sandbox.factory import SANDBOX_LEVELS
 from aurora_lab.grader.submissions.assignments import (
     BEST_ATTEMPT,
     LAST_ATTEMPT,
+    Assignment,
     AssignmentError,
     AssignmentOptions,
     Assignments,
@@ -44,7 +46,7 @@ from aurora_lab.grader.submissions.autograder import (
 from aurora_lab.grader.submissions.csv_tables import TableError
 from aurora_lab.grader.submissions.discovery import TooManyFilesError
 from aurora_lab.grader.submissions.grade_store import GradeStore, GradeStoreError
-from aurora_lab.grader.submissions.gradebook_columns import assign_columns
+from aurora_lab.grader.submissions.gradebook_columns import assign_columns, with_joint_lessons
 from aurora_lab.grader.submissions.learners import LearnerIndex
 from aurora_lab.grader.submissions.matching import describe_matches
 from aurora_lab.grader.submissions.mismatches import merged_attempt_warnings, wrong_lesson_warnings
@@ -79,7 +81,7 @@ EXIT_INTERRUPTED = 130
     "lessons",
     default="",
     metavar="NUMBER",
-    help="The assignment's lesson. Notebooks of other lessons give no mark. For several at once, write 05,06.",
+    help="The assignment's lesson, or several: 05,06. With one --column, they get one mark. Other lessons give none.",
 )
 @click.option(
     "--count",
@@ -159,7 +161,11 @@ EXIT_INTERRUPTED = 130
 @click.option(
     "--dry-run", is_flag=True, help="Only match files, learners and columns. Grade and write nothing."
 )
-@click.option("--overwrite", is_flag=True, help="Also overwrite points that others have entered.")
+@click.option(
+    "--overwrite",
+    is_flag=True,
+    help="Replace all marks that others have entered. For one learner, use an adjustment.",
+)
 @click.option(
     "--adjustments",
     type=click.Path(path_type=Path),
@@ -239,16 +245,23 @@ def grade_command(
         attempt or "",
         due,
     )
-    lesson = min(wanted.lessons) if len(wanted.lessons) == 1 else ""
-    options = GradeOptions(
-        lesson=lesson, runtime=runtime, sandbox=sandbox, cell_timeout_seconds=cell_seconds, memory_mib=memory
-    )
     with _explain_errors(report):
         class_roster = read_roster(roster) if roster else None
         if report is not None:
             validate_report_folder(report, roster, (adjustments, teams_file))
         grades = GradeStore(report, regrade=again)
         assignments = Assignments(report, grades.inherited_lessons)
+        wanted = replace(
+            wanted, lessons=with_joint_lessons(wanted.lessons, assignments, class_roster, wanted.columns)
+        )
+        lesson = min(wanted.lessons) if len(wanted.lessons) == 1 else ""
+        options = GradeOptions(
+            lesson=lesson,
+            runtime=runtime,
+            sandbox=sandbox,
+            cell_timeout_seconds=cell_seconds,
+            memory_mib=memory,
+        )
         teams = Teams(report, class_roster)
         members = read_teams(teams_file, class_roster) if teams_file and class_roster else None
         with prepare_run(
@@ -261,7 +274,7 @@ def grade_command(
             announcements = _set_up_assignments(run, grades, assignments, class_roster, wanted)
             if members is not None:
                 teams.set_teams(run.lessons, members)
-            announced = _announce_matches(run, grades, class_roster, teams)
+            announced = _announce_matches(run, grades, class_roster, teams, assignments)
             _print_notes(*announcements)
             if dry_run:
                 return
@@ -305,16 +318,22 @@ def grade_command(
         _print_notes(*notes, *result.errors, f"The grades are in {report}.")
         is_complete &= not result.errors
     if platform:
-        _write_platform_results(platform, graded)
+        _write_platform_results(platform, graded, [*map(assignments.get, sorted(wanted.lessons))])
+    has_passed = _check_pass_mark(need, graded, assignments)
+    # A platform's results file lists what is missing, and is read only after exit code 0.
+    if not has_passed or not (is_complete or platform):
+        sys.exit(1)
+
+
+def _check_pass_mark(need: PassMark, graded: GradingSummary, assignments: Assignments) -> bool:
+    """Print each notebook that is below the pass mark, and return whether none is."""
     shortfalls = [
         (item, message)
         for item in graded.submissions
         if (message := need.format_shortfall(item, assignments.get(item.expected_lesson)))
     ]
     _print_notes(*(message for item, message in shortfalls if item.results))
-    # A platform's results file lists what is missing, and is read only after exit code 0.
-    if shortfalls or not (is_complete or platform):
-        sys.exit(1)
+    return not shortfalls
 
 
 @contextmanager
@@ -354,11 +373,10 @@ def _set_up_assignments(
     for lesson in sorted(lessons):
         rules = assignments.get(lesson).describe()
         if roster is not None or rules or len(lessons) > 1:
-            notes.append(
-                f"The assignment is lesson {lesson}, {lesson_titles().get(lesson, '')}. {rules}".strip()
-            )
+            subject = "The assignment is lesson" if len(lessons) == 1 else "Lesson"
+            notes.append(f"{subject} {lesson}, {lesson_titles().get(lesson, '')}. {rules}".strip())
     if roster is not None:
-        notes += assign_columns(roster, assignments, lessons, wanted.columns)
+        notes += assign_columns(roster, assignments, lessons, wanted)
     elif len(lessons) > 1 and not wanted.lessons:
         notes.append(
             "Each notebook is graded as its own lesson. If only one was assigned, name it with --lesson."
@@ -375,7 +393,7 @@ def _set_up_assignments(
 
 
 def _announce_matches(
-    run: PreparedRun, grades: GradeStore, roster: Roster | None, teams: Teams
+    run: PreparedRun, grades: GradeStore, roster: Roster | None, teams: Teams, assignments: Assignments
 ) -> Sequence[str]:
     """Print how files and learners match, and return the messages. Raise RosterError."""
     current = [item.submission for item in run.files]
@@ -388,7 +406,8 @@ def _announce_matches(
         and (item.student or item.results)
     ]
     _print_notes(*(f"Left out: {name}: {reason}." for name, reason in run.skipped.items()))
-    messages = list(describe_matches(current, earlier, roster, teams=teams, lessons=run.lessons))
+    assigned = [assignments.get(lesson) for lesson in sorted(run.lessons)]
+    messages = list(describe_matches(current, earlier, roster, teams=teams, assignments=assigned))
     _print_notes(*messages)
     return messages
 
@@ -484,7 +503,7 @@ def _report_similar_submissions(
             (folder / f"alike-{lesson}.txt").unlink(missing_ok=True)
 
 
-def _write_platform_results(platform: str, graded: GradingSummary) -> None:
+def _write_platform_results(platform: str, graded: GradingSummary, assigned: Sequence[Assignment]) -> None:
     """Write a platform's results file. If the grader itself failed, raise CommandError instead, because the platform
     would record the failure as zero points.
     """
@@ -495,7 +514,7 @@ def _write_platform_results(platform: str, graded: GradingSummary) -> None:
             f"{', '.join(graded.failed)}, and that would count "
             "as no points. Run the autograder again."
         )
-    path = write_autograder_results(platform, graded.submissions)
+    path = write_autograder_results(platform, graded.submissions, assigned)
     click.echo(f"The results for {platform} are in {path}.", err=True)
 
 

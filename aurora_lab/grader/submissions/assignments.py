@@ -1,4 +1,7 @@
-"""Stores a class's assignments in the report folder. Each lesson has at most one."""
+"""Stores a class's assignments in the report folder.
+
+There is a record for each lesson. Lessons that share a mark list each other, and the first of them stores the marks.
+"""
 
 from __future__ import annotations
 
@@ -9,10 +12,10 @@ from datetime import datetime
 from pathlib import Path
 
 from aurora_lab.common.atomic_write import write_atomically
-from aurora_lab.grader.counting import ALL, CORE, format_points, lessons_in_count, resolve_count
+from aurora_lab.grader.counting import ALL, CORE, CountRule, format_points, lessons_in_count, resolve_count
 
 ASSIGNMENTS_FILE = "assignments.json"
-FORMAT_VERSION = 1
+FORMAT_VERSION = 2
 OLD_MAXIMA_FILE = "maxima.json"
 BEST_ATTEMPT = "best"
 LAST_ATTEMPT = "last"
@@ -35,6 +38,8 @@ class Mark:
     """Whether somebody else entered it."""
     learner_id: str = ""
     """Finds the mark again if the learner's name changes."""
+    before_deduction: str = ""
+    """The mark that was entered for late work, if the platform has less."""
 
 
 @dataclass(slots=True)
@@ -55,17 +60,29 @@ class Assignment:
     """The deadline, in ISO 8601."""
     marks: dict[str, Mark] = field(default_factory=dict)
     """By the learner's name."""
+    joint_lessons: list[str] = field(default_factory=list)
+    """All lessons whose points add up to one mark, or [] if this one has its own."""
+
+    @property
+    def lessons(self) -> list[str]:
+        return self.joint_lessons or [self.lesson]
+
+    @property
+    def label(self) -> str:
+        """`lesson 05`, or `lessons 05 and 06`."""
+        *others, last = self.lessons
+        return f"lessons {', '.join(others)} and {last}" if others else f"lesson {last}"
+
+    @property
+    def rule(self) -> CountRule:
+        return CountRule(self.count, tuple(self.counted))
 
     def set_count(self, count: str) -> None:
         self.count = count
         self.counted = resolve_count(ALL if count == INHERITED else count or CORE, self.lesson)
 
     def counted_in(self, core: Sequence[str]) -> list[str]:
-        """Return the exercises that count in a notebook with this `Result.core`."""
-        words = (self.count or CORE).split(",")
-        if not core or CORE not in words:
-            return self.counted
-        return resolve_count(",".join([*core, *(word for word in words if word != CORE)]), self.lesson)
+        return list(self.rule.resolve(self.lesson, core))
 
     def scale(self, points: float, max_points: float) -> float:
         return round(points * self.maximum / max_points if self.maximum and max_points else points, 2)
@@ -124,6 +141,8 @@ class Assignments:
         self._folder = folder
         self._default_count = ""
         self._by_lesson: dict[str, Assignment] = {}
+        self.accepts_unclear_rows = False
+        """Whether the folder is from a release that applied adjustments which are now refused. Its marks must stay."""
         if folder is None:
             return
         path = folder / ASSIGNMENTS_FILE
@@ -156,15 +175,33 @@ class Assignments:
     def add(self, lesson: str) -> Assignment:
         return self._by_lesson.setdefault(lesson, self.get(lesson))
 
+    def first_part(self, lesson: str) -> Assignment:
+        """Return the record that has the marks of a lesson's assignment."""
+        return self.get(self.get(lesson).lessons[0])
+
+    def first_parts(self) -> list[Assignment]:
+        """Return one record for each mark."""
+        return [assignment for assignment in self if assignment.lesson == assignment.lessons[0]]
+
+    def join(self, lessons: Sequence[str]) -> None:
+        """Give exactly these lessons one mark. They leave the assignments that they were part of."""
+        for assignment in self:
+            is_member = assignment.lesson in lessons
+            joint = lessons if is_member else [other for other in assignment.lessons if other not in lessons]
+            assignment.joint_lessons = sorted(joint) if len(joint) > 1 else []
+            if assignment.lesson != assignment.lessons[0]:
+                assignment.marks = {}
+
     def apply_options(self, lessons: Collection[str], options: AssignmentOptions) -> None:
         """Apply all options but the columns, which need the roster. Raise AssignmentError.
 
         `lessons` are this run's.
         """
-        if len(lessons) > 1 and THIS_RUN in (*options.columns, *options.maxima):
+        are_chosen = set(lessons) <= options.lessons or sorted(lessons) == self.get(min(lessons)).lessons
+        if len(lessons) > 1 and not are_chosen and THIS_RUN in (*options.columns, *options.maxima):
             raise AssignmentError(
-                f"This run has lessons {', '.join(sorted(lessons))}. Name one with --lesson, or write --column and "
-                "--out-of with their lesson, such as 05=Homework."
+                f"This run has lessons {', '.join(sorted(lessons))}. Name the assignment's with --lesson, such as "
+                f"--lesson {max(lessons)}, or --lesson {','.join(sorted(lessons))} for one mark from all."
             )
         counted_lessons = lessons_in_count(options.count)
         if others := counted_lessons.difference(lessons):
@@ -183,7 +220,7 @@ class Assignments:
             if options.due:
                 self.add(lesson).due = options.due.astimezone().isoformat()
         for key, maximum in options.maxima.items():
-            for lesson in lessons if key == THIS_RUN else [key]:
+            for lesson in lessons if key == THIS_RUN else self.get(key).lessons:
                 self.add(lesson).out_of = maximum
 
     def save(self) -> None:
@@ -192,6 +229,7 @@ class Assignments:
             stored = {
                 "version": FORMAT_VERSION,
                 "default_count": self._default_count,
+                "accepts_unclear_rows": self.accepts_unclear_rows,
                 "assignments": [asdict(assignment) for assignment in self],
             }
             self._folder.mkdir(parents=True, exist_ok=True)
@@ -202,6 +240,7 @@ class Assignments:
         if stored["version"] > FORMAT_VERSION:
             raise AssignmentError(f"{path} was written by a newer release. Update aurora-lab.")
         self._default_count = stored["default_count"]
+        self.accepts_unclear_rows = stored.get("accepts_unclear_rows", True)
         for fields in stored["assignments"]:
             marks = {name: Mark(**mark) for name, mark in fields["marks"].items()}
             self._by_lesson[fields["lesson"]] = Assignment(**{**fields, "marks": marks})
@@ -209,6 +248,7 @@ class Assignments:
     def _migrate(self, lessons: Collection[str], maxima_file: Path) -> None:
         """Adopt a folder of ca812e08 or earlier, which stored no assignments, and `--out-of` in a file of its own."""
         self._default_count = INHERITED
+        self.accepts_unclear_rows = True
         for lesson in lessons:
             self.add(lesson)
         if maxima_file.exists():

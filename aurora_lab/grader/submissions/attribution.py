@@ -217,6 +217,15 @@ def find_canvas_file_id(file: SubmittedFile) -> int:
     return int(match["file"]) if match else 0
 
 
+def find_canvas_upload_suffix(file_name: str) -> str:
+    """Return the suffix of the Canvas upload that a file is, or was in."""
+    *folders, name = (
+        re.sub(r" \([^()]*\)$", "", file_name).replace("\\", "/").split("/")
+    )  # without a team's name
+    in_upload = any(map(_match_canvas_name, folders)) and not _match_canvas_name(name)
+    return ".zip" if in_upload else PurePosixPath(name).suffix.lower()
+
+
 def find_submission_time(file: SubmittedFile) -> datetime | None:
     """Return the time that Gradescope, Blackboard or Brightspace recorded. A name has this machine's local time."""
     if file.gradescope:

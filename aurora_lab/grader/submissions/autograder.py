@@ -20,7 +20,9 @@ from pathlib import Path
 from typing import Any
 
 from aurora_lab.grader.grade import Result
+from aurora_lab.grader.lesson_info import max_points_by_exercise
 from aurora_lab.grader.report import Submission
+from aurora_lab.grader.submissions.assignments import Assignment
 
 
 def _classroom50_report(submissions: Sequence[Submission], environ: Mapping[str, str]) -> dict[str, Any]:
@@ -108,11 +110,15 @@ def autograder_results_path(platform: str) -> Path:
     return path if path.parent.is_dir() else Path(path.name)  # not running on the platform
 
 
-def write_autograder_results(platform: str, submissions: Sequence[Submission]) -> Path:
+def write_autograder_results(
+    platform: str, submissions: Sequence[Submission], assigned: Sequence[Assignment] = ()
+) -> Path:
     """Write the platform's results file and return its path. Raise OSError."""
     path = autograder_results_path(platform)
     build_report = AUTOGRADER_FORMATS[platform][1]
     submissions = submissions or [Submission("notebook", trouble="No lesson notebook was found.")]
+    if graded := {submission.lesson for submission in submissions} - {""}:
+        submissions = [*submissions, *(_as_missing(item) for item in assigned if item.lesson not in graded)]
     path.write_text(
         json.dumps(build_report(_select_submissions(submissions), os.environ), indent=1) + "\n",
         encoding="utf-8",
@@ -123,15 +129,44 @@ def write_autograder_results(platform: str, submissions: Sequence[Submission]) -
 def _select_submissions(submissions: Sequence[Submission]) -> list[Submission]:
     """Return the best submission of each lesson, and those that couldn't be graded."""
     best = {
-        submission.lesson: submission
-        for submission in sorted(submissions, key=lambda item: (item.only_counted.points, item.points))
-        if submission.results
+        submission.lesson: submission for submission in sorted(submissions, key=_rank) if submission.results
     }
     return [
         submission
         for submission in submissions
         if submission.trouble or submission is best.get(submission.lesson)
     ]
+
+
+def _rank(submission: Submission) -> tuple[float, int]:
+    """Order attempts as the gradebook does: editions may differ in their maximum."""
+    counted = submission.only_counted
+    return counted.points / (counted.max_points or 1), submission.points
+
+
+def _as_missing(assignment: Assignment) -> Submission:
+    """Return a submission with 0 points, so that a lesson that wasn't handed in is part of the maximum."""
+    name = f"lesson {assignment.lesson}"
+    results = [
+        Result(
+            notebook=name,
+            item=exercise,
+            lesson=assignment.lesson,
+            kind="exercise",
+            exercise=exercise,
+            passed=False,
+            name="",
+            seen="No notebook of this lesson was graded.",
+            expected="",
+            explanation="",
+            points=0,
+            of=points,
+            cells=(),
+            answered=False,
+        )
+        for exercise, points in max_points_by_exercise(assignment.lesson).items()
+    ]
+    return Submission(name, results=results, rule=assignment.rule)
 
 
 def _format_result(submission: Submission, result: Result) -> str:

@@ -11,6 +11,7 @@ from aurora_lab.grader.grade import Result
 from aurora_lab.grader.report import exercise_title, format_table_row, name_sort_key
 from aurora_lab.grader.submissions.assignments import Assignment, Assignments
 from aurora_lab.grader.submissions.grade_store import is_same_file
+from aurora_lab.grader.submissions.gradebook_columns import find_column
 from aurora_lab.grader.submissions.learners import Learner, LearnerIndex
 from aurora_lab.grader.submissions.scoring import FinalGrade
 
@@ -34,7 +35,12 @@ def find_missed_exercises(learners: LearnerIndex, grades: Sequence[FinalGrade]) 
 
     An exercise that doesn't count isn't missed if the learner left it unanswered.
     """
-    counted = {(grade.learner_key, grade.attempt.lesson): grade.attempt for grade in grades}
+    roster = learners.roster
+    counted = {
+        (grade.learner_key, grade.attempt.lesson): grade.attempt
+        for grade in grades
+        if not (roster and roster.is_test_student(grade.row))
+    }
     by_exercise: defaultdict[str, list[Result]] = defaultdict(list)
     for submission in learners.submissions:
         key = (learners.learner_for(submission).key, submission.lesson)
@@ -85,12 +91,18 @@ def format_learners(
     for grade in grades:
         late = ", late" if grade.attempt.late else ""
         learner = Learner(grade.student, grade.learner_key, grade.row)
-        rows[learner, grade.attempt.lesson] = f"{format_points(grade.points)} of {grade.attempt.of}{late}"
+        points = f"{format_points(grade.points)} of {grade.attempt.of}{late}"
+        rows[learner, grade.attempt.lesson] = (
+            points if grade.attempt_count or grade.changes else "no submission"
+        )
     for submission in learners.submissions:
         rows.setdefault((learners.learner_for(submission), submission.expected_lesson), "not graded")
     for lesson in [assignment.lesson for assignment in assignments if assignment.column] or [""]:
+        roster = learners.roster
+        column = find_column(roster, assignments.get(lesson).column) if roster else None
         for learner in learners.without_submission(lesson):
-            rows.setdefault((learner, lesson), "no submission")
+            is_excused = roster and roster.is_excused(learner.row, column)
+            rows.setdefault((learner, lesson), "excused" if is_excused else "no submission")
     if not rows:
         return
     width = 4 if learners.roster else 3
@@ -101,7 +113,9 @@ def format_learners(
             shorten(learner.name) if learner.key[0] == "file" else learner.name,
             lesson,
             points,
-            "not in the roster" if learner.row is None else _format_mark(learner, assignments.get(lesson)),
+            "not in the roster"
+            if learner.row is None
+            else _format_mark(learner, assignments.first_part(lesson)),
         )
         for (learner, lesson), points in rows.items()
     ]
@@ -113,7 +127,8 @@ def format_learners(
 def _format_mark(learner: Learner, assignment: Assignment) -> str:
     if (mark := assignment.marks.get(learner.name)) is None:
         return ""
-    return f"{assignment.format_mark(mark)}{' (kept)' if mark.is_kept else ''}"
+    joint = f", for {assignment.label}" if assignment.joint_lessons else ""
+    return f"{assignment.format_mark(mark)}{' (kept)' if mark.is_kept else ''}{joint}"
 
 
 def _summarize(results: Sequence[Result]) -> MissedExercise:

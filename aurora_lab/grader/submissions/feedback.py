@@ -1,6 +1,6 @@
 """Writes HTML feedback with each exercise's points, explanation, answer and output.
 
-Each learner gets a page for the whole term. Each platform gets a zip with a page for each submission to the assignment.
+Each learner gets a page for the whole term. Each platform gets a zip with each learner's feedback on the assignment.
 """
 
 from __future__ import annotations
@@ -8,9 +8,8 @@ from __future__ import annotations
 import html
 import re
 from collections import defaultdict
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from pathlib import Path
-from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
 
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.shift.record import SHIFT_LESSON_NUMBER, SHIFT_TITLE
@@ -18,30 +17,19 @@ from aurora_lab.grader.counting import format_breakdown, format_points, is_count
 from aurora_lab.grader.grade import Result
 from aurora_lab.grader.lesson_info import max_points_by_exercise
 from aurora_lab.grader.report import Submission, exercise_title
-from aurora_lab.grader.submissions.assignments import Assignments
+from aurora_lab.grader.submissions.assignments import LAST_ATTEMPT, Assignment, Assignments
+from aurora_lab.grader.submissions.feedback_files import (
+    GENERATOR_TAG,
+    PAGE_START,
+    Feedback,
+    choose_file,
+    pack_zip,
+    render_html,
+)
 from aurora_lab.grader.submissions.grade_store import is_same_file
 from aurora_lab.grader.submissions.learners import LearnerIndex
-from aurora_lab.grader.submissions.scoring import FinalGrade
-
-PAGE_TEMPLATE = """<!doctype html>
-<html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width">
-{mark}
-<title>{title}</title>
-<style>
-:root {{ color-scheme: light dark }}
-body {{ font: 16px/1.5 system-ui, sans-serif; max-width: 820px; margin: 2em auto; padding: 0 1em }}
-h2 {{ margin-top: 2em }}
-table {{ border-collapse: collapse }}
-th, td {{ padding: .2em 1.5em .2em 0; border-bottom: 1px solid #8886; text-align: left }}
-details {{ margin: 0 0 1em 19px }}
-pre {{ white-space: pre-wrap; overflow-wrap: anywhere; font-size: 14px }}
-@media print {{ body {{ margin: 0 }} h2, div {{ break-inside: avoid }} }}
-</style>
-<h1>{title}</h1>
-{body}
-</html>
-"""
-GENERATOR_TAG = '<meta name="generator" content="aurora-lab grade">'
+from aurora_lab.grader.submissions.roster import CANVAS
+from aurora_lab.grader.submissions.scoring import AssignmentGrade, FinalGrade, sum_grades
 
 
 def write_feedback_pages(
@@ -53,12 +41,16 @@ def write_feedback_pages(
 ) -> None:
     """Write each learner's page, and each platform's zip for `lessons`. Raise OSError."""
     submissions_by_learner: defaultdict[tuple[str, ...], list[Submission]] = defaultdict(list)
-    by_platform: defaultdict[str, defaultdict[str, list[Submission]]] = defaultdict(lambda: defaultdict(list))
+    by_platform: defaultdict[str, defaultdict[Hashable, list[Submission]]] = defaultdict(
+        lambda: defaultdict(list)
+    )
     for submission in learners.submissions:
         submissions_by_learner[learners.learner_for(submission).key].append(submission)
         platform, _, zip_path = submission.feedback.partition("/")
         if zip_path and submission.expected_lesson in (*lessons, ""):
-            by_platform[platform][zip_path].append(submission)
+            # Canvas has a path for each file, but accepts only those of the latest attempt.
+            recipient = learners.learner_for(submission).key if platform == CANVAS else zip_path
+            by_platform[platform][recipient].append(submission)
     grades_by_learner: defaultdict[tuple[str, ...], list[FinalGrade]] = defaultdict(list)
     names = {learner.key: learner.name for learner in learners.with_submissions()}
     for entry in grades:
@@ -68,36 +60,31 @@ def write_feedback_pages(
     heads = {
         path: path.read_text(encoding="utf-8", errors="replace")[:1000] for path in folder.glob("*.html")
     }
-    # The pages of e6aeac2 begin like today's, but lack the tag.
-    page_start = PAGE_TEMPLATE.partition("{mark}")[0]
-    used_names = {path.stem.casefold() for path, head in heads.items() if not head.startswith(page_start)}
+    used_names = {path.stem.casefold() for path, head in heads.items() if not head.startswith(PAGE_START)}
     for key, student in names.items():
         name = re.sub(r"[^\w.-]+", "_", student).strip("._")[:100] or "learner"
         while name.casefold() in used_names:
             name += "_"
         used_names.add(name.casefold())
-        (folder / f"{name}.html").write_text(
-            _render_page(
-                student, _deduplicate_files(submissions_by_learner[key]), grades_by_learner[key], assignments
-            ),
-            encoding="utf-8",
-        )
+        feedback = _build_feedback(student, submissions_by_learner[key], grades_by_learner[key], assignments)
+        (folder / f"{name}.html").write_text(render_html(feedback), encoding="utf-8")
     for path, head in heads.items():
         # Remove outdated pages that an earlier run wrote under a different name for the learner.
         if path.stem.casefold() not in used_names and GENERATOR_TAG in head:
             path.unlink()
-    for platform, by_zip_path in by_platform.items():
-        with ZipFile(folder.parent / f"feedback-{platform}.zip", "w") as archive:
-            for zip_path, items in by_zip_path.items():
-                learner = learners.learner_for(items[0])
-                own_lessons = {entry.expected_lesson for entry in items}
-                learner_grades = [
-                    entry for entry in grades_by_learner[learner.key] if entry.attempt.lesson in own_lessons
-                ]
-                page = _render_page(learner.name, _deduplicate_files(items), learner_grades, assignments)
-                archive.writestr(
-                    ZipInfo(zip_path), page, ZIP_DEFLATED
-                )  # without a time, so reruns give equal files
+    for platform, by_recipient in by_platform.items():
+        files: dict[str, str | bytes] = {}
+        for items in by_recipient.values():
+            learner = learners.learner_for(items[0])
+            shown = {lesson for item in items for lesson in assignments.get(item.expected_lesson).lessons}
+            feedback = _build_feedback(
+                learner.name,
+                [item for item in submissions_by_learner[learner.key] if item.expected_lesson in shown],
+                [grade for grade in grades_by_learner[learner.key] if grade.attempt.lesson in shown],
+                assignments,
+            )
+            files |= choose_file(platform, items, feedback)
+        (folder.parent / f"feedback-{platform}.zip").write_bytes(pack_zip(files))
 
 
 def _deduplicate_files(submissions: Sequence[Submission]) -> list[Submission]:
@@ -109,42 +96,73 @@ def _deduplicate_files(submissions: Sequence[Submission]) -> list[Submission]:
     return list(newest.values())
 
 
-def _render_page(
+def _build_feedback(
     student: str, submissions: Sequence[Submission], grades: Sequence[FinalGrade], assignments: Assignments
-) -> str:
-    grades = sorted(grades, key=lambda grade: grade.attempt.lesson)
-    marks = {grade.attempt.lesson: _describe_mark(grade, assignments) for grade in grades}
-    parts = [_render_overview(grades, marks)] if grades else []
-    for grade in grades:
-        parts.append(_render_lesson_summary(grade, marks[grade.attempt.lesson]))
-        parts += [
-            _render_attempt(submission, grade)
-            for submission in submissions
-            if submission.lesson == grade.attempt.lesson
-        ]
+) -> Feedback:
+    submissions = _deduplicate_files(submissions)
+    is_canvas = any(submission.feedback.startswith(f"{CANVAS}/") for submission in submissions)
+    totals = [
+        total
+        for first in sorted({assignments.get(grade.attempt.lesson).lessons[0] for grade in grades})
+        for total in sum_grades(grades, assignments.get(first))
+    ]
+    marks = {total.parts[0].attempt.lesson: _describe_mark(total, is_canvas=is_canvas) for total in totals}
+    sections = [_render_overview(totals, marks)] if totals else []
+    for total in totals:
+        mark = marks[total.parts[0].attempt.lesson]
+        if total.assignment.joint_lessons:
+            sections.append(_render_total(total, mark))
+            mark = ""
+        for grade in total.parts:
+            sections.append(_render_lesson_summary(grade, mark))
+            attempts = [item for item in submissions if item.lesson == grade.attempt.lesson]
+            sections += _render_attempts(attempts, grade, assignments.get(grade.attempt.lesson))
     for submission in submissions:
         if submission.trouble:
             name = html.escape(Path(submission.name).name)
             heading = f"<p><b>{name}</b></p>" if submission.is_stray else f"<h2>{name}</h2>"
-            parts.append(f"{heading}\n<p>Not graded: {html.escape(submission.trouble)}</p>")
-    return PAGE_TEMPLATE.format(mark=GENERATOR_TAG, title=html.escape(student), body="\n".join(parts))
+            sections.append(f"{heading}\n<p>Not graded: {html.escape(submission.trouble)}</p>")
+    return Feedback(student, sections)
 
 
-def _describe_mark(grade: FinalGrade, assignments: Assignments) -> str:
+def _describe_mark(total: AssignmentGrade, *, is_canvas: bool) -> str:
     """Return the learner's mark as the gradebook has it, or "" if none was entered."""
-    assignment = assignments.get(grade.attempt.lesson)
-    if grade.row is None or (mark := assignment.marks.get(grade.student)) is None:
+    if total.parts[0].row is None or (mark := total.assignment.marks.get(total.student)) is None:
         return ""
-    return f"{assignment.format_mark(mark)}{', entered by your teacher' if mark.is_kept else ''}"
+    text = total.assignment.format_mark(mark)
+    if mark.before_deduction:
+        return f"{text}, lowered from {mark.before_deduction} by Canvas's late policy or by your teacher"
+    if mark.is_kept and mark.value == "0":
+        return f"{text}, which may be the automatic mark for missing work, so ask your teacher"
+    if mark.is_kept:
+        return f"{text}, entered by your teacher"
+    return (
+        f"{text}, before any late penalty that Canvas deducts"
+        if is_canvas and total.has_late_attempt
+        else text
+    )
 
 
-def _render_overview(grades: Sequence[FinalGrade], marks: Mapping[str, str]) -> str:
+def _render_total(total: AssignmentGrade, mark: str) -> str:
+    label = total.assignment.label.capitalize()
+    if not total.is_complete:
+        return f"<h2>{label}</h2>\n<p>You have no mark yet, because a file could not be graded.</p>"
+    heading = f"<h2>{label} together: {format_points(total.points)} of {total.of} points</h2>"
+    return f"{heading}\n{_render_mark(mark)}"
+
+
+def _render_mark(mark: str) -> str:
+    return f"<p><b>Your mark in the gradebook: {html.escape(mark)}.</b></p>" if mark else ""
+
+
+def _render_overview(totals: Sequence[AssignmentGrade], marks: Mapping[str, str]) -> str:
     """Render a row for each lesson, with the exercises that count and are worth another look."""
     width = 4 if any(marks.values()) else 3
     rows = ["".join(f"<th>{name}</th>" for name in ("Summary", "Points", "Missed", "Mark")[:width])]
-    for grade in grades:
+    for total, grade in ((item, part) for item in totals for part in item.parts):
         lesson = grade.attempt.lesson
         earned = grade.exercise_points
+        mark = marks.get(lesson, "")
         missed = [
             exercise
             for exercise, points in _max_points(grade).items()
@@ -154,7 +172,7 @@ def _render_overview(grades: Sequence[FinalGrade], marks: Mapping[str, str]) -> 
             _lesson_title(lesson),
             f"{format_points(grade.points)} / {grade.attempt.of}",
             ", ".join(missed),
-            marks[lesson],
+            f"{mark} (for {total.assignment.label})" if mark and total.assignment.joint_lessons else mark,
         )
         rows.append("".join(f"<td>{html.escape(cell)}</td>" for cell in cells[:width]))
     return f"<table>{''.join(f'<tr>{row}</tr>' for row in rows)}</table>"
@@ -180,29 +198,52 @@ def _render_lesson_summary(grade: FinalGrade, mark: str) -> str:
     suffix = format_breakdown(grade.exercise_points, max_points, grade.counted)
     lines = [f"<h2>{text}: {format_points(grade.points)} of {grade.attempt.of} points{suffix}</h2>"]
     if mark:
-        lines.append(f"<p><b>Your mark in the gradebook: {html.escape(mark)}.</b></p>")
+        lines.append(_render_mark(mark))
+    if not grade.attempt_count:
+        lines.append("<p>No notebook of this lesson was graded.</p>")
     if suffix:
         counted = [name for name in max_points if is_counted(name, grade.counted)]
         lines.append(f"<p>These exercises count: {', '.join(counted)}.</p>")
     for change in grade.changes:
         before = earned.get(change.target, 0)
         text = f"{change.target}: {format_points(before + change.points)} instead of {before}."
-        if change.target == lesson:
+        if change.is_extension:
+            text = "It counts as handed in on time."
+        elif change.target == lesson:
             text = (
-                f"{round(change.points, 2):+g} points."
-                if change.points
-                else "It counts as handed in on time."
+                f"{round(change.points, 2):+g} points." if change.points else "Your points count as earned."
             )
         lines.append(f"<p>Changed by your teacher. {text} {html.escape(change.reason)}</p>")
     return "\n".join(lines)
 
 
-def _render_attempt(submission: Submission, grade: FinalGrade) -> str:
+def _render_attempts(
+    submissions: Sequence[Submission], grade: FinalGrade, assignment: Assignment
+) -> Iterator[str]:
+    """Render the attempt that counts, with the reason, and then the others."""
+    counted = [item for item in submissions if is_same_file(item.as_attempt(), grade.attempt)][-1:]
+    if grade.attempt_count > 1:
+        which = "last" if assignment.attempt == LAST_ATTEMPT else "best"
+        yield f"<p>Your teacher has graded {grade.attempt_count} of your attempts. The {which} one counts.</p>"
+    if grade.attempt.exercises and not counted:
+        max_points = max_points_by_exercise(grade.attempt.lesson)
+        points = ", ".join(
+            f"{name}: {earned} of {max_points.get(name, earned)}"
+            for name, earned in grade.attempt.exercises.items()
+        )
+        yield f"<p>An earlier file counts, of which only the points are kept. {points}.</p>"
+    for submission in counted:
+        yield _render_attempt(submission, "This one counts." if grade.attempt_count > 1 else "")
+    for submission in submissions:
+        if submission not in counted:
+            yield f"<h3>An attempt that doesn't count</h3>\n{_render_attempt(submission, 'Another one counts.')}"
+
+
+def _render_attempt(submission: Submission, remark: str) -> str:
     """Render one submitted file with the results of its exercises."""
     details = [html.escape(Path(submission.name).name), *(["handed in late"] if submission.late else [])]
-    if grade.attempt_count > 1:
-        counted_note = " This one counts." if is_same_file(submission.as_attempt(), grade.attempt) else ""
-        details.append(f"{submission.format_score()}.{counted_note}")
+    if remark:
+        details.append(f"{submission.format_score()}. {remark}")
     lines = [f"<p>{', '.join(details)}</p>"]
     if submission.mismatch_warning:
         lines.append(f"<p><b>Is this the right file? {html.escape(submission.mismatch_warning)}</b></p>")

@@ -2,7 +2,8 @@
 
 `grades.csv` has a row for each exercise, and one for each adjustment to a whole lesson. `gradebook.csv` is the roster
 with the marks in the assignment's column, so that the platform can import its own export again. All other cells stay
-as they are, even those that look like formulas, and so does a mark that somebody else entered.
+as they are, even those that look like formulas, and so does a mark that somebody else entered, unless an
+adjustment names that learner.
 """
 
 from __future__ import annotations
@@ -10,7 +11,7 @@ from __future__ import annotations
 import json
 import re
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import compress
 from pathlib import Path
 
@@ -18,13 +19,14 @@ from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.grader.counting import format_points, is_counted
 from aurora_lab.grader.lesson_info import extra_exercise_ids
 from aurora_lab.grader.report import join_names
+from aurora_lab.grader.submissions.adjustments import ADJUSTMENTS_FILE, EARNED_WORD, format_row
 from aurora_lab.grader.submissions.assignments import INHERITED, Assignment, Assignments, Mark
 from aurora_lab.grader.submissions.column_maxima import parse_points
 from aurora_lab.grader.submissions.column_roles import is_keyword
 from aurora_lab.grader.submissions.csv_tables import escape_formula, write_csv
 from aurora_lab.grader.submissions.gradebook_columns import find_column
 from aurora_lab.grader.submissions.roster import Roster
-from aurora_lab.grader.submissions.scoring import FinalGrade
+from aurora_lab.grader.submissions.scoring import AssignmentGrade, FinalGrade, sum_grades
 
 EMPTY_CELL_VALUES = ("", "-", "–")
 """How platforms write a missing grade."""
@@ -34,9 +36,18 @@ ENTERED_POINTS_FILE = "entered.json"
 In the platform's next export, this distinguishes the grader's own marks from those that someone else entered.
 """
 CHANGED_NOTE = "These marks change"
-KEPT_NOTE = "These existing grades were kept (add --overwrite to replace them)"
+KEPT_NOTE = "These existing grades were kept"
+ZERO_NOTE = "These learners keep a 0, which the platform may have entered for missing work"
+DEDUCTED_NOTE = (
+    "Canvas has less than was entered for this late work, as its Late policy would cause. That stays"
+)
+INCOMPLETE_NOTE = (
+    f"These learners get no mark until each of their notebooks is graded, or has points in {ADJUSTMENTS_FILE}"
+)
 LOCKED_NOTE = "Moodle won't import these marks, because they are locked or overridden there"
 EnteredMarks = dict[str, dict[str, list[str]]]
+Notes = defaultdict[str, dict[int, str]]
+"""What to say about each learner, by note and row."""
 
 
 def write_grades_csv(path: Path, grades: Sequence[FinalGrade]) -> None:
@@ -78,14 +89,15 @@ def write_gradebook(
     Raise OSError.
     """
     entered_file = path.with_name(ENTERED_POINTS_FILE)
-    book = _Gradebook(roster, _read_entered_marks(entered_file))
+    book = _Gradebook(roster, _read_entered_marks(entered_file), overwrite=overwrite)
     notes: list[str] = []
-    columns = [find_column(roster, assignment.column) for assignment in assignments]
-    for assignment, column in zip(assignments, columns, strict=True):
-        lesson = assignment.lesson
-        own_grades = [grade for grade in grades if grade.attempt.lesson == lesson and grade.row is not None]
-        if lesson in lessons:
-            notes += book.enter_marks(assignment, own_grades, column, overwrite=overwrite)
+    columns = [find_column(roster, assignment.column) for assignment in assignments.first_parts()]
+    for assignment, column in zip(assignments.first_parts(), columns, strict=True):
+        own_grades = {
+            row: grade for grade in sum_grades(grades, assignment) if (row := grade.parts[0].row) is not None
+        }
+        if assignment.lesson in lessons:
+            notes += book.enter_marks(assignment, own_grades, column)
         elif assignment.marks:
             # If there is a roster for each assignment, the same header holds another one's marks.
             is_shared = column == roster.assignment_column or columns.count(column) > 1
@@ -99,104 +111,145 @@ def write_gradebook(
 class _Gradebook:
     """A mutable copy of the roster, into which marks are entered."""
 
-    def __init__(self, roster: Roster, entered: EnteredMarks) -> None:
+    def __init__(self, roster: Roster, entered: EnteredMarks, *, overwrite: bool) -> None:
         self.head = [list(row) for row in roster.head]
         self.rows = [list(row) for row in roster.rows]
         self.entered = entered
         self._roster = roster
+        self._overwrite = overwrite
         self._decimal_mark = _detect_decimal_mark(roster)
 
     def enter_marks(
-        self, assignment: Assignment, grades: Sequence[FinalGrade], column: int | None, *, overwrite: bool
+        self, assignment: Assignment, grades: Mapping[int, AssignmentGrade], column: int | None
     ) -> Iterator[str]:
-        """Fill in an assignment's column, or a new one, and yield notes."""
+        """Fill in an assignment's column, or a new one, and yield notes. `grades` are by row."""
         target = self._add_column(assignment.column) if column is None else column
         for row in self._roster.maxima_rows:
             if not self._roster.cell(row, column) and grades:
-                self._set_cell(row, target, assignment.maximum or grades[0].attempt.of)
+                self._set_cell(row, target, assignment.maximum or max(grade.of for grade in grades.values()))
         # e6aeac2 didn't record its marks, so any that an attempt has earned may be its own.
         is_unrecorded = assignment.count == INHERITED and assignment.lesson not in self.entered
         assignment.marks = {}
-        notes: defaultdict[str, list[str]] = defaultdict(list)
-        for grade in grades:
-            assert grade.row is not None
-            earned = assignment.scale(grade.points, grade.attempt.of)
-            text = format_points(earned)
-            if (
-                self._is_locked(grade.row, column)
-                and parse_points(self._roster.cell(grade.row, column)) != earned
-            ):
-                notes[LOCKED_NOTE].append(f"{grade.student} earned {text}")
-                continue
-            history = self._history(assignment, grade.row, column)
-            own_values = set(map(float, history))
-            if is_unrecorded:
-                own_values = {assignment.scale(points, grade.attempt.of) for points in grade.attempt_points}
-            mark = Mark(text, learner_id=self._roster.lasting_id(grade.row))
-            for row in self._roster.rows_of_same_person(grade.row):
-                cell = self._roster.cell(row, column)
-                value = parse_points(cell)
-                is_ungraded = self._is_ungraded(row, column)
-                is_ours = overwrite or is_ungraded or value in own_values
-                if is_ours:
-                    history[:] = [*(old for old in history if old != text), text]
-                if is_ours and value != earned:
-                    self._set_cell(row, target, earned)
-                    if not is_ungraded:
-                        notes[CHANGED_NOTE].append(f"{grade.student} from {cell} to {text}")
-                elif value != earned:
-                    mark = _kept_mark(cell, mark.learner_id)
-                    notes[KEPT_NOTE].append(f"{grade.student} has {cell} in the gradebook but earned {text}")
-            assignment.marks[grade.student] = mark
-        yield from (f"{note}: {'; '.join(dict.fromkeys(items))}." for note, items in notes.items())
+        notes: Notes = defaultdict(dict)
+        for row, grade in grades.items():
+            if not grade.is_complete:
+                notes[INCOMPLETE_NOTE][row] = grade.student
+            elif self._is_locked(row, column) and parse_points(self._roster.cell(row, column)) != grade.mark:
+                notes[LOCKED_NOTE][row] = f"{grade.student} earned {format_points(grade.mark)}"
+            else:
+                assignment.marks[grade.student] = self._enter_mark(
+                    grade, row, (column, target), notes, is_unrecorded=is_unrecorded
+                )
+        for note, items in notes.items():
+            yield f"{note}: {'; '.join(items.values())}."
+            if note in (ZERO_NOTE, KEPT_NOTE):
+                lines = "".join(
+                    f"\n  {format_row(self._roster, row, assignment, EARNED_WORD)}" for row in items
+                )
+                yield f"To enter what a learner earned instead, add their line to {ADJUSTMENTS_FILE}:{lines}"
         if unfounded := self._find_marks_without_grades(assignment, grades, column):
             yield (
-                f"These learners have a mark from an earlier run, but nothing that counts for lesson "
-                f"{assignment.lesson}. Correct it on the platform: {join_names(unfounded)}."
+                f"These learners have a mark from an earlier run, but nothing that counts for "
+                f"{assignment.label}. Correct it on the platform: {join_names(unfounded)}."
             )
 
+    def _enter_mark(
+        self,
+        grade: AssignmentGrade,
+        first_row: int,
+        columns: tuple[int | None, int],
+        notes: Notes,
+        *,
+        is_unrecorded: bool,
+    ) -> Mark:
+        """Write a learner's cells, add to `notes`, and return the mark. `columns` are the roster's and the copy's."""
+        column, target = columns
+        text = format_points(grade.mark)
+        history = self._history(grade.assignment, first_row, column)
+        own_values = set(map(float, history))
+        if is_unrecorded:
+            own_values = {
+                grade.assignment.scale(points, grade.of) for points in grade.parts[0].attempt_points
+            }
+        mark = Mark(text, learner_id=self._roster.lasting_id(first_row))
+        for row in self._roster.rows_of_same_person(first_row):
+            cell = self._roster.cell(row, column)
+            value = parse_points(cell)
+            is_ungraded = self._is_ungraded(row, column)
+            is_ours = self._overwrite or is_ungraded or value in own_values or grade.replaces(value)
+            if is_ours:
+                history[:] = [*(old for old in history if old != text), text]
+            if is_ours and value != grade.mark:
+                self._set_cell(row, target, grade.mark)
+                if not is_ungraded:
+                    notes[CHANGED_NOTE][first_row] = f"{grade.student} from {cell} to {text}"
+            elif value != grade.mark:
+                mark = self._kept_mark(grade, row, cell, history)
+                note = DEDUCTED_NOTE if mark.before_deduction else ZERO_NOTE if value == 0 else KEPT_NOTE
+                notes[note][first_row] = f"{grade.student} has {cell} in the gradebook but earned {text}"
+        return mark
+
     def compare_marks(
-        self, assignment: Assignment, grades: Sequence[FinalGrade], column: int | None
+        self, assignment: Assignment, grades: Mapping[int, AssignmentGrade], column: int | None
     ) -> Iterator[str]:
         """Learn the marks of another assignment from the roster, and yield a note if some are out of date."""
         outdated = []
-        names = {grade.student for grade in grades}
+        names = {grade.student for grade in grades.values()}
         old_names = {mark.learner_id: name for name, mark in assignment.marks.items() if name not in names}
-        for grade in grades:
-            assert grade.row is not None
-            earned = assignment.scale(grade.points, grade.attempt.of)
-            learner_id = self._roster.lasting_id(grade.row)
+        for row, grade in grades.items():
+            learner_id = self._roster.lasting_id(row)
             if learner_id in old_names and grade.student not in assignment.marks:
                 assignment.marks[grade.student] = assignment.marks.pop(old_names.pop(learner_id))
             mark = assignment.marks.get(grade.student, Mark(""))
             if column is not None:
-                cell = self._roster.cell(grade.row, column)
-                own_values = {earned, *map(float, self._history(assignment, grade.row, column))}
+                cell = self._roster.cell(row, column)
+                history = self._history(assignment, row, column)
+                own_values = {grade.mark, *map(float, history)}
                 mark = Mark(cell)
-                if not self._is_ungraded(grade.row, column) and parse_points(cell) not in own_values:
-                    mark = assignment.marks[grade.student] = _kept_mark(cell, learner_id)
-            if not mark.is_kept and parse_points(mark.value) != earned:
+                if not self._is_ungraded(row, column) and parse_points(cell) not in own_values:
+                    mark = assignment.marks[grade.student] = self._kept_mark(grade, row, cell, history)
+            value = parse_points(mark.before_deduction or mark.value)
+            if grade.is_complete and value != grade.mark and (not mark.is_kept or grade.replaces(value)):
                 outdated.append(grade.student)
         if outdated:
             yield (
-                f"The marks for lesson {assignment.lesson} are missing or out of date for: {join_names(outdated)}. "
-                f"This run doesn't write them. To do that, grade with --lesson {assignment.lesson}."
+                f"The marks for {assignment.label} are missing or out of date for: {join_names(outdated)}. "
+                f"This run doesn't write them. To do that, grade with --lesson {','.join(assignment.lessons)}."
             )
+
+    def _kept_mark(self, grade: AssignmentGrade, row: int, cell: str, history: Sequence[str]) -> Mark:
+        """Canvas exports a mark after its late penalty, and would deduct that again from a changed one."""
+        value = parse_points(cell)
+        earned = format_points(grade.mark)
+        is_deducted = (
+            self._roster.is_canvas_gradebook
+            and grade.has_late_attempt
+            and earned in history[-1:]
+            and 0 < (value or 0) < grade.mark
+        )
+        return Mark(
+            cell if value is None else format_points(value),
+            is_kept=True,
+            learner_id=self._roster.lasting_id(row),
+            before_deduction=earned if is_deducted else "",
+        )
 
     def _history(self, assignment: Assignment, row: int, column: int | None) -> list[str]:
         """Return the marks that the grader has entered for a learner, as a list to modify.
 
         Once the platform has the newest, an older value can only come back by hand, so those are forgotten.
         """
-        history = self.entered.setdefault(assignment.lesson, {}).setdefault(self._roster.stable_id(row), [])
+        learner = self._roster.stable_id(row)
+        history = self.entered.setdefault(assignment.lesson, {}).setdefault(learner, [])
+        for lesson in assignment.lessons[1:]:  # it may have had the column to itself
+            history[:0] = self.entered.get(lesson, {}).pop(learner, [])
         if history and parse_points(self._roster.cell(row, column)) == float(history[-1]):
             del history[:-1]
         return history
 
     def _find_marks_without_grades(
-        self, assignment: Assignment, grades: Sequence[FinalGrade], column: int | None
+        self, assignment: Assignment, graded_rows: Collection[int], column: int | None
     ) -> list[str]:
-        graded_rows = {grade.row for grade in grades}
         entered = self.entered.get(assignment.lesson, {})
         return [
             self._roster.display_name(row)
@@ -236,11 +289,6 @@ class _Gradebook:
             and is_keyword(self._roster.header[column], "points")
             and (not status or is_keyword(status, "ungraded"))
         )
-
-
-def _kept_mark(cell: str, learner_id: str) -> Mark:
-    value = parse_points(cell)
-    return Mark(cell if value is None else format_points(value), is_kept=True, learner_id=learner_id)
 
 
 def _detect_decimal_mark(roster: Roster) -> str:

@@ -8,17 +8,26 @@ The rules, in order of priority:
     Hands-on with psql (102)      the lesson's title, unless the column is for something else, such as a quiz
     Lesson 05 (98765)             the lesson's number
     05 Hands-on with psql         a new column, if the roster has no free one that might be meant
+
+Lessons that the instructor gives the same column in one run become one assignment, with one mark.
 """
 
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from aurora_lab.grader.counting import format_points, sum_counted
 from aurora_lab.grader.lesson_info import lesson_titles, max_points_by_exercise
-from aurora_lab.grader.submissions.assignments import THIS_RUN, Assignment, AssignmentError, Assignments
-from aurora_lab.grader.submissions.column_maxima import TYPED_PATTERN, read_column_maximum
+from aurora_lab.grader.submissions.assignments import (
+    THIS_RUN,
+    Assignment,
+    AssignmentError,
+    AssignmentOptions,
+    Assignments,
+)
+from aurora_lab.grader.submissions.column_maxima import BLACKBOARD_PATTERN, TYPED_PATTERN, read_column_maximum
 from aurora_lab.grader.submissions.column_roles import KEYWORDS, is_keyword, normalize_text
 from aurora_lab.grader.submissions.roster import Roster
 
@@ -32,28 +41,52 @@ PLATFORM_ID_PATTERN = re.compile(r"(?:\((\d+)\)|\| *(\d+))$")
 """Matches the id that stays when an assignment is renamed on Canvas or Blackboard."""
 
 
-def assign_columns(
-    roster: Roster, assignments: Assignments, lessons: Collection[str], names: Mapping[str, str]
-) -> list[str]:
-    """Set the column and maximum of each of `lessons`, and return a note on each. Raise AssignmentError.
+def with_joint_lessons(
+    lessons: Collection[str], assignments: Assignments, roster: Roster | None, names: Mapping[str, str]
+) -> frozenset[str]:
+    """Add the lessons that share a mark with one of `lessons`, unless `names` moves that one to another column."""
+    complete = set(lessons)
+    for lesson in lessons:
+        assignment = assignments.get(lesson)
+        name = names.get(lesson) or names.get(THIS_RUN)
+        if not (roster and name) or find_column(roster, name) == find_column(roster, assignment.column):
+            complete.update(assignment.lessons)
+    return frozenset(complete)
 
-    `names` has the instructor's choices by lesson.
-    """
-    notes = []
+
+def assign_columns(
+    roster: Roster, assignments: Assignments, lessons: Collection[str], options: AssignmentOptions
+) -> list[str]:
+    """Set the column and maximum of each of `lessons`, and return a note on each mark. Raise AssignmentError."""
+    names = options.columns
     previous_columns = {lesson: find_column(roster, assignments.get(lesson).column) for lesson in lessons}
     for key, name in names.items():
-        for lesson in lessons if key == THIS_RUN else [key]:
-            assignments.add(lesson).column = _find_named_column(roster, name, lesson)
+        targets = lessons if key == THIS_RUN else [key]
+        for lesson in targets:
+            assignments.add(lesson).column = _find_named_column(roster, name, min(targets))
+    by_column: defaultdict[str, list[str]] = defaultdict(list)
     for lesson in sorted(lessons):
         assignment = assignments.add(lesson)
         if lesson not in names and THIS_RUN not in names:
-            assignment.column = _propose_column(roster, assignment, assignments)
-        is_new = _visible_name(assignment.column) == _new_name(lesson)
+            named = [other for other in assignment.lessons if other in names]
+            first = assignments.first_part(lesson)
+            assignment.column = _propose_column(roster, assignment if named else first, assignments)
+        is_new = visible_name(assignment.column) == _new_name(lesson)
         if is_new or find_column(roster, assignment.column) != previous_columns[lesson]:
             assignment.maximum = None
-        notes.append(_set_maximum(roster, assignment))
-    for lesson in sorted(lessons):
-        notes += _describe_shared_column(roster, assignments.get(lesson), assignments, lessons)
+        by_column[assignment.column].append(lesson)
+    for column, joint in by_column.items():
+        is_chosen = set(joint) <= {*options.lessons, *names} or joint == assignments.get(joint[0]).lessons
+        if len(joint) > 1 and not is_chosen:
+            raise AssignmentError(
+                f"Lessons {joint[0]} and {joint[1]} would share the column “{column}”. Name the assignment's with "
+                f"--lesson, such as --lesson {joint[-1]}, or --lesson {','.join(joint)} for one mark from all."
+            )
+        assignments.join(joint)
+    notes = []
+    for joint in by_column.values():
+        notes.append(_set_maximum(roster, [assignments.get(lesson) for lesson in joint]))
+        notes += _describe_shared_column(roster, assignments.get(joint[0]), assignments)
     return notes
 
 
@@ -66,7 +99,7 @@ def find_column(roster: Roster, header: str) -> int | None:
             for number, name in _mark_columns(roster).items()
             if (new := PLATFORM_ID_PATTERN.search(name)) and new.groups() == old.groups()
         ]
-    matches = matches or _columns_named(roster, _visible_name(header))
+    matches = matches or _columns_named(roster, visible_name(header))
     return matches[0] if len(matches) == 1 else None
 
 
@@ -81,7 +114,7 @@ def _mark_columns(roster: Roster) -> dict[int, str]:
 def _columns_named(roster: Roster, name: str) -> list[int]:
     """Return the columns with this header, or else those that the platform shows under this name."""
     columns = _mark_columns(roster)
-    for convert in (str, _visible_name):
+    for convert in (str, visible_name):
         for normalize in (str, normalize_text):
             if name and (
                 matches := [
@@ -100,7 +133,7 @@ def _find_named_column(roster: Roster, name: str, lesson: str) -> str:
         raise AssignmentError(
             f"Several columns are called “{name}”. Give the whole header: {_quote(matches)}."
         )
-    if normalize_text(_visible_name(name)) == normalize_text(_new_name(lesson)):
+    if normalize_text(visible_name(name)) == normalize_text(_new_name(lesson)):
         return _new_header(roster, lesson)
     available = ", ".join(_mark_columns(roster).values()) or "no column for marks"
     raise AssignmentError(f"The roster has no column “{name}” for lesson {lesson}. It has: {available}.")
@@ -110,7 +143,7 @@ def _propose_column(roster: Roster, assignment: Assignment, assignments: Assignm
     lesson = assignment.lesson
     if (column := find_column(roster, assignment.column)) is not None:
         return roster.header[column]
-    is_new = _visible_name(assignment.column) == _new_name(lesson)
+    is_new = visible_name(assignment.column) == _new_name(lesson)
     if assignment.column and not is_new and roster.assignment_column is None:
         raise AssignmentError(
             f"Lesson {lesson} goes into the column “{assignment.column}”, which this roster lacks. Export the "
@@ -149,31 +182,51 @@ def _may_be_assignment(roster: Roster, column: int) -> bool:
     return has_maximum or bool(PLATFORM_SUFFIX_PATTERN.search(name))
 
 
-def _set_maximum(roster: Roster, assignment: Assignment) -> str:
-    """Set the maximum that marks are scaled to, and return the note on the column.
+def _set_maximum(roster: Roster, parts: Sequence[Assignment]) -> str:
+    """Set the maximum that an assignment's marks are scaled to, and return the note on the column.
 
     It stays if the roster no longer states one, as when a spreadsheet has lost Canvas's "Points Possible".
     """
-    lesson = assignment.lesson
-    column = find_column(roster, assignment.column)
-    points = sum_counted(max_points_by_exercise(lesson), assignment.counted)  # 0 for a shift
+    first = parts[0]
+    column = find_column(roster, first.column)
+    by_lesson = [sum_counted(max_points_by_exercise(part.lesson), part.counted) for part in parts]
+    points = sum(by_lesson) if all(by_lesson) else 0  # a shift's points aren't known in advance
+    out_of = next((part.out_of for part in parts if part.out_of), None)
     try:
         stated = None if column is None else read_column_maximum(roster, column)
     except ValueError as error:
-        if assignment.out_of is None:
+        if out_of is None:
             raise AssignmentError(
-                f"The column “{assignment.column}” for lesson {lesson} {error}. Change it on the platform and export "
+                f"The column “{first.column}” for {first.label} {error}. Change it on the platform and export "
                 "the roster again, or give the number for a perfect notebook: --out-of NUMBER."
             ) from error
         stated = None
-    assignment.maximum = (
-        assignment.out_of or stated or (points if column is None else assignment.maximum) or None
-    )
+    maximum = out_of or stated or (points if column is None else first.maximum) or None
+    for part in parts:
+        part.maximum = maximum
     place = "gets a new column," if column is None else "goes into the column"
-    note = f"Lesson {lesson} {place} “{assignment.column}”. {_describe_scale(points, assignment.maximum)}"
-    if stated and stated != assignment.maximum:
+    subject = f"The sum of {first.label}" if first.joint_lessons else f"Lesson {first.lesson}"
+    note = f"{subject} {place} “{first.column}”."
+    if column is None and _is_blackboard(roster):
+        return (
+            f"{note} Blackboard imports a new column as text, worth 0 points, and leaves it out of totals. After the "
+            f"upload, edit the column: set its display to Score, and its points possible to "
+            f"{format_points(maximum) if maximum else 'the maximum'}."
+        )
+    note += f" {_describe_scale(points, maximum)}"
+    if stated and stated != maximum:
         note += f" That maximum is from --out-of. The roster says {format_points(stated)}."
+    if column is None and roster.find_column("endofline") is not None:
+        note += " When Brightspace offers to create the grade item, give it that maximum."
+    if column is None and roster.is_canvas_gradebook:
+        note += " When Canvas asks what the column is, choose a new assignment with that maximum."
     return note
+
+
+def _is_blackboard(roster: Roster) -> bool:
+    return {"Last Name", "Username", "Last Access"} <= set(roster.header) or any(
+        map(BLACKBOARD_PATTERN.search, roster.header)
+    )
 
 
 def _describe_scale(points: float, maximum: float | None) -> str:
@@ -190,26 +243,27 @@ def _describe_scale(points: float, maximum: float | None) -> str:
     return f"{text}, so points are scaled{example}."
 
 
-def _describe_shared_column(
-    roster: Roster, assignment: Assignment, assignments: Assignments, lessons: Collection[str]
-) -> list[str]:
-    """Warn of a column that another assignment has. Raise AssignmentError if both are about to be written."""
+def _describe_shared_column(roster: Roster, assignment: Assignment, assignments: Assignments) -> list[str]:
+    """Warn of a column that another assignment has. Raise AssignmentError if it surely holds that one's marks.
+
+    In an instructor's own lists, and in exports of one assignment, the same header may be another column each week.
+    """
     column = find_column(roster, assignment.column)
-    others = [
-        other.lesson
-        for other in assignments
-        if other is not assignment and column is not None and find_column(roster, other.column) == column
-    ]
-    if clash := [lesson for lesson in others if lesson in lessons]:
-        raise AssignmentError(
-            f"Lessons {assignment.lesson} and {clash[0]} can't share the column “{assignment.column}”. Name one of "
-            "them with --lesson."
-        )
-    if column == roster.assignment_column:  # every such export has the same header
+    if column is None or column == roster.assignment_column:
         return []
-    return [
-        f"That is also the column of lesson {lesson}. If it is wrong, add --column NAME." for lesson in others
-    ]
+    notes = []
+    for other in assignments.first_parts():
+        if other is assignment or find_column(roster, other.column) != column:
+            continue
+        if other.marks and PLATFORM_SUFFIX_PATTERN.search(assignment.column):
+            raise AssignmentError(
+                f"The column “{assignment.column}” has the marks for {other.label}, not {assignment.label}. Check "
+                f"--column and the download. For one mark from all, write --lesson "
+                f"{','.join(sorted([*other.lessons, *assignment.lessons]))}. If the earlier marks belong elsewhere, "
+                f"first grade --lesson {','.join(other.lessons)} with their --column. Nothing was graded."
+            )
+        notes.append(f"That is also the column of {other.label}. If it is wrong, add --column NAME.")
+    return notes
 
 
 def _new_name(lesson: str) -> str:
@@ -274,7 +328,7 @@ def _score_by_number(name: str, lesson: str) -> int:
     return 2 if str(int(lesson)) in words and _has_keyword(words, "lesson") else 0
 
 
-def _visible_name(header: str) -> str:
+def visible_name(header: str) -> str:
     """Return a column's name without what the platform's export adds, and without a maximum such as `(10 points)`."""
     name = PLATFORM_SUFFIX_PATTERN.sub("", MOODLE_PREFIX_PATTERN.sub("", header))
     return TYPED_PATTERN.sub("", name.strip()).rstrip(" ([")

@@ -52,7 +52,7 @@ class LearnerIndex:
         rows = {
             self.learner_for(item).row for item in self.submissions if item.expected_lesson in ("", lesson)
         }
-        people = self.roster.person_rows() if self.roster else []
+        people = self.roster.learner_rows() if self.roster else []
         return [self.learner_in_row(row) for row in people if row not in rows]
 
     def all_names(self) -> list[str]:

@@ -6,8 +6,10 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 
 from aurora_lab.grader.report import Submission, join_names
+from aurora_lab.grader.submissions.assignments import Assignment
 from aurora_lab.grader.submissions.attribution import ANONYMOUS
 from aurora_lab.grader.submissions.column_roles import normalize_text
+from aurora_lab.grader.submissions.gradebook_columns import find_column
 from aurora_lab.grader.submissions.learners import Learner, LearnerIndex, submitter_of
 from aurora_lab.grader.submissions.roster import BRIGHTSPACE, Roster, RosterError
 from aurora_lab.grader.submissions.teams import Teams
@@ -24,9 +26,9 @@ def describe_matches(
     roster: Roster | None,
     *,
     teams: Teams,
-    lessons: Collection[str],
+    assignments: Sequence[Assignment],
 ) -> Iterator[str]:
-    """Yield the messages about this run's submissions. `earlier` are the other stored ones of its `lessons`.
+    """Yield the messages about this run's submissions. `earlier` are the other stored ones of its `assignments`.
 
     Raise RosterError if no points could be entered.
     """
@@ -36,9 +38,11 @@ def describe_matches(
     )
     people = {learners.learner_for(item) for item in copies if item.student}
     if len(current) > (0 if roster else 1):
-        owners = f" of {_count(len(people), 'learner')}" if people else ""
+        count = sum(not (roster and roster.is_test_student(learner.row)) for learner in people)
+        owners = f" of {_count(count, 'learner')}" if count else ""
+        owners += f" {'and' if count else 'of'} the Test Student" if count < len(people) else ""
         found = f"Found {_count(len(current), 'file')}{owners}."
-        yield f"{found} The roster has {_count(len(roster.person_rows()), 'learner')}." if roster else found
+        yield f"{found} The roster has {_count(len(roster.learner_rows()), 'learner')}." if roster else found
     yield from _describe_strays(current, learners, teams)
     if untimed := [item.name for item in current if item.platform == BRIGHTSPACE and not item.submitted]:
         yield f"The time in these names can't be read, so attempts may be out of order: {join_names(untimed)}."
@@ -47,9 +51,11 @@ def describe_matches(
             yield f"No learner's name is in the path of: {join_names(unnamed)}."
         return
     _validate_roster(learners, roster, current)
-    for lesson in sorted(lessons):
-        if missing := learners.without_submission(lesson):
-            yield f"No submission for lesson {lesson}: {join_names(learner.name for learner in missing)}."
+    for assignment in assignments:
+        column = find_column(roster, assignment.column)
+        without = learners.without_submission(assignment.lesson)
+        if missing := [learner.name for learner in without if not roster.is_excused(learner.row, column)]:
+            yield f"No submission for lesson {assignment.lesson}: {join_names(missing)}."
     usable = {learners.learner_for(item) for item in copies if not item.trouble}
     if unusable := people - usable:
         yield f"No file that can be graded: {join_names(learner.name for learner in unusable)}."

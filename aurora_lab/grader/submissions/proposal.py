@@ -11,6 +11,7 @@ from aurora_lab.grader.submissions.adjustments import ADJUSTMENTS_FILE
 from aurora_lab.grader.submissions.assignments import AssignmentError, AssignmentOptions, Assignments
 from aurora_lab.grader.submissions.attribution import find_platform_assignment, identity
 from aurora_lab.grader.submissions.grade_store import GradeStore
+from aurora_lab.grader.submissions.gradebook_columns import with_joint_lessons
 from aurora_lab.grader.submissions.learners import submitter_of
 from aurora_lab.grader.submissions.roster import GITHUB, MOODLE, Roster
 from aurora_lab.grader.submissions.run import PreparedRun
@@ -54,6 +55,7 @@ def choose_lessons(
             assigned=graded - graded_elsewhere,
             class_size=max(Counter(lesson for lesson, *_ in learners).values(), default=0),
         )
+        lessons |= with_joint_lessons(lessons, assignments, roster, options.columns)
     if (misplaced := lessons & graded_elsewhere) and (owners := graded_here - lessons):
         source = "worksheet" if roster.is_moodle_worksheet else "download"
         raise AssignmentError(
@@ -110,13 +112,14 @@ def _validate_lessons(
     expected = {item.submission.assignment for item in run.files}
     if len({file.learner for file in files}) == 1:  # one learner may hand in the wrong file, but not all
         expected |= {assignment.lesson for assignment in assignments}
+    expected |= {joint for lesson in expected for joint in assignments.get(lesson).lessons}
     if absent := lessons - expected:
         raise AssignmentError(f"No notebook is of lesson {min(absent)}. {advice}")
     with_lesson = {file.learner for file in files if file.lesson in lessons}
     without = {file.learner for file in files if not file.is_known} - with_lesson
     # A folder or a repository may hold the whole term.
     is_download = any(item.submitter.platform not in ("", GITHUB) for item in run.files)
-    if is_download and lessons <= graded and len(without) > max(len(with_lesson), 1):
+    if is_download and lessons & graded and len(without) > max(len(with_lesson), 1):
         raise AssignmentError(f"Most learners handed in another lesson than {min(lessons)}. {advice}")
 
 
@@ -142,7 +145,8 @@ def _propose_lessons(
     if len(named - assigned) == 1 and named - assigned <= counts.keys():
         return known | (named - assigned)
     raise AssignmentError(
-        f"Which lesson is the assignment? {_describe_lessons(files)} Add --lesson NUMBER. Nothing was graded."
+        f"Which lesson is the assignment? {_describe_lessons(files)} Add --lesson NUMBER, or several, such as "
+        "--lesson 05,06. Nothing was graded."
     )
 
 

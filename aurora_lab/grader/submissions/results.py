@@ -60,7 +60,7 @@ def write_class_results(
     learners = LearnerIndex((copy for item in matchable for copy in teams.copies_for_members(item)), roster)
     adjustments_file = adjustments_file or folder / ADJUSTMENTS_FILE
     adjustments = (
-        read_adjustments(adjustments_file, learners, max_points_by_exercise)
+        read_adjustments(adjustments_file, learners, max_points_by_exercise, assignments)
         if adjustments_file.exists()
         else Adjustments()
     )
@@ -101,22 +101,34 @@ def write_class_results(
     (folder / "grades.md").write_text(markdown, encoding="utf-8")
     grades = [grade for grade in grades if grade.attempt.lesson in lessons]
     messages.notes += format_most_missed(find_missed_exercises(learners, grades))
+    messages.notes += _describe_lateness(grades, adjustments, roster, assignments)
     messages.notes += _describe_adjustments(grades, adjustments, assignments)
     messages.notes += gradebook_notes
     messages.is_adjusted = any(change.points for grade in grades for change in grade.changes)
     return messages
 
 
+def _describe_lateness(
+    grades: Sequence[FinalGrade], adjustments: Adjustments, roster: Roster | None, assignments: Assignments
+) -> Iterator[str]:
+    has_penalty = any(entry.is_for_late for entry in adjustments.entries)
+    is_canvas = roster is not None and roster.is_canvas_gradebook
+    late = {item.student for item in grades if (item.has_late_attempt if is_canvas else item.attempt.late)}
+    if late and not has_penalty:
+        advice = (
+            "If Canvas's Late policy is on, Canvas deducts it from the imported marks, adjusted ones too."
+            if is_canvas
+            else f"Unless your platform deducts one, you can add a `late` line to {ADJUSTMENTS_FILE}."
+        )
+        yield f"Handed in late: {join_names(late)}. No late penalty was applied. {advice}"
+    elif late and is_canvas and assignments.accepts_unclear_rows:
+        yield f"If Canvas's Late policy is on, remove the `late` line from {ADJUSTMENTS_FILE}, or both are deducted."
+
+
 def _describe_adjustments(
     grades: Sequence[FinalGrade], adjustments: Adjustments, assignments: Assignments
 ) -> Iterator[str]:
     """Yield a note on each effect of the adjustments that their author may not expect."""
-    late = {item.student for item in grades if item.attempt.late}
-    if late and not any(entry.is_for_late for entry in adjustments.entries):
-        yield (
-            f"Handed in late: {join_names(late)}. No late penalty was applied. To set one, add a `late` line to "
-            f"{ADJUSTMENTS_FILE}."
-        )
     if above_maximum := [
         f"{item.student} has {format_points(item.points)} of {item.attempt.of} points in lesson {item.attempt.lesson}"
         for item in grades
@@ -131,7 +143,11 @@ def _describe_adjustments(
         place = f"{ADJUSTMENTS_FILE}, line {entry.line_number}"
         if entry.exercise and not is_counted(entry.exercise, assignment.counted):
             yield f"{place} changes no mark, because {entry.exercise} doesn't count."
-        elif entry.points and not (entry.exercise or entry.out_of) and assignment.maximum not in (None, of):
+        elif entry.exercise or entry.out_of or not entry.points:
+            continue
+        elif assignment.joint_lessons:
+            yield f"{place} gives {format_points(entry.points)} of the {of} points of lesson {entry.lesson} alone."
+        elif assignment.maximum not in (None, of):
             points = format_points(entry.points)
             maximum = format_points(assignment.maximum or 0)
             yield (

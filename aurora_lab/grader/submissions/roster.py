@@ -39,6 +39,8 @@ TRANSLITERATIONS = str.maketrans(
 )
 PARTICIPANT_PATTERN = re.compile(r"[^\W\d]{4,}(?:/[^\W\d]+)? ?(\d+)")
 """Matches an anonymous entry in Moodle's list for blind marking, such as `Participant 4711` or `Teilnehmer/in4711`."""
+TEST_STUDENT_LOGIN_PATTERN = re.compile(r"[0-9a-f]{40}")
+"""Canvas translates its Test Student's name, but always gives it a hash as its login."""
 CANVAS = "canvas"
 MOODLE = "moodle"
 BLACKBOARD = "blackboard"
@@ -214,6 +216,28 @@ class Roster:
     def is_moodle_worksheet(self) -> bool:
         """Whether this is Moodle's grading worksheet for one assignment, in which everyone has a participant number."""
         return self._participant_column is not None
+
+    @cached_property
+    def is_canvas_gradebook(self) -> bool:
+        return (
+            "ID" in self.header
+            and not {"Section", "SIS User ID", "SIS Login ID"}.isdisjoint(self.header)
+            and (self.header[0] in ("Student", "LastName") or bool(self.maxima_rows))
+        )
+
+    def is_test_student(self, row: int | None) -> bool:
+        """Return whether a row is the account behind Canvas's Student View."""
+        if row is None or not self.is_canvas_gradebook:
+            return False
+        ids = self._cells_with_role(row, ColumnRole.ID)
+        has_name = "teststudent" in name_variants(self.display_name(row))
+        return has_name or (row == len(self.rows) - 1 and any(map(TEST_STUDENT_LOGIN_PATTERN.fullmatch, ids)))
+
+    def is_excused(self, row: int | None, column: int | None) -> bool:
+        return row is not None and is_keyword(self.cell(row, column), "excused")
+
+    def learner_rows(self) -> list[int]:
+        return [row for row in self.person_rows() if not self.is_test_student(row)]
 
     def person_rows(self) -> list[int]:
         """Return the first row of each person. If some rows have an id, those without one aren't people."""

@@ -38,7 +38,7 @@ from aurora_lab.grader.submissions.lateness import (
     update_lateness,
 )
 from aurora_lab.grader.submissions.learners import submitter_of
-from aurora_lab.grader.submissions.roster import Roster, Submitter
+from aurora_lab.grader.submissions.roster import GITHUB, Roster, Submitter
 from aurora_lab.grader.submissions.similarity import extract_fingerprints
 from aurora_lab.grader.submissions.variants import ClassVariants
 
@@ -155,15 +155,20 @@ def assign_files(
 ) -> None:
     """Take every file as handed in for one of `lessons`. A notebook of another lesson won't be graded."""
     run.lessons = lessons
-    have_assignment = {
-        identity(item.submitter, roster) for item in run.files if item.submission.assignment in lessons
-    }
+    handed_in = {(identity(item.submitter, roster), item.submission.assignment) for item in run.files}
+    have_assignment = {learner for learner, lesson in handed_in if lesson in lessons}
     for item in run.files:
         submission = item.submission
         previous = store.find_previous(item.file.name)
         earlier_lesson = previous.expected_lesson if previous else ""
         if not submission.assignment:  # it can't be read
-            submission = replace(submission, assignment=min(lessons) if len(lessons) == 1 else earlier_lesson)
+            learner = identity(item.submitter, roster)
+            lacking = {lesson for lesson in lessons if (learner, lesson) not in handed_in}
+            # A folder or a repository may hold the whole term.
+            is_for_these = len(lessons) == 1 or (lessons and submission.platform not in ("", GITHUB))
+            submission = replace(
+                submission, assignment=min(lacking or lessons) if is_for_these else earlier_lesson
+            )
         elif submission.assignment not in lessons:
             lesson = earlier_lesson if earlier_lesson in lessons else max(lessons)
             submission = replace(submission, contains=submission.assignment, assignment=lesson).as_reported()
@@ -200,12 +205,12 @@ def apply_assignments(
         assignment = by_lesson[submission.expected_lesson]
         if assignment.lesson in run.lessons:  # the roster may be an export of this assignment alone
             submission = update_lateness(submission, find_cell(submission), assignment.due)
-        return replace(submission, counted=assignment.counted_in(submission.core))
+        return replace(submission, rule=assignment.rule)
 
     store.update_all(update)
     for item in run.files:
         assignment = by_lesson[item.submission.assignment]
-        submission = replace(item.submission, counted=assignment.counted_in(item.submission.core))
+        submission = replace(item.submission, rule=assignment.rule)
         if roster is not None:
             row = roster.find_row(item.submitter)
             submission = replace(submission, roster_id="" if row is None else roster.lasting_id(row))

@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
+from enum import IntEnum
 
 from aurora_lab.grader.counting import is_counted, sum_counted
 from aurora_lab.grader.lesson_info import max_points_by_exercise
@@ -14,6 +15,17 @@ from aurora_lab.grader.submissions.adjustments import Adjustment, Adjustments
 from aurora_lab.grader.submissions.assignments import LAST_ATTEMPT, Assignment, Assignments
 from aurora_lab.grader.submissions.grade_store import is_same_file
 from aurora_lab.grader.submissions.learners import Learner, LearnerIndex
+
+
+class Override(IntEnum):
+    """Which marks of somebody else's the adjustments for one learner replace."""
+
+    NONE = 0
+    ZERO = 1
+    """The row is for the whole term, so its author may not have seen this mark."""
+    UNLESS_HIGHER = 2
+    """The row is about an exercise or a deadline, which a higher mark may already allow for."""
+    ANY = 3
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,6 +37,7 @@ class PointsChange:
     points: float
     """The difference from the earned points."""
     reason: str
+    is_extension: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,6 +54,8 @@ class FinalGrade:
     learner_key: tuple[str, ...] = ()
     attempt_points: Sequence[float] = ()
     counted: Sequence[str] = ()
+    override: Override = Override.NONE
+    has_late_attempt: bool = False
 
     @property
     def points(self) -> float:
@@ -58,6 +73,56 @@ class FinalGrade:
         return earned
 
 
+@dataclass(frozen=True, slots=True)
+class AssignmentGrade:
+    """A learner's grades for the lessons of one assignment, which add up to a mark."""
+
+    assignment: Assignment
+    parts: Sequence[FinalGrade]
+
+    @property
+    def student(self) -> str:
+        return self.parts[0].student
+
+    @property
+    def points(self) -> float:
+        return sum(part.points for part in self.parts)
+
+    @property
+    def of(self) -> int:
+        return sum(part.attempt.of for part in self.parts)
+
+    @property
+    def mark(self) -> float:
+        return self.assignment.scale(self.points, self.of)
+
+    @property
+    def is_complete(self) -> bool:
+        """False if a lesson's notebook couldn't be graded, which mustn't count as 0 points."""
+        return len(self.parts) == len(self.assignment.lessons)
+
+    @property
+    def has_late_attempt(self) -> bool:
+        return any(part.has_late_attempt for part in self.parts)
+
+    def replaces(self, value: float | None) -> bool:
+        """Return whether the learner's adjustments beat somebody else's mark. None is a word, such as `EX`."""
+        overrides = [part.override for part in self.parts]
+        if min(overrides) is Override.ANY:
+            return True
+        if max(overrides) >= Override.UNLESS_HIGHER:
+            return value is None or value <= self.mark
+        return max(overrides) is Override.ZERO and value == 0
+
+
+def sum_grades(grades: Sequence[FinalGrade], assignment: Assignment) -> list[AssignmentGrade]:
+    by_learner: defaultdict[tuple[str, tuple[str, ...]], list[FinalGrade]] = defaultdict(list)
+    for grade in grades:
+        if grade.attempt.lesson in assignment.lessons:
+            by_learner[grade.student, grade.learner_key].append(grade)
+    return [AssignmentGrade(assignment, parts) for parts in by_learner.values()]
+
+
 def compute_final_grades(
     learners: LearnerIndex, assignments: Assignments, adjustments: Adjustments | None = None
 ) -> list[FinalGrade]:
@@ -73,6 +138,18 @@ def compute_final_grades(
         if adjustment.learner is not None and adjustment.points is not None:
             learners_by_key.setdefault(adjustment.learner.key, adjustment.learner)
             attempts_by_key[adjustment.learner.key, adjustment.lesson] += []
+    ungraded = {
+        (learners.learner_for(item).key, item.expected_lesson)
+        for item in learners.submissions
+        if item.trouble and not item.is_stray
+    }
+    for key, lesson in list(attempts_by_key):
+        # The assignment's other lessons earn 0 points if they weren't handed in.
+        for other in assignments.get(lesson).lessons:
+            if ungraded.isdisjoint({(key, other), (key, "")}):
+                attempts_by_key[key, other] += []
+    # A shift has no checks that would tell its maximum.
+    maxima = {attempt.lesson: attempt.of for attempts in attempts_by_key.values() for attempt in attempts}
     grades = []
     for (key, lesson), attempts in attempts_by_key.items():
         assignment = assignments.get(lesson)
@@ -80,7 +157,7 @@ def compute_final_grades(
             _apply_current_points(
                 attempt, max_points_by_exercise(lesson), assignment.counted_in(attempt.core)
             )
-            for attempt in _distinct_attempts(attempts) or [Attempt(lesson, "", 0, {})]
+            for attempt in _distinct_attempts(attempts) or [Attempt(lesson, "", maxima.get(lesson, 0), {})]
         ]
         applicable = adjustments.applying_to(learners_by_key[key], lesson)
         grades.append(_select_grade(learners_by_key[key], rescored, applicable, assignment))
@@ -116,6 +193,7 @@ def _select_grade(
         sum_counted(attempt.exercises, assignment.counted_in(attempt.core)) for attempt in attempts
     ]
     attempt_count = sum(bool(attempt.handed_in or attempt.exercises) for attempt in attempts)
+    has_late_attempt = any(attempt.late for attempt in attempts)
     if assignment.attempt == LAST_ATTEMPT:
         # One submission may hold several files, such as a backup. Of those, the best counts.
         last = attempts[-1]
@@ -130,10 +208,23 @@ def _select_grade(
             learner.key,
             attempt_points,
             assignment.counted_in(attempt.core),
+            max(
+                (_find_override(item, assignment.counted_in(attempt.core)) for item in adjustments),
+                default=Override.NONE,
+            ),
+            has_late_attempt,
         )
         for attempt in attempts
     ]
     return max(grades, key=lambda grade: (grade.points / (grade.attempt.of or 1), grade.attempt.points))
+
+
+def _find_override(adjustment: Adjustment, counted: Sequence[str]) -> Override:
+    if adjustment.learner is None or (adjustment.exercise and not is_counted(adjustment.exercise, counted)):
+        return Override.NONE
+    if not adjustment.lesson:
+        return Override.ZERO
+    return Override.UNLESS_HIGHER if adjustment.exercise or adjustment.is_extension else Override.ANY
 
 
 def _apply_current_points(attempt: Attempt, max_points: Mapping[str, int], counted: Sequence[str]) -> Attempt:
@@ -169,15 +260,15 @@ def _compute_changes(
     total = sum_counted(attempt.exercises, counted)
     total += sum(change.points for change in changes if is_counted(change.target, counted))
     for_late_work = [
-        adjustment
-        for adjustment in for_lesson
-        if adjustment.is_for_late or (adjustment.points is None and adjustment.fraction is None)
+        adjustment for adjustment in for_lesson if adjustment.is_for_late or adjustment.is_extension
     ]
     unconditional = [adjustment for adjustment in for_lesson if adjustment not in for_late_work]
     for group in (for_late_work if attempt.late else [], unconditional):
         if group:
             adjusted = _adjusted_points(group[-1], total, attempt.of)
-            changes.append(PointsChange(attempt.lesson, adjusted - total, group[-1].reason))
+            changes.append(
+                PointsChange(attempt.lesson, adjusted - total, group[-1].reason, group[-1].is_extension)
+            )
             total = adjusted
     return changes
 

@@ -15,6 +15,7 @@ from zipfile import ZIP_DEFLATED, BadZipFile, ZipFile
 from aurora_lab.grader.submissions.attribution import FEEDBACK_FILE, identify_submitters, moodle_feedback_path
 from aurora_lab.grader.submissions.discovery import SubmittedFile
 from aurora_lab.grader.submissions.roster import (
+    CANVAS,
     PARTICIPANT_PATTERN,
     Roster,
     RosterError,
@@ -41,6 +42,13 @@ def read_upload_paths(export_file: Path, roster: Roster) -> dict[int, str]:
             "zip of an assignment's submissions."
         )
     return upload_paths
+
+
+def describe_upload(upload_paths: Mapping[int, str]) -> str:
+    """Return what learners have to be told, or ""."""
+    if any(path.startswith(f"{CANVAS}/") for path in upload_paths.values()):
+        return f"Canvas names each file after the learner's own upload. Have them rename it to {COURSE_ZIP_NAME}."
+    return ""
 
 
 def write_upload_zip(courses: Mapping[int, Path], upload_paths: Mapping[int, str], target: Path) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
 import pytest
@@ -51,9 +52,9 @@ def grade_with_adjustments(graded_class: GradedClass, lines: str) -> tuple[list[
         ("late,,50%,half\nBo Lee,00.6,1,right too", ["3", "3", ""]),
         ("everybody,00.6,1,unclear", ["4", "6", ""]),
         ("everybody,00.6,1,unclear\nAnn Smith,00.6,0,no", ["3", "6", ""]),
-        ("Ann Smith,,100%,agreed\neverybody,00,50%,too easy", ["3", "2.5", ""]),
-        ("everybody,00,50%,too easy\neverybody,,100%,as usual", ["1.5", "2.5", ""]),
-        ("Ann Smith,00,50%,with Bo\nAnn Smith,00.6,1,yes", ["2", "5", ""]),
+        ("Ann Smith,,100% of earned,agreed\neverybody,00,50% of earned,too easy", ["3", "2.5", ""]),
+        ("everybody,00,50% of earned,too easy\neverybody,,100% of earned,as usual", ["1.5", "2.5", ""]),
+        ("Ann Smith,00,50% of earned,with Bo\nAnn Smith,00.6,1,yes", ["2", "5", ""]),
         ("Ann Smith,00.5,1,a\nAnn Smith,00.5,0,b", ["3", "5", ""]),
         ("Ann Smith,0.5,1,as Excel has it", ["4", "5", ""]),
         ("Ann Smith,00. Mai,1,as Excel has it in German", ["4", "5", ""]),
@@ -90,6 +91,13 @@ def test_valid_adjustment_changes_gradebook_points(
         ("Ann Smith,00,+1,x", "“+1” is not a number"),
         ("Ann Smith,00.1,1 of 2,x", "“1 of 2” must be for a whole lesson"),
         ("Ann Smith,00,1/0,x", "have a maximum above 0"),
+        ("Ann Smith,00,90%,x", "Write `90 of 100`, or `90% of earned`."),
+        ("everybody,00.6,50%,x", "Write the points, or `50% of earned`."),
+        ("Ann Smith,00,30 of 10,x", "“30 of 10” is more than the maximum of 10."),
+        ("Ann Smith,00,17,x", "more than the maximum of 6. Write a mark with its maximum"),
+        ("Ann Smith,00.6,2,x", "more than the maximum of 1."),
+        ("Ann Smith,Week 5,1,x", "no assignment called “Week 5” has been graded"),
+        ("Ann Smith,00.1+00.2,1,x", "isn't a list of lessons"),
         ("Ann Smith,,5,x", "names no exercise or lesson"),
         ("late,00.1,50%,x", "only a whole lesson can be late. Write 00"),
         ("Ann Smith,9.1,1,x", "may be 09.1 or 09.10"),
@@ -106,7 +114,7 @@ def test_invalid_line_is_reported_and_other_lines_still_apply(
 
 @pytest.mark.parametrize(
     ("points", "mark"),
-    [("5", "25"), ("5 of 30", "5"), ("17/30", "17"), ('"8,5 of 10"', "25.5"), ("50%", "7.5")],
+    [("5", "25"), ("5 of 30", "5"), ("17/30", "17"), ('"8,5 of 10"', "25.5"), ("50% of earned", "7.5")],
 )
 def test_feedback_shows_the_mark_that_an_adjustment_gives(
     graded_class: GradedClass, points: str, mark: str
@@ -119,10 +127,13 @@ def test_feedback_shows_the_mark_that_an_adjustment_gives(
     assert (note in output) == (points == "5")
 
 
-def test_points_above_maximum_are_applied_with_warning(graded_class: GradedClass) -> None:
-    points, output = grade_with_adjustments(graded_class, "Ann Smith,00,44,a slip\nBo Lee,00,6,all")
-    assert points == ["44", "6", ""]
-    assert "Because of adjustments.csv, Ann Smith has 44 of 6 points in lesson 00." in output
+def test_folder_of_an_earlier_release_keeps_rows_that_are_now_refused(graded_class: GradedClass) -> None:
+    stored = {"version": 1, "default_count": "", "assignments": []}
+    (graded_class.folder / "grades" / "assignments.json").write_text(json.dumps(stored))
+    for _ in range(2):
+        points, output = grade_with_adjustments(graded_class, "Ann Smith,00,44,a slip\nBo Lee,00,50%,copied")
+        assert points == ["44", "2.5", ""]
+        assert "Because of adjustments.csv, Ann Smith has 44 of 6 points in lesson 00." in output
 
 
 def test_adjustment_survives_resubmission_and_reports_show_escaped_reason(graded_class: GradedClass) -> None:
@@ -164,7 +175,7 @@ def test_file_without_header_is_rejected(graded_class: GradedClass) -> None:
 
 
 def test_ambiguous_learner_name_gives_error_that_asks_for_id(tmp_path: Path) -> None:
-    (tmp_path / "a.csv").write_text(f"{HEADER}Ann Smith,00,5,x\n2,00,5,x\n")
+    (tmp_path / "a.csv").write_text(f"{HEADER}Ann Smith,00,1,x\n2,00,1,x\n")
     roster = Roster(["Name", "ID"], [["Ann Smith", "1"], ["Ann Smith", "2"]])
     adjustments = read_adjustments(tmp_path / "a.csv", LearnerIndex([], roster), lambda _lesson: {"00.1": 1})
     assert [line.learner.row for line in adjustments.entries if line.learner] == [1]
@@ -174,7 +185,7 @@ def test_ambiguous_learner_name_gives_error_that_asks_for_id(tmp_path: Path) -> 
 def parse(tmp_path: Path, text: str) -> Adjustments:
     (tmp_path / "adjustments.csv").write_text(text, encoding="utf-8")
     learners = LearnerIndex([Submission("a", student="Ann Smith"), Submission("b", student="Anne Smyth")])
-    exercises = {"05": dict.fromkeys(["05.1", "05.3", "05.10", "05.12"], 1)}
+    exercises = {"05": dict.fromkeys(["05.1", "05.3", "05.10", "05.12"], 2)}
     return read_adjustments(tmp_path / "adjustments.csv", learners, lambda lesson: exercises.get(lesson, {}))
 
 
@@ -219,7 +230,7 @@ def test_row_is_read_or_refused(tmp_path: Path, row: str, fields: dict | str) ->
 def test_columns_are_found_by_their_headers_and_two_are_required(tmp_path: Path) -> None:
     (entry,) = parse(tmp_path, "Punkte;Last name;First name;Aufgabe\n2;Smith;Ann;05\n").entries
     assert (entry.learner.name, entry.lesson, entry.points, entry.reason) == ("Ann Smith", "05", 2, "")
-    assert parse(tmp_path, "learner,points\nall,50%\n").entries == [Adjustment(2, fraction=0.5)]
+    assert parse(tmp_path, "learner,points\nall,50% of earned\n").entries == [Adjustment(2, fraction=0.5)]
     for header in ("learner,reason", "points,reason", "a,b"):
         with pytest.raises(TableError, match="no header"):
             parse(tmp_path, f"{header}\nall,1\n")
@@ -227,7 +238,7 @@ def test_columns_are_found_by_their_headers_and_two_are_required(tmp_path: Path)
 
 def test_row_for_a_learner_beats_one_for_a_lesson_which_beats_a_later_one(tmp_path: Path) -> None:
     rows = ["Ann Smith,,1%", "all,05,2%", "all,,3%", "all,,4%", "Anne Smyth,,5%"]
-    adjustments = parse(tmp_path, HEADER + "\n".join(rows))
+    adjustments = parse(tmp_path, HEADER + "\n".join(f"{row} of earned" for row in rows))
     ann = adjustments.entries[0].learner
     assert [entry.fraction for entry in adjustments.applying_to(ann, "05")] == [0.03, 0.04, 0.02, 0.01]
     assert [entry.fraction for entry in adjustments.applying_to(ann, "06")] == [0.03, 0.04, 0.01]

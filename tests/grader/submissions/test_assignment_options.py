@@ -73,7 +73,7 @@ def test_folder_of_an_earlier_release_counts_everything_until_the_core_is_chosen
 
 
 @pytest.mark.parametrize(
-    "content", ["{", "[]", "{}", json.dumps({"version": 2, "default_count": "", "assignments": []})]
+    "content", ["{", "[]", "{}", json.dumps({"version": 3, "default_count": "", "assignments": []})]
 )
 def test_unreadable_or_newer_file_is_refused(tmp_path, content):
     (tmp_path / "assignments.json").write_text(content)

@@ -152,7 +152,7 @@ def test_invalid_count_is_refused(graded: GradedClass, count: str, message: str)
 
 @pytest.mark.parametrize(
     ("content", "message"),
-    [("{", "cannot be read"), ("[]", "cannot be read"), ('{"version": 2}', "written by a newer release")],
+    [("{", "cannot be read"), ("[]", "cannot be read"), ('{"version": 3}', "written by a newer release")],
 )
 def test_unreadable_assignments_stop_the_run(graded: GradedClass, content: str, message: str) -> None:
     graded.grade_download(DOWNLOAD, ROSTER)

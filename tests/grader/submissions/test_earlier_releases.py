@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from aurora_lab.grader.lesson_info import max_points_by_exercise
 from support import ROOT, TESTS_FOLDER
 from support.commands import run_command
 from support.grader.graded_class import GradedClass, scored_notebook, stub_grading
@@ -22,7 +23,8 @@ NOTICE = (
 
 
 def canvas(ann: str = "", bo: str = "") -> str:
-    header = "Student,ID,SIS User ID,Lesson 01 (501),Lesson 05 (502)\n    Points Possible,,,9,10\n"
+    points = sum(max_points_by_exercise("05").values())
+    header = f"Student,ID,SIS User ID,Lesson 01 (501),Lesson 05 (502)\n    Points Possible,,,9,{points}\n"
     return f'{header}"Smith, Ann",11,1,{ann},\n"Lee, Bo",12,2,{bo},\n'
 
 

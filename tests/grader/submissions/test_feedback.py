@@ -24,7 +24,7 @@ UPLOADS = {
         "Bo_de Lee_4711_assignsubmission_file/00_start_here.ipynb",
         "Bo de Lee_4711_assignsubmission_file/feedback.html",
     ),
-    "canvas": ("submissions/leebo_LATE_4711_98765_00_start_here.ipynb", "leebo_4711_98765_feedback.html"),
+    "canvas": ("submissions/leebo_LATE_4711_98765_00_start_here.ipynb", "leebo_4711_98765_feedback.ipynb"),
     "brightspace": (
         "4711-815 - Bo Lee - Dec 1, 2026 600 PM/00_start_here.ipynb",
         "4711-815 - Bo Lee - Dec 1, 2026 600 PM/feedback.html",

@@ -10,7 +10,7 @@ import pytest
 
 from aurora_lab.grader.grade import Result
 from aurora_lab.grader.report import Submission
-from aurora_lab.grader.submissions.assignments import LAST_ATTEMPT, Assignments
+from aurora_lab.grader.submissions.assignments import LAST_ATTEMPT, AssignmentOptions, Assignments
 from aurora_lab.grader.submissions.autograder import write_autograder_results
 from aurora_lab.grader.submissions.feedback import write_feedback_pages
 from aurora_lab.grader.submissions.grade_store import GradeStore, GradeStoreError, grading_digest
@@ -64,7 +64,7 @@ def test_canvas_gradebook_gets_best_or_last_attempt_and_keeps_other_cells(tmp_pa
         make_submission("4", "nobody", 3),
     ]
     assignments = Assignments()
-    assign_columns(roster, assignments, ["05"], {})
+    assign_columns(roster, assignments, ["05"], AssignmentOptions())
     grades = compute_final_grades(LearnerIndex(submissions, roster), assignments)
     write_gradebook(tmp_path / "back.csv", roster, grades, assignments, ["05"])
     lines = list(csv.reader((tmp_path / "back.csv").read_text(encoding="utf-8-sig").splitlines()))
@@ -91,7 +91,7 @@ def test_moodle_roster_gets_new_lesson_column_in_original_encoding(tmp_path: Pat
         None,
     ]
     assignments = Assignments()
-    assign_columns(roster, assignments, ["05"], {})
+    assign_columns(roster, assignments, ["05"], AssignmentOptions())
     grades = compute_final_grades(LearnerIndex([make_submission("1", "ann", 2)], roster), assignments)
     write_gradebook(tmp_path / "back.csv", roster, grades, assignments, ["05"])
     lines = (tmp_path / "back.csv").read_text(encoding=encoding).splitlines()

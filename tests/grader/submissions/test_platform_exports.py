@@ -240,7 +240,10 @@ def test_every_mark_and_report_line_of_an_export_is_right(
     stub_grading(monkeypatch, SANDBOX)
     download(tmp_path, export)
     (tmp_path / "grades").mkdir()
-    (tmp_path / "grades" / "adjustments.csv").write_text("learner,exercise,points,reason\nlate,,50%,Late.\n")
+    late = "late without policy" if build is canvas else "late"
+    (tmp_path / "grades" / "adjustments.csv").write_text(
+        f"learner,exercise,points,reason\n{late},,50%,Late.\n"
+    )
 
     exit_code, output = grade(tmp_path, export, "--sandbox", "limits", "--jobs", "1")
 

@@ -77,8 +77,6 @@ def test_only_the_assignments_column_is_written_and_the_choice_is_remembered(
         (files(ann="01"), ["--column", "00=Lesson 00"], QUESTION),
         (files(ann="01", bo="01"), ["--lesson", "00"], "No notebook is of lesson 00."),
         (files(ann="01"), ["--lesson", "77"], "there is no lesson 77"),
-        (files(ann="00 01"), ["--lesson=00,01", "--column=Lesson 00"], "Name one with --lesson"),
-        (files(ann="00 01"), ["--column=00=Lesson 00", "--column=01=Lesson 00"], "can't share the column"),
     ],
 )
 def test_unclear_assignment_is_asked_for_before_anything_is_written(

@@ -152,7 +152,9 @@ def test_gradebook_keeps_separator_encoding_and_decimal_mark_of_roster(
     graded_class: GradedClass, prefix: str, separator: str, encoding: str, points: str
 ) -> None:
     graded_class.submit("ann/00.ipynb", 3)
-    (graded_class.folder / "grades" / "adjustments.csv").write_text("learner,exercise,points\nann,00,50%\n")
+    (graded_class.folder / "grades" / "adjustments.csv").write_text(
+        "learner,exercise,points\nann,00,50% of earned\n"
+    )
     other_name = "Šťastný Łukasz" if encoding == "cp1250" else "Jörg Müller"
 
     def csv_bytes(cell: str) -> bytes:

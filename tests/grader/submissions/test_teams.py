@@ -60,8 +60,8 @@ def test_platform_feedback_zip_has_page_only_for_submitting_member(tmp_path: Pat
     graded_class.submit("leebo_12_815_work.ipynb", 4)
     assert gradebook_points(graded_class, TEAMS)[:2] == [["4"], ["4"]]
     with ZipFile(tmp_path / "grades" / "feedback-canvas.zip") as archive:
-        assert archive.namelist() == ["leebo_12_815_feedback.html"]
-        assert b"<h1>Bo Lee</h1>" in archive.read("leebo_12_815_feedback.html")
+        assert archive.namelist() == ["leebo_12_815_feedback.ipynb"]
+        assert b"<h1>Feedback for Bo Lee</h1>" in archive.read("leebo_12_815_feedback.ipynb")
 
 
 @pytest.mark.parametrize(

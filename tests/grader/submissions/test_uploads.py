@@ -10,7 +10,7 @@ from click.testing import CliRunner
 
 from aurora_lab.cli.main import main
 from aurora_lab.grader.submissions.roster import Roster, RosterError
-from aurora_lab.grader.submissions.uploads import read_upload_paths, write_upload_zip
+from aurora_lab.grader.submissions.uploads import describe_upload, read_upload_paths, write_upload_zip
 
 ROSTER = Roster(["Name", "ID"], [["Ann Smith", "a1"], ["Lee, Bo", "b2"], ["Cy Fox", "c3"]])
 WORKSHEET = 'Identifier,"Full name",Grade\n"Participant 4711","Ann Smith",\n"Participant 4712","Bo Lee",\n'
@@ -59,6 +59,7 @@ def test_upload_zip_has_one_course_per_learner_in_platform_layout(
         download.write_text(WORKSHEET)
     upload_paths = read_upload_paths(download, ROSTER)
     assert upload_paths.keys() == {0, 1}
+    assert ("rename it" in describe_upload(upload_paths)) == expected[0].startswith("smithann")
     write_upload_zip(courses, upload_paths, tmp_path / "upload.zip")
     with ZipFile(tmp_path / "upload.zip") as archive:
         assert archive.namelist() == expected

@@ -7,13 +7,18 @@ The layouts follow public examples of each platform's files. Each assignment has
 
 from __future__ import annotations
 
+import csv
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
+from pathlib import Path
+from zipfile import ZipFile
 
 NAMES = ("Ann Smith", "Bo Lee", "Cy Young", "Di Wu")
 LOGINS = ("asmith", "b_lee", "lee", "dwu")
 ANN, BO, CY, DI = PEOPLE = range(4)
+TEST_STUDENT = 4
 TITLES = ("Homework A", "Homework B", "Homework C")
 Table = list[list[str]]
 
@@ -94,23 +99,89 @@ class Sakai(Platform):
         )
 
 
+@dataclass
 class Canvas(Platform):
+    """Follows instructure/canvas-lms. Each method names the part of its source."""
+
     feedback_zip = "feedback-canvas.zip"
+    missing_policy: bool = False
+    late_deduction: float = 0
+    """The points that the Late policy takes from any late submission."""
+    has_test_student: bool = False
+    deadlines: dict[int, int] = field(default_factory=dict)
+    """The number of each week's first late upload."""
+
+    def pass_deadline(self, week: int) -> None:
+        """`Submission#score_missing`: the 0 is an ordinary score, and stays when the work arrives."""
+        self.deadlines[week] = sum(upload.week == week for upload in self.uploads)
+        for person in PEOPLE:
+            if self.missing_policy and person not in self.latest(week):
+                self.marks.setdefault((week, person), "0.00")
+
+    def is_late(self, upload: Upload) -> bool:
+        return upload.number >= self.deadlines.get(upload.week, len(self.uploads))
+
+    def file_id(self, upload: Upload, name: str) -> int:
+        return 9000 + 1000 * upload.week + 10 * upload.number + list(upload.files).index(name)
 
     def path(self, upload: Upload, name: str) -> str:
-        user = "".join(NAMES[upload.person].lower().split()[::-1])
-        return f"{user}_{11 + upload.person}_{9000 + 100 * upload.week + upload.number}_{name}"
+        user = "".join((*NAMES, "Test Student")[upload.person].lower().split()[::-1])
+        late = "_LATE" if self.is_late(upload) else ""
+        return f"{user}{late}_{11 + upload.person}_{self.file_id(upload, name)}_{name}"
 
     def header(self, week: int) -> str:
         return f"{TITLES[week]} ({501 + week})"
 
     def export(self, week: int) -> Table:
+        """`GradebookExporter`: scores are after the late deduction, and the Test Student comes last."""
         names = [", ".join(name.split()[::-1]) for name in NAMES]
+        test_student = [
+            "Student, Test",
+            str(11 + TEST_STUDENT),
+            "",
+            "4c96" * 10,
+            *self.cells(TEST_STUDENT),
+            "",
+        ]
         return [
             ["Student", "ID", "SIS User ID", "SIS Login ID", *map(self.header, range(3)), "Current Score"],
             ["    Points Possible", "", "", "", "20.00", "20.00", "20.00", "(read only)"],
             *([names[n], str(11 + n), str(14 - n), LOGINS[n], *self.cells(n), "50.00"] for n in PEOPLE),
+            *([test_student] if self.has_test_student else []),
         ]
+
+    def import_gradebook(self, path: Path) -> None:
+        """`GradebookImporter` skips unchanged scores. `Submission#score_late_or_none` deducts from the others."""
+        _, *rows = csv.DictReader(path.read_text(encoding="utf-8-sig").splitlines())
+        for row in rows:
+            person = int(row["ID"]) - 11
+            for week in range(3):
+                cell = row[self.header(week)]
+                score = cell if cell in ("", "EX") else f"{float(cell):.2f}"
+                if score != self.marks.get((week, person), ""):
+                    upload = self.latest(week).get(person)
+                    if upload and self.is_late(upload) and score not in ("", "EX"):
+                        score = f"{max(float(score) - self.late_deduction, 0):.2f}"
+                    self.marks[week, person] = score
+
+    def reupload(self, week: int, path: Path) -> dict[int, dict[str, bytes]]:
+        """Return the files that each person gets, by name.
+
+        `infer_comment_context_from_filename` ignores a file unless its ids are those of a file in the person's
+        submission, and gives it that file's name.
+        """
+        names = {
+            (11 + person, self.file_id(upload, name)): name
+            for person, upload in self.latest(week).items()
+            for name in upload.files
+        }
+        received: dict[int, dict[str, bytes]] = {}
+        with ZipFile(path) as archive:
+            for member in archive.namelist():
+                user, file = [int(part) for part in member.split("_") if re.fullmatch(r"\d+", part)][:2]
+                if (user, file) in names:
+                    received.setdefault(user - 11, {})[names[user, file]] = archive.read(member)
+        return received
 
 
 class Moodle(Platform):
