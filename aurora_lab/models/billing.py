@@ -7,6 +7,7 @@
     automated backup  the part above the volume's size, unless the retention period is 1 day (FACTS 8.36)
     snapshots         each at its full size                                 (FACTS 8.36)
     global database   each write once more for each secondary, with either storage type (FACTS 8.8)
+    RDS Proxy         each vCPU-hour, and each ACU-hour but at least 8 ACUs  (FACTS 8.10)
     Extended Support  each vCPU-hour and ACU-hour, readers too              (FACTS 8.12)
 
 A change of the storage type or of the Extended Support tier starts a new period with its own prices. A month has 730
@@ -16,6 +17,7 @@ is rounded once (see `money.py`).
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from decimal import Decimal
@@ -23,7 +25,7 @@ from fractions import Fraction
 from itertools import pairwise
 from typing import Any, Final
 
-from aurora_lab.models.curves import Curve, Number, to_fraction
+from aurora_lab.models.curves import ZERO_CURVE, Curve, Number, to_fraction
 from aurora_lab.models.extended_support import SupportTier
 from aurora_lab.models.money import FINE_PLACES, round_dollars
 from aurora_lab.models.price_book import Price, PriceBook, PriceBookError
@@ -40,6 +42,7 @@ EXTRA = "other"
 SECTIONS = (COMPUTE, STORAGE, IO, BACKUP, SUPPORT, GLOBAL, EXTRA)
 """The order of a bill's sections."""
 MILLION: Final = 10**6
+MIN_PROXY_ACUS: Final = 8
 
 
 @dataclass(frozen=True, slots=True)
@@ -180,6 +183,7 @@ def bill(book: PriceBook, usage: ClusterUsage, start: Number, end: Number) -> Bi
     periods = list(_price_periods(usage, first, last))
     for period in periods:
         lines += _compute_lines(book, usage, period)
+        lines += _serverless_proxy_lines(book, usage, period)
         lines += _storage_and_io_lines(book, usage, period)
     lines += _backup_lines(book, usage, first, last)
     lines += _replication_lines(book, usage, first, last)
@@ -194,7 +198,7 @@ def bill(book: PriceBook, usage: ClusterUsage, start: Number, end: Number) -> Bi
     )
     for secondary in usage.secondaries:
         result = result.merge(bill(book, secondary, first, last))
-    return _with_price_notes(result)
+    return _with_price_notes(result, (line for line in lines if line.price.free))
 
 
 def bill_dsql(book: PriceBook, usage: DsqlUsage, start: Number, end: Number) -> Bill:
@@ -266,22 +270,16 @@ def _price_periods(usage: ClusterUsage, start: Fraction, end: Fraction) -> Itera
 
 
 def _compute_lines(book: PriceBook, usage: ClusterUsage, period: _PricePeriod) -> Iterator[LineItem]:
-    by_vcpu: list[Price] = []
-    by_acu: list[Price] = []
-    if period.support is not SupportTier.NONE:
-        by_vcpu.append(book.get(f"support.{period.support}.vcpu"))
-        by_acu.append(book.get(f"support.{period.support}.acu"))
+    surcharges = [] if period.support is SupportTier.NONE else [f"support.{period.support}"]
     if usage.insights:
-        by_vcpu.append(book.get("insights.vcpu"))
-        by_acu.append(book.get("insights.acu"))
-    if usage.proxy:
-        by_vcpu.append(book.get("proxy"))
+        surcharges.append("insights")
+    by_vcpu = [f"{name}.vcpu" for name in surcharges] + (["proxy"] if usage.proxy else [])
     for instance, instance_class, hours in _instance_hours(usage.instances, period):
         price = book.aurora_instance_price(instance_class, period.io_optimized)
         yield LineItem(
             usage.name, COMPUTE, f"{instance_class}{period.label_suffix}", hours, price, (instance,)
         )
-        for extra in by_vcpu:
+        for extra in map(book.get, by_vcpu):
             yield _surcharge_line(usage.name, extra, hours * _require_vcpus(price), instance)
     for serverless in usage.serverless:
         if serverless.capacity is None:
@@ -291,8 +289,19 @@ def _compute_lines(book: PriceBook, usage: ClusterUsage, period: _PricePeriod) -
         yield LineItem(
             usage.name, COMPUTE, f"serverless{period.label_suffix}", acus, price, (serverless.name,)
         )
-        for extra in by_acu:
-            yield _surcharge_line(usage.name, extra, acus, serverless.name)
+        for name in surcharges:
+            yield _surcharge_line(usage.name, book.get(f"{name}.acu"), acus, serverless.name)
+
+
+def _serverless_proxy_lines(book: PriceBook, usage: ClusterUsage, period: _PricePeriod) -> Iterator[LineItem]:
+    if not usage.proxy:
+        return
+    total = ZERO_CURVE
+    for capacity, count in Counter(item.capacity for item in usage.serverless if item.capacity).items():
+        total = total.plus(capacity.scaled_by(count))
+    if total.points:
+        acus = total.at_least(MIN_PROXY_ACUS).integral(period.start, period.end)
+        yield LineItem(usage.name, EXTRA, "RDS Proxy, serverless", acus, book.get("proxy.acu"))
 
 
 def _instance_hours(
@@ -387,10 +396,11 @@ def _with_price_notes(result: Bill, lines: Iterable[LineItem] = ()) -> Bill:
     """Add the prices' notes to a bill, including the notes of `lines` that were dropped for a quantity of 0."""
     notes = []
     for price in (line.price for line in (*result.lines, *lines)):
+        fact = f"[{price.fact}] " if price.fact else ""
         if price.note:
-            notes.append(f"[{price.fact}] {price.note}")
+            notes.append(fact + price.note)
         if price.free:
             notes.append(
-                f"[{price.fact}] {price.free.normalize():f} {price.unit} are free each month, and have been deducted"
+                f"{fact}{price.free.normalize():f} {price.unit} are free each month, and have been deducted"
             )
     return replace(result, notes=tuple(dict.fromkeys((*result.notes, *notes))))

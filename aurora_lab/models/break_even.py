@@ -24,6 +24,10 @@ from aurora_lab.models.price_book import PriceBook
 from aurora_lab.models.usage import ClusterUsage
 
 SECONDS_PER_HOUR: Final = 3600
+GLOBAL_SCOPE: Final = (
+    "Only the primary cluster's storage type is compared. Both totals include the secondaries as they are planned, "
+    "and the replicated writes."
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,6 +44,8 @@ class BreakEven:
     """The cost of compute and storage on the Standard bill, without secondary clusters."""
     standard_io_cost: Fraction
     """The cost of I/O on the Standard bill, without secondary clusters."""
+    scope: str = ""
+    """What is compared, if that isn't the whole bill."""
 
     @property
     def io_spend(self) -> Fraction:
@@ -49,7 +55,7 @@ class BreakEven:
     @property
     def ios(self) -> Fraction:
         """The number of I/Os at which both bills are equal."""
-        return self.io_spend / self.io_price
+        return self.io_spend / self.io_price if self.io_price else Fraction(0)
 
     @property
     def ios_per_second(self) -> Fraction:
@@ -85,6 +91,7 @@ class BreakEven:
             "terms": {name: str(round_dollars(cost)) for name, cost in self.terms.items()},
             "driver": self.largest_term,
             "io_optimized_saves": str(round_dollars(self.savings)),
+            "scope": self.scope,
             "known": not self.standard.not_measured,
         }
 
@@ -110,6 +117,7 @@ def compute_break_even(book: PriceBook, usage: ClusterUsage, start: Number, end:
         to_fraction(book.get("io.standard").price) / MILLION,
         rest=_section_cost(usage, standard, COMPUTE) + _section_cost(usage, standard, STORAGE),
         standard_io_cost=_section_cost(usage, standard, IO),
+        scope=GLOBAL_SCOPE if usage.secondaries else "",
     )
 
 

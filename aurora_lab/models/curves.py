@@ -7,6 +7,7 @@ is exactly the sum of its hourly bills.
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from decimal import Decimal
@@ -57,9 +58,12 @@ class Curve:
         return total
 
     def at(self, hour: Number) -> Fraction:
-        return next(
-            (value for start, value in reversed(self.points) if start <= to_fraction(hour)), Fraction(0)
-        )
+        index = bisect_right(self.points, to_fraction(hour), key=lambda point: point[0])
+        return self.points[index - 1][1] if index else Fraction(0)
+
+    def at_least(self, minimum: Number) -> Curve:
+        """Return the curve, raised to `minimum` from its first point on."""
+        return Curve(tuple((hour, max(value, to_fraction(minimum))) for hour, value in self.points))
 
     def scaled_by(self, factor: Number) -> Curve:
         return Curve(tuple((hour, value * to_fraction(factor)) for hour, value in self.points))

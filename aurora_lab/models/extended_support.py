@@ -1,4 +1,4 @@
-"""The Extended Support price tier of an Aurora PostgreSQL version on a given day (FACTS 8.45)."""
+"""The Extended Support price tier of an Aurora PostgreSQL version on a given day (FACTS 1.21, 8.45)."""
 
 from __future__ import annotations
 
@@ -14,6 +14,10 @@ SUPPORT_CALENDAR: Final[Mapping[int, tuple[date, date | None]]] = MappingProxyTy
         12: (date(2025, 3, 1), date(2027, 3, 1)),
         13: (date(2026, 3, 1), date(2028, 3, 1)),
         14: (date(2027, 3, 1), None),
+        15: (date(2028, 3, 1), None),
+        16: (date(2029, 3, 1), None),
+        17: (date(2030, 3, 1), None),
+        18: (date(2031, 3, 1), None),
     }
 )
 """For each major version, the dates on which charges and year-3 pricing begin. None means unknown."""

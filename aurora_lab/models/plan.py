@@ -2,23 +2,36 @@
 
 `EXAMPLE_PLAN` is a complete plan, which `aurora-lab bill --example` prints. `[cluster]`, `[rds]` and `[dsql]` are each
 optional, and those in one file are compared. Counts are totals for the whole period, except in `requests`.
+
+Every key changes the bill, or gets an error or a note. So does every missing key that AWS always charges for.
 """
 
 from __future__ import annotations
 
 import re
 import tomllib
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field, replace
 from datetime import date
 from decimal import Decimal
 from fractions import Fraction
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 from aurora_lab.models.billing import HOURS_PER_MONTH
 from aurora_lab.models.curves import ZERO_CURVE, Curve
 from aurora_lab.models.extended_support import SupportTier, support_tier_on
-from aurora_lab.models.plan_table import PlanError, PlanTable, parse_number
+from aurora_lab.models.plan_schedule import (
+    HOURS_PER_DAY,
+    MAX_HOURS,
+    MIN_RUNNING_ACUS,
+    read_capacity,
+    read_running_hours,
+    read_schedule,
+)
+from aurora_lab.models.plan_table import PlanError, PlanTable, format_amount
+from aurora_lab.models.price_book import INSTANCE_CLASS_PATTERN, Price, item_unit, own_price, price_book
+from aurora_lab.models.toml_errors import KeyPath, describe_syntax_error, locate_key
 from aurora_lab.models.usage import (
     ClusterUsage,
     DsqlTransaction,
@@ -32,12 +45,11 @@ from aurora_lab.models.usage import (
 )
 
 EXAMPLE_PLAN: Final = Path(__file__).with_name("plan.toml").read_text(encoding="utf-8")
-MAX_ACUS = 256
-"""The maximum capacity of an instance (FACTS 5.2)."""
-MAX_HOURS = 100_000
 MAX_INSTANCE_COUNT = 1000
-MAX_CURVE_POINTS = 20_000
-HOURS_PER_DAY = 24
+MAX_CLUSTER_INSTANCES = 16
+"""A writer and 15 readers (FACTS 1.24)."""
+DEFAULT_VERSION = "17"
+OLDEST_VERSION_WITHOUT_DATE = 15
 _VERSION_PATTERN = re.compile(r"(\d{1,2})(\.\d{1,2})?")
 
 
@@ -50,6 +62,14 @@ class Plan:
     cluster: ClusterUsage | None
     database: RdsInstanceUsage | None
     dsql: DsqlUsage | None
+    region: str = ""
+    """Empty for the price book's Region."""
+    prices: tuple[Price, ...] = ()
+    notes: tuple[str, ...] = ()
+    defaults: tuple[str, ...] = ()
+    """The settings that were assumed, each as `key = value`."""
+    class_paths: Mapping[str, KeyPath] = field(default_factory=dict)
+    """Where each instance class is first named."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,71 +81,143 @@ class _Period:
 def read_plan(text: str, source: str = "The plan") -> Plan:
     """Parse a plan from TOML. Raise PlanError if it is invalid. `source` names the text in error messages."""
     try:
-        values = tomllib.loads(text, parse_float=Decimal)
+        plan = _parse_plan(PlanTable(tomllib.loads(text, parse_float=Decimal), "", ""))
     except tomllib.TOMLDecodeError as error:
-        raise PlanError(f"{source} is not valid TOML: {error}.") from error
-    root = PlanTable(values, "", "")
+        raise PlanError(describe_syntax_error(text, source, error)) from error
+    except PlanError as error:
+        line = locate_key(text, error.path)
+        raise PlanError(f"{source}, {line}: " * bool(line) + str(error), error.path) from error
+    if not (plan.cluster or plan.database or plan.dsql):
+        raise PlanError(f"{source} has nothing to price: it needs [cluster], [rds] or [dsql].")
+    return plan
+
+
+def _parse_plan(root: PlanTable) -> Plan:
     name = root.read_str("name", "plan")
     hours = root.read_number("hours", HOURS_PER_MONTH, MAX_HOURS)
     if not hours:
-        raise PlanError("hours must be above 0.")
+        raise root.error("must be above 0.", "hours")
+    if hours < HOURS_PER_MONTH:
+        root.note(
+            "is the whole period, with its nights and weekends. Storage and backups are billed for only "
+            f"{format_amount(hours)} hours, too, and not for a month.",
+            "hours",
+        )
     period = _Period(hours, root.read_date("date"))
+    region = root.read_str("region")
     cluster = root.read_table("cluster", "[cluster]")
     database = root.read_table("rds", "[rds]")
     dsql = root.read_table("dsql", "[dsql]")
+    prices = root.read_table("prices", "[prices]")
     root.reject_unknown_keys()
-    if not (cluster or database or dsql):
-        raise PlanError(f"{source} has nothing to price: it needs [cluster], [rds] or [dsql].")
+    usage = _parse_primary(cluster, period, name) if cluster else None
+    if period.start_date and not (usage and usage.support):
+        root.note("only decides the price of Aurora's Extended Support, and this plan has none.", "date")
     return Plan(
         name,
         hours,
-        _parse_cluster(cluster, period, name) if cluster else None,
+        usage,
         _parse_rds_instance(database, period) if database else None,
         _parse_dsql(dsql, period) if dsql else None,
+        region,
+        tuple(_parse_prices(prices)) if prices else (),
+        tuple(root.findings.notes),
+        tuple(root.findings.defaults),
+        root.findings.class_paths,
     )
 
 
-def _parse_cluster(table: PlanTable, period: _Period, name: str, is_primary: bool = True) -> ClusterUsage:
-    storage_type = table.read_str("storage_type", "aurora", ("aurora", "aurora-iopt1"))
-    retention = table.read_int("backup_retention_days", 1, 1, 35)
+def _parse_prices(table: PlanTable) -> Iterator[Price]:
+    for key in table.list_keys():
+        # TOML reads a dotted key without quotes as nested tables.
+        if isinstance(table.read_raw(key), dict) and (nested := table.read_table(key, "")):
+            yield from _parse_prices(nested)
+            continue
+        name = table.qualified_key(key).partition(".")[2]
+        item = f"instance.{name}" if INSTANCE_CLASS_PATTERN.fullmatch(name) else name
+        if item_unit(item) is None:
+            hint = price_book().suggest_items(item) or " Put [prices] last, and only prices below it."
+            raise table.error(
+                f'is not an item, such as "storage.standard" or "instance.db.r6g.large".{hint}', key
+            )
+        table.read_number(key)
+        yield own_price(item, Decimal(table.read_raw(key)))
+
+
+def _parse_primary(table: PlanTable, period: _Period, name: str) -> ClusterUsage:
+    rows = table.read_tables("secondaries", "{ name = …, instances = [ … ] }")
+    primary = _parse_cluster(table, period, name, None, is_global=bool(rows))
+    if not rows:
+        return primary
+    table.note("are priced like the primary's Region, though prices differ between Regions.", "secondaries")
+    names = [row.read_str("name", f"secondary {position}") for position, row in enumerate(rows, 1)]
     secondaries = (
-        table.read_tables("secondaries", "{ name = …, storage_gb = …, instances = [ … ] }")
-        if is_primary
-        else []
+        _parse_cluster(row, period, f"{own} (secondary)" if own == name else own, primary, is_global=True)
+        for row, own in zip(rows, names, strict=True)
     )
+    return replace(primary, secondaries=tuple(secondaries))
+
+
+def _parse_cluster(
+    table: PlanTable, period: _Period, name: str, primary: ClusterUsage | None, *, is_global: bool
+) -> ClusterUsage:
+    """`primary` is given for a secondary cluster."""
+    io_optimized = table.read_str("storage_type", "aurora", ("aurora", "aurora-iopt1")) == "aurora-iopt1"
+    retention = table.read_int("backup_retention_days", 1, 1, 35)
+    table.record_default("storage_type", '"aurora" (Standard)')
+    table.record_default("backup_retention_days", "1")
+    volume = _parse_volume(table, primary)
+    reads, writes = _parse_io_rates(table, period, is_primary=primary is None)
+    if io_optimized and (reads.points or writes.points):
+        table.note("is I/O-Optimized, so its own I/Os are free.")
+    elif not io_optimized:
+        rates = {"page_reads": reads} if primary else {"page_reads": reads, "log_writes": writes}
+        if missing := [key for key, rate in rates.items() if not rate.points]:
+            table.note(f"has no {' or '.join(missing)}, so none are billed. Standard charges for each.")
+    proxy = table.read_bool("proxy")
+    pause_blocker = "RDS Proxy" if proxy else "a global database" if is_global else ""
     instances = table.read_tables("instances", '{ class = "db.r6g.large", count = 2 }')
     serverless = table.read_tables("serverless", "{ count = 1, acu = 2.5 }")
-    snapshots = table.read_tables("snapshots", "{ gb = 150, count = 10 }")
-    reads, writes = _parse_io_rates(table, period, is_primary)
     usage = ClusterUsage(
         name=name,
         instances=tuple(
             item for index, row in enumerate(instances) for item in _parse_instances(row, period, index)
         ),
         serverless=tuple(
-            item for index, row in enumerate(serverless) for item in _parse_serverless(row, period, index)
+            item
+            for index, row in enumerate(serverless)
+            for item in _parse_serverless(row, period, index, pause_blocker)
         ),
-        io_optimized=Curve.constant(1) if storage_type == "aurora-iopt1" else ZERO_CURVE,
-        volume=_parse_level(table, "storage_gb"),
+        io_optimized=Curve.constant(1) if io_optimized else ZERO_CURVE,
+        volume=_constant_or_zero(volume),
         reads=reads,
         writes=writes,
-        backups=_parse_automated_backups(table, retention),
+        backups=_parse_automated_backups(table, retention, volume),
         retention_days=retention,
-        snapshots=_parse_snapshots(snapshots),
-        support=_parse_support_tiers(table, period),
+        snapshots=_parse_snapshots(table, volume),
+        support=_parse_support_tiers(table, period, primary),
         insights=table.read_bool("insights_advanced"),
-        proxy=table.read_bool("proxy"),
-        secondaries=tuple(
-            _parse_secondary(row, period, position) for position, row in enumerate(secondaries, 1)
-        ),
+        proxy=proxy,
         amounts=_parse_other_items(table, period),
     )
     table.reject_unknown_keys()
+    count = len(usage.instances) + len(usage.serverless)
+    if not count:
+        table.note("has no instances or serverless, so nothing can query it, and no compute is billed.")
+    elif count > MAX_CLUSTER_INSTANCES:
+        table.note(f"has {count} instances, but AWS allows {MAX_CLUSTER_INSTANCES} in a cluster.")
     return usage
 
 
-def _parse_secondary(table: PlanTable, period: _Period, position: int) -> ClusterUsage:
-    return _parse_cluster(table, period, table.read_str("name", f"secondary {position}"), is_primary=False)
+def _parse_volume(table: PlanTable, primary: ClusterUsage | None) -> Fraction:
+    """Return the size of the volume in GB. A secondary holds all of the primary's (FACTS 9.15)."""
+    size = table.read_number("storage_gb")
+    primary_size = primary.volume.at(0) if primary and primary.volume else 0
+    if size < primary_size:
+        table.note(f"holds the primary's whole volume, so it is billed for {format_amount(primary_size)} GB.")
+    elif not size:
+        table.note("has no storage_gb, so no storage is billed.")
+    return max(size, Fraction(primary_size))
 
 
 def _parse_io_rates(table: PlanTable, period: _Period, is_primary: bool) -> tuple[Curve, Curve]:
@@ -134,116 +226,120 @@ def _parse_io_rates(table: PlanTable, period: _Period, is_primary: bool) -> tupl
     writes = table.read_number("log_writes") / period.hours if is_primary else Fraction(0)
     for row in table.read_tables("requests", "{ per_second = 100, page_reads = 2.5, log_writes = 1 }"):
         if not row.has_key("per_second"):
-            raise PlanError(f"{row.where} has no per_second: write it as per_second = 100.")
-        share_of_day = row.read_number("hours_per_day", HOURS_PER_DAY, HOURS_PER_DAY) / HOURS_PER_DAY
-        per_hour = row.read_number("per_second") * 3600 * share_of_day
-        reads += per_hour * row.read_number("page_reads")
-        if is_primary:
-            writes += per_hour * row.read_number("log_writes")
+            raise row.error("has no per_second: write it as per_second = 100.")
+        per_hour = row.read_number("per_second") * 3600 * read_schedule(row).share
+        row_reads = row.read_number("page_reads")
+        row_writes = row.read_number("log_writes") if is_primary else 0
         row.reject_unknown_keys()
+        if not (row_reads or row_writes):
+            row.note("has no page_reads or log_writes, so its requests cost nothing.")
+        reads += per_hour * row_reads
+        writes += per_hour * row_writes
     return _constant_or_zero(reads), _constant_or_zero(writes)
 
 
-def _parse_automated_backups(table: PlanTable, retention_days: int) -> Curve:
+def _parse_automated_backups(table: PlanTable, retention_days: int, volume: Fraction) -> Curve:
     """Return the size of the automated backups: as given, or the volume plus the retained changes (FACTS 8.36)."""
-    if not table.has_key("changed_gb_per_day"):
-        return _parse_level(table, "backup_gb")
-    if table.has_key("backup_gb"):
-        raise PlanError(f"{table.where} has both backup_gb and changed_gb_per_day: remove one of them.")
-    volume = table.read_number("storage_gb")
-    # AWS never bills more than the volume's size for each retained day.
-    daily_gb = min(table.read_number("changed_gb_per_day"), volume)
-    return _constant_or_zero(volume + retention_days * daily_gb)
+    keys = [key for key in ("backup_gb", "changed_gb_per_day") if table.has_key(key)]
+    if len(keys) > 1:
+        raise table.error("has both backup_gb and changed_gb_per_day: remove one of them.")
+    if not keys:
+        if retention_days > 1:
+            table.note(f"has no changed_gb_per_day, so its {retention_days} days of backups aren't billed.")
+        return ZERO_CURVE
+    (key,) = keys
+    amount = table.read_number(key)
+    if retention_days == 1:
+        table.note("costs nothing, because one day of backups is free. Set backup_retention_days.", key)
+    elif key == "backup_gb" and amount <= volume:
+        table.note("costs nothing, because backups are free up to storage_gb.", key)
+    elif key == "changed_gb_per_day" and amount > volume:
+        table.note("counts only up to storage_gb, the most that AWS bills for a day.", key)
+    return _constant_or_zero(amount if key == "backup_gb" else volume + retention_days * min(amount, volume))
+
+
+def _parse_class(table: PlanTable) -> str:
+    instance_class = table.read_str("class")
+    if not instance_class:
+        raise table.error('has no class: write it as class = "db.r6g.large".')
+    if instance_class == "db.serverless":
+        raise table.error("is db.serverless: list it under serverless, with its acu or capacity.", "class")
+    if not INSTANCE_CLASS_PATTERN.fullmatch(instance_class):
+        raise table.error(f'must be a name such as "db.r6g.large", not {instance_class!r}.', "class")
+    if instance_class.startswith("db.t"):
+        table.note(
+            "is burstable. CPU credits beyond its baseline cost extra, and aren't billed here.", "class"
+        )
+    table.findings.class_paths.setdefault(instance_class, (*table.path, "class"))
+    return instance_class
 
 
 def _parse_instances(table: PlanTable, period: _Period, row_index: int) -> list[InstanceUsage]:
-    instance_class = table.read_str("class")
-    if not instance_class:
-        raise PlanError(f'{table.where} has no class: write it as class = "db.r6g.large".')
-    if instance_class == "db.serverless":
-        raise PlanError(
-            f"{table.where} is db.serverless: list it under serverless, with its acu or capacity."
-        )
+    instance_class = _parse_class(table)
     count = table.read_int("count", 1, 1, MAX_INSTANCE_COUNT)
-    hours = table.read_number("hours", period.hours, MAX_HOURS)
-    if not 0 < hours <= period.hours:
-        raise PlanError(
-            f"{table.where}.hours must be above 0 and at most the plan's {float(period.hours):g}."
-        )
+    table.record_default("count", "1")
+    span = InstanceSpan(Fraction(0), read_running_hours(table, period.hours), instance_class)
     table.reject_unknown_keys()
-    span = InstanceSpan(Fraction(0), hours, instance_class)
     return [InstanceUsage(f"{instance_class} {row_index + 1}.{index + 1}", (span,)) for index in range(count)]
 
 
-def _parse_serverless(table: PlanTable, period: _Period, row_index: int) -> list[ServerlessUsage]:
+def _parse_serverless(
+    table: PlanTable, period: _Period, row_index: int, pause_blocker: str
+) -> list[ServerlessUsage]:
+    """`pause_blocker` names what keeps the instances from pausing, if anything does (FACTS 5.18)."""
     count = table.read_int("count", 1, 1, MAX_INSTANCE_COUNT)
-    if table.has_key("acu") == table.has_key("capacity"):
-        raise PlanError(f"{table.where} needs either acu or capacity: one figure, or a list of [hour, ACU].")
-    if table.has_key("acu"):
-        curve = Curve.constant(table.read_number("acu", 0, MAX_ACUS))
-    else:
-        curve = _parse_capacity(table.read_raw("capacity"), table.qualified_key("capacity"))
-    repeat_hours = table.read_number("repeat_hours", 0, MAX_HOURS)
-    if repeat_hours:
-        if period.hours / repeat_hours * max(1, len(curve.points)) > MAX_CURVE_POINTS:
-            raise PlanError(f"{table.where}.repeat_hours is too short for so many hours: make it longer.")
-        curve = curve.repeated(repeat_hours, period.hours)
+    table.record_default("count", "1")
+    curve = read_capacity(table, period.hours)
     table.reject_unknown_keys()
+    if pause_blocker and any(acus < MIN_RUNNING_ACUS for _, acus in curve.points):
+        table.note(f"is billed for at least 0.5 ACUs, because {pause_blocker} prevents the pause.")
+        curve = curve.at_least(MIN_RUNNING_ACUS)
     return [ServerlessUsage(f"serverless {row_index + 1}.{index + 1}", curve) for index in range(count)]
 
 
-def _parse_capacity(value: Any, name: str) -> Curve:
-    if (
-        not isinstance(value, list)
-        or not value
-        or not all(isinstance(point, list) and len(point) == 2 for point in value)
-    ):
-        raise PlanError(f"{name} must be a list of [hour, ACU], such as [[0, 0.5], [8, 4]].")
-    points = [
-        (
-            parse_number(hour, f"the hour of point {position} in {name}", MAX_HOURS),
-            parse_number(acu, f"the ACU of point {position} in {name}", MAX_ACUS),
-        )
-        for position, (hour, acu) in enumerate(value, 1)
-    ]
-    if points[0][0] != 0:
-        raise PlanError(f"{name} must begin at hour 0: put [0, ACU] before its other points.")
-    try:
-        return Curve(tuple(points))
-    except ValueError as error:
-        raise PlanError(f"{name} must have increasing hours: sort its points.") from error
-
-
-def _parse_snapshots(tables: list[PlanTable]) -> Curve:
+def _parse_snapshots(table: PlanTable, volume: Fraction) -> Curve:
     total = Fraction(0)
-    for table in tables:
-        total += table.read_number("gb") * table.read_int("count", 1, 1, 100_000)
-        table.reject_unknown_keys()
+    for row in table.read_tables("snapshots", "{ gb = 150, count = 10 }"):
+        total += row.read_number("gb", volume) * row.read_int("count", 1, 1, 100_000)
+        row.record_default("gb", format_amount(volume))
+        row.reject_unknown_keys()
     return _constant_or_zero(total)
 
 
-def _parse_support_tiers(table: PlanTable, period: _Period) -> tuple[tuple[Fraction, SupportTier], ...]:
-    """Return the Extended Support tiers by hour. Each day is looked up, because the tier may change during the plan."""
-    version = table.read_str("engine_version", "17")
+def _parse_support_tiers(
+    table: PlanTable, period: _Period, primary: ClusterUsage | None
+) -> tuple[tuple[Fraction, SupportTier], ...]:
+    """Return the Extended Support tiers by hour, or none if it is never charged. The tier may change on any day."""
+    key = "engine_version"
+    if primary is None:
+        table.record_default(key, f'"{DEFAULT_VERSION}"')
+    elif not table.has_key(key):
+        return primary.support
+    version = table.read_str(key, DEFAULT_VERSION)
     match = _VERSION_PATTERN.fullmatch(version)
     if match is None:
-        raise PlanError(
-            f"{table.qualified_key('engine_version')} must be a version such as 17 or 13.20, not {version!r}."
+        raise table.error(
+            f"must be a version such as 17 or 13.20, not {version!r}. Plans are for PostgreSQL.", key
         )
     if period.start_date is None:
-        if int(match[1]) < 15:
-            raise PlanError(
-                f"{table.qualified_key('engine_version')} may be in Extended Support: write date = 2026-12-01, "
-                "or whichever day "
-                "the plan begins, at the top of the file."
+        if int(match[1]) < OLDEST_VERSION_WITHOUT_DATE:
+            raise table.error(
+                "may be in Extended Support: write date = 2026-12-01, or whichever day the plan begins, at the top "
+                "of the file.",
+                key,
             )
+        tiers = []
+    else:
+        days = range(int(period.hours // HOURS_PER_DAY) + 1)
+        first_day = period.start_date.toordinal()
+        try:
+            tiers = [support_tier_on(int(match[1]), date.fromordinal(first_day + day)) for day in days]
+        except ValueError as error:
+            raise table.error(f"cannot be priced: {error}.", key) from error
+    if all(tier is SupportTier.NONE for tier in tiers):
+        if table.has_key(key):
+            table.note("is taken to be in standard support, which costs nothing extra.", key)
         return ()
-    days = range(int(period.hours // HOURS_PER_DAY) + 1)
-    first_day = period.start_date.toordinal()
-    try:
-        tiers = [support_tier_on(int(match[1]), date.fromordinal(first_day + day)) for day in days]
-    except ValueError as error:
-        raise PlanError(f"{table.qualified_key('engine_version')} cannot be priced: {error}.") from error
     changes = [(day, tier) for day, tier in enumerate(tiers) if day == 0 or tier != tiers[day - 1]]
     return tuple((Fraction(HOURS_PER_DAY * day), tier) for day, tier in changes)
 
@@ -261,21 +357,24 @@ def _parse_other_items(table: PlanTable, period: _Period) -> tuple[ItemUsage, ..
 
 
 def _parse_rds_instance(table: PlanTable, period: _Period) -> RdsInstanceUsage:
-    instance_class = table.read_str("class")
-    if not instance_class:
-        raise PlanError('rds has no class: write it as class = "db.r6g.large".')
+    instance_class = _parse_class(table)
     storage_type = table.read_str("storage_type", "gp3", ("gp3", "io1"))
     multi_az = table.read_bool("multi_az")
+    table.record_default("storage_type", '"gp3"')
+    table.record_default("multi_az", "false")
     if storage_type == "io1" and multi_az:
-        raise PlanError(
-            "rds: the price book has io1 prices for Single-AZ only: choose gp3, or multi_az = false."
+        raise table.error(
+            "can't be priced: the price book has io1 prices for Single-AZ only. Choose gp3, or multi_az = false.",
+            "storage_type",
         )
+    if storage_type == "io1" and not table.read_number("iops"):
+        table.note("has no iops, so none are billed. io1 charges for each.")
     usage = RdsInstanceUsage(
         name=table.read_str("name", "rds"),
         spans=(InstanceSpan(Fraction(0), period.hours, instance_class),),
         multi_az=multi_az,
         storage_type=storage_type,
-        storage=_parse_level(table, "storage_gb"),
+        storage=_constant_or_zero(_parse_volume(table, None)),
         iops=_parse_level(table, "iops"),
         backups=_parse_level(table, "backup_over_free_gb"),
     )
@@ -295,11 +394,19 @@ def _parse_dsql(table: PlanTable, period: _Period) -> DsqlUsage:
             row.read_number("written_bytes") if row.has_key("written_bytes") else None,
         )
         total += row.read_number("count", 1) * transaction_dpus(transaction, multi_region)
+        row.record_default("count", "1")
         row.reject_unknown_keys()
+    if not total:
+        table.note("has no dpu or transactions, so no work is billed.")
+    if multi_region:
+        table.note(
+            "only doubles the written_bytes of transactions. The other Region's storage and reads aren't billed here.",
+            "multi_region",
+        )
     usage = DsqlUsage(
         table.read_str("name", "dsql"),
         Curve.constant(total / period.hours),
-        _parse_level(table, "storage_gb"),
+        _constant_or_zero(_parse_volume(table, None)),
     )
     table.reject_unknown_keys()
     return usage

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 import tomllib
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from decimal import Decimal
 from difflib import get_close_matches
@@ -16,14 +16,34 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Any
 
+from aurora_lab.models.toml_errors import describe_syntax_error, format_value
+
 DEFAULT_BOOK_PATH = Path(__file__).with_name("prices.toml")
-_INSTANCE_ITEM_PATTERN = re.compile(r"(instance|io-optimized|rds|rds-multi-az)\.db\.[a-z0-9]+\.[a-z0-9]+")
+INSTANCE_CLASS_PATTERN = re.compile(r"db\.[a-z0-9]+\.[a-z0-9]+")
+MAX_PLAUSIBLE_RATIO = 5
+"""A price that differs more than this from the default book's is probably in another unit."""
+_INSTANCE_ITEM_PATTERN = re.compile(
+    rf"(instance|io-optimized|rds|rds-multi-az)\.{INSTANCE_CLASS_PATTERN.pattern}"
+)
+_ALTERNATIVES = (
+    ("instance.db.", "io-optimized.db."),
+    ("rds.db.", "rds-multi-az.db."),
+    ("acu.standard", "acu.io-optimized"),
+    ("storage.standard", "storage.io-optimized"),
+)
+"""The beginnings of items that price the same thing in two ways."""
 _STRING_FIELDS = ("unit", "fact", "date", "confidence", "usage_type", "note")
 _REQUIRED_FIELDS = ("item", "price", "unit", "date")
 
 
 class PriceBookError(Exception):
     """The book is invalid, or lacks a price. The message says what to do."""
+
+
+class MissingPriceError(PriceBookError):
+    def __init__(self, message: str, item: str) -> None:
+        super().__init__(message)
+        self.item = item
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,6 +66,8 @@ class Price:
     """The monthly free allowance, in units."""
     vcpu: int = 0
     """The vCPUs of an instance class; 0 if unknown."""
+    is_own: bool = False
+    """Whether a plan states it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,15 +83,35 @@ class PriceBook:
         """Return the price of an item. Raise PriceBookError if there is none."""
         if item in self.prices:
             return self.prices[item]
+        raise MissingPriceError(
+            f"{self.source} has no price for {item}.{self.suggest_items(item)} Choose an item that it lists, "
+            "or use --prices to select another book.",
+            item,
+        )
+
+    def suggest_items(self, item: str) -> str:
+        """Return a sentence to append that names similar items, or ""."""
         family = item.split(".", maxsplit=1)[0] + "."
         suggestions = get_close_matches(
             item, [name for name in self.prices if name.startswith(family)], 5, 0.6
         )
-        hint = f" Similar items are {', '.join(sorted(suggestions))}." if suggestions else ""
-        raise PriceBookError(
-            f"{self.source} has no price for {item}.{hint} Choose an item that it lists, "
-            "or use --prices to select another book."
-        )
+        return f" Similar items are {', '.join(sorted(suggestions))}." if suggestions else ""
+
+    def with_own_prices(self, region: str, own: Sequence[Price]) -> PriceBook:
+        """Return a book with a plan's prices. It keeps none of another Region, and no alternative to one of them."""
+        outdated = {
+            price.item.replace(stated, other, 1)
+            for price in own
+            for pair in _ALTERNATIVES
+            for stated, other in (pair, pair[::-1])
+            if price.item.startswith(stated)
+        }
+        kept = {
+            item: price
+            for item, price in self.prices.items()
+            if region == self.region and item not in outdated
+        }
+        return replace(self, region=region, prices=kept | {price.item: price for price in own})
 
     def aurora_instance_price(self, instance_class: str, io_optimized: bool = False) -> Price:
         """Return the hourly price of an Aurora instance. Raise PriceBookError if there is none.
@@ -90,10 +132,14 @@ class PriceBook:
         return self.get(f"{'rds-multi-az' if multi_az else 'rds'}.{instance_class}")
 
     def _derive_price(self, item: str, family: str) -> Price:
-        base = self.get(item)
-        factor = self.get(f"{family}.factor")
-        note = f"{base.price} × {factor.price}"
         name = f"{family}.{item.partition('.')[2]}"
+        base = self.prices.get(item)
+        factor = self.prices.get(f"{family}.factor")
+        # The book's factor is known to hold only for the book's prices.
+        if factor is None or (base and base.is_own and not factor.is_own):
+            return self.get(name)
+        base = self.get(item)
+        note = "; ".join(filter(None, (f"{base.price} × {factor.price}", base.note)))
         return replace(
             base, item=name, price=base.price * factor.price, fact=factor.fact, usage_type="", note=note
         )
@@ -110,7 +156,7 @@ def parse_price_book(text: str, source: str = "The price book") -> PriceBook:
     try:
         document = tomllib.loads(text, parse_float=Decimal)
     except tomllib.TOMLDecodeError as error:
-        raise PriceBookError(f"{source} is not valid TOML: {error}.") from error
+        raise PriceBookError(describe_syntax_error(text, source, error)) from error
     region = document.get("region")
     rows = document.get("prices")
     if not isinstance(region, str) or not region:
@@ -130,15 +176,21 @@ def parse_price_book(text: str, source: str = "The price book") -> PriceBook:
         price = _parse_row(row, f"Row {number} of {_lowercase_article(source)}")
         if price.item in prices:
             raise PriceBookError(f"{source} prices {price.item} twice: keep one of the two rows.")
-        prices[price.item] = price
+        prices[price.item] = _with_unit_note(price)
     return PriceBook(region, MappingProxyType(prices), source)
+
+
+@cache
+def _default_rows() -> dict[str, dict[str, Any]]:
+    rows = tomllib.loads(DEFAULT_BOOK_PATH.read_text(encoding="utf-8"), parse_float=Decimal)["prices"]
+    return {row["item"]: row for row in rows}
 
 
 @cache
 def _units_by_item() -> dict[str, str]:
     """Return the unit of every item except instances. All books use the default book's items and units."""
-    rows = tomllib.loads(DEFAULT_BOOK_PATH.read_text(encoding="utf-8"))["prices"]
-    return {row["item"]: row["unit"] for row in rows if not _INSTANCE_ITEM_PATTERN.fullmatch(row["item"])}
+    rows = _default_rows().items()
+    return {item: row["unit"] for item, row in rows if not _INSTANCE_ITEM_PATTERN.fullmatch(item)}
 
 
 def item_unit(item: str) -> str | None:
@@ -147,6 +199,46 @@ def item_unit(item: str) -> str | None:
     Instances are priced by the hour: `instance.CLASS`, `io-optimized.CLASS`, `rds.CLASS`, `rds-multi-az.CLASS`.
     """
     return _units_by_item().get(item) or ("hour" if _INSTANCE_ITEM_PATTERN.fullmatch(item) else None)
+
+
+def own_price(item: str, dollars: Decimal) -> Price:
+    """Return a price that a plan states. `item` must be known to `item_unit`."""
+    listed = price_book().prices.get(item)
+    unit = item_unit(item) or ""
+    return _with_unit_note(
+        Price(
+            item,
+            dollars,
+            unit,
+            date="",
+            free=listed.free if listed else Decimal(0),
+            vcpu=_vcpus_of_size(item) if unit == "hour" else 0,
+            is_own=True,
+        )
+    )
+
+
+def _vcpus_of_size(item: str) -> int:
+    """Return the vCPUs of an instance item. All families have the same for a size (FACTS 5.27)."""
+    match = re.search(r"\.(\d*)xlarge$", item)
+    return 4 * int(match[1] or 1) if match else 2
+
+
+def _with_unit_note(price: Price) -> Price:
+    """Add a note if the price is so far from the default book's that it may be in another unit."""
+    rows = _default_rows()
+    if price.item in rows:
+        usual = rows[price.item]["price"]
+    elif ".db.t" in price.item:
+        usual = rows["instance.db.t4g.medium"]["price"] * _vcpus_of_size(price.item) / 2
+    else:
+        usual = rows["instance.db.r6g.large"]["price"] * _vcpus_of_size(price.item) / 2
+    if usual <= price.price * MAX_PLAUSIBLE_RATIO and price.price <= usual * MAX_PLAUSIBLE_RATIO:
+        return price
+    note = f"{price.item} = {price.price:f} is far from the usual {usual}: is it in dollars per {price.unit}?"
+    return replace(
+        price, note=price.note if note in price.note else "; ".join(filter(None, (note, price.note)))
+    )
 
 
 def _parse_row(row: Any, location: str) -> Price:
@@ -186,13 +278,13 @@ def _parse_row(row: Any, location: str) -> Price:
 def _parse_decimal(value: Any, label: str) -> Decimal:
     number = Decimal(value) if isinstance(value, int) and not isinstance(value, bool) else value
     if not isinstance(number, Decimal) or not number.is_finite() or number < 0:
-        raise PriceBookError(f"{label} must be a number of at least 0, not {value!r}.")
+        raise PriceBookError(f"{label} must be a number of at least 0, not {format_value(value)}.")
     return number
 
 
 def _parse_count(value: Any, label: str) -> int:
     if not isinstance(value, int) or isinstance(value, bool) or value < 0:
-        raise PriceBookError(f"{label} must be a whole number, not {value!r}.")
+        raise PriceBookError(f"{label} must be a whole number, not {format_value(value)}.")
     return value
 
 

@@ -15,7 +15,7 @@ from decimal import Decimal, InvalidOperation
 from types import MappingProxyType
 from typing import Any, Final
 
-from aurora_lab.models.price_book import Price, PriceBook, PriceBookError, item_unit
+from aurora_lab.models.price_book import INSTANCE_CLASS_PATTERN, Price, PriceBook, PriceBookError, item_unit
 
 AURORA_ENGINE = "Aurora PostgreSQL"
 RDS_ENGINE = "PostgreSQL"
@@ -32,7 +32,6 @@ _INSTANCE_FAMILIES: Final[Mapping[tuple[str, str], str]] = MappingProxyType(
 )
 _REGION_PREFIX = re.compile(r"^[A-Z]{2,4}\d?-(?=[A-Z])")
 """The prefix of usage types in Regions other than us-east-1."""
-_INSTANCE_CLASS_PATTERN = re.compile(r"db\.[a-z0-9]+\.[a-z0-9]+")
 
 
 def book_from_price_list(products: Iterable[str], region: str, base: PriceBook) -> PriceBook:
@@ -95,7 +94,7 @@ def _product_price(document: Mapping[str, Any], items: Mapping[str, str], region
     else:
         instance_class = str(attributes.get("instanceType", ""))
         family = _INSTANCE_FAMILIES.get((engine, usage_type.partition(":")[0]))
-        if family is None or not _INSTANCE_CLASS_PATTERN.fullmatch(instance_class):
+        if family is None or not INSTANCE_CLASS_PATTERN.fullmatch(instance_class):
             return None
         item = f"{family}.{instance_class}"
     unit = item_unit(item)

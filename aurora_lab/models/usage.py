@@ -105,7 +105,7 @@ class ClusterUsage:
     insights: bool = False
     """Database Insights Advanced (FACTS 8.11)."""
     proxy: bool = False
-    """RDS Proxy in front of its provisioned instances (FACTS 8.10)."""
+    """RDS Proxy in front of its instances (FACTS 8.10)."""
     secondaries: tuple[ClusterUsage, ...] = ()
     """A global database's clusters in other Regions; every write is replicated to each (FACTS 8.8)."""
     amounts: tuple[ItemUsage, ...] = ()

@@ -64,11 +64,6 @@ def _plan_code(instances: str, days: int = 7) -> str:
             "Both instances need the required memory at every hour, since either may be the writer. 1 ACU has "
             "2 GiB [5.1].",
         ),
-        "first-day-only": Wrong(
-            _plan_code(_RUSH_HOUR_CAPACITY.replace("repeat_hours = 24, ", "")),
-            "There's enough memory on the first day, but not on every day. Set `repeat_hours = 24`. Without it, the "
-            "capacity stays at its last value for the rest of the month.",
-        ),
         "one-day": Wrong(
             _plan_code(_RUSH_HOUR_CAPACITY, days=1),
             "It may take a week until somebody notices a mistake, and by then, these backups are gone. You can keep "
@@ -123,7 +118,12 @@ def check_design_meets_brief(_region: RegionView, evidence: Evidence) -> Passed:
                 "nobody-takes-over", seen, "If the writer fails, another instance takes over within a minute."
             )
         if _has_memory_on_first_day_only(usage):
-            raise Mistake("first-day-only", seen, "Enough memory for the rush hours of every day.")
+            raise Mistake(
+                "first-day-only",
+                seen,
+                "Enough memory for the rush hours of every day.",
+                "There's enough memory on the first day, but not on every day. Set `repeat_hours = 24`.",
+            )
         raise Mistake(
             "too-small",
             seen + _describe_memory_shortage(usage),

@@ -203,7 +203,7 @@ def test_designs_that_meet_requirements_pass(plan: str, view: Any) -> None:
         (f'{WEEK}instances = [ {{ class = "db.r6g.large", count = 2 }} ]', "over-budget"),
         (FOLLOWS + '\nstorage_type = "aurora-iopt1"', "io-optimized"),
         (FOLLOWS.replace("count = 2", "count = 1"), "nobody-takes-over"),
-        (FOLLOWS.replace("repeat_hours = 24, ", ""), "first-day-only"),
+        (FOLLOWS.replace("repeat_hours = 24", "repeat_hours = 0"), "first-day-only"),
         (AVERAGE.replace("1.625", "1"), "too-small"),
         (FOLLOWS.replace("[16, 4]", "[16, 2]"), "too-small"),
         (FOLLOWS.replace("log_writes = 105_000_000\n", ""), "left-out"),

@@ -51,7 +51,7 @@ PRODUCTS = [
     product("Aurora:ServerlessV2Usage", "0.5000000000", "ACU-Hr", databaseEngine="Aurora MySQL"),
     instance_product("InstanceUsage", "db.r6g.2xlarge", "1.0380000000"),
     instance_product("InstanceUsageIOOptimized", "db.r6g.2xlarge", "1.3490000000"),
-    instance_product("InstanceUsage", "db.r9g.2xlarge", "9.0000000000"),
+    instance_product("InstanceUsage", "db.r9g.2xlarge", "1.9000000000"),
     instance_product("InstanceUsage", "db.r6g.2xlarge", "0.8990000000", engine="PostgreSQL"),
     instance_product("Multi-AZUsage", "db.r6g.2xlarge", "1.7980000000", engine="PostgreSQL"),
     product("Something:Else", "3"),
@@ -74,7 +74,7 @@ def test_book_from_price_list_takes_listed_prices_and_keeps_base_for_rest() -> N
     assert (
         book.aurora_instance_price("db.r9g.2xlarge").vcpu,
         float(book.aurora_instance_price("db.r9g.2xlarge").price),
-    ) == (8, 9.0)
+    ) == (8, 1.9)
     # Items that the list lacks keep the base book's price.
     assert book.get("dsql.dpu") == BASE.get("dsql.dpu")
 

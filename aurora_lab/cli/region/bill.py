@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import click
+from rich.text import Text
 
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
@@ -20,9 +21,10 @@ from aurora_lab.cli.region.bill_tables import (
     print_comparison,
     print_price_sources,
 )
-from aurora_lab.models.billing import Bill, bill, bill_dsql, bill_rds_instance
-from aurora_lab.models.break_even import BreakEven, compute_break_even
-from aurora_lab.models.plan import EXAMPLE_PLAN, read_plan
+from aurora_lab.models.billing import Bill
+from aurora_lab.models.break_even import BreakEven
+from aurora_lab.models.plan import EXAMPLE_PLAN
+from aurora_lab.models.plan_bills import bill_plan
 from aurora_lab.models.plan_table import PlanError
 from aurora_lab.models.price_book import PriceBook, PriceBookError, parse_price_book, price_book
 
@@ -57,8 +59,9 @@ def bill_command(
 ) -> None:
     """Price the usage of a lab CLUSTER, or a plan (--config FILE).
 
-    Prices are for us-east-1, and come from dated rows of the fact table. Usage that the region doesn't measure is
-    listed but not billed. `--example` prints a plan with every available setting.
+    Prices are for us-east-1, and come from dated rows of the fact table. A plan can have its own, for any Region.
+    Usage that the region doesn't measure is listed but not billed.
+    `--example` prints a plan with every available setting.
     """
     if sum((cluster is not None, config is not None, example)) != 1:
         raise click.UsageError("Specify exactly one of CLUSTER, --config FILE and --example.")
@@ -83,17 +86,11 @@ def bill_command(
 
 
 def _bill_plan(config: Path, book: PriceBook, as_json: bool, plot: Path | None) -> None:
-    plan = read_plan(_read_toml_text(config), str(config))
-    bills: list[Bill] = []
-    comparison: BreakEven | None = None
-    if plan.cluster is not None:
-        bills.append(bill(book, plan.cluster, 0, plan.hours))
-        comparison = compute_break_even(book, plan.cluster, 0, plan.hours)
-    if plan.database is not None:
-        bills.append(bill_rds_instance(book, plan.database, 0, plan.hours))
-    if plan.dsql is not None:
-        bills.append(bill_dsql(book, plan.dsql, 0, plan.hours))
-    _output_bills(bills, comparison, as_json, plot, {"plan": plan.name})
+    result = bill_plan(_read_toml_text(config), book, str(config))
+    defaults = ", ".join(result.plan.defaults)
+    assumed = [f"Assumed: {defaults}."] if defaults else []
+    metadata = {"plan": result.plan.name, "notes": list(result.notes), "assumed": assumed}
+    _output_bills(result.bills, result.comparison, as_json, plot, metadata)
 
 
 def _bill_cluster(
@@ -159,8 +156,10 @@ def _output_bills(
     if len(bills) > 1:
         print_comparison(bills, console)
         console.print()
+    for note in metadata.get("notes", []):
+        console.print(Text.assemble(("  note  ", "yellow"), note))
     for assumption in metadata.get("assumed", []):
-        console.print(assumption)
+        console.print(Text(assumption))
     print_price_sources(bills, console)
     if plot is not None:
         console.print(f"Saved the plot to {plot}")

@@ -39,8 +39,10 @@ def print_bill(bill: Bill, console: Console) -> None:
 def print_price_sources(bills: Iterable[Bill], console: Console) -> None:
     """Print the Regions and dates of the prices."""
     prices = {line.price.item: line.price for bill in bills for line in bill.lines}.values()
-    dates = ", ".join(sorted({price.date for price in prices}))
+    dates = ", ".join(sorted({price.date for price in prices if not price.is_own}))
     regions = ", ".join(sorted({bill.region for bill in bills}))
+    if own := sorted(price.item for price in prices if price.is_own):
+        console.print(Text(f"The plan's own prices for {regions}: {', '.join(own)}.", "dim"))
     if dates:
         console.print(
             Text(
@@ -56,6 +58,8 @@ def print_break_even(comparison: BreakEven, console: Console) -> None:
     rows.add_row("  Standard", format_money(comparison.standard.total))
     rows.add_row("  I/O-Optimized", format_money(comparison.io_optimized.total))
     console.print(rows)
+    if comparison.scope:
+        console.print(f"  {comparison.scope}")
     if not comparison.io_spend:
         console.print("  Nothing on this bill is priced differently.")
         return
@@ -75,6 +79,8 @@ def print_break_even(comparison: BreakEven, console: Console) -> None:
             console.print(Text(f"  note  {note}", "dim"))
     if comparison.standard.not_measured:
         console.print("  Can't tell which is cheaper here, because not everything was measured.")
+    elif not comparison.standard_io_cost:
+        console.print("  There is no I/O on this bill. Standard is cheaper only up to that rate.")
     elif comparison.savings:
         cheaper = "I/O-Optimized" if comparison.savings > 0 else "Standard"
         console.print(f"  Here {cheaper} is cheaper, by {format_money(abs(comparison.savings))}.")
@@ -88,7 +94,9 @@ def print_comparison(bills: Sequence[Bill], console: Console) -> None:
     rows = Table.grid(padding=(0, 2))
     for item in bills:
         caveat = " plus unmeasured usage" if item.not_measured else ""
-        rows.add_row(f"  {item.title}", format_bar(item.total / max_total), format_money(item.total) + caveat)
+        rows.add_row(
+            Text(f"  {item.title}"), format_bar(item.total / max_total), format_money(item.total) + caveat
+        )
     console.print(rows)
 
 

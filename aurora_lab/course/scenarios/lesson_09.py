@@ -19,10 +19,8 @@ from aurora_lab.course.scenarios.waiting import poll_while_pending
 from aurora_lab.course.views import plot_style
 from aurora_lab.course.views.cluster_bill import compute_cluster_bill
 from aurora_lab.course.views.storage_type_bills import StorageTypeBills
-from aurora_lab.models.billing import bill
-from aurora_lab.models.break_even import compute_break_even
 from aurora_lab.models.money import format_money
-from aurora_lab.models.plan import read_plan
+from aurora_lab.models.plan_bills import bill_plan
 from aurora_lab.models.plan_table import PlanError
 from aurora_lab.models.price_book import PriceBookError, price_book
 
@@ -154,23 +152,29 @@ class CostScenario(Scenario):
 
 def price_plan(plan: str) -> float:
     """Print the monthly bill of a plan in TOML, and return its total in dollars. Like `aurora-lab bill --config`."""
-    usage = read_plan(plan, "the plan").cluster
-    if usage is None:
+    priced = bill_plan(plan, price_book(), "the plan")
+    if priced.plan.cluster is None:
         raise PlanError(NO_CLUSTER_MESSAGE)
-    result = bill(price_book(), usage, 0, MONTH_HOURS)
+    result = priced.bills[0]
+    for note in priced.notes:
+        print_line(f"note: {note}")
     for line in result.lines:
         print_line(f"{float(line.cost):10,.2f}  {line.section}: {line.what}")
-    print_line(f"{float(result.total):10,.2f}  dollars a month\n")
+    period = "a month" if result.hours == MONTH_HOURS else f"in {float(result.hours):g} hours"
+    print_line(f"{float(result.total):10,.2f}  dollars {period}\n")
     return float(result.total)
 
 
 def compare_storage_types(plan: str) -> StorageTypeBills | Card:
     """Price a plan in TOML on Standard and on I/O-Optimized. For an invalid plan, return a card with the error."""
     try:
-        parsed = read_plan(plan)
-        if parsed.cluster is None:
+        priced = bill_plan(plan, price_book())
+        if priced.plan.cluster is None:
             raise PlanError(NO_CLUSTER_MESSAGE)
-        return StorageTypeBills(compute_break_even(price_book(), parsed.cluster, 0, parsed.hours))
+        if priced.comparison is None:
+            return Card(Status.INFO, " ".join(priced.notes))
+        unit_notes = (line.price.note for line in priced.bills[0].lines if line.price.is_own)
+        return StorageTypeBills(priced.comparison, (*priced.notes, *unit_notes))
     except (PlanError, PriceBookError) as error:
         return Card(Status.INFO, str(error))
 

@@ -14,6 +14,7 @@ class StorageTypeBills:
     """Displays as two bars, and a table of the same amounts."""
 
     comparison: BreakEven
+    notes: tuple[str, ...] = ()
 
     def __repr__(self) -> str:
         standard = self.comparison.standard
@@ -25,7 +26,9 @@ class StorageTypeBills:
         ]
         rows.append(("total", format_money(standard.total), format_money(optimized.total)))
         width = max(len(name) for name, _, _ in rows)
-        return "\n".join(f"{name:{width}} {left:>14} {right:>14}" for name, left, right in rows)
+        lines = [f"{name:{width}} {left:>14} {right:>14}" for name, left, right in rows]
+        notes = filter(None, (self.comparison.scope, *self.notes))
+        return "\n".join([*lines, *(f"note: {note}" for note in notes)])
 
     def _repr_mimebundle_(self, **_: object) -> dict[str, str]:
         bills = [

@@ -26,7 +26,7 @@ from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.metrics import NAMESPACE
 from aurora_lab.models.curves import Curve
-from aurora_lab.models.extended_support import SupportTier, support_tier_on
+from aurora_lab.models.extended_support import SUPPORT_CALENDAR, SupportTier, support_tier_on
 from aurora_lab.models.usage import ClusterUsage, InstanceSpan, InstanceUsage, ServerlessUsage
 
 GB: Final = 1 << 30
@@ -153,6 +153,7 @@ def measure_cluster_usage(
         curves.assumptions.append(
             "The volume's size hasn't been published yet, so its current size is assumed."
         )
+    support = _extended_support(entry, now)
     usage = ClusterUsage(
         name=entry["cluster"],
         instances=tuple(
@@ -173,8 +174,10 @@ def measure_cluster_usage(
         backups=curves.size_in_gb("BackupRetentionPeriodStorageUsed", entry["cluster"]),
         retention_days=entry["retention_days"],
         snapshots=_billed_snapshot_size(ledger, entry, lab_time, volume),
-        support=((Fraction(0), _extended_support(entry, now)),),
+        support=((Fraction(0), support or SupportTier.NONE),),
     )
+    if support is None:
+        curves.unmeasured.append(f"Extended Support, whose dates the lab lacks for {entry['engine_version']}")
     usage = replace(usage, not_measured=(*curves.unmeasured, *NEVER_MEASURED))
     end = lab_time.hours_at(_billing_end(ledger, entry, now))
     start = max(Fraction(0), lab_time.hours_at(since)) if since else Fraction(0)
@@ -196,10 +199,12 @@ def _billing_end(ledger: Mapping[str, Any], entry: Mapping[str, Any], now: datet
     return now if None in ends else max(map(datetime.fromisoformat, ends))
 
 
-def _extended_support(entry: Mapping[str, Any], now: datetime) -> SupportTier:
+def _extended_support(entry: Mapping[str, Any], now: datetime) -> SupportTier | None:
+    """Return None for a version that the calendar doesn't cover, such as any of Aurora MySQL."""
     if entry["support"].endswith("-disabled"):
         return SupportTier.NONE
-    return support_tier_on(int(entry["engine_version"].split(".")[0]), now.astimezone(UTC).date())
+    major = int(entry["engine_version"].split(".")[0])
+    return support_tier_on(major, now.astimezone(UTC).date()) if major >= min(SUPPORT_CALENDAR) else None
 
 
 class _MetricCurves:

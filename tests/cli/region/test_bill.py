@@ -112,7 +112,7 @@ def test_prices_option_uses_custom_book_and_reports_missing_price(
     assert "prices for eu-west-1" in output
     book.write_text(f'region = "eu-west-1"\nprices = [ {rows[0]} ]')
     result = run_cli("bill", "--config", str(plan), "--prices", str(book))
-    assert f"{book} has no price for storage.standard." in error_line(result.stderr)
+    assert f"{book} has no price for storage.standard, io.standard." in error_line(result.stderr)
 
 
 @pytest.mark.parametrize(

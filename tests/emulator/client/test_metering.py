@@ -226,3 +226,9 @@ def test_old_version_is_billed_extended_support_unless_disabled() -> None:
 def test_unknown_cluster_raises_error() -> None:
     with pytest.raises(UnknownClusterError, match="The region has never had a cluster store"):
         measure_cluster_usage(ledger(), FakeMetrics(), "store")
+
+
+def test_mysql_cluster_lists_extended_support_as_not_measured() -> None:
+    mysql = {"engine_version": "8.0.mysql_aurora.3.10.0"}
+    usage = measure_cluster_usage(ledger(cluster=mysql), FakeMetrics(), "shop").usage
+    assert "Extended Support, whose dates the lab lacks for 8.0.mysql_aurora.3.10.0" in usage.not_measured

@@ -1,0 +1,100 @@
+"""Prices a plan, with its own prices where it has any."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from decimal import Decimal
+from typing import TypeVar
+
+from aurora_lab.models.billing import Bill, bill, bill_dsql, bill_rds_instance
+from aurora_lab.models.break_even import BreakEven, compute_break_even
+from aurora_lab.models.plan import Plan, read_plan
+from aurora_lab.models.plan_table import PlanError
+from aurora_lab.models.price_book import MissingPriceError, PriceBook, item_unit, own_price
+from aurora_lab.models.toml_errors import locate_key
+
+_Result = TypeVar("_Result")
+
+
+@dataclass(frozen=True, slots=True)
+class PlanBills:
+    plan: Plan
+    bills: tuple[Bill, ...]
+    """Those of `[cluster]`, `[rds]` and `[dsql]`, as far as the plan has them."""
+    comparison: BreakEven | None
+    """None without `[cluster]`, or without the prices of both storage types."""
+    notes: tuple[str, ...]
+
+
+def bill_plan(text: str, book: PriceBook, source: str = "The plan") -> PlanBills:
+    """Price a plan in TOML. Raise PlanError, also for a missing price, or PriceBookError."""
+    plan = read_plan(text, source)
+    own_book = book.with_own_prices(plan.region or book.region, plan.prices)
+    bills, missing = _collect_missing_prices(own_book, lambda prices: _compute_bills(plan, prices))
+    if missing:
+        paths = [plan.class_paths[item] for item in map(_class_of, missing) if item in plan.class_paths]
+        line = locate_key(text, ("region",) if own_book.region != book.region else next(iter(paths), ()))
+        raise PlanError(f"{source}, {line}: " * bool(line) + _describe_missing(missing, own_book, book))
+    notes = list(plan.notes)
+    comparison = None
+    if (cluster := plan.cluster) is not None:
+        comparison, missing = _collect_missing_prices(
+            own_book, lambda prices: compute_break_even(prices, cluster, 0, plan.hours)
+        )
+        if missing:
+            comparison = None
+            notes.append(
+                "Standard and I/O-Optimized aren't compared, because the prices of one don't imply the other's. "
+                f"Add these under [prices]: {_format_price_lines(missing)}."
+            )
+    compared = (comparison.standard, comparison.io_optimized) if comparison else ()
+    used = {line.price.item for item in (*bills, *compared) for line in item.lines}
+    notes += [
+        f"The price of {price.item} isn't used: the plan has nothing that is billed by it."
+        for price in plan.prices
+        if price.item not in used and price.unit != "times"
+    ]
+    return PlanBills(plan, bills, comparison, tuple(notes))
+
+
+def _compute_bills(plan: Plan, book: PriceBook) -> tuple[Bill, ...]:
+    bills = []
+    if plan.cluster is not None:
+        bills.append(bill(book, plan.cluster, 0, plan.hours))
+    if plan.database is not None:
+        bills.append(bill_rds_instance(book, plan.database, 0, plan.hours))
+    if plan.dsql is not None:
+        bills.append(bill_dsql(book, plan.dsql, 0, plan.hours))
+    return tuple(bills)
+
+
+def _collect_missing_prices(
+    book: PriceBook, compute: Callable[[PriceBook], _Result]
+) -> tuple[_Result, list[str]]:
+    """Return the result, which is valid only if no price is missing, and all items that have none."""
+    missing: list[str] = []
+    while True:
+        try:
+            return compute(book), missing
+        except MissingPriceError as error:
+            missing.append(error.item)
+            book = replace(book, prices={**book.prices, error.item: own_price(error.item, Decimal(1))})
+
+
+def _describe_missing(items: list[str], book: PriceBook, base: PriceBook) -> str:
+    is_base = book.region == base.region
+    hint = base.suggest_items(items[0]) if is_base and items[0] not in base.prices else ""
+    return (
+        f"{base.source if is_base else book.region} has no price for {', '.join(items)}.{hint} "
+        "To use your own from AWS's pricing page, end the plan with a line [prices], and one for each of these: "
+        f"{_format_price_lines(items)}."
+    )
+
+
+def _format_price_lines(items: list[str]) -> str:
+    return ", ".join(f'"{item}" = … (dollars per {item_unit(item)})' for item in items)
+
+
+def _class_of(item: str) -> str:
+    return item.partition(".")[2]

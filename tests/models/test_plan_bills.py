@@ -1,0 +1,240 @@
+"""Tests that nothing in a plan, or missing from it, costs $0 in silence."""
+
+from __future__ import annotations
+
+import re
+from decimal import Decimal
+
+import pytest
+
+from aurora_lab.models.plan import read_plan
+from aurora_lab.models.plan_bills import PlanBills, bill_plan
+from aurora_lab.models.plan_table import PlanError, PlanTable
+from aurora_lab.models.price_book import price_book
+
+LARGE = 'instances = [ { class = "db.r6g.large" } ]\n'
+CLUSTER = f"[cluster]\nstorage_gb = 100\n{LARGE}"
+IRELAND = f'region = "eu-west-1"\n{CLUSTER}[prices]\n"db.r6g.large" = 0.3\nstorage.standard = 0.11\n'
+SCHEDULE = {"hours_per_day": "9", "days_per_week": "5"}
+CLUSTER_KEYS = {
+    "storage_type": '"aurora-iopt1"',
+    "storage_gb": "50",
+    "page_reads": "1e9",
+    "log_writes": "1e9",
+    "requests": "[ { per_second = 10 } ]",
+    "engine_version": '"16"',
+    "backup_retention_days": "7",
+    "backup_gb": "50",
+    "changed_gb_per_day": "5",
+    "insights_advanced": "true",
+    "proxy": "true",
+    "cross_az_gb": "50",
+    "other_region_gb": "50",
+    "internet_gb": "50",
+    "data_api_requests": "1e6",
+    "snapshot_export_gb": "50",
+    "instances": '[ { class = "db.r6g.xlarge" } ]',
+    "serverless": "[ { acu = 3 } ]",
+    "snapshots": "[ { gb = 1 } ]",
+    "secondaries": "[ {} ]",
+}
+SECONDARY_KEYS = {
+    key: value for key, value in CLUSTER_KEYS.items() if key not in ("log_writes", "secondaries")
+}
+TABLES = {
+    "top": ("%s", {"cluster": "{ storage_gb = 1 }"}, {"hours": "9", "date": "2026-12-01"}),
+    "provisioned": ("cluster = { %s }", {"instances": '[ { class = "db.r6g.large" } ]'}, CLUSTER_KEYS),
+    "serverless": ("cluster = { %s }", {"serverless": "[ { acu = 1 } ]"}, CLUSTER_KEYS),
+    "global": (
+        "cluster = { %s }",
+        {"serverless": "[ { acu = 1 } ]", "secondaries": "[ { serverless = [ { acu = 1 } ] } ]"},
+        CLUSTER_KEYS,
+    ),
+    "secondary": (
+        "cluster = { storage_gb = 20, secondaries = [ { %s } ] }",
+        {"serverless": "[ { acu = 1 } ]"},
+        SECONDARY_KEYS,
+    ),
+    "instance row": (
+        "cluster.instances = [ { %s } ]",
+        {"class": '"db.r6g.large"'},
+        {"class": '"db.r8g.large"', "count": "2", "hours": "9", **SCHEDULE},
+    ),
+    "acu row": (
+        "cluster.serverless = [ { %s } ]",
+        {"acu": "2"},
+        {"acu": "3", "count": "2", "repeat_hours": "24", "idle_acu": "1", **SCHEDULE},
+    ),
+    "curve row": (
+        "cluster.serverless = [ { %s } ]",
+        {"capacity": "[[0, 1], [8, 4]]"},
+        {"capacity": "[[0, 2]]", "repeat_hours": "48", "days_per_week": "5"},
+    ),
+    "request row": (
+        "cluster.requests = [ { %s } ]",
+        {"per_second": "10", "page_reads": "1"},
+        {"per_second": "20", "page_reads": "2", "log_writes": "1", **SCHEDULE},
+    ),
+    "snapshot row": ("cluster.snapshots = [ { %s } ]", {"gb": "10"}, {"gb": "20", "count": "2"}),
+    "rds": (
+        "rds = { %s }",
+        {"class": '"db.r6g.large"', "storage_gb": "9"},
+        {"multi_az": "true", "storage_type": '"io1"', "iops": "9", "backup_over_free_gb": "9"},
+    ),
+    "dsql": (
+        "dsql = { %s }",
+        {"dpu": "1e6"},
+        {"dpu": "2e6", "multi_region": "true", "storage_gb": "9", "transactions": "[ { seconds = 9 } ]"},
+    ),
+    "transaction row": (
+        "dsql.transactions = [ { %s } ]",
+        {"count": "1e6", "seconds": "1"},
+        {"count": "2e6", "seconds": "2", "read_bytes": "9", "written_bytes": "9"},
+    ),
+}
+"""For each kind of table: the plan around it, its keys to start from, and the keys to set one at a time."""
+
+
+def priced(text: str) -> PlanBills:
+    return bill_plan(text, price_book(), "plan.toml")
+
+
+def total(text: str) -> Decimal:
+    return priced(text).bills[0].rounded_total
+
+
+def all_notes(text: str) -> set[str]:
+    result = priced(text)
+    return {*result.notes, *result.bills[0].notes}
+
+
+def plan_with(table: str, changes: dict[str, str]) -> str:
+    template, keys, _ = TABLES[table]
+    separator = "\n" if table == "top" else ", "
+    return template % separator.join(f"{key} = {value}" for key, value in (keys | changes).items())
+
+
+@pytest.mark.parametrize(("table", "key"), [(table, key) for table in TABLES for key in TABLES[table][2]])
+def test_every_key_changes_the_total_or_adds_a_note(table, key):
+    before = plan_with(table, {})
+    after = plan_with(table, {key: TABLES[table][2][key]})
+    assert priced(after).bills[0].total != priced(before).bills[0].total or all_notes(after) - all_notes(
+        before
+    )
+
+
+def test_every_key_that_the_parser_knows_is_tried(monkeypatch):
+    known = set()
+    has_key = PlanTable.has_key
+    monkeypatch.setattr(PlanTable, "has_key", lambda table, key: known.add(key) or has_key(table, key))
+    for table in TABLES:
+        read_plan(plan_with(table, {}))
+    tried = {key for _, _, keys in TABLES.values() for key in keys}
+    assert known - tried == {"name", "region", "prices", "cluster", "rds", "dsql"}
+
+
+@pytest.mark.parametrize(
+    ("keys", "dollars", "note"),
+    [
+        ("serverless = [ { acu = 1 } ]\nproxy = true", "175.20", "at least 8 ACUs"),
+        ("serverless = [ { acu = 5, count = 2 } ]\nproxy = true", "985.50", "at least 8 ACUs"),
+        ("serverless = [ { acu = 0 } ]\nproxy = true", "131.40", "RDS Proxy prevents the pause"),
+        ("serverless = [ { capacity = [[0, 0.5], [8, 16], [18, 0.5]] } ]", "605.52", "every 24 hours"),
+        ("serverless = [ { capacity = [[0, 1], [120, 0]] } ]", "64.56", "every 168 hours"),
+        ("serverless = [ { capacity = [[0, 1], [200, 0]] } ]", "24.00", "stays at 0 ACUs from hour 200"),
+        ("storage_gb = 5000\nsecondaries = [ {} ]", "1000.00", "billed for 5,000 GB"),
+        ("storage_gb = 5000\nsecondaries = [ { storage_gb = 1 } ]", "1000.00", "billed for 5,000 GB"),
+        ("storage_gb = 100\nchanged_gb_per_day = 5", "10.00", "Set backup_retention_days"),
+        ("storage_gb = 100\nbackup_retention_days = 7", "10.00", "7 days of backups aren't billed"),
+        ("storage_gb = 100\nsnapshots = [ { count = 10 } ]", "31.00", "has no instances or serverless"),
+        (LARGE, "189.80", "has no storage_gb"),
+        (LARGE, "189.80", "has no page_reads or log_writes"),
+        (
+            "serverless = [ { acu = 2, hours_per_day = 9, days_per_week = 5, idle_acu = 0 } ]",
+            "46.93",
+            "195.54 of the plan's 730 hours",
+        ),
+        ("serverless = [ { acu = 4, days_per_week = 5 } ]", "262.80", "has 0.5 ACUs in the others"),
+        ("serverless = [ { capacity = [[0, 1], [12, 8]], days_per_week = 5 } ]", "306.60", "has 1 ACUs"),
+        ('instances = [ { class = "db.r6g.large", days_per_week = 5 } ]', "135.57", "You have to stop"),
+        ("requests = [ { per_second = 700, days_per_week = 5, page_reads = 1 } ]", "262.80", "no log_writes"),
+        ('instances = [ { class = "db.r6i.2xlarge" } ]', "846.80", "scaled from the price of db.r6i.large"),
+    ],
+)
+def test_plan_has_its_total_and_note(keys, dollars, note):
+    text = f"[cluster]\n{keys}"
+    assert total(text) == Decimal(dollars)
+    assert note in " ".join(all_notes(text))
+
+
+def test_defaults_are_listed():
+    assert "cluster.backup_retention_days = 1" in priced(CLUSTER).plan.defaults
+    assert (
+        "cluster.backup_retention_days = 1" not in priced(f"{CLUSTER}backup_retention_days = 1").plan.defaults
+    )
+
+
+def test_secondary_pays_the_primarys_extended_support():
+    text = f'date = 2026-12-01\n[cluster]\nengine_version = "13"\n[[cluster.secondaries]]\n{LARGE}'
+    assert total(text) == Decimal("189.80") + 146
+
+
+def test_comparison_of_a_global_plan_says_what_it_covers():
+    assert "Only the primary" in priced(f"{CLUSTER}secondaries = [ {{}} ]").comparison.scope
+    assert not priced(CLUSTER).comparison.scope
+
+
+def test_own_prices_are_used_and_imply_none_for_io_optimized():
+    for text in (IRELAND, IRELAND.replace("eu-west-1", "us-east-1")):
+        result = priced(text)
+        assert (result.bills[0].rounded_total, result.comparison) == (Decimal("230.00"), None)
+        assert '"io-optimized.db.r6g.large" = …' in " ".join(result.notes)
+    both = f'{IRELAND}"io-optimized.db.r6g.large" = 0.4\n"storage.io-optimized" = 0.25\n"io.standard" = 0.22'
+    assert priced(both).comparison.io_optimized.rounded_total == Decimal("317.00")
+
+
+@pytest.mark.parametrize(
+    ("price", "note"),
+    [
+        ('"db.r7i.large" = 211.7', "is it in dollars per hour?"),
+        ('"db.r7i.large" = 0.3\n"storage.standard" = 0.00014', "is it in dollars per GB-month?"),
+        ('"db.r7i.large" = 0.3\n"db.r7i.xlarge" = 0.6', "instance.db.r7i.xlarge isn't used"),
+    ],
+)
+def test_implausible_or_unused_price_gets_a_note(price, note):
+    assert note in " ".join(all_notes(f"{CLUSTER.replace('r6g', 'r7i')}[prices]\n{price}"))
+
+
+@pytest.mark.parametrize(
+    ("line", "cause"),
+    [
+        ("backup_gb = 600 GB", "without a unit"),
+        ("backup_gb = 1,200", "without commas"),
+        ("backup_gb = 0,5", "with a point"),
+        ("backup_gb = 30 * 40", "can't calculate"),
+        ("storage_type = “aurora”", "curly quotes"),
+        ("storage_type = aurora", "Put text in quotes"),
+        ("proxy = True", "in lowercase"),
+        ("backup_retention_days = 1.5", "from 1 to 35, not 1.5."),
+        ("engine_version = 17.5", "a quoted string, not 17.5."),
+        ('region = "eu-west-1"', "at the top of the file"),
+        ("days_per_week = 5", "in a row of instances, serverless or requests"),
+        ("secondaries = [ { storage_gb = -1 } ]", "not -1."),
+        ('secondaries = [ { instances = [ { class = "db.r7i.large" } ] } ]', '"instance.db.r7i.large" = …'),
+        ('secondaries = [ { instances = [ { class = "r6g.large" } ] } ]', 'such as "db.r6g.large"'),
+        (
+            'secondaries = [ { instances = [ { class = "db.r6g.large", hours = 200, days_per_week = 5 } ] } ]',
+            "can't be combined",
+        ),
+    ],
+)
+def test_error_shows_the_line_and_its_cause(line, cause):
+    with pytest.raises(PlanError, match=f"{re.escape(f'line 4: `{line}`')}.*{re.escape(cause)}"):
+        priced(f"{CLUSTER}{line}\n# the end\n")
+
+
+def test_other_region_lists_every_price_that_it_lacks():
+    with pytest.raises(
+        PlanError, match=r"eu-west-1 has no price for instance.db.r6g.large, storage.standard\."
+    ):
+        priced(f'region = "eu-west-1"\n{CLUSTER}')
