@@ -607,8 +607,8 @@ lab.check("06.8")
 
 # %% [markdown]
 # For the same memory, serverless costs 3.7 times as much as a `db.r6g.large`. So it's cheaper only if its **average**
-# capacity is below 27% of that instance's size, or 2.2 of 8 ACUs [5.24]. Even an idle instance at 0.5 ACUs costs
-# \$43.80 a month (2026-07) [8.58].
+# capacity is below 27% of that instance's size, or 2.2 of 8 ACUs [5.24]. That compares on-demand prices, with an
+# instance that runs all day. Even an idle instance at 0.5 ACUs costs \$43.80 a month (2026-07) [8.58].
 
 # %% [markdown]
 # ## 6 · Choose the range for production
@@ -616,42 +616,50 @@ lab.check("06.8")
 # The `ferry` curve above was a guess. To choose a range, you need a day's load in ACUs, and the working set.
 #
 # **The load.** In a load test, divide the requests per second by the capacity, measured as in 06.2. That's what one ACU
-# can serve. If the database already runs on a provisioned instance, assume roughly 4 ACUs per busy vCPU [5.27].
+# can serve. If it already runs on a `db.r` class, our estimate is 4 ACUs per busy vCPU. AWS gives no figure [5.27].
 #
-# In the ferry company's load test, one ACU served 100 requests per second.
+# In the ferry company's load test, one ACU served 50 requests per second.
 
 # %%
 # Requests per second, in each hour of an ordinary day.
 REQUESTS = [50, 50, 50, 50, 50, 50, 300, 1000, 800, 200, 200, 200]  # until noon
 REQUESTS += [200, 200, 200, 200, 300, 900, 800, 200, 200, 200, 50, 50]
-needed = [requests / 100 for requests in REQUESTS]  # in ACUs
+REQUESTS_PER_ACU = 50
+needed = [requests / REQUESTS_PER_ACU for requests in REQUESTS]  # in ACUs
 app.plot_range(needed)
 
 # %% [markdown]
 # **The working set** is the data that queries read all the time. Estimate it from the size of your busy tables and
 # indexes, or of their recent part. It's usually much smaller than the database.
 #
-# It should fit into the **buffer cache**, which gets about two thirds of the memory: **1.35 GiB per ACU** [5.26]. When
-# an instance scales down, its cache shrinks [5.13]. The next peak then has to read the evicted pages from storage,
-# which is slow, and is billed as I/O [8.30]. (The lab can't show this, because its cache has a fixed size. On AWS,
-# watch for a drop in `BufferCacheHitRatio`.)
+# It should fit into the **buffer cache**. When an instance scales down, its cache shrinks [5.13]. The next peak then has
+# to read the evicted pages from storage, which is slow, and is billed as I/O [8.30]. (The lab can't show this, because
+# its cache has a fixed size. On AWS, watch for a drop in `BufferCacheHitRatio`.)
 
 # %% [markdown]
-# | | rule | also check |
+# Size the memory and the load **separately**, and round each up to a step of 0.5:
+#
+# | ACUs for | rule | where it holds |
 # |---|---|---|
-# | **minimum** | the working set in GiB ÷ 1.35 [5.10] | 0 only if clients can wait for a resume, and a cold cache is acceptable |
-# | **maximum** | the peak, or the minimum if that's higher, plus headroom. 30% is our rule of thumb | the budget must cover all instances at the maximum for a month, which is 730 hours [5.27] |
+# | **memory** | the working set in GiB ÷ 1.35 | PostgreSQL, from 8 ACUs up. For MySQL, divide by 1.08 [5.26] |
+# | | below 8 ACUs, add 0.5 | our estimate, so check `shared_buffers`: 0.5 ACUs have only 128 MiB of cache [5.26] |
+# | **load** | the peak, plus 30% of headroom | our rule of thumb [5.27]. Don't add it to the memory |
 
 # %% [markdown]
-# Round both up to a step of 0.5. The maximum also limits the connections, to about 200 per ACU and at most 5,000. With
-# a minimum below 1, it's at most 2,000 [5.11]. AWS recommends a minimum of at least 2 with Performance Insights, and 8
-# for a global database's primary cluster [5.10].
+# The **minimum** is the memory figure [5.10], or 0 if clients can wait for a resume and a cold cache. The **maximum** is
+# the larger of the two figures. The budget must cover all instances at the maximum for a month,
+# which is 730 hours [5.27].
+
+# %% [markdown]
+# The maximum also limits PostgreSQL's connections, to about 200 per ACU and at most 5,000. With a minimum below 1, it's
+# at most 2,000 [5.11]. AWS recommends a minimum of at least 2 with Performance Insights, and 8 for a global database's
+# primary cluster [5.10].
 
 # %% [markdown]
 # ### 06.9 Choose the range
 #
-# The ferry company's database has 120 GiB, and a working set of **8 GiB**. Production will have **two instances**: a
-# writer and a tier 1 reader. Even in the worst case, they must not cost more than **\$2,700 a month**, at \$0.12 per
+# The ferry company's database has 120 GiB, and a working set of **16 GiB**. Production will have **two instances**: a
+# writer and a tier 1 reader. Even in the worst case, they must not cost more than **\$5,400 a month**, at \$0.12 per
 # ACU-hour (2026-07) [8.3].
 #
 # Set a range with `modify_db_cluster`, as in 06.5, and wait with `ferry.wait_until_available()`:
@@ -661,10 +669,10 @@ app.plot_range(needed)
 
 # %% exercise="06.9"
 ### BEGIN SOLUTION
-# 8 GiB / 1.35 = 5.9 ACUs. The peak is 10 ACUs, and the budget allows up to 15.
+# 16 GiB / 1.35 = 11.9 ACUs. The peak is 20 ACUs, and the budget allows up to 30.5.
 rds.modify_db_cluster(
     DBClusterIdentifier="ferry",
-    ServerlessV2ScalingConfiguration={"MinCapacity": 6, "MaxCapacity": 13},
+    ServerlessV2ScalingConfiguration={"MinCapacity": 12, "MaxCapacity": 26},
     ApplyImmediately=True,
 )
 ferry.wait_until_available()
@@ -682,16 +690,17 @@ lab.check("06.9")
 #
 # **A month = average billed ACUs × 730 hours × \$0.12 × instances** (2026-07) [8.3]
 #
-# A provisioned instance can't grow, so compare with the smallest class that covers your maximum (2026-03) [8.16]
-# [5.27]:
+# A provisioned instance can't grow. Take the smallest class whose cache holds the working set [5.28], and that covers
+# your ACUs for the load [5.27]. The prices are from 2026-03 [8.16]:
 #
-# | class | `db.r6g.large` | `db.r6g.xlarge` | `db.r6g.2xlarge` | `db.r6g.4xlarge` |
-# |---|---|---|---|---|
-# | as much memory as | 8 ACUs | 16 ACUs | 32 ACUs | 64 ACUs |
-# | dollars per hour | 0.26 | 0.519 | 1.038 | 2.076 |
+# | `db.r6g.` | `large` | `xlarge` | `2xlarge` | `4xlarge` | `8xlarge` |
+# |---|---|---|---|---|---|
+# | PostgreSQL's cache, in GiB | 10 | 21 | 42 | 85 | 170 |
+# | load, in ACUs | 8 | 16 | 32 | 64 | 128 |
+# | dollars per hour | 0.26 | 0.519 | 1.038 | 2.076 | 4.152 |
 
 # %% [markdown]
-# **Predict.** The ferry company's load averages 2.7 ACUs, and peaks at 10. With a range of 6 to 13 ACUs, how does
+# **Predict.** The ferry company's load averages 5.3 ACUs, and peaks at 20. With a range of 12 to 26 ACUs, how does
 # serverless compare with provisioned instances?
 #
 # - **a** it costs about 40% less
@@ -711,16 +720,16 @@ lab.predict("06.10", choice)
 # Calculate the dollars per month for the **two instances**, the writer and its tier 1 reader. Every day is like
 # `needed`.
 #
-# 1. `serverless`: with a range of 6 to 13 ACUs.
-# 2. `provisioned`: with the smallest class that covers that maximum.
+# 1. `serverless`: with a range of 12 to 26 ACUs.
+# 2. `provisioned`: with the smallest class that fits the working set and the load.
 
 # %% exercise="06.10"
 serverless = ...
 provisioned = ...
 ### BEGIN SOLUTION
-billed = [max(acus, 6) for acus in needed]
+billed = [max(acus, 12) for acus in needed]
 serverless = sum(billed) / 24 * 730 * 0.12 * 2
-provisioned = 0.519 * 730 * 2
+provisioned = 1.038 * 730 * 2
 ### END SOLUTION
 
 # %% check="06.10"
@@ -731,8 +740,19 @@ lab.check("06.10")
 # day, for both instances. So choose provisioned instances here. Serverless wins if the working set is small and the
 # peaks are short, or if the database can pause.
 #
-# For your own app, replace `REQUESTS` and the figures. Count a paused hour as 0 ACUs, and a reader in tiers 2 to 15 by
-# its own load, with the same minimum. Add a margin, because capacity falls gradually after each peak.
+# For your own app, replace `REQUESTS` and the figures. Count a reader in tiers 2 to 15 by its own load, with the same
+# minimum. Add a margin, because capacity falls gradually after each peak.
+
+# %% [markdown]
+# **A large working set with little load:** 40 GiB, and a peak of 4 ACUs. The memory needs 30 ACUs, and the load 5.5. So
+# the memory decides, and a `db.r6g.2xlarge` holds it. Two cost \$1,515 a month, against \$5,256 for two serverless
+# instances at 30 ACUs (2026-07) [8.3] [8.16].
+
+# %% [markdown]
+# **A small tool that pauses:** 2 GiB, a peak of 0.3 ACUs, and one instance, which is awake for 9 hours on weekdays. The
+# memory needs 2 ÷ 1.35 + 0.5 = 2 ACUs, so the range is 0 to 2. Count the hours awake at the memory figure, or at the
+# load if that's higher, and the paused ones at 0. That's 2 × 9/24 × 5/7 × 730 × \$0.12 = \$47 a month (2026-07) [8.3].
+# Awake, it never costs less than 0.5 ACUs, and it stays awake for 5 minutes after the last connection [5.14].
 
 # %% [markdown]
 # That's only the instances. Lesson 09 adds storage, I/O and backups. Keep your average billed ACUs for it. If you
@@ -761,7 +781,8 @@ lab.progress()
 # - A `db.serverless` instance scales within its cluster's range, without a restart [5.6].
 # - Readers in tiers 0 and 1 scale with the writer, and cost at least as much [5.8].
 # - With a minimum of 0, an instance without connections pauses. Any connection attempt resumes it [5.17].
-# - The minimum holds the working set, at 1.35 GiB per ACU [5.26]. The maximum covers the peak, with headroom [5.27].
+# - Size memory and load separately. From 8 ACUs up, PostgreSQL caches 1.35 GiB per ACU [5.26]. The minimum holds the
+#   working set. The maximum holds it too, and covers the peak with headroom [5.27].
 # - You pay for at least the minimum. Serverless is cheaper only if the billed average is below 27% of the provisioned
 #   size [5.24].
 

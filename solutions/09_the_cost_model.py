@@ -646,8 +646,8 @@ print_dollars({"storage type": storage_saving, "capacity type": instance_saving}
 lab.check("09.10")
 
 # %% [markdown]
-# Serverless is cheaper only if it averages less than about 27% of the provisioned size [5.24]. This workload averages
-# 49%.
+# Serverless is cheaper only if it averages less than about 27% of the size of a `db.r6g` that runs all day [5.24]. This
+# workload averages 49%.
 #
 # Discounts can change that. Reserved instances don't cover serverless [8.42]. Database Savings Plans do, but they don't
 # cover r6g instances [8.43].
@@ -888,8 +888,19 @@ save_plan(PLAN, "my-application.toml")
 # aurora-lab bill --config my-application.toml
 # ```
 #
-# `aurora-lab bill --example` shows further settings, such as traffic between Availability Zones and the surcharge for
-# old engine versions. Plans don't include tax or discounts, such as reserved instances [8.42].
+# Read the notes below the bill: they say what your plan leaves out. For an application that runs only on weekdays, add
+# `days_per_week = 5` to the rows of `requests` and `serverless`. This instance has 2 ACUs in office hours, and pauses:
+#
+# ```toml
+# serverless = [ { acu = 2, hours_per_day = 9, days_per_week = 5, idle_acu = 0 } ]
+# ```
+
+# %% [markdown]
+# For another Region, begin the file with a line such as `region = "eu-west-1"`. `bill` then lists the prices that it
+# needs from AWS's pricing page, and where to put them.
+#
+# `aurora-lab bill --example` shows further settings, such as RDS Proxy, traffic between Availability Zones and the
+# surcharge for old engine versions. Plans don't include tax or discounts, such as reserved instances [8.42].
 
 # %% [markdown]
 # ## Clean up

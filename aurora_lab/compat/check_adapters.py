@@ -141,6 +141,16 @@ def rename_tills(call: CheckCall) -> Any:
         raise
 
 
+def supply_smaller_workload(call: CheckCall) -> Any:
+    """Old notebooks have no `REQUESTS_PER_ACU`, and half the load, working set and budget."""
+    is_old = call.evidence.get("REQUESTS") is not None and call.evidence.get("REQUESTS_PER_ACU") is None
+    if is_old and hasattr(call.lesson, "Workload"):
+        call.evidence["workload"] = call.lesson.Workload(
+            requests_per_acu=100, working_set_gib=8, budget_dollars=2700, smallest_class="db.r6g.xlarge"
+        )
+    return call.run()
+
+
 def verify_acu_hours(call: CheckCall) -> Any:
     """In old notebooks, the learner computes `hours`. A single number, such as 24, is another use of that name."""
     if not isinstance(call.evidence.get("hours"), int | float | None):

@@ -34,6 +34,7 @@ from aurora_lab.compat import check_adapters as adapters
 from aurora_lab.compat.check_adapters import CheckCall
 
 _Exercise = TypeVar("_Exercise")
+_LOAD = ("REQUESTS", "REQUESTS_PER_ACU")
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,6 +63,8 @@ DIFFERENCES = {
     "06.5": Difference("check_pause_and_resume", {"said": "login_result", "knocks": "login_attempts"}),
     "06.6": Difference("check_idle_connection_closed", adapter=adapters.rename_tills),
     "06.8": Difference("check_cheaper_days", variables=("hours",), adapter=adapters.verify_acu_hours),
+    "06.9": Difference("check_production_range", variables=_LOAD, adapter=adapters.supply_smaller_workload),
+    "06.10": Difference("check_monthly_prices", variables=_LOAD, adapter=adapters.supply_smaller_workload),
     "07.2": Difference("check_first_scale_out", {"made": "added_count"}),
     "07.3": Difference(
         "check_auto_scaled_readers", {"own": "auto_scaled_names", "portrait": "reader_settings"}

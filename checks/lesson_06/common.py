@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass
 from datetime import datetime, timedelta
+from math import ceil
 from typing import Any
 
 from aurora_lab.course.exercises import Mistake
@@ -22,17 +23,39 @@ MIN_ACUS = 0.5
 MAX_ACUS = 16.0
 
 PRODUCTION_INSTANCES = 2
-# The smallest range that fits the ferry company's working set and load.
-PRODUCTION_MIN_ACUS = 6.0
-PRODUCTION_MAX_ACUS = 13.0
-
-NEEDED_ACUS = (*[0.5] * 6, 3, 10, 8, *[2] * 7, 3, 9, 8, 2, 2, 2, 0.5, 0.5)
-"""The lesson's `needed`: the load in each hour of the day."""
+CACHE_GIB_PER_ACU = 1.35
+"""FACTS 5.26."""
+HEADROOM = 1.3
+REQUESTS = (*[50] * 6, 300, 1000, 800, *[200] * 7, 300, 900, 800, 200, 200, 200, 50, 50)
+"""The lesson's requests per second, in each hour of the day."""
 ABSOLUTE_TOLERANCE = 0.01
 CURVE_POINT_EXPLANATION = (
     "That's more than one value. Use `max(...)` on the ACU values to get the highest one."
 )
 UNDEFINED_TABLE = "42P01"
+
+
+@dataclass(frozen=True, slots=True)
+class Workload:
+    """The figures that 06.9 and 06.10 give for the ferry company."""
+
+    requests_per_acu: int = 50
+    working_set_gib: int = 16
+    budget_dollars: int = 5400
+    smallest_class: str = "db.r6g.2xlarge"
+
+    @property
+    def needed_acus(self) -> list[float]:
+        return [requests / self.requests_per_acu for requests in REQUESTS]
+
+    @property
+    def min_acus(self) -> float:
+        return ceil(2 * self.working_set_gib / CACHE_GIB_PER_ACU) / 2
+
+    @property
+    def max_acus(self) -> float:
+        """The lowest maximum that has enough headroom."""
+        return round(max(self.needed_acus) * HEADROOM, 1)
 
 
 def set_range_code(minimum: float, maximum: float, **settings: int) -> str:

@@ -8,12 +8,12 @@ from aurora_lab.models.billing import HOURS_PER_MONTH
 from aurora_lab.models.price_book import price_book
 
 from ..common import read_number
-from .common import NEEDED_ACUS, PRODUCTION_INSTANCES, PRODUCTION_MAX_ACUS, PRODUCTION_MIN_ACUS, monthly_cost
+from .common import PRODUCTION_INSTANCES, Workload, monthly_cost
 
 RELATIVE_TOLERANCE = 0.03
 """It allows for a month of 30 or 31 days, and for an average that is rounded to one decimal."""
-_SERVERLESS = "serverless = sum(max(acus, 6) for acus in needed) / 24 * 730 * 0.12 * 2\n"
-_PROVISIONED = "provisioned = 0.519 * 730 * 2\n"
+_SERVERLESS = "serverless = sum(max(acus, 12) for acus in needed) / 24 * 730 * 0.12 * 2\n"
+_PROVISIONED = "provisioned = 1.038 * 730 * 2\n"
 
 
 @exercise(
@@ -22,9 +22,9 @@ _PROVISIONED = "provisioned = 0.519 * 730 * 2\n"
     needs=("06.1",),
     hints=[
         "Start with the billed ACUs of each hour: what the load needs, or the minimum if that's higher.",
-        "`billed = [max(acus, 6) for acus in needed]`. Its average is `sum(billed) / 24`.",
+        "`billed = [max(acus, minimum) for acus in needed]`. Its average is `sum(billed) / 24`.",
         "serverless = sum(billed) / 24 * 730 * 0.12 * ...\n"
-        "provisioned = ... * 730 * 2  # 13 ACUs need the class with 16",
+        "provisioned = ... * 730 * 2  # the hourly price of the smallest class that fits",
     ],
     wrong={
         "without-the-minimum": Wrong(
@@ -32,11 +32,11 @@ _PROVISIONED = "provisioned = 0.519 * 730 * 2\n"
             "That's the price of the load alone. In an hour that needs less than the minimum, you pay for the minimum.",
         ),
         "only-the-minimum": Wrong(
-            "serverless = 6 * 730 * 0.12 * 2\n" + _PROVISIONED,
+            "serverless = 12 * 730 * 0.12 * 2\n" + _PROVISIONED,
             "That's the price of a month at the minimum. In four hours of each day, the load needs more.",
         ),
         "at-the-maximum": Wrong(
-            "serverless = 13 * 730 * 0.12 * 2\n" + _PROVISIONED,
+            "serverless = 26 * 730 * 0.12 * 2\n" + _PROVISIONED,
             "That's the worst case. On an ordinary day, you pay for each hour's capacity, not for the maximum.",
         ),
         "only-the-writer": Wrong(
@@ -44,52 +44,55 @@ _PROVISIONED = "provisioned = 0.519 * 730 * 2\n"
             "That's the price of one instance. The tier 1 reader is as large as the writer, and costs as much.",
         ),
         "half-the-capacity": Wrong(
-            _SERVERLESS + "provisioned = 0.26 * 730 * 2\n",
-            "That pays for one `db.r6g.xlarge`, or for two `db.r6g.large`. You need two instances that each cover "
-            "13 ACUs.",
+            _SERVERLESS + "provisioned = 0.519 * 730 * 2\n",
+            "That pays for one instance, or for two of half the size. You need two instances that each cover the peak "
+            "and its headroom.",
         ),
     },
     variables=("serverless", "provisioned"),
     prediction=Prediction(
         "abc",
         "c",
-        "The minimum raises the billed average from 2.7 to 6.5 ACUs. That's 40% of a `db.r6g.xlarge`, and serverless "
+        "The minimum more than doubles the billed average, to 40% of the provisioned class. Serverless "
         "is cheaper only below 27% [5.24].",
         tempting="**a**. That would be right if only the load were billed.",
         ask="How large is the working set of your own database? What would that minimum cost?",
-        question="A load averages 2.7 ACUs, and peaks at 10. Its working set requires a range of 6 to 13 ACUs. "
+        question="A load averages 5.3 ACUs, and peaks at 20. With its working set, it needs a range of 12 to 26 ACUs. "
         "How does serverless compare with provisioned instances that cover the maximum?",
     ),
 )
 def check_monthly_prices(_region: RegionView, evidence: Evidence) -> Passed:
     """Check a month's price of two instances, both as serverless and as provisioned ones."""
-    billed_acus = fmean(max(acus, PRODUCTION_MIN_ACUS) for acus in NEEDED_ACUS)
+    workload: Workload = evidence.get("workload") or Workload()
+    billed_acus = fmean(max(acus, workload.min_acus) for acus in workload.needed_acus)
     serverless = monthly_cost(billed_acus)
-    hourly_price = float(price_book().get("instance.db.r6g.xlarge").price)
+    hourly_price = float(price_book().get(f"instance.{workload.smallest_class}").price)
     provisioned = hourly_price * float(HOURS_PER_MONTH) * PRODUCTION_INSTANCES
     _verify_price(
         evidence,
         "serverless",
         serverless,
         {
-            "without-the-minimum": monthly_cost(fmean(NEEDED_ACUS)),
-            "only-the-minimum": monthly_cost(PRODUCTION_MIN_ACUS),
-            "at-the-maximum": monthly_cost(PRODUCTION_MAX_ACUS),
+            "without-the-minimum": monthly_cost(fmean(workload.needed_acus)),
+            "only-the-minimum": monthly_cost(workload.min_acus),
+            "at-the-maximum": monthly_cost(workload.max_acus),
             "only-the-writer": serverless / PRODUCTION_INSTANCES,
         },
-        "Raise each hour of `needed` to at least 6 ACUs. Multiply the average by 730 hours, the price of an ACU-hour, "
-        "and two instances.",
+        f"Raise each hour of `needed` to at least {workload.min_acus:g} ACUs. Multiply the average by 730 hours, the "
+        "price of an ACU-hour, and two instances.",
     )
     _verify_price(
         evidence,
         "provisioned",
         provisioned,
         {"half-the-capacity": provisioned / 2},
-        "Find the smallest class with at least 13 ACUs of memory. Multiply its price by 730 hours and two instances.",
+        f"Find the smallest class that serves {workload.max_acus:g} ACUs of load. Multiply its price by 730 hours and "
+        "two instances.",
     )
     return Passed(
-        f"Serverless costs ${serverless:,.2f} a month, at an average of {billed_acus:.1f} ACUs. Two `db.r6g.xlarge` "
-        f"cost ${provisioned:,.2f}, so serverless costs {serverless / provisioned - 1:.0%} more."
+        f"Serverless costs ${serverless:,.2f} a month, at an average of {billed_acus:.1f} ACUs. Two "
+        f"`{workload.smallest_class}` cost ${provisioned:,.2f}, so serverless costs "
+        f"{serverless / provisioned - 1:.0%} more."
     )
 
 

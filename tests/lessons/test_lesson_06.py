@@ -27,6 +27,13 @@ REFUSED = 'password authentication failed for user "purser"'
 CHEAPER = ["night batch", "always 2", "sleeps", "ferry"]
 HOURS = {"office": 79.5, "night batch": 27, "always 2": 48, "always 2.5": 60, "sleeps": 48, "ferry": 26.5}
 
+each_edition = pytest.mark.parametrize(
+    ("load", "factor"),
+    [({"REQUESTS": [50]}, 1), ({"REQUESTS": [50], "REQUESTS_PER_ACU": 50}, 2)],
+    ids=["earlier-edition", "current"],
+)
+"""The figures of 06.9 and 06.10 are twice those of earlier editions."""
+
 
 def at(seconds: float) -> datetime:
     return START + timedelta(seconds=seconds)
@@ -283,16 +290,18 @@ def test_wrong_capacity_range_card_says_to_correct_it(low: float, high: float) -
         (6, 15.5, "over-budget"),
     ],
 )
-def test_production_range_may_have_any_maximum_between_headroom_and_budget(low, high, mistake):
+@each_edition
+def test_production_range_may_have_any_maximum_between_headroom_and_budget(low, high, mistake, load, factor):
     view = fake_region()
-    view.cluster("ferry")["ServerlessV2ScalingConfiguration"] = {"MinCapacity": low, "MaxCapacity": high}
-    assert run_check(LESSON["06.9"], view, {}).name == mistake
+    scaling = {"MinCapacity": low * factor, "MaxCapacity": high * factor}
+    view.cluster("ferry")["ServerlessV2ScalingConfiguration"] = scaling
+    assert run_check(LESSON["06.9"], view, load).name == mistake
 
 
 @pytest.mark.parametrize(
     ("serverless", "provisioned", "mistake"),
     [
-        ("$1,131.50", "$757.74", ""),
+        (1131.50, 757.74, ""),
         (155 * 30 * 0.24, 0.519 * 48 * 30, ""),
         (155 * 31 * 0.24, 0.519 * 48 * 31, ""),
         (6.5 * 730 * 0.24, 758, ""),
@@ -301,6 +310,7 @@ def test_production_range_may_have_any_maximum_between_headroom_and_budget(low, 
         (1131.5, 1.038 * 730 * 2, "other-provisioned"),
     ],
 )
-def test_monthly_prices_may_be_rounded_and_use_any_length_of_month(serverless, provisioned, mistake):
-    evidence = {"serverless": serverless, "provisioned": provisioned}
+@each_edition
+def test_monthly_prices_may_be_rounded_and_use_any_month(serverless, provisioned, mistake, load, factor):
+    evidence = load | {"serverless": f"${serverless * factor:,.2f}", "provisioned": provisioned * factor}
     assert run_check(LESSON["06.10"], None, evidence).name == mistake

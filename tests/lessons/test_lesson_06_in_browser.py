@@ -17,12 +17,12 @@ MISTAKES = {
     "06.2": [("share = max(", "share = 100 or max(", "doesn't say how busy")],
     "06.5": [('"MinCapacity": 0,', '"MinCapacity": 0.5,', "It can't pause, because the minimum is 0.5")],
     "06.9": [
-        ('"MinCapacity": 6', '"MinCapacity": 4', "5.4 GiB of cache"),
-        ('"MaxCapacity": 13', '"MaxCapacity": 16', "$2,803.20"),
+        ('"MinCapacity": 12', '"MinCapacity": 8', "10.8 GiB of cache"),
+        ('"MaxCapacity": 26', '"MaxCapacity": 32', "$5,606.40"),
     ],
     "06.10": [
         ("sum(billed)", "sum(needed)", "the load alone"),
-        ("0.519 * 730 * 2", "0.519 * 730", "two instances that each cover"),
+        ("1.038 * 730 * 2", "1.038 * 730", "two instances that each cover"),
     ],
 }
 """A replacement in the solution, and what the cell or the card says then."""
