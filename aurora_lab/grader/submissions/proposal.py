@@ -56,7 +56,9 @@ def choose_lessons(
             class_size=max(Counter(lesson for lesson, *_ in learners).values(), default=0),
         )
         lessons |= with_joint_lessons(lessons, assignments, roster, options.columns)
-    if (misplaced := lessons & graded_elsewhere) and (owners := graded_here - lessons):
+    # An export of one assignment has one column, in which another assignment's lesson would join the mark.
+    owners = graded_here - lessons if roster.assignment_column is None else graded_here
+    if (misplaced := lessons & graded_elsewhere) and owners:
         source = "worksheet" if roster.is_moodle_worksheet else "download"
         raise AssignmentError(
             f"This {source} is from the assignment for lesson {min(owners)}, not lesson {min(misplaced)}. To give "

@@ -136,6 +136,13 @@ def test_wrong_file_graded_separately_does_not_take_moodles_grade_column(graded:
     assert graded.read_marks("Grade") == ["1", "1", "1", "1"]
 
 
+def test_lessons_of_two_moodle_assignments_are_not_added_up(graded: GradedClass) -> None:
+    graded.grade_download(*moodle(1, dict.fromkeys(NAMES, "00")))
+    graded.grade_download(*moodle(2, dict.fromkeys(NAMES, "01")))
+    result = graded.grade_download({}, moodle(2, {})[1], "--lesson", "00,01")
+    assert "is from the assignment for lesson 01, not lesson 00." in result.output
+
+
 def test_worksheet_of_another_assignment_is_refused(graded: GradedClass) -> None:
     _, worksheet = moodle(1, {})
     download, _ = moodle(2, dict.fromkeys(NAMES, "01"))
