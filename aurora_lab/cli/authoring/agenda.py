@@ -37,6 +37,7 @@ class Slot:
     talk_minutes: int = 0
     """The part that is left for slides and discussion."""
     skipped: tuple[str, ...] = ()
+    lesson: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,14 +46,29 @@ class Agenda:
     homework: tuple[str, ...]
     """The titles of the path's lessons that don't fit."""
 
+    def find_lesson(self, lesson: str, start: int) -> tuple[Slot, int] | None:
+        """Return a lesson's slot and when it begins, if the agenda begins at `start`."""
+        for slot in self.slots:
+            if slot.lesson == lesson:
+                return slot, start
+            start += slot.minutes
+        return None
+
     def to_markdown(self, start: int = DEFAULT_START, *, with_talk: bool = True) -> str:
         rows = [["start", "what", "minutes", "of which talking"], ["---", "---", "--:", "--:"]]
         for slot in self.slots:
             note = f" (without {' and '.join(slot.skipped)})" if slot.skipped else ""
-            rows.append([_clock(start), slot.title + note, str(slot.minutes), str(slot.talk_minutes or "")])
+            rows.append(
+                [format_clock(start), slot.title + note, str(slot.minutes), str(slot.talk_minutes or "")]
+            )
             start += slot.minutes
         rows.append(
-            [_clock(start), ". Homework: ".join(filter(None, ["End", ", ".join(self.homework)])), "", ""]
+            [
+                format_clock(start),
+                ". Homework: ".join(filter(None, ["End", ", ".join(self.homework)])),
+                "",
+                "",
+            ]
         )
         return "\n".join(f"| {' | '.join(row if with_talk else row[:2])} |" for row in rows)
 
@@ -107,8 +123,8 @@ def plan_lesson(paths: CoursePaths, number: str) -> Slot:
     exercise_minutes = sum(value for name, value in minutes.items() if name not in skipped)
     needed = exercise_minutes + TALK_MINUTES_BY_LESSON.get(number, MIN_TALK_MINUTES)
     total = math.ceil(needed / SLOT_UNIT_MINUTES) * SLOT_UNIT_MINUTES
-    return Slot(f"Lesson {number}: {front.title}", total, total - exercise_minutes, skipped)
+    return Slot(f"Lesson {number}: {front.title}", total, total - exercise_minutes, skipped, number)
 
 
-def _clock(minutes: int) -> str:
+def format_clock(minutes: int) -> str:
     return f"{minutes // 60 % 24:02}:{minutes % 60:02}"

@@ -4,8 +4,11 @@ Each has a heading that says when to show it: `## Start: TITLE`, `## After 05.4:
 is a PNG file, a recorded failover's JSON file, or `plot:05.4` for the solved notebook's last plot before that
 exercise's check.
 
-Lines that begin with `>` go into the instructor's notes instead. On a slide, they are what to say. Before the first
-slide, they are what to cut when time is short.
+`## Task 05.4` and `## Question 05.4` replace an exercise's task, or its prediction's question, where the notebook's
+text doesn't stand alone.
+
+Lines that begin with `>` go into the instructor's notes instead. On a slide, they are what to say, beginning with
+the minutes that it takes. Before the first slide, they are what to cut when time is short.
 """
 
 from __future__ import annotations
@@ -24,6 +27,9 @@ from aurora_lab.course.views.failover_player import render_player
 START = "Start"
 END = "End"
 HEADING = re.compile(rf"(?:({START}|{END})|After (\d\d\.\d+)): (.+)")
+TASK = "Task"
+QUESTION = "Question"
+WORDING_HEADING = re.compile(rf"({TASK}|{QUESTION}) (\d\d\.\d+) *\n")
 NOTE = re.compile(r"^> ?(.*)\n?", re.MULTILINE)
 PICTURE = re.compile(r"!\[([^]]*)\]\(([^)]*)\)")
 PLOT_SCHEME = "plot:"
@@ -41,11 +47,27 @@ class Idea:
     picture: str = ""
     """HTML."""
 
+    @property
+    def minutes(self) -> int | None:
+        match = re.match(r"(\d+) minute", self.notes)
+        return int(match[1]) if match else None
+
 
 def read_ideas(source: LessonSource) -> list[Idea]:
     """Return a lesson's ideas, or none if it has no such file. Raise SourceError."""
     _, *sections = _read_sections(source)
-    return [_parse_idea(source, section) for section in sections]
+    return [_parse_idea(source, section) for section in sections if not WORDING_HEADING.match(section)]
+
+
+def read_wording(source: LessonSource) -> dict[tuple[str, str], str]:
+    """Return the Markdown that replaces the notebook's, by TASK or QUESTION and exercise. Raise SourceError."""
+    wording = {}
+    for match in filter(None, map(WORDING_HEADING.match, _read_sections(source)[1:])):
+        role = "answer" if match[1] == TASK else "prediction"
+        if (role, match[2]) not in {(cell.role, cell.exercise) for cell in source.cells}:
+            raise SourceError(f"{_slides_path(source)}: the lesson has no {match[1].lower()} {match[2]}.")
+        wording[match[1], match[2]] = match.string[match.end() :].strip()
+    return wording
 
 
 def read_late_advice(source: LessonSource) -> str:

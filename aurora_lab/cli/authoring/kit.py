@@ -1,10 +1,11 @@
-"""Writes the workshop kit: slides and printable notes for each lesson. Each is one HTML file that works offline."""
+"""Writes the workshop kit: each lesson's slides and notes, and the cheat sheet. Each is an offline HTML file."""
 
 from __future__ import annotations
 
 import os
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import replace
 from html import escape
 from importlib.resources import files
 from itertools import pairwise
@@ -13,7 +14,7 @@ from pathlib import Path
 from markdown_it import MarkdownIt
 
 from aurora_lab.cli.authoring.agenda import DEFAULT_START, Agenda, find_workshop, plan_agenda
-from aurora_lab.cli.authoring.ideas import END, START, Idea, read_ideas
+from aurora_lab.cli.authoring.ideas import END, QUESTION, START, TASK, Idea, read_ideas, read_wording
 from aurora_lab.cli.authoring.notes import format_instructor_notes
 from aurora_lab.cli.authoring.outline import (
     SUMMARY_HEADING,
@@ -32,6 +33,10 @@ CITATION = re.compile(r"\s*\[\d+\.\d+\]")
 """Citations can't be followed from a slide."""
 PARAGRAPH_BREAK = re.compile(r"\n\n(?![-|]|\d+\. )")
 """A blank line, unless a list or a table follows it."""
+CHEAT_SHEET = "docs/learners/cheat-sheet.md"
+PAGE_LINK = re.compile(r"\[([^]]*)\]\([\w./-]+\.md(?:#[\w-]+)?\)")
+"""Links to the manual's other pages can't be followed from the kit."""
+OPTIONAL_DIVIDER = "<h1>If there is time</h1><p>The lesson is done. The following slides are optional.</p>"
 MARKDOWN = MarkdownIt("commonmark", {"html": False}).enable("table")
 WELCOME_SLIDES = (
     """## Get ready
@@ -48,7 +53,7 @@ If it fails, raise your hand.""",
 2. **Try** it on real PostgreSQL servers. Nothing here reaches AWS.
 3. **Check** your answer. The check looks at what the database did.
 
-Stuck? Run `lab.hint("00.2")`, with your exercise's number. Done early? Open a section called "Optional".""",
+Stuck? Press **Show a hint** on the failed card. Done early? Open a section called "Optional".""",
 )
 CLOSING_SLIDES = (
     """## Five things to remember
@@ -89,6 +94,7 @@ def write_kit(
     pages = {}
     rows = ["# Workshop kit", ""]
     skipped: set[str] = set()
+    agenda = None
     if workshop := find_workshop(numbers, path):
         agenda = plan_agenda(paths, workshop)
         start = DEFAULT_START if start is None else start
@@ -104,12 +110,19 @@ def write_kit(
         raise CourseError(
             "A start time needs an agenda. Name the path half-day or day, or leave the time out."
         )
+    cheat_sheet = PAGE_LINK.sub(r"\1", (paths.root / CHEAT_SHEET).read_text(encoding="utf-8"))
+    pages["cheat_sheet.html"] = _render_page("notes.html", "Aurora cheat sheet", MARKDOWN.render(cheat_sheet))
+    rows += [
+        "Print the notes for yourself, and the [cheat sheet](cheat_sheet.html) for each participant.",
+        "",
+    ]
     rows += ["| lesson | | |", "|---|---|---|"]
     for number in numbers:
         source = read_source(paths.source_path(number))
         lesson = load_lesson(paths.checks_path(number))
         title = f"{number} · {source.front_matter.title}"
-        notes = MARKDOWN.render(format_instructor_notes(source, lesson))
+        slot, begins = (agenda and agenda.find_lesson(number, start or 0)) or (None, 0)
+        notes = MARKDOWN.render(format_instructor_notes(source, lesson, slot, begins))
         pages[f"{number}_slides.html"] = _render_page(
             "slides.html", title, render_slides(source, lesson, skipped)
         )
@@ -156,13 +169,16 @@ def _slides(source: LessonSource, lesson: Lesson, skipped: Collection[str]) -> I
     )
     yield from (_idea_slide(idea) for idea in ideas if idea.position == START)
     optional: list[str] = []
+    wording = read_wording(source)
     for step in read_steps(source, lesson):
         is_optional = step.is_optional or step.exercise.id in skipped
         # The answer follows the task, whose experiment would otherwise be given away.
+        reworded = wording.get((QUESTION, step.exercise.id), "")
         question, *answer = (
-            _prediction_slides(source, step, is_optional) if step.exercise.prediction else [""]
+            _prediction_slides(source, step, is_optional, reworded) if step.exercise.prediction else [""]
         )
-        slides = list(filter(None, [question, _task_slide(step, is_optional), *answer]))
+        task = replace(step, task=wording.get((TASK, step.exercise.id), step.task))
+        slides = list(filter(None, [question, _task_slide(task, is_optional), *answer]))
         explanations = [_idea_slide(idea) for idea in ideas if idea.position == step.exercise.id]
         if is_optional:
             optional += slides
@@ -176,7 +192,7 @@ def _slides(source: LessonSource, lesson: Lesson, skipped: Collection[str]) -> I
     yield from (_idea_slide(idea) for idea in ideas if idea.position == END)
     if summary := read_section(source, SUMMARY_HEADING):
         yield _render_markdown(f"## {SUMMARY_HEADING}\n\n{summary}")
-    yield from optional
+    yield from [OPTIONAL_DIVIDER, *optional] if optional else []
 
 
 def _idea_slide(idea: Idea) -> str:
@@ -184,7 +200,7 @@ def _idea_slide(idea: Idea) -> str:
 
 
 def _task_slide(step: Step, is_optional: bool) -> str:
-    labels = [step.exercise.id, "Optional" if is_optional else "Your turn"]
+    labels = [step.exercise.id, "Optional" if is_optional else "Your turn, in the notebook"]
     labels += [f"{step.minutes} minutes"] if step.minutes else []
     return (
         f"<p class=label>{' · '.join(labels)}</p><h2>{escape(step.exercise.title)}</h2>"
@@ -201,13 +217,15 @@ def _read_context(source: LessonSource, exercise: str) -> str:
     return ""
 
 
-def _prediction_slides(source: LessonSource, step: Step, is_optional: bool) -> Iterator[str]:
+def _prediction_slides(source: LessonSource, step: Step, is_optional: bool, reworded: str) -> Iterator[str]:
     """Yield the question, and then the same slide with its answer."""
     prediction = step.exercise.prediction
     assert prediction is not None
-    question = f"<div class=question>{_render_markdown(step.question)}</div>"
+    question = f"<div class=question>{_render_markdown(reworded or step.question)}</div>"
     # The notebook's question may refer to the text above it, unlike one that was written to stand alone.
-    context = "" if prediction.question else _render_markdown(_read_context(source, step.exercise.id))
+    context = (
+        "" if reworded or prediction.question else _render_markdown(_read_context(source, step.exercise.id))
+    )
     suffix = " (optional)" if is_optional else ""
     for label, right in (("Predict", ""), ("Answer", prediction.right)):
         options = "".join(

@@ -11,9 +11,9 @@ import pytest
 from click.testing import CliRunner
 from playwright.sync_api import sync_playwright
 
-from aurora_lab.cli.authoring.agenda import plan_lesson
-from aurora_lab.cli.authoring.ideas import read_ideas, read_late_advice
-from aurora_lab.cli.authoring.kit import render_slides, write_kit
+from aurora_lab.cli.authoring.agenda import WELCOME_MINUTES, plan_lesson
+from aurora_lab.cli.authoring.ideas import read_ideas, read_late_advice, read_wording
+from aurora_lab.cli.authoring.kit import OPTIONAL_DIVIDER, render_slides, write_kit
 from aurora_lab.cli.authoring.lint import CITATION_PATTERN
 from aurora_lab.cli.authoring.notes import format_instructor_notes
 from aurora_lab.cli.authoring.outline import read_steps
@@ -128,11 +128,50 @@ def test_idea_about_an_optional_exercise_comes_after_the_summary(tmp_path):
     assert re.findall("<h2>(First|Last|Summary|Aside)<", slides) == ["First", "Last", "Summary", "Aside"]
 
 
+def test_notes_have_the_agendas_clock_times_and_the_core_first(tmp_path):
+    write_kit(PLACES, ["00", "01"], tmp_path, LEARNING_PATHS["half-day"], 13 * 60)
+    begins = 13 * 60 + WELCOME_MINUTES + plan_lesson(PLACES, "00").minutes
+    core, optional = (tmp_path / "01_notes.html").read_text(encoding="utf-8").split("<h1>Optional")
+    times = [60 * int(hours) + int(minutes) for hours, minutes in re.findall(r"<td>(\d\d):(\d\d)<", core)]
+    assert (times[0], times[-1]) == (begins, begins + plan_lesson(PLACES, "01").minutes)
+    assert times == sorted(set(times))
+    steps = list(read_steps(load_source("01"), load_lesson(PLACES.checks_path("01"))))
+    for text, is_optional in ((core, False), (optional, True)):
+        expected = [step.exercise.id for step in steps if step.is_optional == is_optional]
+        assert re.findall(r"<h2>(01\.\d+) ", text) == expected
+    assert "<h2>Create a cluster</h2>" in (tmp_path / "cheat_sheet.html").read_text(encoding="utf-8")
+
+
+def test_optional_slides_follow_a_divider():
+    core, optional = render_slides(load_source("01"), load_lesson(PLACES.checks_path("01"))).split(
+        OPTIONAL_DIVIDER
+    )
+    assert ("· Optional" in core, "· Your turn" in optional, "· Optional" in optional) == (False, False, True)
+
+
+@pytest.mark.parametrize(
+    ("label", "text"),
+    [("02.4 · Predict", "turned off the RDS standby"), ("00.1 · Your turn", "from that list")],
+)
+def test_slide_has_its_own_wording_where_the_notebooks_does_not_stand_alone(label, text):
+    slides = render_slides(load_source(label[:2]), load_lesson(PLACES.checks_path(label[:2]))).split(
+        "<section>"
+    )
+    assert text in next(slide for slide in slides if label in slide)
+
+
+def test_wording_for_an_unknown_exercise_is_refused(tmp_path):
+    (tmp_path / "slides").mkdir()
+    (tmp_path / "slides" / "05.md").write_text("## Task 05.77\nDo it.\n")
+    with pytest.raises(SourceError, match=r"has no task 05\.77"):
+        read_wording(replace(load_source("05"), path=tmp_path / "05_x.py"))
+
+
 def test_kit_needs_no_network_and_its_links_work(tmp_path: Path) -> None:
     result = CliRunner().invoke(main, ["kit", str(tmp_path / "kit"), "5"])
     assert result.exit_code == 0, result.output
     pages = {path.name: path.read_text(encoding="utf-8") for path in (tmp_path / "kit").iterdir()}
-    assert set(pages) == {"index.html", "05_slides.html", "05_notes.html"}
+    assert set(pages) == {"index.html", "cheat_sheet.html", "05_slides.html", "05_notes.html"}
     addresses = {address for page in pages.values() for address in re.findall(r'(?:href|src)="([^"]*)', page)}
     assert {address for address in addresses if not address.startswith("data:")} == set(pages) - {
         "index.html"
