@@ -57,6 +57,8 @@ def render_html(feedback: Feedback) -> str:
 
 def _render_notebook(feedback: Feedback) -> str:
     notebook = notebooks.new_notebook()
+    # Without a kernel's name, JupyterLab covers the feedback with a dialog.
+    notebook.metadata["kernelspec"] = dict(notebooks.KERNELSPEC)
     heading = (
         f"<h1>Feedback for {html.escape(feedback.student)}</h1>"
         "<p>Canvas has named this file after your upload. Don't save it over your own notebook.</p>"
