@@ -48,6 +48,8 @@ EXAMPLE_PLAN: Final = Path(__file__).with_name("plan.toml").read_text(encoding="
 MAX_INSTANCE_COUNT = 1000
 MAX_CLUSTER_INSTANCES = 16
 """A writer and 15 readers (FACTS 1.24)."""
+FEW_IOS = 100_000
+"""Fewer cost less than two cents, so they were probably meant as millions."""
 DEFAULT_VERSION = "17"
 OLDEST_VERSION_WITHOUT_DATE = 15
 _VERSION_PATTERN = re.compile(r"(\d{1,2})(\.\d{1,2})?")
@@ -103,6 +105,10 @@ def _parse_plan(root: PlanTable) -> Plan:
             f"{format_amount(hours)} hours, too, and not for a month.",
             "hours",
         )
+    elif hours > HOURS_PER_MONTH:
+        root.note(
+            "is more than a month. Counts such as page_reads are for all of it, not for each month.", "hours"
+        )
     period = _Period(hours, root.read_date("date"))
     region = root.read_str("region")
     cluster = root.read_table("cluster", "[cluster]")
@@ -150,6 +156,8 @@ def _parse_primary(table: PlanTable, period: _Period, name: str) -> ClusterUsage
     if not rows:
         return primary
     table.note("are priced like the primary's Region, though prices differ between Regions.", "secondaries")
+    if primary.proxy or primary.insights:
+        table.note("don't inherit proxy or insights_advanced. Set those for each.", "secondaries")
     names = [row.read_str("name", f"secondary {position}") for position, row in enumerate(rows, 1)]
     secondaries = (
         _parse_cluster(row, period, f"{own} (secondary)" if own == name else own, primary, is_global=True)
@@ -224,6 +232,9 @@ def _parse_io_rates(table: PlanTable, period: _Period, is_primary: bool) -> tupl
     """Return the page reads and log writes per hour: the totals, plus those of `requests`. A secondary only reads."""
     reads = table.read_number("page_reads") / period.hours
     writes = table.read_number("log_writes") / period.hours if is_primary else Fraction(0)
+    for key, rate in (("page_reads", reads), ("log_writes", writes)):
+        if 0 < rate * period.hours < FEW_IOS:
+            table.note("counts single I/Os, not millions. Write 200 million as 200e6.", key)
     for row in table.read_tables("requests", "{ per_second = 100, page_reads = 2.5, log_writes = 1 }"):
         if not row.has_key("per_second"):
             raise row.error("has no per_second: write it as per_second = 100.")
@@ -242,7 +253,7 @@ def _parse_automated_backups(table: PlanTable, retention_days: int, volume: Frac
     """Return the size of the automated backups: as given, or the volume plus the retained changes (FACTS 8.36)."""
     keys = [key for key in ("backup_gb", "changed_gb_per_day") if table.has_key(key)]
     if len(keys) > 1:
-        raise table.error("has both backup_gb and changed_gb_per_day: remove one of them.")
+        raise table.error("can't be combined with changed_gb_per_day: remove one of them.", "backup_gb")
     if not keys:
         if retention_days > 1:
             table.note(f"has no changed_gb_per_day, so its {retention_days} days of backups aren't billed.")
@@ -294,6 +305,10 @@ def _parse_serverless(
     if pause_blocker and any(acus < MIN_RUNNING_ACUS for _, acus in curve.points):
         table.note(f"is billed for at least 0.5 ACUs, because {pause_blocker} prevents the pause.")
         curve = curve.at_least(MIN_RUNNING_ACUS)
+    elif any(0 < acus < MIN_RUNNING_ACUS for _, acus in curve.points):
+        table.note(
+            "is below 0.5 ACUs, which is right only as an average with pauses. Awake, it has at least 0.5."
+        )
     return [ServerlessUsage(f"serverless {row_index + 1}.{index + 1}", curve) for index in range(count)]
 
 

@@ -50,7 +50,7 @@ def read_running_hours(table: PlanTable, plan_hours: Fraction) -> Fraction:
     hours = table.read_number("hours", plan_hours * schedule.share, MAX_HOURS)
     if not 0 < hours <= plan_hours:
         raise table.error(f"must be above 0 and at most the plan's {float(plan_hours):g}.", "hours")
-    if schedule.share < 1:
+    if hours < plan_hours:
         table.note(
             f"runs for {format_amount(hours)} of the plan's {format_amount(plan_hours)} hours. You have to stop "
             "or delete it for the others yourself."

@@ -17,7 +17,8 @@ MAX_AMOUNT = 10**15
 _SCHEDULE_HINT = "Write hours_per_day or days_per_week in a row of instances, serverless or requests."
 _MISPLACED_KEY_HINTS = {
     **dict.fromkeys(
-        ("region", "date", "hours"), "The plan's own belongs at the top of the file, above any [table]."
+        ("region", "date", "hours"),
+        "It goes at the top of the file, above any [table], and applies to the whole plan.",
     ),
     **dict.fromkeys(("hours_per_day", "days_per_week", "weekdays", "weekdays_only"), _SCHEDULE_HINT),
 }

@@ -18,7 +18,7 @@ _STRINGS_AND_COMMENTS = re.compile(r""""[^"]*"|'[^']*'|#.*""")
 _CAUSES = (
     (r"[“”„‘’]", 'Replace the curly quotes with straight ones: "'),  # noqa: RUF001
     (r"\xa0", "Replace the non-breaking space with an ordinary one"),
-    (r"=\s*\d+(,\d{3})+\b", "Write numbers without commas: 1200, or 1_200"),
+    (r"=\s*[1-9]\d*(,\d{3})+\b", "Write numbers without commas: 1200, or 1_200"),
     (r"=\s*\d+,\d", "Write decimals with a point: 0.5"),
     (r"=\s*[$€]", "Write the number without a currency sign"),
     (r"=\s*\d+\.\d+\.", 'Put text in quotes: "17.5"'),

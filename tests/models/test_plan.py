@@ -147,7 +147,7 @@ def test_extended_support_starting_mid_plan_is_billed_from_that_date() -> None:
         (f"{CLUSTER}requests = [ {{ page_reads = 1 }} ]", "cluster.requests[1] has no per_second"),
         (f"{CLUSTER}requests = [ {{ per_second = 1, hours_per_day = 25 }} ]", "from 0 to 24, not 25"),
         (f"{CLUSTER}requests = [ {{ per_second = 1, reads = 1 }} ]", "Did you mean page_reads?"),
-        (f"{CLUSTER}backup_gb = 1\nchanged_gb_per_day = 1", "has both backup_gb and changed_gb_per_day"),
+        (f"{CLUSTER}backup_gb = 1\nchanged_gb_per_day = 1", "backup_gb can't be combined with"),
         (
             f"{CLUSTER}secondaries = [ {{ requests = [ {{ per_second = 1, log_writes = 1 }} ] }} ]",
             "requests[1].log_writes is not a known key",

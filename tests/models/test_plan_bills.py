@@ -238,3 +238,29 @@ def test_other_region_lists_every_price_that_it_lacks():
         PlanError, match=r"eu-west-1 has no price for instance.db.r6g.large, storage.standard\."
     ):
         priced(f'region = "eu-west-1"\n{CLUSTER}')
+
+
+@pytest.mark.parametrize(
+    ("text", "note"),
+    [
+        (
+            "cluster.serverless = [ { acu = 0.3, hours_per_day = 9, idle_acu = 0 } ]",
+            "Awake, it has at least 0.5",
+        ),
+        (f"hours = 8760\n{CLUSTER}page_reads = 1e8", "for all of it, not for each month"),
+        (f"{CLUSTER}log_writes = 200", "log_writes counts single I/Os"),
+        (
+            'cluster.instances = [ { class = "db.r6g.large", hours = 9 } ]',
+            "runs for 9 of the plan's 730 hours",
+        ),
+        (f"{CLUSTER}proxy = true\nsecondaries = [ {{}} ]", "don't inherit proxy"),
+    ],
+)
+def test_likely_misreading_that_lowers_the_total_gets_a_note(text, note):
+    assert note in " ".join(all_notes(text))
+    assert note not in " ".join(all_notes(f"{CLUSTER}page_reads = 1e8\nlog_writes = 1e8"))
+
+
+def test_decimal_comma_is_not_taken_for_a_thousands_separator():
+    with pytest.raises(PlanError, match="Write decimals with a point"):
+        priced(f'{CLUSTER}[prices]\n"db.r6g.large" = 0,286')

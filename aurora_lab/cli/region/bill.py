@@ -63,6 +63,8 @@ def bill_command(
     Usage that the region doesn't measure is listed but not billed.
     `--example` prints a plan with every available setting.
     """
+    if cluster is not None and cluster.lower().endswith(".toml"):  # A cluster's name has no dot.
+        raise click.UsageError(f"To price a plan, use --config {cluster}.")
     if sum((cluster is not None, config is not None, example)) != 1:
         raise click.UsageError("Specify exactly one of CLUSTER, --config FILE and --example.")
     if cluster is None and (since is not None or last is not None):
