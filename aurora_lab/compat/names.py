@@ -66,6 +66,8 @@ MODULE_NAMES = {
         "HIGH_POINTS": "HIGH_ALARM_POINTS",
         "LOW_POINTS": "LOW_ALARM_POINTS",
         "LOW_SHARE": "LOW_THRESHOLD_RATIO",
+        "evaluate_high_alarm": "aurora_lab.models.scaling_alarms:evaluate_high_alarm",
+        "evaluate_low_alarm": "aurora_lab.models.scaling_alarms:evaluate_low_alarm",
     },
     "models.usage": {"MINIMUM_HOURS": "MIN_BILLED_HOURS", "NOTHING": "aurora_lab.models.curves:ZERO_CURVE"},
 }

@@ -20,6 +20,8 @@ Scaling.
     11. DisableScaleIn keeps a policy from removing readers; SuspendedState stops one direction or both (FACTS 6.9)
     12. only readers that auto scaling has created are removed (FACTS 6.8)
 
+Rules 3 and 4 are in `scaling_alarms.py`.
+
 Cooldowns count from the end of an activity, in lab seconds. Their length comes from the policy that wants to scale,
 whichever policy acted last. AWS doesn't document how the cooldowns of several policies interact.
 """
@@ -144,26 +146,6 @@ def average_metric(values: Sequence[DataPoint]) -> DataPoint:
     return math.fsum(reported) / len(reported) if reported else None
 
 
-def evaluate_high_alarm(
-    points: Sequence[DataPoint], policy: TrackingPolicy, previous: AlarmState
-) -> AlarmState:
-    """Return the high alarm's new state. `points` are in chronological order (rule 3)."""
-    return _evaluate_alarm(
-        [None if point is None else point > policy.target for point in points], HIGH_ALARM_POINTS, previous
-    )
-
-
-def evaluate_low_alarm(
-    points: Sequence[DataPoint], policy: TrackingPolicy, previous: AlarmState
-) -> AlarmState:
-    """Return the low alarm's new state. `points` are in chronological order (rule 4)."""
-    return _evaluate_alarm(
-        [None if point is None else point < policy.low_threshold for point in points],
-        LOW_ALARM_POINTS,
-        previous,
-    )
-
-
 def desired_readers(readers: int, metric: float, target: float) -> int:
     """Return how many readers would bring the metric to the target, if they shared the load evenly (rule 5)."""
     exact_count = readers * metric / target
@@ -255,13 +237,3 @@ def _bounded_desired_readers(fleet: ReaderFleet, reading: PolicyReading, readers
     metric = 0.0 if reading.metric is None else reading.metric
     needed = desired_readers(readers, metric, reading.policy.target)
     return min(max(needed, fleet.minimum), fleet.maximum)
-
-
-def _evaluate_alarm(breaches: Sequence[bool | None], count: int, previous: AlarmState) -> AlarmState:
-    """Apply CloudWatch's rule for `count` of `count` points, with `TreatMissingData` set to `missing`."""
-    known = [breach for breach in list(breaches)[-count - EXTRA_EVALUATION_POINTS :] if breach is not None]
-    if len(known) >= count:
-        return AlarmState.ALARM if all(known[-count:]) else AlarmState.OK
-    if not known:
-        return AlarmState.INSUFFICIENT_DATA
-    return previous if all(known) else AlarmState.OK

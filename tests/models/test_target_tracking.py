@@ -8,6 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from aurora_lab.models.scaling_alarms import evaluate_high_alarm, evaluate_low_alarm
 from aurora_lab.models.target_tracking import (
     DEFAULT_COOLDOWN_SECONDS,
     LOW_ALARM_POINTS,
@@ -22,8 +23,6 @@ from aurora_lab.models.target_tracking import (
     average_metric,
     decide_scaling,
     desired_readers,
-    evaluate_high_alarm,
-    evaluate_low_alarm,
 )
 
 OK, ALARM, NO_DATA = AlarmState.OK, AlarmState.ALARM, AlarmState.INSUFFICIENT_DATA
@@ -102,7 +101,8 @@ def test_new_readers_without_metrics_cause_no_further_scale_out() -> None:
         ([51, 51, 51], NO_DATA, ALARM),
         ([51, 51, 50], ALARM, OK),
         ([0] * 20 + [51, 99, 51], OK, ALARM),
-        ([51, None, 51], OK, OK),
+        ([51, None, 51], OK, ALARM),
+        ([None, None, 51], OK, NO_DATA),
         ([51, None, 51], ALARM, ALARM),
         ([51, None, 51, None, 51], OK, ALARM),
         ([50, 51, None, 51, None, 51], OK, ALARM),

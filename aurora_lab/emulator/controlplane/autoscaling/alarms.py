@@ -24,8 +24,9 @@ from aurora_lab.emulator.controlplane.autoscaling.documents import (
 from aurora_lab.emulator.controlplane.state.metrics import NAMESPACE, MetricSample
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document
+from aurora_lab.models.metric_alarm import evaluation_range
+from aurora_lab.models.scaling_alarms import evaluate_high_alarm, evaluate_low_alarm
 from aurora_lab.models.target_tracking import (
-    EXTRA_EVALUATION_POINTS,
     HIGH_ALARM_POINTS,
     LOW_ALARM_POINTS,
     AlarmState,
@@ -33,8 +34,6 @@ from aurora_lab.models.target_tracking import (
     PolicyReading,
     TrackingPolicy,
     average_metric,
-    evaluate_high_alarm,
-    evaluate_low_alarm,
 )
 
 PERIOD_SECONDS = 60
@@ -68,7 +67,7 @@ def collect_datapoints(region: RegionState, policy: Policy, now: datetime) -> bo
     if not datapoints:
         return False
     points = [*private["points"], *(point for _, point, _ in datapoints)]
-    private["points"] = points[-LOW_ALARM_POINTS - EXTRA_EVALUATION_POINTS :]
+    private["points"] = points[-evaluation_range(LOW_ALARM_POINTS) :]
     private["seen"] = datapoints[-1][0].isoformat()
     private["reporters"] = datapoints[-1][2]
     _evaluate_alarms(region, policy, parse_tracking_policy(configuration))
@@ -127,11 +126,11 @@ def _format_state_reason(
     side: str, state: AlarmState, points: Sequence[DataPoint], tracking_policy: TrackingPolicy
 ) -> str:
     count = HIGH_ALARM_POINTS if side == "High" else LOW_ALARM_POINTS
-    datapoints = [
-        f"{point:.6g}" for point in points[-count - EXTRA_EVALUATION_POINTS :] if point is not None
-    ][-count:]
+    datapoints = [f"{point:.6g}" for point in points[-evaluation_range(count) :] if point is not None][
+        -count:
+    ]
     if state is AlarmState.INSUFFICIENT_DATA:
-        return f"Insufficient Data: {count} datapoints were unknown."
+        return f"Insufficient Data: {count - len(datapoints)} datapoints were unknown."
     threshold = tracking_policy.target if side == "High" else tracking_policy.low_threshold
     crossed = f"{'greater' if side == 'High' else 'less'} than the threshold ({threshold})"
     verb = "were" if state is AlarmState.ALARM else "were not all"

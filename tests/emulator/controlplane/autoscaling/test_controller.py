@@ -17,6 +17,7 @@ from aurora_lab.emulator.controlplane.autoscaling.alarms import (
     collect_datapoints,
     list_scaling_alarms,
 )
+from aurora_lab.emulator.controlplane.autoscaling.documents import store_policy
 from aurora_lab.emulator.controlplane.cloudwatch.provider import CloudWatchProvider
 from support.api.stub_server import boto_client, serve_providers
 from support.fakes.autoscaling import FakeScalingRegion, make_scaling_region, scalable_target, tracking_policy
@@ -145,6 +146,20 @@ def test_alarm_becomes_insufficient_data_after_minutes_without_metrics(region: F
         states.append(policy["_lab"]["alarms"]["High"]["state"])
         assert build_policy_reading(policy).metric is None
     assert states == ["ALARM"] * 4 + ["INSUFFICIENT_DATA"]
+
+
+def test_idle_cluster_scales_in_although_every_other_sample_is_late(region: FakeScalingRegion) -> None:
+    region.add_cluster("shop", readers=1)
+    register_target(region)
+    put_policy(region)
+    region.simulate_minutes("shop", total=25, count=3)
+    assert len(region.readers("shop")) > 1
+    for _ in range(10):
+        region.simulate_minutes("shop", total=0, count=1)
+        (policy,) = region.store.all("ScalingPolicy")
+        policy["_lab"]["points"].append(None)
+        store_policy(region, policy)  # type: ignore[arg-type]
+    assert len(region.readers("shop")) == 1
 
 
 @pytest.mark.parametrize(("unit", "state"), [("Count", "ALARM"), ("Percent", "INSUFFICIENT_DATA")])
