@@ -13,6 +13,7 @@ import re
 import sys
 from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime
+from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -29,13 +30,13 @@ from aurora_lab.course.display.cards import (
     with_outside_work_notice,
     with_replay_notice,
 )
-from aurora_lab.course.display.error_advice import is_already_exists_error, may_be_outage
+from aurora_lab.course.display.error_advice import error_code, is_already_exists_error, may_be_outage
 from aurora_lab.course.display.outage_advice import outage_rows
 from aurora_lab.course.display.output import print_line
-from aurora_lab.course.display.retry_advice import build_already_exists_card, retry_row
+from aurora_lab.course.display.retry_advice import build_already_exists_card, retry_rows
 from aurora_lab.course.facts import UnknownFactError, load_facts
 from aurora_lab.course.formats.editions import select_edition_of_file
-from aurora_lab.course.formats.notebooks import NotebookError
+from aurora_lab.course.formats.notebooks import NotebookError, cell_mark
 from aurora_lab.course.formats.notebooks import read as read_notebook
 from aurora_lab.course.kernel.cell_log import CellLog
 from aurora_lab.course.kernel.kernel_connection import connect_to_region, print_to_stderr
@@ -209,7 +210,7 @@ class Lab(LabHelpers, MySqlHelpers):
             )
         return Card(
             Status.INFO,
-            f"Noted: {choice}. The answer appears where the experiment ends.",
+            f"You chose {choice}. You'll see the answer after the experiment.",
         )
 
     @_card_instead_of_error
@@ -450,7 +451,8 @@ class Lab(LabHelpers, MySqlHelpers):
         if not error or is_being_graded(self._home) or result.info.raw_cell.lstrip().startswith("%%real_aws"):
             return
         if is_already_exists_error(error):
-            shell.display_pub.publish(build_already_exists_card(can_undo=can_undo(shell)).mime_bundle())
+            card = build_already_exists_card(error_code(error), can_undo=can_undo(shell))
+            shell.display_pub.publish(card.mime_bundle())
         elif may_be_outage(error) and (
             rows := outage_rows(self._home, None, self._cell_log.intended_faults())
         ):
@@ -538,20 +540,26 @@ class Lab(LabHelpers, MySqlHelpers):
             )
         ]
 
-    def _missing_imports(self, exercise: str) -> list[str]:
-        """Return the modules that the lesson's first cell imports, and that this kernel doesn't have."""
+    def _read_cells(self, exercise: str) -> list[Any]:
+        """Return the cells of the exercise's lesson, as they were handed out."""
         try:
-            cells = read_notebook(self._open_edition(exercise).notebook_path(exercise[:2])).cells
+            return list(read_notebook(self._open_edition(exercise).notebook_path(exercise[:2])).cells)
         except (CourseError, NotebookError):  # checks without a built notebook
             return []
-        first = next((cell.source for cell in cells if cell.cell_type == "code"), "")
+
+    def _missing_imports(self, exercise: str) -> list[str]:
+        """Return the modules that the lesson's first cell imports, and that this kernel doesn't have."""
+        first = next((cell.source for cell in self._read_cells(exercise) if cell.cell_type == "code"), "")
         return [name for name in IMPORTED_MODULE.findall(first) if name not in self._namespace()]
 
     def _failed_card(
         self, metadata: Mapping[str, Any], record: LessonRecord, verdict: Mapping[str, Any]
     ) -> Card:
         failure = self._cell_log.failure_rows(metadata["id"])
-        rows = [*failure, ("Seen", verdict["seen"]), ("Expected", verdict["expected"])]
+        rows = [*failure]
+        # It goes without saying that an answer which stopped has stored no result.
+        if verdict["name"] != "no-answer" or "Your answer" not in dict(failure):
+            rows += [("Seen", verdict["seen"]), ("Expected", verdict["expected"])]
         exercise = metadata["id"]
         entries = record.entries()
         order = _exercises_in_order(exercise.partition(".")[0], [exercise, *entries])
@@ -576,8 +584,7 @@ class Lab(LabHelpers, MySqlHelpers):
         if self._namespace() and self._missing_imports(exercise):
             rows.append(("Note", "This kernel lacks the lesson's definitions. `lab.resume()` restores them."))
         if verdict["name"] not in MISTAKES_WITHOUT_RETRY:
-            shell = _ipython_shell()
-            rows.append(retry_row(can_undo=bool(shell) and can_undo(shell), is_in_kernel=bool(shell)))
+            rows += self._retry_rows(exercise, record.entry(exercise).get("tries", 0))
         # Where creating the cluster is the task, a missing cluster is one of the exercise's own mistakes.
         is_cluster_gone = (
             verdict["name"] == "no-cluster"
@@ -602,6 +609,20 @@ class Lab(LabHelpers, MySqlHelpers):
             "fails now, but you solved it earlier" if "passed" in record.entry(metadata["id"]) else "not yet"
         )
         return Card(Status.FAIL, f"{metadata['id']} {metadata['title']}: {outcome}", tuple(rows))
+
+    def _retry_rows(self, exercise: str, failures: int) -> list[tuple[str, str]]:
+        shell = _ipython_shell()
+        marks = [cell_mark(cell) for cell in self._read_cells(exercise) if cell.cell_type == "code"]
+        return retry_rows(
+            can_undo=bool(shell) and can_undo(shell),
+            is_in_kernel=bool(shell),
+            has_cells_between=any(
+                (mark.get("role"), mark.get("exercise"), following.get("role"))
+                == ("answer", exercise, "given")
+                for mark, following in pairwise(marks)
+            ),
+            failures=failures,
+        )
 
     def _can_set_up(self, exercise: str) -> bool:
         """Return whether `set_up` works here. It needs a kernel, and either the solutions or the saved answers."""

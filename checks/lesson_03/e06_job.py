@@ -104,7 +104,7 @@ def check_read_only_job(region: RegionView, evidence: Evidence) -> Passed:
         )
     if not output:
         raise Mistake("no-job", "`job` is empty.", "The job's result.", "Run the job, and store its output.")
-    if "invalid command-line argument" in output:
+    if "invalid command-line argument" in output or "requires a value" in output:
         raise Mistake("not-a-setting", f"The job's result: {output[:160]}", "A session that is read-only.")
     if "unrecognized configuration parameter" in output:
         raise Mistake("other-setting", f"The job's result: {output[:160]}", "A session that is read-only.")

@@ -115,17 +115,36 @@ def test_failed_check_after_later_pass_suggests_later_exercise_as_cause(notebook
 
 @pytest.mark.parametrize(
     ("transformers", "advice"),
-    [
-        ([SimpleNamespace(before_cell=None)], "keep every step"),
-        ([], "`!aurora-lab reset"),
-        (None, "`aurora-lab reset"),
-    ],
-    ids=["jupyterlab", "colab", "terminal"],
+    [([], "`!aurora-lab reset"), (None, "`aurora-lab reset")],
+    ids=["colab", "terminal"],
 )
-def test_failed_check_says_how_to_retry_in_this_editor(notebook, monkeypatch, transformers, advice):
+def test_editor_without_undo_is_told_to_start_over_after_three_failures(
+    notebook, monkeypatch, transformers, advice
+):
     shell = None if transformers is None else SimpleNamespace(ast_transformers=transformers)
     monkeypatch.setattr("aurora_lab.course.lab._ipython_shell", lambda: shell)
-    assert advice in dict(notebook.lab.check("99.1").rows)["To retry"]
+    rows = [dict(notebook.lab.check("99.1").rows).get("To retry", "") for _ in range(3)]
+    assert rows[:2] == ["", ""]
+    assert advice in rows[2]
+
+
+@pytest.mark.parametrize(("exercise", "has_cells_between"), [("07.2", False), ("07.5", True)])
+def test_with_undo_a_card_says_how_to_retry_only_if_other_cells_have_to_run(
+    notebook, monkeypatch, exercise, has_cells_between
+):
+    shell = SimpleNamespace(ast_transformers=[SimpleNamespace(before_cell=None)])
+    monkeypatch.setattr("aurora_lab.course.lab._ipython_shell", lambda: shell)
+    monkeypatch.setitem(EXERCISE_INFO, "id", exercise)
+    for _ in range(3):
+        assert ("To retry" in dict(notebook.lab.check(exercise).rows)) is has_cells_between
+
+
+def test_card_of_an_answer_that_stopped_does_not_add_that_its_result_is_missing(notebook, monkeypatch):
+    notebook.lab.exercises("99")
+    verdict = {"passed": False, "name": "no-answer", "seen": "Nothing.", "expected": "A result."}
+    monkeypatch.setattr(notebook.checker, "request", lambda **_: verdict)
+    notebook.lab._cell_log.record_run(ANSWER_CELL, "It stopped.")
+    assert [label for label, _ in notebook.lab.check("99.1").rows] == ["Your answer", "Hint"]
 
 
 def test_failed_check_names_an_az_outage_of_an_earlier_releases_region(notebook, monkeypatch):
@@ -332,7 +351,7 @@ def test_pass_by_outside_work_counts_unless_the_answer_alone_has_failed(
 def test_predict_accepts_only_valid_letter_and_keeps_first_prediction(notebook: FakeNotebook) -> None:
     assert "Choose one of a, b, c" in repr(notebook.lab.predict("99.1", "?"))
     assert "Choose one of a, b, c" in repr(notebook.lab.predict("99.1", "ab"))
-    assert "Noted: b" in repr(notebook.lab.predict("99.1", " B "))
+    assert "You chose b" in repr(notebook.lab.predict("99.1", " B "))
     assert "first prediction, b, is the one that counts" in repr(notebook.lab.predict("99.1", "c"))
 
 

@@ -45,7 +45,7 @@ def test_wrong_answer_shows_mistake_and_right_answer_passes(lesson_page: Page) -
 
     prediction = find_scratch_cell(lesson_page, "05.1")
     run_cell(lesson_page, prediction, 'lab.predict("05.1", "b")')
-    expect_output(prediction, "Noted: b")
+    expect_output(prediction, "You chose b")
 
     answer, check = find_code_cell(lesson_page, "%%bash"), find_code_cell(lesson_page, 'lab.check("05.1")')
     answer.evaluate("node => node.scrollIntoView()")

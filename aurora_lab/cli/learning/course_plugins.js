@@ -1,7 +1,7 @@
 // Adds links, buttons and labels to the lessons and the home page. page_plugins.js loads this module.
 // It only changes what JupyterLab shows. The files stay plain notebooks, and each button stands for code that one can type.
 
-import { LessonFlow, isCheck, isMarkdown, markOf, sourceOf } from "./lesson_flow.js";
+import { LessonFlow, cardText, hasFailed, isCheck, isMarkdown, markOf, sourceOf } from "./lesson_flow.js";
 
 const HOME_PAGE = "Home.md";
 const RUN_AND_ADVANCE = "notebook:run-cell-and-select-next";
@@ -223,8 +223,10 @@ class LessonPage {
         cell.node.style.setProperty("--aurora-lab-label", JSON.stringify(`Your answer to ${exercise}`));
       }
       if (role === "check") {
-        this.#showMissingPoint(cell, cells);
-        this.#addCheckButton(cell);
+        const answer = cells.find((other) => markOf(other).role === "answer" && markOf(other).exercise === exercise);
+        this.#showMissingPoint(cell, answer, cells);
+        this.#addCheckButton(cell, answer);
+        hideRepeatedAdvice(answer, cell);
       }
       if (role === "prediction") this.#addOptions(cell, cells.slice(0, index).findLast(isMarkdown));
       for (const code of cell.node.querySelectorAll(".jp-OutputArea-output.jp-RenderedHTML code")) {
@@ -255,11 +257,14 @@ class LessonPage {
   }
 
   // For work in the console or a terminal, and for a region that needed a moment.
-  #addCheckButton(cell) {
+  #addCheckButton(cell, answer) {
     if (!cell.node.querySelector(".jp-Cell-outputWrapper")) return; // It isn't rendered yet.
     let row = cell.node.querySelector(":scope > .aurora-lab-actions");
     if (!row) cell.node.append((row = createButton(cell, "Check now", sourceOf(cell), () => this.#run(cell))));
     row.hidden = hasPassed(cell) || cell.model.executionState === "running";
+    // After a mistake, it mustn't look like the way to try again.
+    const label = hasFailed(cell) && answer?.model.executionCount ? "Check now, without running my answer" : "Check now";
+    if (row.firstElementChild.textContent !== label) row.firstElementChild.textContent = label;
     // The stored card is worded for editors in which a check is run by hand.
     const card = cardText(cell).startsWith("○") && cell.node.querySelector(".jp-OutputArea-output.jp-RenderedHTML > div");
     if (card?.childElementCount > 1) card.lastElementChild.remove();
@@ -276,10 +281,9 @@ class LessonPage {
   }
 
   // A check looks at the region, but points come from the notebook. Only the page knows what is in an unsaved cell.
-  #showMissingPoint(check, cells) {
+  #showMissingPoint(check, answer, cells) {
     const card = check.node.querySelector(".jp-OutputArea-output.jp-RenderedHTML > div");
     const { exercise } = markOf(check);
-    const answer = cells.find((cell) => markOf(cell).role === "answer" && markOf(cell).exercise === exercise);
     if (!card || !answer) return;
     const actions = this.#actionsByExercise.get(exercise) ?? [];
     const isMissing = hasPassed(check) && lacksAnswer(cells, answer, actions);
@@ -360,8 +364,9 @@ class LessonPage {
   async #run(cell) {
     const { content, sessionContext } = this.#panel;
     await sessionContext.ready;
-    this.flow.advanceFrom(content.widgets.indexOf(cell) + 1);
-    await this.#actions.runCells(content, [cell], sessionContext);
+    const result = this.#actions.runCells(content, [cell], sessionContext);
+    this.flow.advanceFrom(content.widgets.indexOf(cell) + (isCheck(cell) ? 0 : 1));
+    await result;
   }
 
   #addCallButton(cell, code) {
@@ -434,8 +439,18 @@ class LessonPage {
 
 const isIn = (source, { cli, boto3 }) => source.includes(cli.trim()) || source.includes(boto3.trim());
 
-const cardText = ({ model: { outputs } }) => (outputs?.length ? String(outputs.get(0).data["text/plain"]) : "");
 const hasPassed = (check) => cardText(check).startsWith("✓");
+
+// The kernel puts an error's cause below its cell, too, because other editors don't run the check by themselves.
+function hideRepeatedAdvice(answer, check) {
+  const textOf = (output) => output?.textContent.replace(/^• /, "");
+  const selector = ".jp-OutputArea-output.jp-RenderedHTML";
+  const card = hasFailed(check) ? textOf(check.node.querySelector(selector)) : undefined;
+  for (const output of answer?.node.querySelectorAll(selector) ?? []) {
+    const isRepeated = output.textContent.startsWith("• ") && Boolean(card?.includes(textOf(output)));
+    output.classList.toggle("aurora-lab-repeated", isRepeated);
+  }
+}
 
 // The console's frame has this page's origin, so they share the storage of the browser tab.
 function consoleHistory() {

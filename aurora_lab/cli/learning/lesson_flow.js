@@ -6,10 +6,19 @@ const OPTIONAL_HEADING = /^(\d+ · )?(Optional\b|If you have time)/;
 const ONLY_PREDICTION = /^(#.*\n)*choice\s*=\s*(["']).?\2\s+lab\.predict\([^()]*\)\s*$/;
 const ONLY_CHECK = /^lab\.check\([^()]*\)\s*$/;
 
+// What a section needs is in a paragraph that stays visible while it is folded. See writing-lessons.md.
+const NEEDS = /^This section needs /;
+const QUESTION = /\*\*Predict\.\*\* ([^]*?)\n\n/;
+// As the lessons' own minutes are estimated, with a minute of waiting for each exercise.
+const WORDS_PER_MINUTE = 130;
+const MINUTES_BY_ROLE = { prediction: 0.5, answer: 4.5 };
+
 export const markOf = (cell) => cell.model.getMetadata("aurora_lab") ?? {};
 export const sourceOf = (cell) => cell.model.sharedModel.getSource();
 export const isMarkdown = (cell) => cell.model.type === "markdown";
 export const isCheck = (cell) => markOf(cell).role === "check";
+export const cardText = ({ model: { outputs } }) => (outputs?.length ? String(outputs.get(0).data["text/plain"]) : "");
+export const hasFailed = (check) => cardText(check).startsWith("✗");
 // A click or the answer stands for such a cell's code, unless the learner has added some.
 const hidesCode = (cell) =>
   cell.model.type === "code" &&
@@ -18,12 +27,23 @@ const hidesCode = (cell) =>
 const headingsOf = (cell) =>
   isMarkdown(cell) ? [...sourceOf(cell).replace(/^```[^]*?^```/gm, "").matchAll(/^## +(.*)/gm)].map(([, text]) => text) : [];
 
+// Returns what a fold says about its section's cells, or "" if they have no exercise.
+function summarize(cells) {
+  if (!cells.some(isCheck)) return "";
+  const text = cells.map(sourceOf).join("\n\n");
+  const work = cells.reduce((sum, cell) => sum + (MINUTES_BY_ROLE[markOf(cell).role] ?? 0), 0);
+  const minutes = Math.ceil(work + text.split(/\s+/).length / WORDS_PER_MINUTE);
+  const question = text.match(QUESTION)?.[1].replace(/`|\*\*|\\| \[\d+\.\d+\]/g, "") ?? "";
+  return `About ${minutes} minutes. ${question}`.replace(/\s+/g, " ").trim();
+}
+
 export class LessonFlow {
   #notebook;
   #createToggle;
   #open = new Set();
   #hidden = new WeakSet();
-  #batch = new Set();
+  #batch; // the cells that one command is starting
+  #awaitedChecks = new Set();
 
   // `createToggle(action)` returns a button.
   constructor(notebook, createToggle) {
@@ -70,18 +90,22 @@ export class LessonFlow {
       }
       cell.node.toggleAttribute("data-aurora-lab-hides-code", hidesCode(cell));
       cell.node.toggleAttribute("data-aurora-lab-optional", sections.at(-1).isOptional);
-      if (sections.length > 1) this.#foldProse(cell, sections);
+      if (sections.length > 1) this.#foldProse(cell, sections, outline);
     }
   }
 
   // A heading may be in the middle of its cell.
-  #foldProse(cell, sections) {
+  #foldProse(cell, sections, outline) {
     let index = 0;
     for (const element of [...(cell.node.querySelector(".jp-MarkdownOutput")?.children ?? [])]) {
       if (element.tagName === "H2" && index + 1 < sections.length) {
-        if (sections[++index].isOptional) this.#showToggle(element, sections[index]);
+        const section = sections[++index];
+        if (!section.isOptional) continue;
+        this.#showToggle(element, section);
+        const members = outline.filter((item) => item.sections.at(-1) === section);
+        element.dataset.auroraLabSummary ??= summarize(members.map((item) => item.cell));
       } else {
-        element.classList.toggle("aurora-lab-folded", this.#isFolded(sections[index]));
+        element.classList.toggle("aurora-lab-folded", this.#isFolded(sections[index]) && !NEEDS.test(element.textContent));
       }
     }
   }
@@ -106,7 +130,8 @@ export class LessonFlow {
     this.#notebook.scrollToItem(this.#notebook.widgets.indexOf(cell), alignment).catch(console.warn);
   }
 
-  // Moves the selection from the cell at `index` down to the first one that a learner reads or runs.
+  // Moves the selection from the cell at `index` down to the first one that a learner reads or runs. It rests
+  // on a check that has no result yet, because the text below a check gives the result away.
   advanceFrom(index) {
     const { widgets } = this.#notebook;
     const folded = this.#foldedCells();
@@ -114,16 +139,26 @@ export class LessonFlow {
       sections.length > 1 &&
       sections.slice(1).every(this.#isFolded) &&
       (sourceOf(cell).startsWith("## ") || this.#isFolded(sections[0]));
+    const isStop = (item) => this.#awaitedChecks.has(item.cell) || (!hidesCode(item.cell) && !isOnlyTitle(item));
     const next = this.#outline()
       .slice(index)
-      .find((item) => !folded.has(item.cell) && !hidesCode(item.cell) && !isOnlyTitle(item));
+      .find((item) => !folded.has(item.cell) && isStop(item));
     const cell = next?.cell ?? widgets.findLast((other) => !folded.has(other));
     if (cell === this.#notebook.activeCell) return;
-    this.#notebook.mode = "command";
-    this.#notebook.deselectAll();
-    this.#notebook.activeCellIndex = widgets.indexOf(cell);
-    cell.node.focus({ preventScroll: true });
+    this.#select(cell, "command");
     this.#scrollTo(cell, "smart");
+  }
+
+  #select(cell, mode) {
+    // The learner may have gone to a terminal or the console while a cell ran.
+    const { activeElement } = document;
+    const isElsewhere = activeElement?.matches("iframe, input, textarea") && !this.#notebook.node.contains(activeElement);
+    if (!isElsewhere) this.#notebook.mode = "command";
+    this.#notebook.deselectAll();
+    this.#notebook.activeCellIndex = this.#notebook.widgets.indexOf(cell);
+    if (isElsewhere) return;
+    cell.node.focus({ preventScroll: true });
+    this.#notebook.mode = mode;
   }
 
   // Takes the place of JupyterLab's `runCell`, for every way to run a cell. So Run All leaves folded sections out, too.
@@ -131,15 +166,21 @@ export class LessonFlow {
     const { cell } = options;
     if (this.#foldedCells().has(cell)) return true;
     // JupyterLab starts all cells of one command before any of them awaits.
-    this.#batch.add(cell);
+    const batch = (this.#batch ??= new Set()).add(cell);
+    const check = isCheck(cell) ? cell : this.#checkAfter(cell);
+    if (check && batch.size === 1) this.#awaitedChecks.add(check);
     const result = runCell(options);
     await Promise.resolve();
-    const check = this.#checkAfter(cell);
-    const isCheckQueued = this.#batch.has(check);
-    this.#batch.delete(cell);
-    // Run All has scrolled to the end by the time a cell asks whether to undo.
-    result.catch((error) => error?.errorName === "CellNotRunError" && this.#scrollTo(cell, "end"));
-    if (check && !isCheckQueued) this.#runCheck(cell, check, result, () => runCell({ ...options, cell: check }));
+    this.#batch = undefined;
+    const failure = result.then(() => undefined, (reason) => reason?.errorName);
+    if (check && !batch.has(check)) {
+      this.#runCheck(cell, check, failure, () => runCell({ ...options, cell: check }));
+    } else if (check && batch.size === 1) {
+      failure.then((errorName) => this.#showResult(cell, check, errorName));
+    } else {
+      this.#awaitedChecks.delete(check);
+      failure.then((errorName) => errorName && this.#showError(cell));
+    }
     return result;
   }
 
@@ -152,20 +193,38 @@ export class LessonFlow {
     return next && isCheck(next) && hidesCode(next) ? next : undefined;
   }
 
-  async #runCheck(cell, check, result, run) {
+  async #runCheck(cell, check, failure, run) {
     // It is queued at once, or the next cells that the learner runs could get ahead of it.
     const queued = run().catch(() => {});
-    const error = await result.then(() => undefined, (reason) => reason);
+    const errorName = await failure;
     await queued;
     // The kernel drops its queue after an error. A cell that only asked whether to undo has nothing to check yet.
-    const isDropped = error?.errorName && error.errorName !== "CellNotRunError" && !check.model?.executionCount;
+    const isDropped = errorName && errorName !== "CellNotRunError" && !check.model?.executionCount;
     if (isDropped && !check.isDisposed && cell.model?.executionState !== "running") await run().catch(console.warn);
+    this.#showResult(cell, check, errorName);
+  }
+
+  // Goes on after a pass, and back into the answer after a mistake, unless the learner has gone somewhere else.
+  #showResult(cell, check, errorName) {
+    if (check.model?.executionState === "running") return; // A later run has taken over.
+    this.#awaitedChecks.delete(check);
     if (check.isDisposed || this.#notebook.mode !== "command") return;
-    // Show the card, unless the learner has gone on.
-    const { widgets, activeCellIndex } = this.#notebook;
+    const { widgets, activeCell, activeCellIndex } = this.#notebook;
     const passed = widgets.slice(widgets.indexOf(check) + 1, activeCellIndex);
-    if (activeCellIndex >= widgets.indexOf(cell) && passed.every((other) => other.isHidden)) {
-      requestAnimationFrame(() => this.#scrollTo(check, "auto"));
-    }
+    const isNear = activeCellIndex >= widgets.indexOf(cell) && passed.every((other) => other.isHidden);
+    if (errorName && !(isNear && hasFailed(check))) return this.#showError(cell);
+    if (!isNear) return;
+    const { exercise } = markOf(check);
+    const answer = widgets.find((other) => markOf(other).role === "answer" && markOf(other).exercise === exercise);
+    if (hasFailed(check)) this.#select(answer ?? cell, "edit");
+    else if (activeCell === check) this.advanceFrom(activeCellIndex + 1);
+    requestAnimationFrame(() => this.#scrollTo(check, "auto"));
+  }
+
+  // Shift-Enter has gone on, and Run All has scrolled to the end, by the time a cell fails.
+  #showError(cell) {
+    if (cell.isDisposed || this.#notebook.mode !== "command") return;
+    this.#select(cell, "command");
+    requestAnimationFrame(() => this.#scrollTo(cell, "end"));
   }
 }

@@ -12,7 +12,7 @@ from subprocess import CalledProcessError
 from typing import Any
 
 from aurora_lab.course.display.cards import Card, Status
-from aurora_lab.course.display.error_causes import find_python_cause, find_script_cause
+from aurora_lab.course.display.error_causes import find_option_cause, find_python_cause, find_script_cause
 
 MAX_MESSAGE_LENGTH = 200
 RESUME_CALL = "`lab.resume()`"
@@ -45,8 +45,13 @@ def may_be_outage(error: BaseException) -> bool:
 
 def is_already_exists_error(error: BaseException) -> bool:
     """Return whether AWS or PostgreSQL refused to create something that exists, such as a cluster or a table."""
-    sqlstate = getattr(error, "sqlstate", None)
-    return sqlstate in DUPLICATE_SQLSTATES or bool(ALREADY_EXISTS_CODE.fullmatch(_aws_error_code(error)))
+    code = error_code(error)
+    return code in DUPLICATE_SQLSTATES or bool(ALREADY_EXISTS_CODE.fullmatch(code))
+
+
+def error_code(error: BaseException) -> str:
+    """Return PostgreSQL's SQLSTATE or AWS's error code, or "" for any other error."""
+    return getattr(error, "sqlstate", None) or _aws_error_code(error)
 
 
 def _aws_error_code(error: BaseException) -> str:
@@ -54,8 +59,17 @@ def _aws_error_code(error: BaseException) -> str:
     return str(response.get("Error", {}).get("Code", "")) if isinstance(response, dict) else ""
 
 
-def describe_error(error: BaseException | None, source: str = "", notebook_cells: Iterable[str] = ()) -> str:
-    """Say how the cell `source` failed, with the cause if it is certain. Return "" if it didn't fail."""
+def describe_error(
+    error: BaseException | None,
+    source: str = "",
+    notebook_cells: Iterable[str] = (),
+    *,
+    is_in_view: bool = False,
+) -> str:
+    """Say how the cell `source` failed, with the cause if it is certain. Return "" if it didn't fail.
+
+    `is_in_view` says that the cell's output is next to the card, which then doesn't repeat the message.
+    """
     if error is None:
         return _find_unreported_cause(source)
     if type(error).__name__ == "CellNotRunError":
@@ -69,15 +83,16 @@ def describe_error(error: BaseException | None, source: str = "", notebook_cells
     else:
         cause = find_python_cause(error, source)
     name = _aws_error_code(error) or type(error).__name__
-    return f"It stopped with `{name}`. {cause or _shorten_message(error)}".strip()
+    message = "Its message is in the cell's output." if is_in_view else _shorten_message(error)
+    return f"It stopped with `{name}`. {cause or message}".strip()
 
 
 def _shorten_message(error: BaseException) -> str:
     response = getattr(error, "response", None)
     message = response.get("Error", {}).get("Message") if isinstance(response, dict) else None
-    text = textwrap.shorten(
-        str(message or getattr(error, "msg", error)), MAX_MESSAGE_LENGTH, placeholder=" …"
-    )
+    # PostgreSQL goes on with the statement, and a caret that needs a line of its own.
+    summary = str(message or getattr(error, "msg", error)).partition("\nLINE ")[0]
+    text = textwrap.shorten(summary, MAX_MESSAGE_LENGTH, placeholder=" …")
     return text and f"The message is “{text}”"
 
 
@@ -89,8 +104,8 @@ def _describe_script_error(error: CalledProcessError) -> str:
 
 
 def _find_unreported_cause(source: str) -> str:
-    """A script counts as successful if its last command is."""
-    return find_script_cause(source, 0) if source.lstrip().startswith("%%bash") else ""
+    """A script counts as successful if its last command is, and Python code may catch its error."""
+    return find_script_cause(source, 0) if source.lstrip().startswith("%%bash") else find_option_cause(source)
 
 
 def shorten_script_tracebacks() -> None:

@@ -27,6 +27,28 @@ NESTED_SINGLE_QUOTES = re.compile(r"\s-c +'[^']*'([A-Za-z][\w ]*)'")
 """SQL such as `-c 'select 'Ada''`, where the shell takes the text's quotes for its own."""
 NESTED_DOUBLE_QUOTES = re.compile(r'\s-c +"[^"]*[(,=] *"([A-Za-z][\w ]*)"')
 QUERY_WITH_ONE_ARGUMENT = re.compile(r"""\blab\.query\(\s*(?:f?"[^"]*"|f?'[^']*'|\w+)\s*\)""")
+COMMENT_LINE = re.compile(r"^[ \t]*#.*", re.MULTILINE)
+SPACE_AFTER_BACKSLASH = re.compile(r"\\[ \t]+$", re.MULTILINE)
+SPACE_AFTER_BACKSLASH_ADVICE = (
+    "There is a space after a `\\`, so the line doesn't continue. Delete that space."
+)
+OPTION_AS_COMMAND = re.compile(r"^[ \t]*(--?[a-z][\w-]*)[ \t]", re.MULTILINE)
+LOGIN_OPTION = r"(?<!\S)(?:-[hUd]|--host|--master-username|--master-user-password)[ =]+"
+WORD_AS_LOGIN = re.compile(rf"""{LOGIN_OPTION}["']?([A-Z][A-Z_]+)["']?(?!\S)""")
+SINGLE_QUOTED_VARIABLE = re.compile(rf"{LOGIN_OPTION}'(\$[A-Z][A-Z_]+)'")
+SPACED_SETTING = re.compile(r"""(?i:options) ?= ?f?["']-c +([\w.]+)(?: +=|= +\w)""")
+"""libpq's `options` or `PGOPTIONS`, which it splits at spaces."""
+SQL_FUNCTION = (
+    r"aurora_(?:db_instance_identifier|global_db_status|lab_storage_nodes|replica_status|version)"
+    r"|pg_(?:backend_pid|is_in_recovery|postmaster_start_time)|clock_timestamp|current_database"
+)
+"""Those that the lessons call without arguments, and whose names no table or column has."""
+SELECTED_FUNCTION = re.compile(rf"(?:\bselect|\bfrom|,)\s+({SQL_FUNCTION})\b", re.IGNORECASE)
+# SQLSTATEs
+SYNTAX_ERROR = "42601"
+UNDEFINED_COLUMN = "42703"
+UNDEFINED_FUNCTION = "42883"
+UNDEFINED_TABLE = "42P01"
 BASH_SYNTAX_EXIT_CODES = (2, 127)
 """A syntax error, and a command that wasn't found."""
 
@@ -44,12 +66,59 @@ def find_script_cause(script: str, exit_code: int) -> str:
     if assignment := SPACED_ASSIGNMENT.search(commands):
         name = assignment[1]
         return f"The shell didn't set `{name}`, because it allows no spaces around `=`. Write `{name}=...`."
-    if exit_code and (text := NESTED_SINGLE_QUOTES.search(script)):
+    code = COMMENT_LINE.sub("", script)
+    return (
+        _find_continuation_cause(commands)
+        or _find_variable_cause(code)
+        or _find_uncalled_function(code)
+        or find_option_cause(code)
+        or (_find_quoting_cause(script) if exit_code else "")
+    )
+
+
+def find_option_cause(source: str) -> str:
+    """Return what is wrong with the session settings in a cell, or "". The cell may have caught the error."""
+    if setting := SPACED_SETTING.search(COMMENT_LINE.sub("", source)):
+        return (
+            f"PostgreSQL allows no spaces around `=` in a connection's options. Write `-c {setting[1]}=...`."
+        )
+    return ""
+
+
+def _find_continuation_cause(commands: str) -> str:
+    if SPACE_AFTER_BACKSLASH.search(commands):
+        return SPACE_AFTER_BACKSLASH_ADVICE
+    if option := OPTION_AS_COMMAND.search(commands):
+        return f"The shell ran `{option[1]}` as a command of its own. End the line above it with `\\`."
+    return ""
+
+
+def _find_variable_cause(script: str) -> str:
+    for name in WORD_AS_LOGIN.findall(script):
+        if name in os.environ or re.search(rf"\b{name}=", script):
+            return f'Without `$`, the shell passes the word `{name}`, and not its value. Write `"${name}"`.'
+    if variable := SINGLE_QUOTED_VARIABLE.search(script):
+        return f'In single quotes, the shell doesn\'t replace `{variable[1]}` with its value. Write `"{variable[1]}"`.'
+    return ""
+
+
+def _find_uncalled_function(code: str) -> str:
+    names = (name for name in SELECTED_FUNCTION.findall(code) if not re.search(rf"{name}\s*\(", code))
+    name = next(names, "")
+    return name and _advise_parentheses(name)
+
+
+def _advise_parentheses(function: str) -> str:
+    return f"`{function}` is a function, so it needs parentheses: `{function}()`."
+
+
+def _find_quoting_cause(script: str) -> str:
+    if text := NESTED_SINGLE_QUOTES.search(script):
         return (
             f"The shell removed the quotes around `{text[1]}`, because the whole statement is in single quotes, too. "
             "Put the statement in double quotes."
         )
-    if exit_code and (text := NESTED_DOUBLE_QUOTES.search(script)):
+    if text := NESTED_DOUBLE_QUOTES.search(script):
         return (
             f"The double quote before `{text[1]}` ended the statement, which is in double quotes, too. In SQL, text "
             f"goes between single quotes: `'{text[1]}'`."
@@ -67,7 +136,24 @@ def find_python_cause(error: BaseException, source: str) -> str:
     if isinstance(error, NameError):
         words = (word for word in BARE_WORD.findall(source) if re.split("[-.]", word)[0] == error.name)
         return _advise_quotes(next(words, ""))
-    return _find_argument_cause(error, source)
+    if sqlstate := getattr(error, "sqlstate", None):
+        return _find_sql_cause(sqlstate, str(error), source) or _find_argument_cause(error, source)
+    return _find_argument_cause(error, source) or find_option_cause(source)
+
+
+def _find_sql_cause(sqlstate: str, message: str, source: str) -> str:
+    # PostgreSQL has no field for the name that it didn't find. In any language, it is the first in quotes.
+    quoted = re.search(r'"([^"]+)"', message)
+    name = quoted[1] if quoted else ""
+    if sqlstate in (UNDEFINED_COLUMN, UNDEFINED_TABLE) and re.fullmatch(f"{SQL_FUNCTION}|now", name):
+        return _advise_parentheses(name)
+    if sqlstate == UNDEFINED_COLUMN and re.search(rf'[(,=]\s*"{re.escape(name)}"', message):
+        return f"In SQL, double quotes are for the name of a column. If you mean the text, write `'{name}'`."
+    if sqlstate == UNDEFINED_FUNCTION and " == " in message.partition("\n")[0]:
+        return "SQL compares with `=`, and not with `==`."
+    if sqlstate == SYNTAX_ERROR and name == ".." and "..." in source:
+        return "A `...` is still in the SQL. Replace it."
+    return ""
 
 
 def _find_argument_cause(error: BaseException, source: str) -> str:
@@ -89,6 +175,8 @@ def _find_syntax_cause(line: str, source: str) -> str:
         return (
             f"`{command}` is a shell command, but this cell is Python. Make `%%bash` the cell's first line."
         )
+    if SPACE_AFTER_BACKSLASH.search(line):
+        return SPACE_AFTER_BACKSLASH_ADVICE
     # No number continues with a letter, as in `us-west-2a`.
     return _advise_quotes(
         next((word for word in BARE_WORD.findall(line) if re.search(r"-\d+[a-z]", word)), "")

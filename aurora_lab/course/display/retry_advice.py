@@ -4,33 +4,44 @@ from __future__ import annotations
 
 from aurora_lab.course.display.cards import Card, Status
 
-WITH_UNDO = (
-    "After a correction, run your answer and the cells up to this check. The lab first undoes their last run, so "
-    "keep every step in your answer."
-)
 # `lab.set_up` and `aurora-lab checkpoint` wouldn't do: they keep snapshots, RDS instances, groups and outages.
 START_OVER = (
     "start over: `{prompt}aurora-lab reset --yes` sets all clusters aside, and keeps your progress. Then restart the "
     "kernel, and run the cells from the top."
 )
+FAILURES_BEFORE_START_OVER = 3
+"""Most corrections just run. So only a learner who is stuck is told how to start over."""
+DELETE_CALLS = {
+    "DBClusterAlreadyExistsFault": '`lab.cluster("NAME").delete()`',
+    "DBInstanceAlreadyExists": '`lab.delete_instances("NAME")`',
+    "42P07": "`drop table NAME`",
+}
+"""By AWS's error code, or by SQLSTATE."""
 
 
-def retry_row(*, can_undo: bool, is_in_kernel: bool) -> tuple[str, str]:
-    """Return the row of a failed card. A card in a terminal can't tell which editor runs the answer."""
-    if can_undo:
-        return ("To retry", WITH_UNDO)
-    if is_in_kernel:
-        editor = "In this editor, the lab can't undo their last run. If that run changed the region, "
-    else:
-        editor = "JupyterLab and VS Code first undo their last run. Anywhere else, if that run changed the region, "
-    start_over = START_OVER.format(prompt="!" if is_in_kernel else "")
-    return (
-        "To retry",
-        f"After a correction, run your answer and the cells up to this check. {editor}{start_over}",
+def retry_rows(
+    *, can_undo: bool, is_in_kernel: bool, has_cells_between: bool, failures: int
+) -> list[tuple[str, str]]:
+    """Return a failed card's row, unless running the answer again is all that it takes.
+
+    `has_cells_between` is about given cells between the answer and its check. A card in a terminal can't tell which
+    editor runs the answer.
+    """
+    advice = (
+        ["After a correction, run your answer and the cells up to this check."] if has_cells_between else []
     )
+    if not can_undo and failures >= FAILURES_BEFORE_START_OVER:
+        editor = (
+            "In this editor, the lab can't undo your answer's last run."
+            if is_in_kernel
+            else "Only JupyterLab and VS Code undo your answer's last run."
+        )
+        start_over = START_OVER.format(prompt="!" if is_in_kernel else "")
+        advice.append(f"{editor} If what it did is in your way, {start_over}")
+    return [("To retry", " ".join(advice))] if advice else []
 
 
-def build_already_exists_card(*, can_undo: bool) -> Card:
+def build_already_exists_card(code: str, *, can_undo: bool) -> Card:
     """Return the advice below an error such as DBClusterAlreadyExistsFault. Its cause isn't known."""
     if can_undo:
         advice = (
@@ -38,8 +49,9 @@ def build_already_exists_card(*, can_undo: bool) -> Card:
             "yourself, it may be from its last run: the lab undoes only the lesson's own cells."
         )
     else:
+        call = f" with {DELETE_CALLS[code]}" if code in DELETE_CALLS else ""
         advice = (
-            "In this editor, the lab can't undo a cell's last run. If it is from that run, "
-            + START_OVER.format(prompt="!")
+            "In this editor, the lab can't undo a cell's last run. If it is from that run, delete it in a new "
+            f"cell{call}, and run this one again."
         )
     return Card(Status.INFO, "That exists already, so the rest of the cell didn't run.", (("", advice),))

@@ -48,9 +48,9 @@ class CellLog:
             return
         cell = self._identify(shell, source)
         others = [other.source for other in self._lesson_cells.cells.values()] if self._lesson_cells else []
-        self.record_run(
-            cell, describe_error(result.error_before_exec or result.error_in_exec, source, others)
-        )
+        error = result.error_before_exec or result.error_in_exec
+        is_answer = cell is not None and cell.role == "answer"
+        self.record_run(cell, describe_error(error, source, others, is_in_view=is_answer))
 
     def record_run(self, cell: LessonCell | None, failure: str) -> None:
         """Record how a cell failed, or "". `cell` is None for one that isn't known to be the lesson's."""

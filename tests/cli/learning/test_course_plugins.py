@@ -88,7 +88,7 @@ def predict_and_skip_to_end(page: Page) -> None:
 
     option = lesson.get_by_role("button", name="6, then 18")
     option.click()
-    expect_output(prediction, "Noted: c")
+    expect_output(prediction, "You chose c")
     expect(prediction.locator(".cm-content")).to_contain_text('choice = "c"')
     expect(option).to_have_attribute("aria-pressed", "true")
     expect(lesson.get_by_role("button", name="6, then 6")).to_be_disabled()

@@ -98,13 +98,14 @@ def test_shift_enter_stays_on_the_core_and_the_path_ends_on_its_summary():
                 expect(check).to_contain_text(re.compile(r": passed(?!,)"), timeout=300_000)
                 expect(check).not_to_contain_text("outside this notebook")
                 expect(check.locator(".cm-content")).to_be_hidden()
+                expect(check).not_to_have_class(re.compile("jp-mod-active"))
                 answered.append(source.exercise)
                 expect(page.locator(".lm-TabBar-tab.jp-mod-current")).not_to_have_class(
                     re.compile("jp-mod-dirty")
                 )
             elif index and CELLS[index].role == "prediction":
                 cell.locator(".aurora-lab-option").first.click()
-                expect_output(check, "Noted: a")
+                expect_output(check, "You chose a")
             else:
                 page.keyboard.press("Shift+Enter")
             expect(cell).not_to_have_class(re.compile("jp-mod-active"))

@@ -15,6 +15,8 @@ from aurora_lab.course.display.error_advice import (
     is_already_exists_error,
     may_be_outage,
 )
+from aurora_lab.course.places import find_places
+from support.course.lesson_sources import load_source
 
 CELLS = [
     "import boto3\nfrom aurora_lab import lab\nadd, remove = shop.add, shop.remove",
@@ -130,6 +132,70 @@ def test_spaces_in_shell_assignment_are_named_even_if_the_last_command_works(lin
 )
 def test_equals_sign_that_is_no_assignment_gets_no_advice(script):
     assert describe_error(None, f"%%bash\n{script}") == ""
+
+
+@pytest.mark.parametrize(
+    ("script", "cause"),
+    [
+        ("aws rds describe-db-clusters \\ \n  --output text", "a space after a `\\`"),
+        ("aws rds describe-db-clusters\n  --output text", "End the line above it with `\\`"),
+        ('psql -h WRITER -c "select 1"', 'Write `"$WRITER"`'),
+        ('HOST=$READER\npsql -h "HOST"', 'Write `"$HOST"`'),
+        ("psql -h '$WRITER'", "In single quotes"),
+        ('psql -c "select aurora_db_instance_identifier"', "`aurora_db_instance_identifier()`"),
+        ("PGOPTIONS='-c work_mem = 4MB' psql", "`-c work_mem=...`"),
+    ],
+)
+def test_slip_in_a_script_is_named_whatever_the_exit_code(monkeypatch, script, cause):
+    monkeypatch.setenv("WRITER", "library")
+    assert cause in describe_error(CalledProcessError(2, script.encode()))
+    assert cause in describe_error(None, f"%%bash\n{script}")
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        "aws rds create-db-cluster-endpoint \\\n  --endpoint-type READER",
+        "# psql -h READER \\ \npsql -U ADMIN",
+        "psql <<SQL\n--a comment\nselect 1, pg_is_in_recovery () order by 1, pg_is_in_recovery\nSQL",
+        'psql -c "update books set year = 1922"',
+    ],
+)
+def test_script_that_only_resembles_a_slip_gets_no_advice(monkeypatch, script):
+    monkeypatch.setenv("READER", "library")
+    assert describe_error(None, f"%%bash\n{script}") == ""
+
+
+@pytest.mark.parametrize("lesson", find_places().lesson_numbers())
+def test_no_cell_of_a_solved_lesson_gets_advice(monkeypatch, lesson):
+    for name in ("WRITER", "READER"):
+        monkeypatch.setenv(name, "library")
+    cells = [cell for cell in load_source(lesson).cells if cell.kind == "code"]
+    assert {describe_error(None, cell.source) for cell in cells} == {""}
+
+
+@pytest.mark.parametrize(
+    ("sqlstate", "message", "cause"),
+    [
+        ("42703", 'column "pg_is_in_recovery" does not exist', "`pg_is_in_recovery()`"),
+        ("42P01", 'relation "aurora_replica_status" does not exist', "`aurora_replica_status()`"),
+        ("42703", 'column "Ada" does not exist\nLINE 1: insert into t values ("Ada")', "write `'Ada'`"),
+        ("42883", "operator does not exist: integer == integer", "compares with `=`"),
+        ("42601", 'syntax error at or near ".."', "still in the SQL"),
+        ("42703", 'column "nme" does not exist\nLINE 1: select nme\n    ^', '“column "nme" does not exist”'),
+    ],
+)
+def test_slip_in_sql_is_named_by_its_sqlstate(sqlstate, message, cause):
+    assert cause in describe_error(psycopg.errors.lookup(sqlstate)(message), 'lab.query(host, "...")')
+
+
+def test_spaces_in_connection_options_are_named_although_the_cell_catches_the_error():
+    assert "no spaces" in describe_error(None, 'options = "-c default_transaction_read_only = on"')
+    assert describe_error(None, 'options = "-c default_transaction_read_only=on"') == ""
+
+
+def test_message_that_is_in_view_is_not_repeated():
+    assert "no such shop" not in describe_error(ValueError("no such shop"), is_in_view=True)
 
 
 def aws_error(code):
