@@ -52,7 +52,7 @@ import boto3
 import psycopg
 
 from aurora_lab import lab
-from aurora_lab.course.scenarios.lesson_03 import BoxOfficeScenario
+from aurora_lab.course.scenarios.lesson_03 import BoxOfficeScenario, print_bars
 
 # The login that all SQL in this notebook uses.
 os.environ.update(PGUSER="clerk", PGPASSWORD="front-row-7", PGDATABASE="tickets")
@@ -96,7 +96,7 @@ lab.predict("03.1", choice)
 # ### 03.1 Fix three host names
 #
 # A colleague built the host names by hand, and made a mistake in each. Run the cell. Then use the table at the top
-# to fix the names, so that each one points to the target named by its key.
+# to fix them. They should reach the writer, a reader and `tickets-2`.
 
 # %% exercise="03.1"
 hosts = {
@@ -199,8 +199,6 @@ lab.check("03.2")
 # %% [markdown]
 # ## Optional: connections, not queries
 #
-# The optional exercises build on each other.
-#
 # Endpoints work through **DNS**, the system that translates host names to IP addresses. A DNS answer may be cached for
 # its time to live (**TTL**). For Aurora, that's 5 seconds [3.16]. The lab's TTL is shorter: `lab.dns_ttl()` returns it.
 #
@@ -222,12 +220,6 @@ lab.predict("03.3", choice)
 
 
 # %%
-def print_bars(names):
-    for name in sorted(set(names)):
-        bar = "█" * round(40 * names.count(name) / len(names))
-        print(f"{name:10} {bar} {names.count(name)}")
-
-
 def connect(host):
     return psycopg.connect(host=host)  # unlike lab.query, this keeps the connection open
 
@@ -355,6 +347,8 @@ lab.check("03.4")
 # %% [markdown]
 # ## Optional: the report's reader is promoted
 #
+# This section needs the custom endpoints from 03.4.
+#
 # **Predict.** The report's `READER` endpoint has one member, `tickets-3`. A failover makes `tickets-3` the
 # writer. What happens when the report connects?
 #
@@ -410,7 +404,8 @@ lab.check("03.5")
 # tries to empty the table `kept`, an archive of sales. It uses the reader endpoint, so it has always failed.
 
 # %%
-tickets.delete_instances("tickets-1", "tickets-2", "tickets-4")
+for name in tickets.readers():
+    tickets.delete_instances(name)
 time.sleep(lab.dns_ttl())
 FILL_ARCHIVE = "truncate kept; insert into kept select *, clock_timestamp() from sold"
 lab.query(cluster_endpoint, "create table kept (like sold, since timestamptz)")

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import time
 
+from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.cluster import LabCluster
 
 RENAMED_CLUSTER = "boxoffice"
 SPARE_READER = "tickets-5"
 CREATE_SEATS_SQL = "drop table if exists seats; create table seats as select 500 as free"
+BAR_WIDTH = 40
 
 
 class BoxOfficeScenario(Scenario):
@@ -32,3 +34,10 @@ class BoxOfficeScenario(Scenario):
             cluster.add_instance(SPARE_READER, "us-west-2a")
         # A cached DNS answer for the reader endpoint may still name the writer.
         time.sleep(cluster.dns_ttl())
+
+
+def print_bars(names: list[str]) -> None:
+    """Print a bar chart of how often each name occurs."""
+    for name in sorted(set(names)):
+        bar = "█" * round(BAR_WIDTH * names.count(name) / len(names))
+        print_line(f"{name:10} {bar} {names.count(name)}")
