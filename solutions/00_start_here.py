@@ -81,8 +81,8 @@ lab.reveal("00.1")
 # %% [markdown]
 # ### 00.1 Give an answer
 #
-# In the next cell, replace the three dots with one of these versions, in quotes. Run the cell. The check below it follows
-# by itself; in an editor other than the lab's JupyterLab, run that too.
+# In the next cell, replace the three dots with one of these versions, in quotes. Run the cell. The lab then checks
+# your answer. (In another editor, such as VS Code, also run the check in the cell below.)
 
 # %% exercise="00.1"
 version = ...

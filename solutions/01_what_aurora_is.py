@@ -110,7 +110,7 @@ lab.predict("01.1", choice)
 #
 # ```python
 # wait = lab.take_orders(cluster_endpoint, 1, 200, fault="instance ...")
-# missing = lab.query(cluster_endpoint, "select 200 - ... from orders")
+# missing = lab.query(cluster_endpoint, "select 200 - ... as missing from orders")
 # ```
 
 # %% exercise="01.1"

@@ -374,8 +374,8 @@ lab.check("13.5")
 
 # %% [markdown]
 # Aurora kept every **committed** report, even in the first run. But only the client can retry a report that failed.
-# Retrying is safe, because the report's number is an idempotency key, as in lesson 08. A transaction with more
-# statements must skip those, too, if its key is already stored. In production, limit the retries, and use exponential
+# Retrying is safe, because the report's number is an idempotency key, as in lesson 08. If your transaction does more
+# than this insert, skip the rest when the key is already there. In production, limit the retries, and use exponential
 # backoff with jitter.
 #
 # Two optional exercises follow. If you're out of time, skip to **Clean up**.

@@ -44,7 +44,7 @@ def require_instance(region: RegionView) -> Document:
         raise Mistake(
             "not-available",
             f"The status of `{INSTANCE}` is {instance['DBInstanceStatus']}.",
-            "It is available.",
+            "The status `available`.",
             "Start the cluster with `rds.start_db_cluster`, and wait for it."
             if instance["DBInstanceStatus"] == "stopped"
             else "Wait until `lab.map()` shows it as available, then check again.",

@@ -34,7 +34,7 @@ _ORDERS_WITH_CRASH = 'wait = lab.take_orders(cluster_endpoint, 1, 200, fault="in
         "`count(*)` tells you how many orders are in the table. Subtract that from 200, inside the SQL.",
         "Almost the whole answer:\n"
         'wait = lab.take_orders(cluster_endpoint, 1, 200, fault="...")\n'
-        'missing = lab.query(cluster_endpoint, "select 200 - ... from orders")',
+        'missing = lab.query(cluster_endpoint, "select 200 - ... as missing from orders")',
     ],
     wrong={
         "no-crash": Wrong(

@@ -97,7 +97,7 @@ def check_serverless_reader(region: RegionView, _evidence: Evidence) -> Passed:
         raise Mistake(
             "not-available",
             f"`bakery-report` is {report_instance['DBInstanceStatus']}.",
-            "It is available.",
+            "The status `available`.",
             "Wait a moment, then check again.",
         )
     if not count_connections(
