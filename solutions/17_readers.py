@@ -12,7 +12,7 @@
 #       - route reads to readers in SQLAlchemy, without making decisions on stale data
 #       - find the session on a reader that keeps vacuum from removing dead rows
 #       - run a long report without blocking other clients
-#     when_late: Skip 17.3. Nothing else depends on it.
+#     when_late: Skip 17.2. Nothing else depends on it.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -102,8 +102,8 @@ lab.reveal("17.1")
 
 # %% [markdown]
 # Each reader has its own cache, which lags slightly behind the writer. This **replica lag** is usually much less than
-# 100 ms [1.15], and about 20 ms here. Code can read its own write back within that window, but a person isn't that
-# fast. That's why you won't find this bug in manual testing.
+# 100 ms [1.15], and about 20 ms here. The website reads the bid back within that window, so the customer's page lacks
+# it. If you test by hand, one query after the other, you're too slow to see the bug.
 
 # %% [markdown]
 # ### 17.1 Decide which reads need the writer

@@ -9,7 +9,7 @@ WRITER_READS = frozenset("be")
 
 @exercise(
     "17.1",
-    "Sort the reads",
+    "Decide which reads need the writer",
     hints=[
         "For each read, imagine that its result is one second old. Does anyone lose money?",
         "A display-only read can be stale. A read that a write depends on can't.",

@@ -61,8 +61,9 @@ _RUN_EVENING = '\n\nauction.take_bids(page, "after")\n'
             "def page(bidder, position):\n"
             "    time.sleep(0.2)\n"
             "    return writer.execute(MY_BIDS, [bidder]).fetchall()" + _RUN_EVENING,
-            "Your loop has to run `READER_LSN` on the reader each time, and stop at `>= position`. If it already "
-            "does, the readers may have lagged because this machine was busy: try again.",
+            "Your loop has to run `READER_LSN` on the reader each time, and stop at `>= position`: other customers "
+            "bid too, so the reader moves past it. If it already does, the readers may have lagged because this "
+            "machine was busy: try again.",
         ),
         "all-from-the-writer": Wrong(
             "def page(bidder, position):\n    return writer.execute(MY_BIDS, [bidder]).fetchall()"

@@ -18,6 +18,7 @@ from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.lab import Lab
 from aurora_lab.course.places import find_places
 from aurora_lab.course.scenarios.lesson_17 import AuctionScenario, opening_price
+from support.course.lesson_sources import load_source
 from support.live.region import LocalRegion, eventually, start_local_region
 
 LESSON = load_lesson(find_places().checks_path("17"))
@@ -67,6 +68,15 @@ def test_only_page_that_waits_for_lsn_shows_every_bid(
                 return at_once(bidder, position)
         return writer.execute(BIDS_SQL, [bidder]).fetchall()
 
+    def wait_for_exact_lsn(bidder: str, position: int) -> list[Any]:
+        """Return the reader's rows only if it stops at `position`."""
+        deadline = time.monotonic() + 0.2
+        while time.monotonic() < deadline:
+            if reader.execute(READ_LSN_SQL).fetchone() == (position,):
+                return at_once(bidder, position)
+            time.sleep(0.005)
+        return []
+
     def any_row(bidder: str, position: int) -> list[Any]:
         return at_once(bidder, position) or writer.execute(BIDS_SQL, [bidder]).fetchall()
 
@@ -74,10 +84,12 @@ def test_only_page_that_waits_for_lsn_shows_every_bid(
         auction.take_bids(at_once)
         auction.take_bids(wait_for_lsn)
         auction.take_bids(any_row)
+        auction.take_bids(wait_for_exact_lsn)
     seen = [int(count) for count in re.findall(r"(\d+) of 30 bidders saw", capsys.readouterr().out)]
     assert seen[0] < 30
     assert seen[1] == 30
     assert 25 <= seen[2] < 30, "a row alone doesn't prove that the reader has the bid"
+    assert seen[3] < 15, "the reader moves past the position"
 
 
 @pytest.mark.slow
@@ -259,3 +271,9 @@ def test_visitor_check_identifies_each_wrong_endpoint(
 def test_report_check_judges_by_actual_standby_delay(ended: str, delay: str, expected: str) -> None:
     region = fake_region({"reports": [(ended, "visitors", 24, 0, 0, 24)], "pg_settings": [(delay,)]})
     assert raised_mistake("17.6", region).name == expected
+
+
+def test_headings_are_the_titles_of_the_cards() -> None:
+    text = "\n".join(cell.source for cell in load_source("17").cells)
+    headings = dict(re.findall(r"^### (17\.\d+) (.+)", text, re.MULTILINE))
+    assert headings == {name: exercise.title for name, exercise in LESSON.exercises.items()}

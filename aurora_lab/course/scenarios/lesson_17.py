@@ -167,6 +167,9 @@ class AuctionScenario(Scenario):
                     insert_bid if number < BIDDERS_WITHOUT_LAG else raise_bid, [PRICE + number, bidder]
                 )
                 ((lsn,),) = writer.execute(DURABLE_LSN_SQL).fetchall()
+                # As in production, somebody else writes next, so a reader never stays at exactly that LSN.
+                if name != "before":
+                    writer.execute(insert_bid, [OLD_PRICE, "another customer"])
                 started_at = time.monotonic()
                 row = first_row_values(page(bidder, lsn))
                 views.append(
