@@ -386,6 +386,10 @@ class Incident:
     inject: Callable[[Shop, str], AbstractContextManager[None]]
     edition: int = 1
     """The first edition of the shift that has it. See `plan_shift`."""
+    explained_in: str = ""
+    """The lesson to look it up in, if that isn't `lesson`. Changing `lesson` would change every seed's plan."""
+    advice: str = ""
+    """What the report says below the remedy."""
 
 
 INCIDENTS = (
@@ -408,6 +412,11 @@ INCIDENTS = (
         "reader",
         (*LOOKUP_COLUMNS,),
         inject_stale_endpoint,
+        explained_in="03",
+        advice=(
+            "The endpoint now follows the writer among these instances, also in the next failover. At work, give a "
+            "program that writes the cluster endpoint."
+        ),
     ),
     Incident(
         "old password",

@@ -19,7 +19,7 @@ REMEDIES = {
         f"aws rds describe-db-cluster-endpoints --db-cluster-identifier {CLUSTER}",
         (
             "aws rds modify-db-cluster-endpoint --db-cluster-endpoint-identifier {program}-orders "
-            "--static-members $(psql -XAtc 'select aurora_db_instance_identifier()')"
+            "--endpoint-type WRITER --static-members $(psql -XAtc 'select server_id from aurora_replica_status()')"
         ),
     ),
     "old password": (

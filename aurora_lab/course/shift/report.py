@@ -35,7 +35,7 @@ def render_shift_report(shift: ShiftRecord, *, is_graded: bool = False) -> str:
         f"- Fixed in time: **{fixed} of {total}**",
         f"- Fixed without harming anybody: **{harmless} of {total}**",
         f"- Income: **${shift.earned:,} of ${shift.expected:,}**",
-        f"- Cost of the incidents: **${sum(outcome.cost for outcome in outcomes):,}**",
+        *_cost_lines(shift),
         *([f"- Income by the minute: `{income_sparkline(shift.income)}`"] if shift.income else []),
         "",
         *_markdown_table([TABLE_HEADER, *map(_outcome_row, outcomes)]),
@@ -47,6 +47,22 @@ def render_shift_report(shift: ShiftRecord, *, is_graded: bool = False) -> str:
     return "\n".join(lines) + "\n"
 
 
+def _cost_lines(shift: ShiftRecord) -> list[str]:
+    """Return the incidents' cost, and what sets it apart from the missing income."""
+    cost = sum(outcome.cost for outcome in shift.outcomes)
+    escalations = sum(outcome.extra for outcome in shift.outcomes)
+    lost_sales = cost - escalations
+    parts = (
+        f" (${lost_sales:,} in lost sales, and ${escalations:,} for waking a colleague)"
+        if escalations
+        else ""
+    )
+    lines = [f"- Cost of the incidents: **${cost:,}**{parts}"]
+    if (other := shift.expected - shift.earned - lost_sales) > 0:
+        lines.append(f"- Sales lost at other times, such as before the phone rang: **${other:,}**")
+    return lines
+
+
 def _remedy_section(missed: Sequence[Outcome]) -> list[str]:
     lines = ["", "## What would have fixed it"] if missed else []
     for outcome in missed:
@@ -55,6 +71,7 @@ def _remedy_section(missed: Sequence[Outcome]) -> list[str]:
         diagnosis = f"{outcome.program} {incident.cause}"
         lines += ["", f"At {format_elapsed(outcome.began)}, {root_cause} (`{diagnosis}`):", ""]
         lines += [f"    {line}" for line in remedy_commands(outcome.name, outcome.program)]
+        lines += ["", incident.advice] if incident.advice else []
     return lines
 
 
@@ -68,7 +85,7 @@ def _outcome_row(outcome: Outcome) -> tuple[str, ...]:
     return (
         format_elapsed(outcome.began),
         incident.root_cause.format(outcome.program),
-        incident.lesson,
+        incident.explained_in or incident.lesson,
         f"{' '.join(outcome.answer) or 'nothing'} {'✓' if outcome.is_diagnosed else '✗'}",
         f"after {format_elapsed(outcome.lasted)}" if outcome.fixed else "no",
         "; ".join(map(_escape_untrusted, outcome.harmed)) or "nobody",

@@ -77,6 +77,18 @@ def test_incident_stops_sales_until_reports_remedy_fixes_it(shop: Shop, name: st
 
 
 @pytest.mark.slow
+def test_remedy_for_the_old_endpoint_survives_the_next_failover(shop: Shop) -> None:
+    incident = INCIDENTS_BY_NAME["old endpoint"]
+    program = incident.suspects[-1]
+    (seller,) = shop.sellers_named(program)
+    with incident.inject(shop, program):
+        run_in_shell(shop, remedy_commands(incident.name, program)[1])
+        shop.fail_over("")
+        now = [time.monotonic()]
+        eventually(lambda: seller.sale_times[-1:] > now, f"{program} sells again", TIMEOUT_SECONDS)
+
+
+@pytest.mark.slow
 def test_report_incident_blocks_only_tablets_after_failover(shop: Shop) -> None:
     def stopped() -> set[str]:
         since = time.monotonic() - SHORT_SALES_WINDOW_SECONDS

@@ -110,7 +110,8 @@ def test_report_counts_diagnosed_fixed_and_harmless_incidents() -> None:
     assert "Causes named: **2 of 3**" in text
     assert "Fixed in time: **2 of 3**" in text
     assert "Fixed without harming anybody: **1 of 3**" in text
-    assert "Cost of the incidents: **$5,300**" in text
+    assert "Cost of the incidents: **$5,300** ($300 in lost sales, and $5,000 for waking a colleague)" in text
+    assert "before the phone rang: **$700**" in text
     assert "| 1:01 | vouchers read all orders" in text
     assert "after 1:15" in text
 
