@@ -9,17 +9,18 @@ from __future__ import annotations
 import re
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 from itertools import cycle, pairwise
 from threading import Event, Thread
 from typing import Any
 
+from aurora_lab.common.timeouts import wait_until
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.attempts import summarize_error
 from aurora_lab.course.scenarios.attempts_plot import INSTANCE_STYLES
 from aurora_lab.course.scenarios.base import Scenario
-from aurora_lab.course.scenarios.trials import ConnectionCutScenario
+from aurora_lab.course.scenarios.trials import CallTimeoutError, ConnectionCutScenario, interrupt_thread
 from aurora_lab.course.scenarios.waiting import poll_while_pending
 from aurora_lab.course.views import plot_style
 
@@ -33,6 +34,8 @@ DUPLICATE_OFFSET = 3
 
 RECOVERY_SECONDS = 10.0
 """Stall timeout for a failover, and for a client that pauses between attempts to reach the new writer."""
+LAST_REPORT_SECONDS = 2.0
+"""How long the last report of a ride may take."""
 MIN_REPORTS_BEFORE_MISTAKE = 16
 """Two of each of the eight bikes, so that the `delete` spares some, however slow the machine is."""
 TABLES_SQL = (
@@ -153,12 +156,15 @@ class BikeRentalScenario(Scenario):
         ((first,),) = self._rows("insert into ride default values returning first")
         stop = Event()
         errors = list[tuple[int, str]]()
-        # Never joined, because a learner's function may retry forever.
-        Thread(target=_send_reports, args=(report, first, stop, errors), daemon=True).start()
+        sender = Thread(target=_send_reports, args=(report, first, stop, errors), daemon=True)
+        sender.start()
         try:
             yield errors
         finally:
             stop.set()
+            # A learner's function may retry forever, and would then store its report in the next ride.
+            wait_until(lambda: not sender.is_alive(), LAST_REPORT_SECONDS, REPORT_INTERVAL_SECONDS)
+            interrupt_thread(sender)
 
     def _fail_writer(self, kind: str, name: str) -> None:
         """Inject a fault that stops the writer, and wait until another instance has taken over."""
@@ -182,10 +188,11 @@ class BikeRentalScenario(Scenario):
 
 
 def _send_reports(report: SendReport, number: int, stop: Event, errors: list[tuple[int, str]]) -> None:
-    while not stop.wait(REPORT_INTERVAL_SECONDS) and number % NUMBERS_PER_RIDE:
-        for _ in range(2 if number % DUPLICATE_PERIOD == DUPLICATE_OFFSET else 1):
-            try:
-                report(number)
-            except Exception as error:
-                errors.append((number, summarize_error(error)))
-        number += 1
+    with suppress(CallTimeoutError):
+        while not stop.wait(REPORT_INTERVAL_SECONDS) and number % NUMBERS_PER_RIDE:
+            for _ in range(2 if number % DUPLICATE_PERIOD == DUPLICATE_OFFSET else 1):
+                try:
+                    report(number)
+                except Exception as error:
+                    errors.append((number, summarize_error(error)))
+            number += 1

@@ -219,8 +219,14 @@ def call_with_timeout(function: Callable[[int], object], number: int) -> tuple[s
     thread = threading.Thread(target=call, daemon=True)
     thread.start()
     if timed_out := not wait_until(lambda: not thread.is_alive(), MAX_CALL_SECONDS):
+        interrupt_thread(thread)
+    return "".join(errors), timed_out
+
+
+def interrupt_thread(thread: threading.Thread) -> None:
+    """Raise CallTimeoutError in a thread that runs a learner's function, and give it a second to end."""
+    if thread.is_alive():
         ctypes.pythonapi.PyThreadState_SetAsyncExc(
             ctypes.c_ulong(thread.ident or 0), ctypes.py_object(CallTimeoutError)
         )
         thread.join(1.0)
-    return "".join(errors), timed_out

@@ -36,6 +36,25 @@ def test_outage_test_waits_after_each_fault_until_new_writer_has_report(
     assert steps == ["az", "az", *polls, "instance", *polls]
 
 
+def test_report_that_retries_forever_does_not_outlive_its_ride(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(lesson_13, "LAST_REPORT_SECONDS", 0.0)
+    cluster, started, ended = MagicMock(), Event(), Event()
+    cluster.name = "bikes"
+    cluster.query.return_value = [(1,)]
+
+    def report(_number: int) -> None:
+        try:
+            started.set()
+            while not ended.wait(0.01):
+                pass
+        finally:
+            ended.set()
+
+    with lesson_13.BikeRentalScenario(cluster)._sending_reports(report):
+        assert started.wait(60)
+    assert ended.wait(60)
+
+
 def test_plot_marks_each_failover_and_the_reports_missing_in_it(monkeypatch: pytest.MonkeyPatch) -> None:
     cluster, axes = MagicMock(), MagicMock()
     cluster.query.return_value = [(0, 1, "a"), (1, 2, "a"), (4, 5, "b"), (5, 6, "b"), (7, 7, "a")]
