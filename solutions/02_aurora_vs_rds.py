@@ -169,9 +169,10 @@ lab.predict("02.2", choice)
 # %% [markdown]
 # ### 02.2 Add a read replica
 #
-# 1. Create `rds-copy`, a replica of `rds-shop`, in `us-west-2c`. Copy the code below, fill in the blanks, and run it.
-# 2. How many servers can serve reads in each shop, including the writable one? Store the numbers in `rds_machines` and
-#    `aurora_machines`, and run the cell again.
+# 1. How many servers can serve reads in each shop, including the writable one? Store the numbers in `rds_machines` and
+#    `aurora_machines`.
+# 2. Test your numbers. Add the code below to the cell, and fill in the blanks: it creates `rds-copy`, a replica of
+#    `rds-shop`, in `us-west-2c`.
 #
 # ```python
 # rds.create_db_instance_read_replica(
@@ -291,9 +292,9 @@ print("rds-shop is now in", describe_instance("rds-shop")["AvailabilityZone"])
 # ## 3 · Which promotion loses orders?
 #
 # If the primary fails, RDS fails over to the standby [4.1]. But the owner sees that the read replica is also a copy in
-# another AZ. To save money, she turns off the standby.
+# another AZ. To save money, she turns off the standby, and deletes one of Aurora's readers.
 #
-# `shops.set_up()` then puts both shops' writers in the same AZ.
+# That makes for a fair test. Both shops have a writer in the same AZ, and a second server in `us-west-2c`.
 
 # %%
 rds.modify_db_instance(
@@ -302,7 +303,8 @@ rds.modify_db_instance(
     ApplyImmediately=True,
 )
 shops = TwoShopsScenario(aurora)
-zone = shops.set_up()
+zone = shops.set_up()  # the writers' AZ
+shops.delete_spare_reader()
 
 
 def count_missing(host, first, last):
@@ -310,9 +312,11 @@ def count_missing(host, first, last):
     return last - first + 1 - lab.query(host, sql, first, last)[0][0]
 
 
+lab.map()
+
 # %% [markdown]
 # That night, `us-west-2c` fails, taking out `rds-copy` and `aurora-3`. Both shops confirm 100 more orders. Then the
-# writers' AZ fails too. Finally, `us-west-2c` comes back, and each shop promotes a surviving server.
+# writers' AZ fails too. Finally, `us-west-2c` comes back, and each shop promotes the server that was down.
 #
 # **Predict.** How many of the 100 confirmed orders are missing afterward?
 #
@@ -333,11 +337,13 @@ lab.take_orders(rds_endpoint, 301, 400)
 lab.take_orders(cluster_endpoint, 301, 400)
 lab.fault("az", zone)  # the writers' AZ
 lab.fault("az", "us-west-2c", "undo")
+lab.map()
 
 # %% [markdown]
 # ### 02.4 Promote the replica
 #
-# Both writers are down. Aurora promotes a reader automatically, but RDS leaves that to you. Leave the writers' AZ down.
+# Both writers are down. Watch the map: Aurora promotes `aurora-3` automatically, but RDS leaves that to you. Leave the
+# writers' AZ down.
 #
 # 1. Promote `rds-copy` with `rds.promote_read_replica(DBInstanceIdentifier=...)`, and wait until it's available.
 # 2. Call `count_missing(host, 301, 400)` for `replica_endpoint` and `cluster_endpoint`. Store the results in `rds_lost`
@@ -357,8 +363,8 @@ print("Missing in RDS:", rds_lost, "Missing in Aurora:", aurora_lost)
 lab.check("02.4")
 
 # %% [markdown]
-# `rds-copy` only had the data that was replicated to it before the outage. Aurora stored each order in the shared
-# volume before confirming it [1.3], so it didn't matter that a reader was down [4.7].
+# Both servers were down while the orders came in. `rds-copy` only has what was replicated to it before that. But Aurora
+# stored each order in the shared volume before confirming it [1.3], so `aurora-3` has them all [4.7].
 #
 # With its synchronous standby, RDS wouldn't have lost anything either [4.1]. **A read replica is no substitute for a
 # standby.**
@@ -369,8 +375,6 @@ lab.check("02.4")
 
 # %% [markdown]
 # ## Optional: repair the damage
-#
-# The two optional exercises build on each other.
 #
 # By morning, the shop has taken ten new orders on `rds-copy`, and the failed AZ is about to come back.
 
@@ -420,10 +424,6 @@ lab.check("02.5")
 # This repair was easy only because no order number was used twice. Aurora needs no repair: its old writer has come back
 # as a reader.
 
-# %%
-lab.wait_until_available("aurora-1", "aurora-2", "aurora-3")
-lab.map("aurora-shop")
-
 # %% [markdown]
 # ## Optional: choose, and prove it
 #
@@ -446,24 +446,26 @@ choice = "c"
 ### END SOLUTION
 lab.predict("02.6", choice)
 
+# %%
+lab.restore_storage()  # ends any outage
+aurora.wait_until_available()
+lab.map("aurora-shop")
+
 # %% [markdown]
 # ### 02.6 Test Aurora with one reader
 #
 # Put Aurora to the test. The map above shows each instance's role and AZ.
 #
-# 1. Delete one reader with `lab.delete_instances(name)`.
-# 2. Run 20 reports on the other: `reports = count_roles(reader_endpoint)`.
-# 3. Take orders 601 to 800 through `cluster_endpoint`, and make the **writer's** AZ fail halfway through, with an
+# 1. Run 20 reports on the reader: `reports = count_roles(reader_endpoint)`.
+# 2. Take orders 601 to 800 through `cluster_endpoint`, and make the **writer's** AZ fail halfway through, with an
 #    argument like `fault="az us-west-2a"`. Store the result in `gap`.
-# 4. End the outage: `lab.fault("az", ..., "undo")`.
+# 3. End the outage: `lab.fault("az", ..., "undo")`.
 
 # %% exercise="02.6"
 reports, gap = ..., ...
 ### BEGIN SOLUTION
 writer = aurora.writer()
 writer_zone = describe_instance(writer)["AvailabilityZone"]
-readers = [name for name in aurora.instances() if name != writer]
-lab.delete_instances(readers[0])
 reports = count_roles(reader_endpoint)
 gap = lab.take_orders(cluster_endpoint, 601, 800, fault=f"az {writer_zone}")
 lab.fault("az", writer_zone, "undo")

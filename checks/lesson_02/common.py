@@ -36,7 +36,7 @@ def require_instance_available(instance: Document) -> Document:
         raise Mistake(
             "not-available",
             f"`{name}` is {status}.",
-            "It's available.",
+            "The status `available`.",
             "Is its AZ still down? `lab.map()` shows you. If not, "
             f'wait with `lab.wait_until_available("{name}")`, then check again.',
         )

@@ -79,7 +79,8 @@ def check_data_loss(region: RegionView, evidence: Evidence) -> Passed:
     writer = require_available_writer(region, require_cluster(region, CLUSTER))
     aurora_orders = require_order_times(region, writer, *NIGHT_ORDERS)
     replica = require_rds_instance(region, REPLICA)
-    if "ReadReplicaSourceDBInstanceIdentifier" in replica:
+    # A replica keeps its source while it is being promoted.
+    if "ReadReplicaSourceDBInstanceIdentifier" in replica and replica["DBInstanceStatus"] != "modifying":
         raise Mistake(
             "not-promoted", f"`{REPLICA}` is still a read replica of `{PRIMARY}`.", "A standalone database."
         )

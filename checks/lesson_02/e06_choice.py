@@ -13,10 +13,10 @@ MIN_REPORTS = 10
 
 _FIND_WRITER = """
 writer = lab.query(cluster_endpoint, "select aurora_db_instance_identifier()")[0][0]
-zones = {name: describe_instance(name)["AvailabilityZone"] for name in ("aurora-1", "aurora-2", "aurora-3")}
-others = [name for name in zones if name != writer]
+zones = {name: item["AvailabilityZone"] for name, item in aurora.instances().items()}
+(reader_zone,) = set(zones.values()) - {zones[writer]}
+(empty_zone,) = {"us-west-2a", "us-west-2b", "us-west-2c"} - set(zones.values())
 """
-_DELETE_READER = "lab.delete_instances(others[0])\n"
 _RUN_REPORTS = "reports = count_roles(reader_endpoint)\n"
 _FAIL_WRITER_AZ = 'gap = lab.take_orders(cluster_endpoint, 601, 800, fault="az " + zones[writer])\n'
 _RESTORE_WRITER_AZ = 'lab.fault("az", zones[writer], "undo")\n'
@@ -26,43 +26,36 @@ _RESTORE_WRITER_AZ = 'lab.fault("az", zones[writer], "undo")\n'
     "02.6",
     "Test Aurora with one reader",
     hints=[
-        "Find the writer on the map. Keep that instance, and make its AZ fail.",
+        "Find the writer on the map. Its AZ is the one that has to fail.",
         '`aurora.writer()` returns the writer\'s name, and `describe_instance(name)["AvailabilityZone"]` its AZ.',
-        "Almost the whole answer, if aurora-1 is the writer and is in us-west-2a:\n"
-        'lab.delete_instances("aurora-2")\n'
+        "Almost the whole answer, if the writer is in us-west-2c:\n"
         "reports = count_roles(reader_endpoint)\n"
         'gap = lab.take_orders(cluster_endpoint, 601, 800, fault="az ...")\n'
-        'lab.fault("az", "us-west-2a", "undo")',
+        'lab.fault("az", "us-west-2c", "undo")',
     ],
     wrong={
-        "one-too-many": Wrong(
-            _FIND_WRITER + _RUN_REPORTS + _FAIL_WRITER_AZ + _RESTORE_WRITER_AZ,
-            "The owner wants to pay for only two servers. Delete a reader at the start of your answer.",
-        ),
         "skipped-reports": Wrong(
-            _FIND_WRITER + _DELETE_READER + 'reports = "none"\n' + _FAIL_WRITER_AZ + _RESTORE_WRITER_AZ,
+            _FIND_WRITER + 'reports = "none"\n' + _FAIL_WRITER_AZ + _RESTORE_WRITER_AZ,
             (
                 "The reader has to serve the reports too. Call `count_roles(reader_endpoint)` before the orders."
             ),
         ),
         "the-writer-stayed": Wrong(
             _FIND_WRITER
-            + _DELETE_READER
             + _RUN_REPORTS
-            + 'gap = lab.take_orders(cluster_endpoint, 601, 800, fault="az " + zones[others[1]])\n'
-            + 'lab.fault("az", zones[others[1]], "undo")\n',
+            + 'gap = lab.take_orders(cluster_endpoint, 601, 800, fault="az " + reader_zone)\n'
+            + 'lab.fault("az", reader_zone, "undo")\n',
             "That was the reader's AZ, so no failover was needed. Make the writer's AZ fail.",
         ),
         "nobodys-az": Wrong(
             _FIND_WRITER
-            + _DELETE_READER
             + _RUN_REPORTS
-            + 'gap = lab.take_orders(cluster_endpoint, 601, 800, fault="az " + zones[others[0]])\n'
-            + 'lab.fault("az", zones[others[0]], "undo")\n',
+            + 'gap = lab.take_orders(cluster_endpoint, 601, 800, fault="az " + empty_zone)\n'
+            + 'lab.fault("az", empty_zone, "undo")\n',
             "None of your instances was in that AZ, so nothing had to take over. Make the writer's own AZ fail.",
         ),
         "still-out": Wrong(
-            _FIND_WRITER + _DELETE_READER + _RUN_REPORTS + _FAIL_WRITER_AZ,
+            _FIND_WRITER + _RUN_REPORTS + _FAIL_WRITER_AZ,
             'The shop runs on a single instance until the AZ is back. End your answer with `lab.fault("az", ..., '
             '"undo")`.',
         ),
@@ -90,7 +83,7 @@ def check_two_instance_cluster(region: RegionView, evidence: Evidence) -> Passed
             mistake_name,
             f"Billable instances: {format_names(instances)}.",
             "Two.",
-            "Delete only one of the readers.",
+            "The owner pays for two servers: the writer and one reader.",
         )
     writer = require_available_writer(region, require_cluster(region, CLUSTER))
     order_times = require_order_times(region, writer, *ORDER_RANGE)

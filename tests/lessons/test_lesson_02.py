@@ -11,6 +11,7 @@ import pytest
 from aurora_lab.course.checking.verdicts import run_check
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
+from support.course.replay import replay_edited
 
 LESSON = load_lesson(find_places().checks_path("02"))
 NOW = datetime.now(UTC)
@@ -80,3 +81,12 @@ def test_failure_card_names_actual_cause_and_omits_misleading_advice(
     verdict = run_check(LESSON[exercise], view, {"rds_machines": 2, "aurora_machines": 2})
     card = f"{verdict.seen} {verdict.explanation}"
     assert (verdict.passed, expected in card, unexpected in card) == (False, True, False), card
+
+
+def test_aurora_promotes_the_reader_that_was_down() -> None:
+    assert replay_edited("02.4", {}).seen.endswith("Its writer is now aurora-3.")
+
+
+def test_replica_that_is_being_promoted_is_waited_for() -> None:
+    edits = {'instance("rds-copy")': lambda replica: replica | {"DBInstanceStatus": "modifying"}}
+    assert replay_edited("02.4", edits, "not-promoted").name == "not-available"

@@ -42,6 +42,12 @@ class TwoShopsScenario(Scenario):
         print_line(f"Both writers are in {zone}.")
         return zone
 
+    def delete_spare_reader(self) -> None:
+        """Leave Aurora only the reader in the read replica's AZ, so that both shops have to promote a server there."""
+        readers = self.cluster.readers()
+        spare = [name for name, reader in readers.items() if reader["AvailabilityZone"] != REPLICA_ZONE]
+        self.cluster.delete_instances(*spare)
+
     def _recreate_replica(self) -> None:
         rds = self.cluster.rds
         wait_until_available(rds, REPLICA)

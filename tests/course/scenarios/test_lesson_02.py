@@ -40,3 +40,13 @@ def test_set_up_moves_writer_to_primarys_az_and_recreates_only_a_promoted_replic
 def test_set_up_names_the_az_that_lacks_an_aurora_instance() -> None:
     with pytest.raises(LookupError, match="no instance in us-west-2c"):
         TwoShopsScenario(fake_cluster("us-west-2c")).set_up()
+
+
+def test_only_the_reader_in_the_replicas_az_is_kept() -> None:
+    cluster = Mock()
+    cluster.readers.return_value = {
+        "aurora-1": {"AvailabilityZone": "us-west-2a"},
+        "aurora-3": {"AvailabilityZone": "us-west-2c"},
+    }
+    TwoShopsScenario(cluster).delete_spare_reader()
+    cluster.delete_instances.assert_called_once_with("aurora-1")
