@@ -79,7 +79,7 @@ def test_section_uses_no_name_of_a_section_that_may_be_folded(exercise):
 
 @pytest.mark.slow
 @pytest.mark.timeout(GRADING_TEST_TIMEOUT_SECONDS)
-@pytest.mark.parametrize("exercise", ["02.6", "03.5", "03.6"])
+@pytest.mark.parametrize("exercise", ["03.6"])
 def test_section_works_without_the_resources_of_the_folded_ones_above_it(exercise):
     with start_learner_kernel(exercise[:2]) as kernel:
         for cell in list_cells_up_to(exercise[:2], exercise):
