@@ -220,12 +220,12 @@ def _parse_cluster(
 def _parse_volume(table: PlanTable, primary: ClusterUsage | None) -> Fraction:
     """Return the size of the volume in GB. A secondary holds all of the primary's (FACTS 9.15)."""
     size = table.read_number("storage_gb")
-    primary_size = primary.volume.at(0) if primary and primary.volume else 0
+    primary_size = primary.volume.at(0) if primary and primary.volume else Fraction(0)
     if size < primary_size:
         table.note(f"holds the primary's whole volume, so it is billed for {format_amount(primary_size)} GB.")
     elif not size:
         table.note("has no storage_gb, so no storage is billed.")
-    return max(size, Fraction(primary_size))
+    return max(size, primary_size)
 
 
 def _parse_io_rates(table: PlanTable, period: _Period, is_primary: bool) -> tuple[Curve, Curve]:
