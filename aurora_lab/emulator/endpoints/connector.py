@@ -285,7 +285,7 @@ class Connector:
 def _missing_endpoint_error(client: socket.socket, handshake: TlsHello | PlainStartup) -> _RefusedError:
     """Return the error for a client whose handshake names no endpoint."""
     if isinstance(handshake, PlainStartup):
-        return _RefusedError(refusal.tls_required_error(handshake, client.getpeername()[0]))
+        return _RefusedError(refusal.unroutable_plaintext_error(handshake, client.getpeername()[0]))
     return _RefusedError(refusal.missing_sni_error())
 
 

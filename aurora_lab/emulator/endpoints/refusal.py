@@ -7,7 +7,7 @@ its list, and the AWS drivers assume a network failure. Both are right for an in
 from __future__ import annotations
 
 import ssl
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from pathlib import Path
 
@@ -73,6 +73,17 @@ def tls_required_error(startup: PlainStartup, client_host: str) -> Refusal:
         f'no pg_hba.conf entry for host "{client_host}", user "{user}", database "{database}", no encryption',
         "Connect with TLS: use sslmode=verify-full, or at least sslmode=require.",
     )
+
+
+def unroutable_plaintext_error(startup: PlainStartup, client_host: str) -> Refusal:
+    """Refuse a client without TLS at the shared address, where only TLS tells which endpoint it wants."""
+    refusal = tls_required_error(startup, client_host)
+    hint = (
+        f"{refusal.hint} This refusal is the lab's own: its shared address needs TLS even with rds.force_ssl = 0. "
+        "To connect without TLS then, unset PGHOSTADDR and use the endpoint's own address, which `aurora-lab hosts` "
+        "prints."
+    )
+    return replace(refusal, hint=hint)
 
 
 def unauthorized_user_error(uid: int) -> Refusal:

@@ -70,8 +70,19 @@ def find_state_change(region: RegionState, alarm: Document, started_at: datetime
     is_new_note = note and alarm["state_reason"] == INITIAL_REASON and now - configured_at > 2 * minute
     if state.value == alarm["state_value"] and not is_new_note:
         return None
-    reason = format_state_reason(alarm, state, datapoints) + note
+    reason = format_state_reason(alarm, state, datapoints) + note + _period_note(alarm, minute)
     return StateChange(state.value, reason, format_reason_data(alarm, datapoints, now))
+
+
+def _period_note(alarm: Document, minute: timedelta) -> str:
+    """Return why a statistic that grows with the period differs from its graph, or ""."""
+    if alarm["statistic"] not in ("Sum", "SampleCount") or minute == MINUTE:
+        return ""
+    return (
+        f" This alarm's period is on the lab clock, and takes {(minute * alarm['period'] / 60).total_seconds():g} "
+        f"real seconds. A graph's period is in real time, so its {alarm['statistic']} is about "
+        f"{MINUTE / minute:.3g} times the alarm's."
+    )
 
 
 def lab_minute_duration(clock: LabClock) -> timedelta:

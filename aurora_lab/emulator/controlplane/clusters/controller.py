@@ -49,6 +49,7 @@ from aurora_lab.emulator.controlplane.controllers.controller import (
 from aurora_lab.emulator.controlplane.controllers.metrics_collector import CpuUsage
 from aurora_lab.emulator.controlplane.controllers.registry import ControllerRegistry
 from aurora_lab.emulator.controlplane.parameters.effects import effective_parameters
+from aurora_lab.emulator.controlplane.parameters.warnings import report_parameters
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     INSTANCE,
@@ -343,6 +344,8 @@ def start_aurora_instance(
         controller.region.update_document(INSTANCE, instance["DBInstanceIdentifier"], mark_available)
         for event in events:
             emit_rds_event(controller.region, event, instance["DBInstanceIdentifier"])
+        if is_boot:
+            report_parameters(controller.region, cluster, instance, spec.parameters)
     controller.set_serving(instance["DbiResourceId"], True)
     controller.failover_recorder.record_start(instance["DBInstanceIdentifier"])
     controller.publish_topology(controller.load_cluster() or cluster)

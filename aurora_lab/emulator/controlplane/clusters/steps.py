@@ -35,6 +35,7 @@ from aurora_lab.emulator.controlplane.parameters.effects import (
     parameter_group_values,
     serverless_max_connections,
 )
+from aurora_lab.emulator.controlplane.parameters.warnings import report_parameters
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER_PARAMETER_GROUP,
     INSTANCE,
@@ -427,6 +428,7 @@ def _sync_parameters(controller: ClusterController, cluster: Cluster) -> bool:
         needs_restart = private.get("waiting_for_restart", False)
         failed = private.get("parameters_failed", False)
         if parameters != private.get("parameters"):
+            report_parameters(controller.region, cluster, instance, parameters, private.get("parameters"))
             try:
                 needs_restart = bool(controller.plane.apply_parameters(spec))
                 failed = False

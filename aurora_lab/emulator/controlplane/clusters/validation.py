@@ -28,7 +28,10 @@ from aurora_lab.emulator.controlplane.schema.documents import (
 )
 from aurora_lab.emulator.controlplane.simple_resources.certificates import AUTHORITY_NAMES
 from aurora_lab.emulator.controlplane.simple_resources.instance_classes import (
+    RDS_CLASSES,
     SERVERLESS_CLASS,
+    unknown_class_error,
+    unsupported_class_error,
     vcpus_and_memory,
 )
 from aurora_lab.emulator.controlplane.simple_resources.option_groups import default_option_group_name
@@ -224,7 +227,10 @@ def validate_instance_against_cluster(region: RegionState, cluster: Cluster, par
         raise rules.invalid_parameter_combination(
             f"The only license model of {engine.name} is {engine.license}."
         )
-    require_serverless_configuration(cluster, params.get("DBInstanceClass"))
+    class_name = params.get("DBInstanceClass")
+    if class_name is not None and vcpus_and_memory(class_name) is None:
+        raise unsupported_class_error(class_name, engine.name, version)
+    require_serverless_configuration(cluster, class_name)
     monitoring_interval = cluster.get("MonitoringInterval")
     if monitoring_interval and params.get("MonitoringInterval") not in (None, monitoring_interval):
         raise rules.invalid_parameter_combination(
@@ -270,10 +276,9 @@ def require_serverless_configuration(cluster: Cluster, class_name: str | None) -
 
 
 def validate_instance_class(class_name: str) -> None:
-    if vcpus_and_memory(class_name) is None:
-        raise rules.invalid_parameter_value(
-            f"Invalid DB Instance class: {class_name}. describe-orderable-db-instance-options lists the valid ones."
-        )
+    """Reject a class that no engine has. `validate_instance_against_cluster` rejects those of RDS alone."""
+    if vcpus_and_memory(class_name) is None and class_name not in RDS_CLASSES:
+        raise unknown_class_error(class_name)
 
 
 def resolve_instance_parameter_group(region: RegionState, version: str, name: str | None) -> str:

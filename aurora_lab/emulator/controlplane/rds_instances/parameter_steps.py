@@ -7,6 +7,7 @@ from contextlib import suppress
 from functools import partial
 
 from aurora_lab.emulator.controlplane.parameters.effects import parameter_group_values
+from aurora_lab.emulator.controlplane.parameters.warnings import report_parameters
 from aurora_lab.emulator.controlplane.rds_instances.controller import RdsInstanceController, ReplicationGroup
 from aurora_lab.emulator.controlplane.schema.documents import (
     INSTANCE,
@@ -60,6 +61,7 @@ def _reload_parameters(controller: RdsInstanceController, instance: Instance) ->
     needs_restart = private.get("waiting_for_restart", False)
     failed = private.get("parameters_failed", False)
     if parameters != private.get("parameters"):
+        report_parameters(controller.region, None, instance, parameters, private.get("parameters"))
         try:
             needs_restart = bool(controller.plane.apply_parameters(spec))
             failed = False

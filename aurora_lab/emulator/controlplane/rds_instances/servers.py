@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from typing import Unpack
 
 from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
+from aurora_lab.emulator.controlplane.parameters.warnings import report_parameters
 from aurora_lab.emulator.controlplane.rds_instances.controller import NO_CLUSTER_GROUP, RdsInstanceController
 from aurora_lab.emulator.controlplane.rds_instances.events import emit_instance_event
 from aurora_lab.emulator.controlplane.schema.documents import (
@@ -84,6 +85,7 @@ def _record_boot(controller: RdsInstanceController, booting_instance: Instance, 
     """Record the parameters that a server was started with. Do nothing if it was already running."""
     private = booting_instance["_lab"]
     if reload_instance(controller, booting_instance)["_lab"].get("booted_at") != private.get("booted_at"):
+        report_parameters(controller.region, None, booting_instance, spec.parameters)
         update_instance_private_fields(
             controller,
             booting_instance,

@@ -10,7 +10,12 @@ from aurora_lab.emulator.controlplane.engines.registry import ENGINES
 from aurora_lab.emulator.controlplane.parameters.groups import INSTANCE_GROUP, get_parameter_group
 from aurora_lab.emulator.controlplane.schema.documents import RDS_POSTGRES
 from aurora_lab.emulator.controlplane.simple_resources.certificates import AUTHORITY_NAMES
-from aurora_lab.emulator.controlplane.simple_resources.instance_classes import RDS_CLASSES
+from aurora_lab.emulator.controlplane.simple_resources.instance_classes import (
+    RDS_CLASSES,
+    SERVERLESS_CLASS,
+    unknown_class_error,
+    unsupported_class_error,
+)
 from aurora_lab.emulator.controlplane.simple_resources.subnets import get_subnet_group
 from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state import validation
@@ -51,11 +56,10 @@ def validate_create_params(region: RegionState, params: dict[str, Any]) -> None:
 def validate_instance_params(region: RegionState, params: Mapping[str, Any]) -> None:
     """Validate the parameters common to creating, modifying and replicating an instance. Raises AwsError."""
     instance_class = params.get("DBInstanceClass")
+    if instance_class == SERVERLESS_CLASS:
+        raise unsupported_class_error(instance_class, "postgres", params.get("EngineVersion"))
     if instance_class is not None and instance_class not in RDS_CLASSES:
-        raise rules.invalid_parameter_value(
-            f"Invalid DB Instance class: {instance_class}. describe-orderable-db-instance-options lists the "
-            "valid ones."
-        )
+        raise unknown_class_error(instance_class)
     if (password := params.get("MasterUserPassword")) is not None:
         validation.validate_password(password, VALID_PASSWORD_LENGTHS)
     validation.validate_range(

@@ -8,6 +8,7 @@ from itertools import product
 from types import MappingProxyType
 from typing import Any
 
+from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.engines.engine import Engine
 from aurora_lab.emulator.controlplane.engines.registry import ENGINES
 from aurora_lab.emulator.controlplane.schema.documents import Instance
@@ -15,6 +16,7 @@ from aurora_lab.emulator.controlplane.state.common import (
     Filters,
     availability_zones,
     invalid_parameter_combination,
+    invalid_parameter_value,
     reject_filters,
 )
 from aurora_lab.emulator.controlplane.state.component import Actions
@@ -92,6 +94,24 @@ def is_serverless(instance: Instance) -> bool:
 def aurora_class_names() -> list[str]:
     """Return the sorted names of all classes that can be ordered for Aurora."""
     return sorted([*AURORA_CLASSES, SERVERLESS_CLASS])
+
+
+def unknown_class_error(class_name: str) -> AwsError:
+    return invalid_parameter_value(
+        f"Invalid DB Instance class: {class_name}. describe-orderable-db-instance-options lists the valid ones. "
+        "AWS has more families than the lab, such as db.r6gd and db.x2g."
+    )
+
+
+def unsupported_class_error(class_name: str, engine: str, version: str | None) -> AwsError:
+    """Return AWS's error for a class that only other engines have (FACTS 21.18)."""
+    combination = f"DBInstanceClass={class_name}, Engine={engine}" + f", EngineVersion={version}" * bool(
+        version
+    )
+    return invalid_parameter_combination(
+        f"RDS does not support creating a DB instance with the following combination: {combination}. "
+        "describe-orderable-db-instance-options lists the engine's classes."
+    )
 
 
 def require_plausible_version(engine: str, version: str | None) -> None:

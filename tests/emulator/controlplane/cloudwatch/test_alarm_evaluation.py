@@ -77,6 +77,21 @@ def test_short_period_sees_a_standard_sample_at_the_start_of_its_minute(
     assert json.loads(alarms.evaluate()["StateReasonData"])["startDate"] == f"2026-11-23T{start}.250+0000"
 
 
+@pytest.mark.parametrize(
+    ("namespace", "statistic", "has_note"),
+    [
+        ("AWS/RDS", "Sum", True),
+        ("AWS/RDS", "SampleCount", True),
+        ("AWS/RDS", "Average", False),
+        ("Till", "Sum", False),
+    ],
+)
+def test_reason_says_why_a_sum_is_below_its_graph(alarms, namespace, statistic, has_note):
+    alarms.publish(12, 1, namespace=namespace)
+    alarms.put_alarm(Namespace=namespace, Statistic=statistic)
+    assert (f"its {statistic} is about 6 times the alarm's" in alarms.evaluate()["StateReason"]) == has_note
+
+
 def test_each_sample_of_the_region_has_its_own_lab_minute_despite_jitter(alarms):
     for value, seconds_ago in ((11, 31), (12, 19), (13, 11), (14, 0), (99, -9)):
         alarms.publish(value, seconds_ago, namespace="AWS/RDS")

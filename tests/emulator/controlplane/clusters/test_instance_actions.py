@@ -32,6 +32,7 @@ INVALID_PARAMS: list[tuple[dict[str, Any], str]] = [
     ({"DedicatedLogVolume": True}, f"{COMBINATION}DedicatedLogVolume"),
     ({"PreferredMaintenanceWindow": "tue:09:15-tue:09:45"}, f"{VALUE}.*must not overlap"),
     ({"DBInstanceClass": "db.huge.large"}, VALUE),
+    ({"DBInstanceClass": "db.t3.micro"}, COMBINATION),
     ({"CACertificateIdentifier": "mine"}, "CertificateNotFound: "),
 ]
 INVALID_CREATE_PARAMS = [

@@ -99,7 +99,7 @@ def test_document_of_older_release_gets_defaults_for_missing_fields(region: Fake
         ({"CACertificateIdentifier": "nope"}, "CertificateNotFound", "nope"),
         ({"KmsKeyId": "nope", "StorageEncrypted": True}, "KMSKeyNotAccessibleFault", "nope"),
         ({"KmsKeyId": "nope"}, "InvalidParameterCombination", "StorageEncrypted"),
-        ({"DBInstanceClass": "db.serverless"}, INVALID_VALUE, "db.serverless"),
+        ({"DBInstanceClass": "db.serverless"}, INVALID_COMBINATION, "db.serverless"),
         ({"Domain": "d-1234"}, INVALID_COMBINATION, "Domain is not offered"),
         ({"ManageMasterUserPassword": True}, INVALID_COMBINATION, "Secrets Manager"),
         ({"StorageType": "aurora"}, INVALID_VALUE, ""),
