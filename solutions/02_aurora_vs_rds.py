@@ -599,23 +599,23 @@ for name in (f"{mine}-1", f"{mine}-2", f"{mine}-rds"):
 
 # %% tags=["real-aws"]
 # %%real_aws
+def failover_events(kind, name):
+    response = real.describe_events(SourceType=kind, SourceIdentifier=name, Duration=60)
+    return [item for item in response["Events"] if "failover" in item["Message"]]
+
+
+SOURCES = {f"{mine}-rds": "db-instance", mine: "db-cluster"}
+earlier = {name: failover_events(kind, name) for name, kind in SOURCES.items()}
 real.reboot_db_instance(DBInstanceIdentifier=f"{mine}-rds", ForceFailover=True)
 real.failover_db_cluster(DBClusterIdentifier=mine)
 
-
-def failover_events(kind, name):
-    """Wait up to ten minutes for the failover to complete, and return its events."""
-    for _ in range(60):
-        response = real.describe_events(SourceType=kind, SourceIdentifier=name, Duration=60)
-        events = [item for item in response["Events"] if "failover" in item["Message"]]
+for name, kind in SOURCES.items():
+    for _ in range(60):  # wait up to ten minutes for the failover to complete
+        events = [item for item in failover_events(kind, name) if item not in earlier[name]]
         if any("ompleted" in event["Message"] for event in events):
             break
         time.sleep(10)
-    return events
-
-
-for kind, name in (("db-instance", f"{mine}-rds"), ("db-cluster", mine)):
-    for event in failover_events(kind, name):
+    for event in events:
         print(name, event["Date"].strftime("%H:%M:%S"), event["Message"])
 
 # %% tags=["real-aws"]

@@ -801,27 +801,28 @@ for name, tier in TIERS.items():
 
 # %% tags=["real-aws"]
 # %%real_aws
-def failover_log():
+def failover_log(earlier=()):
     found = real.describe_events(
         SourceType="db-cluster",
         SourceIdentifier=mine,
         EventCategories=["failover"],
         Duration=120,
     )
-    return found["Events"]
+    return [event for event in found["Events"] if event not in earlier]
 
 
+earlier = failover_log()  # from an earlier run of this cell
 for number in (1, 2):
     real.failover_db_cluster(DBClusterIdentifier=mine)
     for _ in range(120):
-        completed = [event for event in failover_log() if "Completed" in event["Message"]]
-        if len(completed) >= number:
+        events = failover_log(earlier)
+        if sum("Completed" in event["Message"] for event in events) >= number:
             break
         time.sleep(5)
     real.get_waiter("db_cluster_available").wait(DBClusterIdentifier=mine)
     for name in TIERS:
         real.get_waiter("db_instance_available").wait(DBInstanceIdentifier=name)
-for event in failover_log():
+for event in failover_log(earlier):
     print(event["Date"].strftime("%H:%M:%S"), event["Message"])
 
 # %% [markdown]

@@ -401,7 +401,7 @@ class Lab(LabHelpers, MySqlHelpers):
     ) -> Card:
         """Run this kernel's `%%real_aws` cells on the account of `profile` from now on. They cost money.
 
-        A lesson's resources expire `hours` after it starts. `budget` is the most they may cost until then, in dollars.
+        A lesson is refused if it costs more than `budget` dollars in `hours`. You pay until you delete its resources.
         """
         account = RealAws(open_aws_session(profile, region), hours=hours, budget=budget)
         caller = account.get_caller_identity()
@@ -409,7 +409,13 @@ class Lab(LabHelpers, MySqlHelpers):
         return Card(
             Status.INFO,
             f"%%real_aws cells now use your AWS account {caller.account}, in {region}.",
-            (("As", caller.arn), ("Budget", f"${budget:.2f} per lesson, within {hours:g} h")),
+            (
+                ("As", caller.arn),
+                (
+                    "Budget",
+                    f"${budget:.2f} per lesson for {hours:g} h. After that, you pay until you delete it.",
+                ),
+            ),
         )
 
     @_card_instead_of_error

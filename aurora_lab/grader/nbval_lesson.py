@@ -41,6 +41,8 @@ RETRY_ROW_PATTERN = re.compile(rf"\n  {retry_row(can_undo=True, is_in_kernel=Tru
 """Matches a card's advice on running an answer again. It is for the learner's own region, and this one is temporary."""
 OUTPUT_TIMEOUT_SECONDS = 60
 """How long to wait for a cell's outputs after its reply. nbval's five seconds are too short on a busy machine."""
+AWS_OPT_IN_PATTERN = re.compile(r"^[^#\n]*\buse_real_aws\s*\(", re.MULTILINE)
+AWS_CELL_PATTERN = re.compile(r"^\s*%%real_aws|^[^#\n]*\blab\.aws\b", re.MULTILINE)
 
 
 class NbvalLessonCollector(IPyNbFile):  # type: ignore[misc]
@@ -59,7 +61,9 @@ class NbvalLessonCollector(IPyNbFile):  # type: ignore[misc]
         # --nbval-kernel-name overrides this.
         self.nb.metadata["kernelspec"] = {"name": CURRENT_ENV_KERNEL_NAME}
         self.cells: list[NbvalLessonCell] = []
-        for number, cell in enumerate(cell for cell in self.nb.cells if cell.cell_type == "code"):
+        code_cells = [cell for cell in self.nb.cells if cell.cell_type == "code"]
+        uses_aws = any(AWS_OPT_IN_PATTERN.search(cell.source) for cell in code_cells)
+        for number, cell in enumerate(code_cells):
             if cell.setdefault("execution_count", None) is None:
                 # Under a check that hasn't run, the lesson shows a sample card. nbval rejects outputs of a cell that
                 # hasn't run.
@@ -67,6 +71,9 @@ class NbvalLessonCollector(IPyNbFile):  # type: ignore[misc]
             options = defaultdict(
                 bool, [*find_metadata_tags(cell.metadata), *find_comment_markers(cell.source)]
             )
+            # Nobody is there to read the price, or to delete what a failed run leaves.
+            if uses_aws and (AWS_OPT_IN_PATTERN.search(cell.source) or AWS_CELL_PATTERN.search(cell.source)):
+                options["skip"] = True
             item = NbvalLessonCell.from_parent(
                 self, name=f"Cell {number}", cell_num=number, cell=cell, options=options
             )

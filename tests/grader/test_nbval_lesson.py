@@ -110,3 +110,17 @@ def test_shift_notebook_is_rejected_with_grade_command_hint(tmp_path: Path) -> N
 )
 def test_pytest_without_nbval_option_suggests_command(tmp_path: Path, path: Path, command: str) -> None:
     assert command in run_pytest(tmp_path, path)[1]
+
+
+@pytest.mark.slow
+def test_aws_cells_are_skipped_even_if_turned_on(tmp_path: Path) -> None:
+    sources = (
+        'from aurora_lab import lab  # lab.check("00.1")',
+        'lab.use_real_aws("no-such-profile")',
+        "%%real_aws\n1 / 0",
+        "lab.aws.remove_everything()",
+    )
+    notebook = notebooks.new_notebook()
+    notebook.cells = [notebooks.new_code_cell(source, f"cell-{n}") for n, source in enumerate(sources)]
+    _, output = run_pytest(tmp_path, "--nbval-lax", save(notebook, tmp_path / "lesson.ipynb"))
+    assert " 1 passed, 3 skipped" in output, output

@@ -18,6 +18,7 @@ from aurora_lab.course.real_aws.api import ENGINE, RealAws, emulated_account
 from aurora_lab.course.real_aws.errors import CredentialsError, RealAwsError
 from aurora_lab.course.real_aws.free_plan import FREE_PLAN_EXPLANATION
 from aurora_lab.course.real_aws.inventory import Inventory
+from aurora_lab.course.real_aws.ledger import format_teardown_command
 from aurora_lab.course.real_aws.plan import (
     DEFAULT_BUDGET_DOLLARS,
     DEFAULT_EXPIRY_HOURS,
@@ -142,24 +143,27 @@ def check_command(**options: Any) -> None:
     type=click.FloatRange(min=0, min_open=True),
     default=DEFAULT_EXPIRY_HOURS,
     show_default=True,
-    help="Hours until the resources expire.",
+    help="How long you plan to keep the resources. Nothing deletes them after that.",
 )
 @click.option(
     "--budget",
     type=click.FloatRange(min=0),
     default=DEFAULT_BUDGET_DOLLARS,
     show_default=True,
-    help="The maximum cost in dollars until they expire.",
+    help="Refuse a lesson that costs more dollars than this in those hours.",
 )
 @account_options
 def plan_command(lesson: str, hours: float, budget: float, **options: Any) -> None:
-    """Show what LESSON's optional cells create, its hourly price, and whether the account allows it.
+    """Show what LESSON's optional cells create, its price, and whether the account allows it.
 
     Nothing is created.
     """
     with as_command_errors():
         plan = _load_plan(lesson)
-        for line in plan.format_lines(options["region"], hours):
+        teardown = format_teardown_command(
+            plan.lesson, options["profile"], None, *(["--on-lab"] if options["on_lab"] else [])
+        )
+        for line in plan.format_lines(options["region"], hours, teardown):
             click.echo(line)
         for fact in plan.price_facts():
             click.echo(f"  [{fact.number}] {fact.text.replace('**', '')} ({fact.source}, {fact.date})")

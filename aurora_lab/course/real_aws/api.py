@@ -290,7 +290,7 @@ class RealAws:
 
     def describe_price(self, plan: LessonPlan) -> list[str]:
         """Return lines that list a plan's resources and their prices in this Region."""
-        return plan.format_lines(self.region, self._hours)
+        return plan.format_lines(self.region, self._hours, self.teardown_command(plan.lesson, self.region))
 
     def get_caller_identity(self) -> CallerIdentity:
         """Ask STS whose keys these are. Raise RealAwsError or CredentialsError."""

@@ -51,10 +51,14 @@ def estimate_cost(kind: ResourceKind, item: Mapping[str, Any], max_acus: float =
     return Cost(monthly / HOURS_PER_MONTH, f"up to ${monthly:.2f} a month")
 
 
+def format_rates(hourly: float) -> str:
+    return f"${hourly:.2f} an hour, or ${hourly * HOURS_PER_MONTH:,.0f} a month"
+
+
 def format_total_cost(costs: Iterable[Cost]) -> str:
     """Return the sum of the costs, phrased as the end of a sentence."""
     costs = list(costs)
-    dollars = f"${sum(item.hourly for item in costs):.2f} an hour"
+    dollars = format_rates(sum(item.hourly for item in costs))
     if all(item.is_known for item in costs):
         return f"up to {dollars} (prices of {PRICE_REGION})"
     return f"{dollars} (prices of {PRICE_REGION}) plus resources whose prices are unknown"

@@ -202,7 +202,9 @@ def _format_origin(resource: Resource, now: datetime) -> str:
         hours = (expires - now).total_seconds() / 3600
     except (KeyError, ValueError, TypeError):
         return lesson
-    return f"{lesson}, expires in {hours:.1f} h" if hours > 0 else f"{lesson}, expired {-hours:.1f} h ago"
+    return (
+        f"{lesson}, delete it within {hours:.1f} h" if hours > 0 else f"{lesson}, overdue by {-hours:.1f} h"
+    )
 
 
 def format_nothing_left(inventory: Inventory, lesson: str | None, account: str = "") -> str:

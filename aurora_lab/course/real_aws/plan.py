@@ -19,19 +19,18 @@ from types import MappingProxyType
 from typing import Final
 
 from aurora_lab.course.facts import Fact, load_facts
-from aurora_lab.course.real_aws.costs import SERVERLESS
+from aurora_lab.course.real_aws.costs import SERVERLESS, format_rates
 from aurora_lab.course.real_aws.errors import RealAwsError
+from aurora_lab.course.real_aws.ledger import format_teardown_command
 from aurora_lab.course.real_aws.session import PRICE_REGION
 from aurora_lab.models.billing import HOURS_PER_MONTH
 from aurora_lab.models.price_book import price_book
 
 MAGIC = "%%real_aws"
 DEFAULT_BUDGET_DOLLARS = 3.0
-"""The most that a lesson may cost before its resources expire."""
+"""The most that a lesson may cost in its planned hours."""
 DEFAULT_EXPIRY_HOURS = 2.0
-"""The default lifetime of a lesson's resources. After it, they are listed as expired, but aren't deleted
-automatically.
-"""
+"""How long a lesson is planned to take. After it, its resources are listed as overdue, but nothing deletes them."""
 OR_EXPRESS = "or express"
 PLAN_EXAMPLE = "`NN | 2 Aurora db.t4g.medium | 1 RDS Multi-AZ db.t4g.medium 20 GB`"
 RDS_STORAGE_PRICE: Final = (float(price_book().get("rds.gp3").price), price_book().get("rds.gp3").fact)
@@ -125,7 +124,7 @@ class LessonPlan:
     def price_summary(self) -> str:
         """The price in one line, with its Region and dates."""
         dates = sorted({load_facts().get(number).date for item in self.items for number in item.fact_numbers})
-        return f"about ${self.hourly_cost:.2f} an hour ({PRICE_REGION}, prices of {' and '.join(dates)})"
+        return f"about {format_rates(self.hourly_cost)} ({PRICE_REGION}, prices of {' and '.join(dates)})"
 
     def price_facts(self) -> list[Fact]:
         """Return the facts that the prices come from."""
@@ -135,15 +134,16 @@ class LessonPlan:
             for number in dict.fromkeys([*numbers, *USAGE_PRICE_FACTS, MIN_BILLING_FACT])
         ]
 
-    def format_lines(self, region: str, hours: float) -> list[str]:
-        """Return lines that list the resources and their prices."""
+    def format_lines(self, region: str, hours: float, teardown: str = "") -> list[str]:
+        """Return lines that list the resources and their prices. `teardown` is the command that deletes them."""
+        teardown = teardown or format_teardown_command(self.lesson, None, None)
         lines = [f"Lesson {self.lesson} creates these resources in {region}:"]
         for item in self.items:
             dates = "; ".join(f"[{number}], {load_facts().get(number).date}" for number in item.fact_numbers)
             lines.append(f"  {item}: ${item.hourly_cost:.3f} an hour (price of {PRICE_REGION}: {dates})")
         lines.append(
-            f"In total ${self.hourly_cost:.2f} an hour, at most ${self.hourly_cost * hours:.2f} until it "
-            f"expires in {hours:g} h. "
+            f"In total {format_rates(self.hourly_cost)}, until you delete it with `{teardown}`. AWS deletes nothing "
+            f"by itself. The planned {hours:g} h cost ${self.hourly_cost * hours:.2f}. "
             "An instance is billed for at least 10 minutes [8.34]; Aurora's storage and I/O are billed by use "
             "[8.1] [8.4]."
         )
@@ -158,10 +158,10 @@ class LessonPlan:
     def require_within_budget(self, hours: float, budget: float) -> None:
         """Raise RealAwsError if the plan costs more than `budget` dollars in `hours`."""
         if not hours > 0:
-            raise RealAwsError(f"The resources' lifetime must be above 0 hours, but is {hours:g} h.")
+            raise RealAwsError(f"The planned time must be above 0 hours, but is {hours:g} h.")
         if not (cost := self.hourly_cost * hours) <= budget:  # a NaN budget allows nothing
             raise RealAwsError(
-                f"Lesson {self.lesson} would cost up to ${cost:.2f} in {hours:g} h, more than the budget of "
+                f"Lesson {self.lesson} would cost ${cost:.2f} in {hours:g} h, more than the budget of "
                 f"${budget:.2f}, so nothing was created: raise the budget, or choose fewer hours."
             )
 

@@ -108,7 +108,9 @@ def test_plan_prints_price_before_failing_for_missing_credentials(run_cli: RunCl
     assert (
         "1 x Aurora db.t4g.medium: $0.073 an hour (price of us-east-1: [8.13], 2026-03-28)" in result.stdout
     )
-    assert "In total $0.07 an hour, at most $0.15 until it expires in 2 h." in result.stdout
+    assert (
+        "$0.07 an hour, or $53 a month, until you delete it with `aurora-lab aws teardown 05" in result.stdout
+    )
     assert "[8.13] db.t4g.medium / .large" in result.stdout
 
 
@@ -116,7 +118,7 @@ def test_plan_prints_price_before_failing_for_missing_credentials(run_cli: RunCl
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        (("plan", "05", "--budget", "0.1"), "would cost up to $0.15 in 2 h, more than the budget of $0.10"),
+        (("plan", "05", "--budget", "0.1"), "would cost $0.15 in 2 h, more than the budget of $0.10"),
         (("plan", "05", "--hours", "48"), "more than the budget of $3.00"),
         (("plan", "05", "--budget", "nan"), "more than the budget"),
         (("plan", "05", "--hours", "0"), "--hours"),

@@ -69,7 +69,8 @@ def test_cells_are_skipped_until_account_is_enabled() -> None:
     assert executed == []
     assert len(output) == 2
     assert re.match(
-        r"Skipped: .* cost about \$0\.07 an hour \(us-east-1, prices of 2026-03-28\)\. .*lab\.use_real",
+        r"Skipped: .* cost about \$0\.07 an hour, or \$53 a month "
+        r"\(us-east-1, prices of 2026-03-28\)\. .*lab\.use_real",
         output[0],
     )
     with pytest.raises(RealAwsError, match="use_real_aws"):
@@ -109,7 +110,7 @@ def test_price_is_printed_before_cell_runs() -> None:
     magic.run_cell(PLAN, "spend()")
     assert events.index("spend()") == len(events) - 1
     assert "  1 x Aurora db.t4g.medium: $0.073 an hour (price of us-east-1: [8.13], 2026-03-28)" in events
-    assert "In total $0.07 an hour, at most $0.15 until it expires in 2 h." in events[2]
+    assert "$0.07 an hour, or $53 a month, until you delete it with `aurora-lab aws teardown 05" in events[2]
 
 
 def test_interrupted_cell_warns_of_billing_and_names_teardown_command() -> None:
@@ -152,7 +153,7 @@ def test_cell_over_budget_is_not_run() -> None:
     magic = RealAwsMagic(executed.append, lambda _line: None)
     magic.enable_account(offline_account(budget=0.1, hours=2))
     with pytest.raises(
-        RealAwsError, match=r"up to \$0\.15 in 2 h, more than the budget of \$0\.10, so nothing"
+        RealAwsError, match=r"cost \$0\.15 in 2 h, more than the budget of \$0\.10, so nothing"
     ):
         magic.run_cell(PLAN, "spend()")
     assert executed == []

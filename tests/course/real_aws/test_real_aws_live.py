@@ -306,7 +306,7 @@ def test_aws_check_plan_and_teardown_commands_work_with_on_lab(
     assert "us-west-2 (the local lab, not AWS)" in text
     assert "aurora-postgresql: the current default version is 17." in text
     assert f"DB cluster {name} in us-west-2 (" in text
-    assert "lesson 05, expires in 2.0 h" in text
+    assert "lesson 05, delete it within 2.0 h" in text
     code, text = run("plan", "05")
     assert code == 0, text
     assert "1 x Aurora db.t4g.medium: $0.073 an hour" in text

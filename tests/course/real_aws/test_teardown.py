@@ -81,7 +81,7 @@ def test_first_call_lists_and_second_removes_own_resources(shared_account: FakeA
     assert "aurora-lab-05" in shared_account.home.resource_names(), (
         "the first call only lists the resources, and deletes nothing"
     )
-    assert shared_account.printed[1] == "Yours, up to $0.07 an hour (prices of us-east-1):"
+    assert shared_account.printed[1] == "Yours, up to $0.07 an hour, or $53 a month (prices of us-east-1):"
     assert shared_account.printed[-1].endswith("Run this cell again to delete your resources.")
     shared_account.printed.clear()
     aws.remove_everything()
@@ -335,7 +335,7 @@ def test_denied_delete_is_reported_with_price_and_rest_is_removed(shared_account
     shared_account.home.add(GROUP_KINDS[0], "group", lesson_tags(ADA))
     shared_account.home.denied = {SNAPSHOT.delete_operation}
     with pytest.raises(
-        RealAwsError, match=r"still billed at up to \$0\.01 an hour .*: DB snapshot kept"
+        RealAwsError, match=r"still billed at up to \$0\.01 an hour, .*: DB snapshot kept"
     ) as raised:
         shared_account.open().remove_everything(yes=True)
     assert "delete_db_snapshot (AccessDenied)" in str(raised.value)
