@@ -597,6 +597,7 @@ for name in (f"{mine}-1", f"{mine}-2", f"{mine}-rds"):
 # completed. (Nobody can connect from outside, but you don't need a connection to see the events.) Do they match the 60
 # to 120 s for RDS [4.2], and the "usually under 60 s" for Aurora [4.8]?
 
+
 # %% tags=["real-aws"]
 # %%real_aws
 def failover_events(kind, name):
