@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import random
+import shlex
 import shutil
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -72,8 +73,8 @@ lost rows:
 \b
 confirmed orders 4711
 
-It also looks for transactions that a retry has stored twice, in whole or in part. If a check isn't possible, for
-example because a table has no key, the report says "not checked".
+Those lines also let it show that a retry stored nothing twice. If a check isn't possible, the report says "not
+checked", and what would settle it.
 
 An outage lasts only as long as this machine takes to recover, often a second. To try AWS's, add --downtime 30.
 
@@ -194,8 +195,6 @@ def drill_command(
         raise click.UsageError("--downtime must be a number of seconds.")
     if downtime and only and set(only).isdisjoint(HELD_INCIDENTS):
         raise click.UsageError(f"--downtime only applies to these incidents: {', '.join(HELD_INCIDENTS)}.")
-    if shutil.which(command[0]) is None:
-        raise CommandError(f"The program {command[0]!r} was not found.")
     seed = random.SystemRandom().randrange(1 << 16) if seed is None else seed
     has_default_gap = click.get_current_context().get_parameter_source("gap") is ParameterSource.DEFAULT
     limits = Limits(gap, lost, twice, allows_backoff=has_default_gap)
@@ -209,7 +208,13 @@ def drill_command(
         return [
             *finished,
             *(
-                Outcome(incident.name, incident.description, skipped=NOT_REACHED_REASON, went_wrong=True)
+                Outcome(
+                    incident.name,
+                    incident.description,
+                    skipped=NOT_REACHED_REASON,
+                    went_wrong=True,
+                    was_reached=False,
+                )
                 for incident in remaining
             ),
         ]
@@ -219,10 +224,14 @@ def drill_command(
 
     def record_outcome(outcome: Outcome) -> None:
         finished.append(outcome)
-        if junit:
-            junit.write_bytes(report.build_junit_report(all_outcomes(), seed, downtime))
+        _write_junit(junit, all_outcomes(), seed, downtime)
         _print_outcome(status, outcome, f"{len(finished)} of {len(incidents)}", stderr=as_json)
 
+    _write_junit(
+        junit, all_outcomes(), seed, downtime
+    )  # an earlier drill's report must not stand for this one
+    if shutil.which(command[0]) is None:
+        raise CommandError(f"The program {command[0]!r} was not found.")
     user_environ = dict(os.environ)
     try:
         with isolated_environment(), status:
@@ -262,6 +271,14 @@ def drill_command(
     sys.exit(0 if all(outcome.passed for outcome in finished) else 1)
 
 
+def _write_junit(path: Path | None, outcomes: Sequence[Outcome], seed: int, downtime: float | None) -> None:
+    try:
+        if path:
+            path.write_bytes(report.build_junit_report(outcomes, seed, downtime))
+    except OSError as error:
+        raise CommandError(f"Can't write {path}: {error.strerror}. Choose another --junit.") from error
+
+
 def _show_progress(status: Status, step: str) -> None:
     status.update(step)
     if not status.console.is_terminal:  # the spinner is invisible
@@ -279,9 +296,26 @@ def _print_report(outcomes: Sequence[Outcome], seed: int, downtime: float | None
         document = report.build_json_report(outcomes, seed, downtime)
         click.echo(json.dumps(document, indent=1, ensure_ascii=json_needs_ascii()))
     else:
-        report.print_table(outcomes, context.make_console())
-        conditions = report.describe_conditions(outcomes, downtime)
-        click.echo("\n".join(["", *conditions, f"To repeat this drill: --seed {seed}"]))
+        console = context.make_console()
+        report.print_table(outcomes, console)
+        lines = ["", *report.describe_conditions(outcomes, downtime), "", report.describe_verdict(outcomes)]
+        click.echo(report.wrap("\n".join(lines), console.width))
+        click.echo(f"To repeat this drill: {_repeat_command(seed)}")
+
+
+def _repeat_command(seed: int) -> str:
+    """Return this command line with its seed, for a shell."""
+    invocation = click.get_current_context()
+    words = ["uv", "run"] if "UV_RUN_RECURSION_DEPTH" in os.environ else []
+    words += ["aurora-lab", "drill", "--seed", str(seed)]
+    for option in invocation.command.params:
+        name = option.name or ""
+        is_given = invocation.get_parameter_source(name) is ParameterSource.COMMANDLINE
+        if is_given and isinstance(option, click.Option) and name != "seed":
+            value = invocation.params[name] if option.expose_value else context.get_home().folder
+            for each in value if isinstance(value, tuple) else [value]:
+                words += [option.opts[0]] if option.is_flag else [option.opts[0], str(each)]
+    return shlex.join([*words, "--", *invocation.params["command"]])
 
 
 def _temporary_cluster(

@@ -37,10 +37,9 @@ CLIENT_VARIABLES = {
 }
 
 
-def build_database_url(login: Login, address: SocketAddress, engine: str = POSTGRESQL, **options: str) -> str:
-    query = f"?{urlencode(options)}" if options else ""
+def build_database_url(login: Login, address: SocketAddress, engine: str = POSTGRESQL) -> str:
     userinfo = quote(login.user, "") + (f":{quote(login.password, '')}" if login.password else "")
-    return f"{URL_SCHEMES[engine]}://{userinfo}@{address[0]}:{address[1]}/{quote(login.database, '')}{query}"
+    return f"{URL_SCHEMES[engine]}://{userinfo}@{address[0]}:{address[1]}/{quote(login.database, '')}"
 
 
 def _node_ca_bundle(home: Home, environ: Mapping[str, str]) -> Path:
@@ -76,9 +75,9 @@ def build_program_environment(cluster: ProgramCluster, environ: Mapping[str, str
     else:
         jdbc_tls_options = {"sslmode": "verify-full", "sslrootcert": str(home.ca_file)}
         variables |= build_connection_variables(login, *addresses, jdbc_tls_options=jdbc_tls_options)
-        variables["DATABASE_URL"], variables["DATABASE_READER_URL"] = (
-            build_database_url(login, address, sslmode="verify-full") for address in addresses
-        )
+        # The URLs have no sslmode, because SQLAlchemy passes it on to drivers that refuse it. Drivers read PGSSLMODE
+        # instead, except for Postgres.js.
+        variables["PGSSL"] = variables["PGSSLMODE"]
     return {
         **variables,
         NODE_CA_VARIABLE: str(_node_ca_bundle(home, environ)),

@@ -12,7 +12,6 @@ from collections.abc import Sequence
 from contextlib import ExitStack
 from io import StringIO
 from pathlib import Path
-from textwrap import indent
 from typing import Any
 
 import psycopg
@@ -142,6 +141,7 @@ def run_cell_drill(
         outcomes, Console(file=text, width=REPORT_WIDTH, soft_wrap=True, highlight=False, force_jupyter=False)
     )
     for outcome in outcomes:  # without example code, because writing the fix is the learner's exercise
-        text.write(f"\nWhen {outcome.what}:\n{indent(outcome.findings, '  ')}\n")
-    print_line("\n" + CLI_ONLY_ADVICE.sub("", text.getvalue().rstrip()))
+        findings = report.wrap(CLI_ONLY_ADVICE.sub("", outcome.findings), REPORT_WIDTH, "  ")
+        text.write(f"\nWhen {outcome.what}:\n{findings}\n")
+    print_line("\n" + text.getvalue().rstrip())
     return cuts if cuts and cuts.passed_by_seed else None

@@ -29,11 +29,9 @@ MISSING_ROW_SQL = """SELECT place, stored + 1 FROM (
         WHERE at >= %s::timestamptz AND after ->> 'number' ~ '^[0-9]{1,18}$') AS numbers) AS pairs
 WHERE following > stored + 1 ORDER BY 2 LIMIT 1"""
 """Finds the first gap in the `number` column of a table."""
-REPEATED_NUMBERS_SQL = """SELECT count(*) FROM (
-    SELECT FROM aurora_lab_drill.writes WHERE coalesce(after, before) ->> 'number' IS NOT NULL
-    GROUP BY place, coalesce(after, before) ->> 'number'
-    HAVING count(*) FILTER (WHERE operation = 'INSERT') - count(*) FILTER (WHERE operation = 'DELETE') > 1
-) AS repeated"""
+REPEATED_NUMBERS_SQL = """SELECT place, coalesce(after, before) ->> 'number'
+FROM aurora_lab_drill.writes WHERE coalesce(after, before) ->> 'number' IS NOT NULL GROUP BY 1, 2
+HAVING count(*) FILTER (WHERE operation = 'INSERT') - count(*) FILTER (WHERE operation = 'DELETE') > 1"""
 REORDER_GRACE_SECONDS = 0.5
 """How long to wait for a missing number, because a concurrent program may store numbers out of order."""
 
@@ -94,7 +92,7 @@ class RandomCuts:
         cluster = scene.cluster
         writer = scene.cluster.writer_and_readers()[0]
         # If numbers repeat without any cut, they don't identify the program's rows.
-        has_unique_numbers = triggers.query_recorder(cluster, writer, REPEATED_NUMBERS_SQL) == [[0]]
+        has_unique_numbers = not triggers.query_recorder(cluster, writer, REPEATED_NUMBERS_SQL)
         ((since,),) = triggers.query_recorder(cluster, writer, LATEST_WRITE_TIME_SQL)
         timeout = StallTimeout(MAX_CUTS_SECONDS)
         for seed in self._seeds:
@@ -102,7 +100,11 @@ class RandomCuts:
             recovered = self._wait_for_recovery()
             self.steps = tuple(self._relay.events)
             if has_unique_numbers:
-                ((scene.duplicates,),) = triggers.query_recorder(cluster, writer, REPEATED_NUMBERS_SQL)
+                scene.repeated_rows = [
+                    f"It wrote {table} (number = {number}) more than once."
+                    for table, number in triggers.query_recorder(cluster, writer, REPEATED_NUMBERS_SQL)
+                ]
+                scene.duplicates = len(scene.repeated_rows)
             self.passed_by_seed[seed] = (
                 recovered and not scene.duplicates and not self._record_missing_row(scene, writer, since)
             )

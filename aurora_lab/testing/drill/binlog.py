@@ -29,6 +29,7 @@ from aurora_lab.testing.cluster import MySqlCluster
 from aurora_lab.testing.drill.recorder import (
     MAX_COMPARED_ROWS,
     MAX_RECORDS,
+    OPEN_TRANSACTION_SECONDS,
     RECORDER_USER,
     TRANSACTION_WAIT_SECONDS,
     Recorder,
@@ -52,6 +53,12 @@ SELECT processlist_id FROM performance_schema.threads
 JOIN performance_schema.metadata_locks ON owner_thread_id = thread_id
 WHERE processlist_user = %s AND processlist_command = 'Sleep' AND lock_type = 'SHARED_WRITE'"""
 """Selects idle sessions that have written but not yet committed."""
+UNCOMMITTED_TABLES_SQL = f"""
+SELECT DISTINCT object_schema, object_name FROM information_schema.innodb_trx
+JOIN performance_schema.threads ON processlist_id = trx_mysql_thread_id
+JOIN performance_schema.metadata_locks ON owner_thread_id = thread_id
+WHERE processlist_user = %s AND object_type = 'TABLE' AND lock_type = 'SHARED_WRITE' AND trx_state = 'RUNNING'
+  AND trx_rows_modified > 0 AND trx_started < now() - INTERVAL {OPEN_TRANSACTION_SECONDS} SECOND ORDER BY 1, 2"""
 ERROR_COUNTS_SQL = """
 SELECT error_number, sum_error_raised FROM performance_schema.events_errors_summary_global_by_error
 WHERE error_number IN (1290, 1836, 1045)"""
@@ -358,6 +365,10 @@ class BinlogRecorder(Recorder):
                 query = f"SELECT CAST({column_sql} AS CHAR) FROM {table_sql} WHERE CAST({column_sql} AS CHAR) IN %s"
                 stored_keys |= {key for (key,) in self._query_writer(query, missing)}
         return stored_keys & set(keys)
+
+    def uncommitted_tables(self) -> list[str]:
+        rows = self._query_writer(UNCOMMITTED_TABLES_SQL, self._cluster.login.user)
+        return [self._qualify(schema, table) for schema, table in rows]
 
     def start_refusal_counter(self) -> RefusalCounter:
         def fetch_error_counts() -> dict[tuple[str, int], int]:

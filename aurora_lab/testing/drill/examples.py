@@ -30,7 +30,11 @@ CONFIRMS_TOO_EARLY = "confirms too early"
 STORES_TWICE = "stores twice"
 WRITES_TO_READER = "writes to a reader"
 LONG_BACKOFF = "pauses"
+NEVER_COMMITS = "never commits"
+RETRIES_STORED_KEY = "retries a stored key"
 ANY_DRIVER = "any driver"
+TABLES = "your tables"
+"""The report replaces this with their names."""
 
 POSTGRESQL_EXAMPLES: dict[str, dict[str, tuple[str, ...]]] = {
     NO_TIMEOUT: {
@@ -77,15 +81,12 @@ POSTGRESQL_EXAMPLES: dict[str, dict[str, tuple[str, ...]]] = {
             "pool.on('connect', (client) => client.on('error', console.error));  // for those in use",
         )
     },
-    CONFIRMS_TOO_EARLY: {ANY_DRIVER: ("INSERT INTO orders …;", "COMMIT;", "-- only now tell the customer")},
+    CONFIRMS_TOO_EARLY: {ANY_DRIVER: ("COMMIT;", "-- only now confirm the row")},
     STORES_TWICE: {
         ANY_DRIVER: (
-            "-- $1 is generated once, before the first attempt",
-            "BEGIN;",
-            "INSERT INTO payments (id, cents) VALUES ($1, $2) ON CONFLICT (id) DO NOTHING RETURNING id;",
-            "-- only if that returned a row:",
-            "UPDATE wallets SET balance = balance + $2 WHERE id = $3;",
-            "COMMIT;",
+            "-- in a new table, whose primary key $1 is made once, before the first attempt",
+            "INSERT INTO request_keys VALUES ($1) ON CONFLICT DO NOTHING RETURNING true;",
+            f"-- only if that returned a row, and in the same transaction, write to {TABLES}",
         )
     },
 }
@@ -114,12 +115,10 @@ MYSQL_EXAMPLES: dict[str, dict[str, tuple[str, ...]]] = {
     CONFIRMS_TOO_EARLY: POSTGRESQL_EXAMPLES[CONFIRMS_TOO_EARLY],
     STORES_TWICE: {
         ANY_DRIVER: (
-            "-- the id is generated once, before the first attempt",
-            "BEGIN;",
-            "INSERT INTO payments (id, cents) VALUES (?, ?);",
+            "-- in a new table, whose primary key is made once, before the first attempt",
+            "INSERT INTO request_keys VALUES (?);",
             "-- on error 1062, an earlier attempt has succeeded: ROLLBACK, and stop here",
-            "UPDATE wallets SET balance = balance + ? WHERE id = ?;",
-            "COMMIT;",
+            f"-- otherwise, in the same transaction, write to {TABLES}",
         )
     },
 }

@@ -9,11 +9,11 @@ from dataclasses import dataclass, field
 
 from aurora_lab.testing.cluster import MYSQL, POSTGRESQL
 from aurora_lab.testing.drill import examples
-from aurora_lab.testing.drill.output import READ_ONLY_PATTERN, last_error_line
+from aurora_lab.testing.drill.output import DUPLICATE_KEY_PATTERN, READ_ONLY_PATTERN, last_error_line
 
 CONNECTION_ERROR_PATTERN = re.compile(
     r"connect|closed|socket|server|pipe|EOF|time(d ?|-)?out|pool|sql|postgres|\bpg|\bpq\b|\b(08|57P)\w{2,3}\b"
-    r"|read.only|\bECONN",
+    rf"|read.only|\bECONN|{DUPLICATE_KEY_PATTERN.pattern}",
     re.IGNORECASE,
 )
 MAX_QUOTED_CHARACTERS = 240
@@ -169,6 +169,17 @@ class Outcome:
     """Whether the drill can tell on this machine if the program resolves a host name."""
     has_other_writer: bool = False
     """Whether the database got writes while the program wasn't running."""
+    repeated: list[str] = field(default_factory=list)
+    """For each transaction that was stored twice, a sentence with its table, key and values."""
+    repeated_tables: list[str] = field(default_factory=list)
+    undecided: list[str] = field(default_factory=list)
+    """For each commit that may have been repeated, what the drill saw, and what would settle it."""
+    partial_row: str = ""
+    """What was stored without the writes to the `partial` tables."""
+    uncommitted: list[str] = field(default_factory=list)
+    """Tables that the program wrote in a transaction that it left open."""
+    was_reached: bool = True
+    """False if the drill ended before this incident had a result."""
 
     @property
     def not_checked(self) -> dict[str, str]:
@@ -204,7 +215,11 @@ class Outcome:
     def examples(self) -> list[str]:
         """Lines of example code that fix the mistakes."""
         kinds = (MISTAKES[name].example_key(self) or name for name in self.mistakes)
-        return [line for kind in kinds for line in examples.example_fix_lines(kind, self.driver, self.engine)]
+        return [
+            line.replace(examples.TABLES, ", ".join(self.repeated_tables) or examples.TABLES)
+            for kind in kinds
+            for line in examples.example_fix_lines(kind, self.driver, self.engine)
+        ]
 
     @property
     def recovery_delay(self) -> float:
@@ -215,7 +230,7 @@ class Outcome:
     def findings(self) -> str:
         if self.skipped:
             return f"Skipped: {self.skipped}."
-        return " ".join(MISTAKES[name].describe(self) for name in self.mistakes) or self._describe_recovery()
+        return "\n".join(MISTAKES[name].describe(self) for name in self.mistakes) or self._describe_recovery()
 
     @property
     def summary(self) -> str:
@@ -243,8 +258,12 @@ class Outcome:
             text = "It kept writing without a pause."
         if not self.lost and LOST_ROWS not in self.not_checked:
             text += " Nothing that it confirmed is missing."
-        if not self.twice and DUPLICATES not in self.not_checked:
-            text += " There's no sign that it stored a transaction twice."
+        if self.twice:
+            text = " ".join(
+                [text, f"It stored {_pluralize(self.twice, 'transaction')} twice.", *self.repeated[:1]]
+            )
+        elif self.unanswered and DUPLICATES not in self.not_checked:
+            text += f" It stored nothing twice after {_pluralize(self.unanswered, 'unacknowledged commit')}."
         if self.has_fewer_sessions:
             advice = _advice_for_workers(self, "Did a worker exit, or did the pool just shrink?")
             text += (
@@ -345,18 +364,11 @@ def _explain_unchecked_duplicates(outcome: Outcome) -> str:
             f"Its writes to {' and '.join(outcome.out_of_step)} are separate transactions, and no longer match in "
             "number. Did a retry skip or repeat one? Writes that belong together need one transaction."
         )
-    if outcome.unconfirmed:
-        return (
-            "It never confirmed a commit that was stored but not acknowledged. Did it give up on that work, or store "
-            "it again under another key?"
-        )
-    if outcome.has_indistinct_transactions:
-        return (
-            "Apart from keys and times, the drill can't tell whether a transaction was a retry or new work."
-        )
-    return (
-        "No commit was left unacknowledged, so there was none to retry." if outcome.is_retry_untested else ""
-    )
+    if outcome.undecided:
+        return outcome.undecided[0]
+    if outcome.is_retry_untested:
+        return "No commit was left unacknowledged, so there was none to retry. Try more --strikes."
+    return ""
 
 
 def _explain_unfinished_work(outcome: Outcome) -> str:
@@ -432,6 +444,8 @@ def _describe_writes_to_reader(outcome: Outcome) -> str:
 
 def _advice_for_workers(outcome: Outcome, question: str) -> str:
     """Return advice for a program that has only partly recovered. `question` asks whether workers have exited."""
+    if outcome.uncommitted:
+        return _commit_advice(outcome)
     if outcome.is_stuck_on_reader:
         return (
             f"Some of its connections stayed on a reader, which refused {_format_refused_writes(outcome)}. "
@@ -449,18 +463,24 @@ def _example_key_for_workers(outcome: Outcome) -> str:
     return examples.WRITES_TO_READER if outcome.is_stuck_on_reader else ""
 
 
-def _likely_hang_causes(outcome: Outcome) -> list[str]:
-    """Return the causes that fit the outcome, most likely first, as the keys that `examples` defines."""
-    # A timeout helps only if the server is unresponsive. One worker may wait for it while another prints errors.
-    timeout_causes = [examples.NO_TIMEOUT] if outcome.hangs_connections else []
-    if outcome.errors_go_on:
-        # A driver that waits before it reconnects may fail each request meanwhile, just like a dead connection.
-        causes = [examples.KEEPS_BAD_CONNECTION, examples.LONG_BACKOFF]
-        return [*timeout_causes, *(reversed(causes) if outcome.wrote_again else causes)]
+def _find_hang_cause(outcome: Outcome) -> str:
+    """Return the cause for which there is the best evidence, as a key that `examples` defines."""
+    if outcome.uncommitted:
+        return examples.NEVER_COMMITS
+    if outcome.errors_go_on and DUPLICATE_KEY_PATTERN.search(outcome.last_line):
+        return examples.RETRIES_STORED_KEY
+    if outcome.hangs_connections:
+        return examples.NO_TIMEOUT
+    # A driver that waits before it reconnects may fail each request meanwhile, just like a dead connection.
+    if outcome.errors_go_on and not outcome.wrote_again:
+        return examples.KEEPS_BAD_CONNECTION
+    return examples.LONG_BACKOFF
+
+
+def _commit_advice(outcome: Outcome) -> str:
     return (
-        timeout_causes
-        if timeout_causes and not outcome.last_line
-        else [*timeout_causes, examples.LONG_BACKOFF]
+        f"It wrote to {', '.join(outcome.uncommitted)} in a transaction that is still open, and never committed it. "
+        "A new connection has none of the old one's settings: turn on autocommit for each, or commit each write."
     )
 
 
@@ -471,7 +491,7 @@ def _describe_hang(outcome: Outcome) -> str:
     conclusion = "Then it resumed writing." if outcome.wrote_again else "Then the drill stopped waiting."
     if not outcome.wrote_again and any(outcome.transactions[-FINAL_BUCKETS:]):
         conclusion = "It had only just resumed writing when the drill stopped waiting."
-    if outcome.refused_writes:
+    if outcome.refused_writes and not outcome.uncommitted:
         conclusion += f" A reader had refused {_pluralize(outcome.refused_writes, 'write')}."
     observation = (
         f"It wrote nothing for {outcome.gap:.0f} s, though the database {database_state}. "
@@ -483,14 +503,8 @@ def _describe_hang(outcome: Outcome) -> str:
     )
     if not outcome.wrote_again:
         backoff_advice += (
-            " If not, did an error kill a worker, or leave a job locked? Or does the program silently keep using "
-            "a dead connection, or never commit on its new one?"
+            " If not, make it print each error that it catches, so that the drill can see the cause."
         )
-        if outcome.unanswered:
-            backoff_advice = (
-                "A commit was stored but not acknowledged. Does the program keep retrying it, and fail on a duplicate "
-                f"key? That error means that the whole transaction has succeeded. {backoff_advice}"
-            )
     advice = {
         examples.KEEPS_BAD_CONNECTION: (
             "It kept printing errors after the database accepted writes again. Does it reuse dead connections? "
@@ -498,8 +512,13 @@ def _describe_hang(outcome: Outcome) -> str:
         ),
         examples.NO_TIMEOUT: f"{_timeout_advice(outcome)} Then reconnect, and release any work that it had locked.",
         examples.LONG_BACKOFF: backoff_advice,
+        examples.NEVER_COMMITS: _commit_advice(outcome),
+        examples.RETRIES_STORED_KEY: (
+            "It keeps failing on a duplicate key. In a retry, that error means that an earlier attempt has "
+            "succeeded, so go on to the next transaction."
+        ),
     }
-    return f"{observation}\n{' '.join(advice[reason] for reason in _likely_hang_causes(outcome))}"
+    return f"{observation}\n{advice[_find_hang_cause(outcome)]}"
 
 
 def _timeout_advice(outcome: Outcome) -> str:
@@ -571,8 +590,8 @@ def _describe_lost_writes(outcome: Outcome) -> str:
 
 def _describe_duplicates(outcome: Outcome) -> str:
     return (
-        f"It stored {_pluralize(outcome.twice, 'transaction')} twice, in whole or in part: it retried work that "
-        "was already committed.\n"
+        f"It stored {_pluralize(outcome.twice, 'transaction')} twice, in whole or in part. "
+        f"{' '.join(outcome.repeated[:1])}\n"
         "Give each transaction a key before the first attempt, and reuse it in every retry. Insert the key first. If "
         f"{ENGINE_ADVICE[outcome.engine].stored_key}, skip the rest of the transaction."
     )
@@ -580,7 +599,7 @@ def _describe_duplicates(outcome: Outcome) -> str:
 
 def _describe_partial_transaction(outcome: Outcome) -> str:
     return (
-        f"It stored a transaction without its usual write to {', '.join(outcome.partial)}.\n"
+        f"It stored a transaction without its usual write to {', '.join(outcome.partial)}: {outcome.partial_row}.\n"
         "A broken connection rolls back the whole transaction. Retry it from its first statement."
     )
 
@@ -595,7 +614,8 @@ def _keeps_writing_to_reader(outcome: Outcome) -> bool:
 
     Early refusals don't count: the program may have closed the connection since, and be waiting to retry.
     """
-    return (outcome.refused_writes > 0 and outcome.still_refused) or outcome.is_stuck_on_reader
+    is_refused = (outcome.refused_writes > 0 and outcome.still_refused) or outcome.is_stuck_on_reader
+    return is_refused and not outcome.uncommitted
 
 
 def _is_hanging(outcome: Outcome, limits: Limits) -> bool:
@@ -619,7 +639,7 @@ MISTAKES = {
         ),
         _describe_writes_to_reader,
     ),
-    "hangs": MistakeRule(_is_hanging, _describe_hang, lambda outcome: _likely_hang_causes(outcome)[0]),
+    "hangs": MistakeRule(_is_hanging, _describe_hang, _find_hang_cause),
     "stopped in part": MistakeRule(
         lambda outcome, _: bool(outcome.silent), _describe_stopped_writes, _example_key_for_workers
     ),

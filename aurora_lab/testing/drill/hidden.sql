@@ -3,8 +3,12 @@
 
 -- pg_dump leaves out what belongs to an extension.
 ALTER EXTENSION plpgsql ADD EVENT TRIGGER aurora_lab_drill;
--- Nor does the program's own event trigger see the drill's.
-ALTER FUNCTION {schema}.lab_drill_watch(oid[]) SET event_triggers = off;
+-- Nor does the program's own event trigger see the drill's. That takes a setting of PostgreSQL 17.
+DO $$ BEGIN
+    IF current_setting('server_version_num')::int >= 170000 THEN
+        ALTER FUNCTION {schema}.lab_drill_watch(oid[]) SET event_triggers = off;
+    END IF;
+END $$;
 
 -- Like a foreign key's, the drill's triggers are internal, so nobody lists or dumps them. But only a superuser may
 -- switch those off: ALTER TABLE … DISABLE TRIGGER ALL would fail. While such a statement runs, they are like any other.

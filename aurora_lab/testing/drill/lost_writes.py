@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 import uuid
+from collections import Counter
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 from itertools import dropwhile
@@ -92,12 +93,39 @@ class LostWriteDetector:
         }
 
 
-def is_unconfirmed(rows: Sequence[RowChange], confirmed_writes: Sequence[ConfirmedWrite]) -> bool:
-    """Return whether a transaction inserted rows of a kind that the program confirms, and it confirmed none of them."""
-    tables = {write.table.lower() for write in confirmed_writes}
-    inserts = [row for row in rows if row.operation == "INSERT" and unqualified(row.table).lower() in tables]
-    values = {str(value) for row in inserts for value in row.after.values()}
-    return bool(inserts) and all(values.isdisjoint(_key_spellings(write.key)) for write in confirmed_writes)
+class ConfirmedKeys:
+    """Relates recorded rows to the keys that the program has confirmed."""
+
+    def __init__(self, rows: Sequence[RowChange], confirmed_writes: Sequence[ConfirmedWrite]) -> None:
+        self._confirmed = {
+            (write.table.lower(), key) for write in confirmed_writes for key in _key_spellings(write.key)
+        }
+        matches = Counter(
+            (table, name)
+            for table, name, _ in dict.fromkeys(
+                (row.table, name, str(value))
+                for row in rows
+                for name, value in (row.after or row.before).items()
+                if self.is_confirmed(row.table, value)
+            )
+        )
+        # Another column, such as a quantity, may equal a few of the keys.
+        self._columns = dict(column for column, _ in reversed(matches.most_common()))
+
+    def is_confirmed(self, table: str, key: object) -> bool:
+        return (unqualified(table).lower(), str(key)) in self._confirmed
+
+    def are_confirmed(self, keys: dict[str, set[str]]) -> bool:
+        """Return whether there are keys, and one of each table's is confirmed."""
+        return bool(keys) and all(any(self.is_confirmed(table, key) for key in keys[table]) for table in keys)
+
+    def of(self, rows: Sequence[RowChange]) -> dict[str, set[str]]:
+        """Return the keys of these rows, for each table whose rows the program confirms."""
+        keys: dict[str, set[str]] = {}
+        for row in rows:
+            if column := self._columns.get(row.table):
+                keys.setdefault(row.table, set()).add(str((row.after or row.before).get(column)))
+        return keys
 
 
 def find_tables_in_other_schema(before: Collection[str], after: Collection[str]) -> list[str]:

@@ -7,7 +7,11 @@ from collections.abc import Sequence
 
 READ_ONLY_PATTERN = re.compile(r"read.only (transaction|option|mode)|ReadOnlySqlTransaction", re.IGNORECASE)
 """Matches the messages of PostgreSQL's SQLSTATE 25006 and of MySQL's errors 1290 and 1836."""
-ERROR_PATTERN = re.compile(rf"error|exception|fatal|panic|failed|{READ_ONLY_PATTERN.pattern}", re.IGNORECASE)
+DUPLICATE_KEY_PATTERN = re.compile(r"duplicate (key|entry)|UniqueViolation", re.IGNORECASE)
+ERROR_PATTERN = re.compile(
+    rf"error|exception|fatal|panic|failed|{READ_ONLY_PATTERN.pattern}|{DUPLICATE_KEY_PATTERN.pattern}",
+    re.IGNORECASE,
+)
 CONTINUATION_PREFIXES = (" ", "\t", "(", "HINT:", "DETAIL:", "CONTEXT:", "LINE ")
 """Prefixes of lines that only continue an error message."""
 EXIT_WINDOW_SECONDS = 1.0

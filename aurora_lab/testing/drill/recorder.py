@@ -5,9 +5,10 @@
 
 from __future__ import annotations
 
+import json
 import math
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import AbstractContextManager
 from typing import Any, NamedTuple
 
@@ -17,10 +18,14 @@ RECORDER_USER = "aurora_lab_drill"
 """The drill's database user. The schema with its records has the same name."""
 TRANSACTION_WAIT_SECONDS = 2.0
 """How long an incident waits for a commit or an open transaction that it can interrupt."""
+OPEN_TRANSACTION_SECONDS = 2
+"""A transaction that has been open for this long while nothing was stored counts as never committed."""
 MAX_RECORDS = 200_000
 """Above this number, the records are deleted after an incident."""
 MAX_COMPARED_ROWS = 20_000
 """The number of rows before an incident, and after it, that are searched for duplicates."""
+MAX_QUOTED_COLUMNS = 8
+MAX_QUOTED_CHARACTERS = 40
 
 RefusalCounter = Callable[[], tuple[int, int]]
 """Returns the number of the program's writes that a reader refused, and the number of its refused logins."""
@@ -36,6 +41,19 @@ class RowChange(NamedTuple):
     operation: str
     before: dict[str, Any]
     after: dict[str, Any]
+
+    def describe(self, key: Collection[str], columns: Collection[str]) -> str:
+        """Quote the row by its table, its `key`, and what was written to `columns`."""
+        parts = {name: f"{name} = {_quote(self.after.get(name))}" for name in (*key, *columns)}
+        for name in columns if self.before else ():
+            parts[name] = f"{name} from {_quote(self.before.get(name))} to {_quote(self.after[name])}"
+        more = ", …" if len(parts) > MAX_QUOTED_COLUMNS else ""
+        return f"{self.table} ({', '.join(list(parts.values())[:MAX_QUOTED_COLUMNS])}{more})"
+
+
+def _quote(value: Any) -> str:
+    text = json.dumps(value, ensure_ascii=False).encode(errors="backslashreplace").decode()
+    return text if len(text) <= MAX_QUOTED_CHARACTERS else f"{text[:18]}…{text[-18:]}"
 
 
 def unqualified(table: str) -> str:
@@ -114,6 +132,10 @@ class Recorder(ABC):
     @abstractmethod
     def find_stored_keys(self, table: str, column: str, keys: list[str]) -> set[str]:
         """Return the `keys` that are, or ever were, in the column."""
+
+    @abstractmethod
+    def uncommitted_tables(self) -> list[str]:
+        """Return the tables written by a transaction that is still open after `OPEN_TRANSACTION_SECONDS`."""
 
     # Refusals and reads
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import textwrap
 from collections.abc import Sequence
 from dataclasses import asdict
 from itertools import groupby
@@ -18,6 +19,7 @@ SPARKLINE_LEVELS = " ▁▂▃▄▅▆▇█"
 EMPTY_BUCKET = "·"
 MAX_BUCKETS = 60
 MAX_RUN = 12
+MAX_TEXT_WIDTH = 100
 NOT_CHECKED = "not checked"
 LIBPQ_DRIVERS = ("psycopg", "libpq")
 """These report a refused connection and SQLSTATE 57P03 with the same kind of error."""
@@ -56,7 +58,7 @@ def describe_conditions(outcomes: Sequence[Outcome], downtime: float | None) -> 
     else:
         sentences = [
             f"Not checked: an outage of more than {max(outcome.downtime for outcome in tried):.1f} s. On AWS, a "
-            "failover can take 30 s or more. To try that, add --downtime 30."
+            "failover can take 30 s or more. To try that, add --only crash --downtime 30."
         ]
     if any(not outcome.refuses_connections and outcome.driver not in LIBPQ_DRIVERS for outcome in tried):
         sentences.append(
@@ -71,12 +73,50 @@ def describe_conditions(outcomes: Sequence[Outcome], downtime: float | None) -> 
     return sentences
 
 
+def describe_verdict(outcomes: Sequence[Outcome]) -> str:
+    """Return the closing line, which counts each incident once."""
+    passed = [outcome for outcome in outcomes if outcome.passed and not outcome.skipped]
+    failed = sum(bool(outcome.mistakes) for outcome in outcomes)
+    unchecked = sum(bool(outcome.not_checked) for outcome in passed)
+    counts = {
+        "passed": len(passed) - unchecked,
+        "failed": failed,
+        "passed with something not checked": unchecked,
+        "not reached": sum(not outcome.was_reached for outcome in outcomes),
+    }
+    rare_counts = {
+        "skipped": sum(outcome.passed and bool(outcome.skipped) for outcome in outcomes),
+        "not completed": sum(outcome.went_wrong and outcome.was_reached for outcome in outcomes),
+    }
+    counts |= {name: count for name, count in rare_counts.items() if count}
+    if failed:
+        verdict = "✗ The program failed the drill."
+    elif any(outcome.went_wrong for outcome in outcomes):
+        verdict = "- The drill is incomplete."
+    elif not passed:
+        verdict = "- No incident ran."
+    else:
+        verdict = f"✓ The program passed{' what was checked' if unchecked else ' the drill'}."
+    return f"{verdict} Incidents: {', '.join(f'{count} {name}' for name, count in counts.items())}."
+
+
+def wrap(text: str, width: int, indent: str = "") -> str:
+    """Wrap each line at spaces, so that keys and options stay whole."""
+    wrapper = textwrap.TextWrapper(
+        min(width, MAX_TEXT_WIDTH), indent, indent, break_long_words=False, break_on_hyphens=False
+    )
+    return "\n".join(map(wrapper.fill, text.splitlines()))
+
+
 def print_summary(outcome: Outcome, console: Console, position: str) -> None:
     """Print the verdict on one incident, with code that fixes the mistakes."""
-    heading = f"{_format_mark(outcome)} {outcome.incident} ({position}). When {outcome.what}:"
-    console.print(heading, style="bold", markup=False)
-    lines = [*outcome.summary.splitlines(), *outcome.examples]
-    console.print(*(f"  {line}" for line in lines), "", sep="\n", markup=False)
+    heading = f"{_format_mark(outcome)} {outcome.incident} (incident {position}). When {outcome.what}:"
+    console.print(wrap(heading, console.width), style="bold", markup=False)
+    lines = [
+        f"  {line}" if line.startswith(" ") else wrap(line, console.width, "  ")  # code is indented
+        for line in (outcome.summary, *outcome.examples)
+    ]
+    console.print(*lines, "", sep="\n", markup=False, emoji=False)
 
 
 def _format_mark(outcome: Outcome) -> str:
@@ -90,13 +130,16 @@ def print_table(outcomes: Sequence[Outcome], console: Console) -> None:
     table = Table(box=None, pad_edge=False, header_style="bold", padding=(0, 2, 0, 0))
     table.add_column("incident")
     if has_repeats:
-        table.add_column("passed", justify="right")
+        table.add_column("faults\nsurvived", justify="right")
     for name in ("database\ndowntime", "program\ndowntime", "lost\nrows", "duplicates"):
         table.add_column(name, justify="right")
     table.add_column(f"\ncommits per {BUCKET_SECONDS:g} s")
     for outcome in outcomes:
         if outcome.skipped:
-            table.add_row(f"[dim]- {outcome.incident}[/]")
+            state = "not completed" if outcome.went_wrong else "skipped"
+            table.add_row(
+                f"- {outcome.incident}", state if outcome.was_reached else "not reached", style="dim"
+            )
             continue
         recovery_time = f"{outcome.gap:.1f} s" if outcome.wrote_again else "ongoing"
         table.add_row(
@@ -133,6 +176,7 @@ def build_json_report(
         "seed": seed,
         "passed": all(outcome.passed for outcome in outcomes),
         "downtime": downtime,
+        "verdict": describe_verdict(outcomes),
         "conditions": describe_conditions(outcomes, downtime),
         "incidents": incidents,
     }

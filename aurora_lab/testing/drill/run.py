@@ -103,6 +103,8 @@ def _merge_outcomes(outcomes: Sequence[Outcome]) -> Outcome:
     worst.sessions_before = outcomes[0].sessions_before
     worst.sessions_after = outcomes[-1].sessions_after
     worst.has_indistinct_transactions = any(outcome.has_indistinct_transactions for outcome in outcomes)
+    worst.undecided = [doubt for outcome in outcomes for doubt in outcome.undecided]
+    worst.unanswered = sum(outcome.unanswered for outcome in outcomes)
     worst.is_retry_untested = all(outcome.is_retry_untested for outcome in outcomes)
     worst.unchecked = sorted({table for outcome in outcomes for table in outcome.unchecked})
     worst.out_of_step = sorted({table for outcome in outcomes for table in outcome.out_of_step})
@@ -112,7 +114,8 @@ def _merge_outcomes(outcomes: Sequence[Outcome]) -> Outcome:
     worst.unconfirmed = sum(outcome.unconfirmed for outcome in outcomes)
     worst.confirmed = max(outcome.confirmed for outcome in outcomes)
     # The limits may have tolerated these in another injection.
-    worst.twice = max(outcome.twice for outcome in outcomes)
+    most = max(outcomes, key=lambda outcome: outcome.twice)
+    worst.twice, worst.repeated, worst.repeated_tables = most.twice, most.repeated, most.repeated_tables
     worst.lost = max((outcome.lost for outcome in outcomes), key=len)
     return worst
 
@@ -172,8 +175,6 @@ class Drill:
         """How long a shared database must go without a write before the program starts."""
         self._lost_ack_count = 0
         """The number of injections during a commit. Each aims at another table or step than the one before."""
-        self._suspected_duplicates = 0
-        """The total of the current incident."""
         self._examined_start_count = 0
         self._recorder = create_recorder(cluster)
         self._duplicate_detector = duplicates.DuplicateDetector(self._recorder)
@@ -253,7 +254,6 @@ class Drill:
         if reason := self._skip_reasons.get(incident.name):
             return Outcome(incident.name, incident.description, skipped=reason)
         outcomes: list[Outcome] = []
-        self._suspected_duplicates = 0
         self._unfinished_work_detector.begin_incident()
         try:
             try:
@@ -469,6 +469,8 @@ class Drill:
         outcome.lost, outcome.unchecked = self._lost_write_detector.find_lost_rows(confirmed_writes)
         outcome.lost += context.lost_rows
         outcome.note = context.note
+        if outcome.silent or not outcome.wrote_again:
+            outcome.uncommitted = recorder.uncommitted_tables()
         self._find_misplaced_and_stuck_rows(outcome, context, baseline_start)
         self._find_repeated_work(outcome, context, baseline_start, confirmed_writes)
         if not self._history_table:
@@ -494,17 +496,19 @@ class Drill:
         if self._examined_start_count != self._program.start_count:
             self._examined_start_count = self._program.start_count
             self._duplicate_detector.forget_values()
-        work = self._duplicate_detector.examine(baseline_start, context.started_at, context.unacknowledged)
-        self._suspected_duplicates += work.suspected
-        is_proven = self._suspected_duplicates >= duplicates.SUSPICIONS_FOR_PROOF
-        outcome.twice = max(context.duplicates, work.duplicates + (work.suspected if is_proven else 0))
+        work = self._duplicate_detector.examine(
+            baseline_start, context.started_at, context.unacknowledged, confirmed_writes
+        )
+        outcome.twice = max(context.duplicates, len(work.duplicates))
+        outcome.repeated = list(work.duplicates.values()) or context.repeated_rows
+        outcome.repeated_tables = sorted({table for item in work.duplicates for table in item.tables})
+        outcome.undecided = work.undecided
+        outcome.has_indistinct_transactions = bool(work.undecided)
+        outcome.unconfirmed = work.unconfirmed
         outcome.partial = work.partial
+        outcome.partial_row = work.partial_row
         outcome.out_of_step = work.out_of_step
         outcome.is_retry_untested &= not context.unacknowledged
-        outcome.has_indistinct_transactions = work.is_undecided or work.suspected > 0
-        outcome.unconfirmed = sum(
-            lost_writes.is_unconfirmed(item.rows, confirmed_writes) for item in work.unacknowledged
-        )
 
     def _ensure_steady_writes(self, probe: DrillProbe) -> tuple[float, float]:
         """Wait until the program writes steadily, restarting it if needed. May raise DrillError.

@@ -31,6 +31,7 @@ from aurora_lab.testing.cluster import Login, ProgramCluster
 from aurora_lab.testing.drill.recorder import (
     MAX_COMPARED_ROWS,
     MAX_RECORDS,
+    OPEN_TRANSACTION_SECONDS,
     RECORDER_USER,
     TRANSACTION_WAIT_SECONDS,
     Recorder,
@@ -121,6 +122,12 @@ SELECT FROM forgotten LIMIT 1"""
 UNACKNOWLEDGED_COMMITS_SQL = """
 SELECT backend_xid::text FROM pg_stat_activity
 WHERE wait_event = 'SyncRep' AND usename <> 'aurora_lab_drill' AND backend_xid IS NOT NULL"""
+UNCOMMITTED_TABLES_SQL = f"""
+SELECT DISTINCT qualified_name
+FROM pg_stat_activity JOIN pg_locks USING (pid) JOIN aurora_lab_drill.names USING (relation)
+WHERE usename = %s AND datname = current_database() AND backend_xid IS NOT NULL AND mode = 'RowExclusiveLock'
+  AND state <> 'idle in transaction (aborted)' AND wait_event_type IS DISTINCT FROM 'Lock'
+  AND xact_start < now() - interval '{OPEN_TRANSACTION_SECONDS} s' ORDER BY 1"""
 LOCK_WAITERS_SQL = "SELECT FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY (pg_blocking_pids(pid))"
 VOLATILE_COLUMNS_SQL = """
 SELECT name, attname::text
@@ -359,6 +366,9 @@ class TriggerRecorder(Recorder):
                 value for (value,) in self._query_writer(PRESENT_KEYS_SQL, table, column, missing)
             }
         return stored_keys
+
+    def uncommitted_tables(self) -> list[str]:
+        return [table for (table,) in self._query_writer(UNCOMMITTED_TABLES_SQL, self._cluster.login.user)]
 
     def start_refusal_counter(self) -> RefusalCounter:
         return _LoggedRefusalCounter(self._local_cluster).count_refusals

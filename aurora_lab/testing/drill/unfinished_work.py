@@ -12,9 +12,11 @@ from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
 from aurora_lab.testing.drill.recorder import Recorder, RowChange
+from aurora_lab.testing.drill.transactions import is_number
 
 MIN_ROWS = 4
 """The number of rows that make a step or a value usual, and that must overtake a row before it counts as stuck."""
+MAX_NUMBERED_STATES = 3
 
 
 class Step(NamedTuple):
@@ -41,6 +43,7 @@ class UnfinishedWorkDetector:
     def __init__(self, recorder: Recorder) -> None:
         self._recorder = recorder
         self._usual_values: set[tuple[str, str, str]] = set()
+        self._counters: set[tuple[str, str]] = set()
         self._usual: set[Step] = set()
         self._intermediate: set[Step] = set()
         self._unacknowledged: set[Step] = set()
@@ -61,6 +64,9 @@ class UnfinishedWorkDetector:
         self, before: Sequence[RowChange], after: Sequence[RowChange], unacknowledged: Collection[str]
     ) -> list[str]:
         """Describe the rows that stayed at an intermediate step, given the changes before and after a fault."""
+        if counters := _find_counters([*before, *after]) - self._counters:
+            self._counters |= counters
+            self._intermediate.clear()  # their values may have been taken for states
         values = Counter(value for change in before for value in _changed_values(change))
         self._usual_values |= {value for value, count in values.items() if count >= MIN_ROWS}
         tables = sorted({change.table for change in (*before, *after)})
@@ -86,11 +92,12 @@ class UnfinishedWorkDetector:
     def _list_visits(self, changes: Sequence[RowChange], keys: dict[str, list[str]]) -> list[_Visit]:
         visits: dict[tuple[str, tuple[str, str]], _Visit] = {}
         for change in changes:
-            if columns := keys.get(change.table):
+            values = [value for value in _changed_values(change) if value[:2] not in self._counters]
+            if (columns := keys.get(change.table)) and (values or change.operation != "UPDATE"):
                 key = ", ".join(str((change.after or change.before).get(name)) for name in columns)
                 assignments = ", ".join(
                     f"{name} = {value if (table, name, value) in self._usual_values else '…'}"
-                    for table, name, value in _changed_values(change)
+                    for table, name, value in values
                 )
                 row = (change.table, key)
                 step = Step(change.table, change.operation, assignments)
@@ -105,6 +112,19 @@ def _changed_values(change: RowChange) -> list[tuple[str, str, str]]:
         for name, value in change.after.items()
         if change.before and value != change.before.get(name)
     ]
+
+
+def _find_counters(changes: Sequence[RowChange]) -> set[tuple[str, str]]:
+    """Return the columns whose numbers are amounts, such as a stock. A job's numbered states are few, and rise."""
+    values = defaultdict(set)
+    falling = set()
+    for change in changes:
+        for name, new in change.after.items():
+            if is_number(old := change.before.get(name)) and is_number(new) and new != old:
+                values[change.table, name].add(new)
+                if new < old:
+                    falling.add((change.table, name))
+    return falling | {column for column, seen in values.items() if len(seen) > MAX_NUMBERED_STATES}
 
 
 def _find_overtaken(visits: Sequence[_Visit]) -> list[_Visit]:

@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+import math
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Mapping
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
 from functools import cached_property
 
-from aurora_lab.common.timeouts import wait_or_raise
+from aurora_lab.common.timeouts import wait_or_raise, wait_until
 from aurora_lab.testing.drill.recorder import Recorder, RefusalCounter
+from aurora_lab.testing.write_probe import DrillProbe
 
 FIRST_HEARTBEAT_TIMEOUT_SECONDS = 30.0
 CONNECT_TIMEOUT_SECONDS = 10
+RESUME_TIMEOUT_SECONDS = 10.0
+"""How long a measurement waits for the program to write again after an outage."""
 
 
 class Lease(ABC):
@@ -92,6 +96,27 @@ class Lease(ABC):
             begin = time.time()
             yield results
             end = time.time()
+            resumed_at = self._wait_for_program(probe, begin, end)
         results["away"] = probe.longest_downtime(begin, end)
-        results["gap"] = self._recorder.longest_write_gap(begin, end)
+        results["gap"] = self._recorder.longest_write_gap(begin, resumed_at) if resumed_at else math.inf
         results["refused"] = count_refusals()[0] if count_refusals else None
+
+    def _wait_for_program(self, probe: DrillProbe, begin: float, end: float) -> float | None:
+        """Return a time, from `end` on, by which the program had written again after an outage, or None.
+
+        A block often ends as soon as the database has recovered. Until then, a dead program looks like a live one.
+        """
+        if (
+            not wait_until(lambda: probe.last_success > end, RESUME_TIMEOUT_SECONDS)
+            or probe.up_since <= begin
+        ):
+            return end  # the outage isn't over, or there was none
+        up_since = probe.up_since
+        during_outage = (max(at for at in list(probe.success_times) if at < up_since) + up_since) / 2
+        if self._recorder.transactions_per_session(during_outage, end):
+            return end
+        has_written = wait_until(
+            lambda: self._recorder.transactions_per_session(during_outage, time.time()),
+            RESUME_TIMEOUT_SECONDS,
+        )
+        return time.time() if has_written else None

@@ -266,4 +266,4 @@ def test_drill_of_flawed_program_stops_at_first_failing_seed(
     *earlier, last = run_drill_with_cuts(region, cluster, drill_solution(change), range(1, 9)).values()
     assert earlier == [True] * len(earlier)
     assert not last
-    assert message in capsys.readouterr().out
+    assert message in " ".join(capsys.readouterr().out.split())

@@ -229,6 +229,7 @@ class Recorder:
         self.refused_logins = 0
         self.history_table = None
         self.prune_count = 0
+        self.uncommitted = []
 
     def start(self):
         self.rows.clear()
@@ -279,6 +280,9 @@ class Recorder:
 
     def find_stored_keys(self, table, column, keys):
         return {str(row.after[column]) for row in self.rows if row.table == table} & set(keys)
+
+    def uncommitted_tables(self):
+        return self.uncommitted
 
     def start_refusal_counter(self):
         writes = self.refused_writes

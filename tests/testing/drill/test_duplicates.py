@@ -3,18 +3,15 @@
 from __future__ import annotations
 
 import itertools
-import math
 import random
 
 import pytest
 
 from aurora_lab.testing.drill import duplicates
-from aurora_lab.testing.drill.duplicates import DuplicateDetector, RepeatedWork
-from aurora_lab.testing.drill.lost_writes import is_unconfirmed
-from aurora_lab.testing.drill.program import ConfirmedWrite
+from aurora_lab.testing.drill.duplicates import RepeatedWork
 from aurora_lab.testing.drill.recorder import RowChange
+from support.fakes.recorded_rows import START, FakeRecorder
 
-START = 1_800_000_000.0
 KEYS = itertools.count(10**6)
 
 
@@ -30,44 +27,8 @@ def credit(cents):
     return update({"balance": 7}, {"balance": 7 + cents})
 
 
-class FakeRecorder:
-    """Records a transaction every 20 ms. Each table has the key `id`."""
-
-    def __init__(self):
-        self.rows = []
-        self.now = START
-        self.session = 1
-        self.detector = DuplicateDetector(self)
-
-    def commit(self, transactions):
-        for rows in transactions:
-            self.now += 0.02
-            self.rows += [RowChange(str(self.now), self.session, self.now, *row) for row in rows]
-
-    def inject(self, before, unacknowledged, after) -> RepeatedWork:
-        """Record the transactions around a fault that breaks the session, and examine them."""
-        since = self.now
-        self.commit(before)
-        begin = self.now
-        self.commit(unacknowledged)
-        ids = {row.transaction for row in self.rows if row.at > begin}
-        self.now += 1
-        self.session += 1
-        self.commit(after)
-        return self.detector.examine(since, begin, ids)
-
-    def row_changes(self, begin, end=math.inf, **_options):
-        return [row for row in self.rows if begin < row.at <= end]
-
-    def volatile_columns(self, tables):
-        return {(table, "id") for table in tables}
-
-    def unique_indexes(self, tables):
-        return [(table, ["id"]) for table in tables]
-
-
 def verdict(work: RepeatedWork) -> str:
-    names = ("duplicates", "partial", "suspected", "out_of_step", "is_undecided")
+    names = ("duplicates", "partial", "out_of_step", "undecided")
     return next((name for name in names if getattr(work, name)), "clean")
 
 
@@ -100,41 +61,40 @@ def attempted(_number):
     return [update({"attempts": 0, "seen_ms": START * 1000}, {"attempts": 1, "seen_ms": START * 1000 + 5})]
 
 
+def payments(*numbers):
+    return [payment(number) for number in numbers]
+
+
+def counted(name):
+    return update({name: 0}, {name: 1})
+
+
+def audit(**values):
+    return ("audit", "INSERT", {}, values)
+
+
+def voucher(number):
+    key = next(KEYS)
+    return [("vouchers", "UPDATE", {"id": key, "owner": None}, {"id": key, "owner": f"customer {number}"})]
+
+
 @pytest.mark.parametrize(
     ("work", "retry", "expected"),
     [
-        (payment, [], "clean"),
-        (payment, [payment(50)], "duplicates"),
-        (payment, [payment(49)], "duplicates"),
-        (payment, [payment(51), payment(52), payment(50)], "is_undecided"),
-        (payment, [[insert(number=50), insert(number=51)]], "suspected"),
-        (credited, [], "clean"),
-        (credited, [[credit(250)]], "duplicates"),
-        (with_lines, [with_lines(50)], "duplicates"),
-        (with_nonce, [with_nonce(50)], "suspected"),
-        (appended, [appended(50)], "duplicates"),
-        (in_json, [in_json(50)], "duplicates"),
-        (attempted, [attempted(50)], "clean"),
-        (lambda _: payment(7), [], "is_undecided"),
-        (lambda _: [insert()], [], "is_undecided"),
-        (lambda number: payment(number % 10), [payment(0)], "is_undecided"),
-    ],
-    ids=[
-        "no retry",
-        "new key",
-        "an acknowledged transaction is sent again",
-        "late retry",
-        "retry in a larger batch",
-        "equal amounts, no retry",
-        "only the update is repeated",
-        "new key that other rows refer to",
-        "a value is computed anew",
-        "append",
-        "sum in JSON",
-        "attempt counter and time",
-        "all transactions are equal",
-        "only a key",
-        "few different values",
+        pytest.param(payment, [], "clean", id="no retry"),
+        pytest.param(payment, payments(50), "duplicates", id="new key"),
+        pytest.param(payment, payments(51, 52, 50), "undecided", id="late retry"),
+        pytest.param(payment, [[insert(number=50), insert(number=51)]], "duplicates", id="larger batch"),
+        pytest.param(credited, [], "clean", id="equal amounts, no retry"),
+        pytest.param(credited, [[credit(250)]], "duplicates", id="only the update is repeated"),
+        pytest.param(with_lines, [with_lines(50)], "duplicates", id="new key that other rows refer to"),
+        pytest.param(with_nonce, [with_nonce(50)], "duplicates", id="a value is computed anew"),
+        pytest.param(appended, [appended(50)], "duplicates", id="append"),
+        pytest.param(in_json, [in_json(50)], "duplicates", id="sum in JSON"),
+        pytest.param(in_json, [in_json(51)], "undecided", id="amount is computed anew"),
+        pytest.param(attempted, [attempted(50)], "undecided", id="attempt counter and time"),
+        pytest.param(lambda _: [insert()], [], "clean", id="only a key"),
+        pytest.param(lambda number: payment(number % 10), payments(0), "undecided", id="few values"),
     ],
 )
 def test_verdict_on_retry_of_unacknowledged_commit(work, retry, expected):
@@ -142,28 +102,96 @@ def test_verdict_on_retry_of_unacknowledged_commit(work, retry, expected):
     assert verdict(FakeRecorder().inject(map(work, range(50)), [work(50)], later)) == expected
 
 
+@pytest.mark.parametrize(
+    ("work", "number", "expected"), [(payment, 51, "undecided"), (voucher, 50, "duplicates")]
+)
+def test_commit_is_not_called_harmless_if_the_program_confirms_nothing(work, number, expected):
+    found = FakeRecorder().inject(map(work, range(50)), [work(50)], [work(number)], confirms=False)
+    assert verdict(found) == expected
+    assert all("confirmed TABLE KEY" in doubt for doubt in found.undecided)
+
+
+@pytest.mark.parametrize(
+    ("name", "expected"),
+    [
+        ("conversions", "duplicates"),
+        ("entries", "duplicates"),
+        ("retry_count", "undecided"),
+        ("version", "undecided"),
+    ],
+)
+def test_counter_that_is_raised_twice_is_reported_whatever_its_name(name, expected):
+    sales = [[insert(), counted(name)] for _ in range(30)]
+    work = FakeRecorder().inject(sales[:20], sales[20:21], [[counted(name)], *sales[21:]])
+    assert verdict(work) == expected
+    assert f"wallets (id = 1, {name} from 0 to 1)" in " ".join([*work.duplicates.values(), *work.undecided])
+
+
+def test_upsert_that_adds_to_its_own_row_is_a_duplicate_with_its_values():
+    line = {"id": 7, "quantity": 2}
+    before = [[insert("lines", quantity=2)] for _ in range(10)]
+    retry = ("lines", "UPDATE", line, {**line, "quantity": 4})
+    work = FakeRecorder().inject(before, [[("lines", "INSERT", {}, line)]], [[retry]])
+    assert list(work.duplicates.values()) == [
+        "It wrote lines (id = 7, quantity = 2), and then lines (id = 7, quantity from 2 to 4)."
+    ]
+
+
+@pytest.mark.parametrize("is_stored", [True, False])
+@pytest.mark.parametrize(
+    "row",
+    [
+        lambda action, number: audit(action=action, reference=number),
+        lambda action, number: audit(message=f"{action} {number}"),
+        lambda action, number: audit(message=f"{action} {number}", reference=number),
+    ],
+)
+def test_audit_row_about_a_retry_is_no_mistake(row, is_stored):
+    orders = [[insert(reference=number), row("ordered", number)] for number in range(60)]
+    split = 30 + is_stored
+    work = FakeRecorder().inject(orders[:30], orders[30:split], [[row("retrying", 30)], *orders[split:]])
+    assert (work.duplicates, work.partial) == ({}, [])
+
+
+def test_line_without_its_order_is_partial():
+    later = [with_lines(50)[1:], *map(with_lines, range(60, 90))]
+    work = FakeRecorder().inject(map(with_lines, range(50)), [], later)
+    assert (work.partial, work.partial_row.startswith("lines (id = ")) == (["orders"], True)
+
+
 def test_duplicate_is_found_without_known_unacknowledged_commit():
-    work = FakeRecorder().inject(map(payment, range(50)), [], map(payment, range(49, 80)))
-    assert work.duplicates == 1
+    work = FakeRecorder().inject(map(payment, range(50)), [], map(payment, range(49, 80)), confirms=False)
+    assert len(work.duplicates) == 1
 
 
-def test_retry_during_the_next_injection_is_suspected():
+def test_confirmed_value_that_is_stored_under_two_keys_is_a_duplicate():
     recorder = FakeRecorder()
-    recorder.inject(map(payment, range(200)), [payment(200)], map(payment, range(201, 210)))
-    assert (
-        recorder.inject(map(payment, [*range(210, 220), 200]), [], map(payment, range(220, 230))).suspected
-        == 1
-    )
+    rows = [[("orders", "INSERT", {}, {"id": key, "number": key - (key > 50)})] for key in range(80)]
+    for number in range(80):
+        recorder.confirm("orders", number)
+    assert verdict(recorder.inject(rows[:50], rows[50:51], rows[51:], confirms=False)) == "duplicates"
+
+
+def test_quantity_that_equals_a_confirmed_key_confirms_nothing():
+    recorder = FakeRecorder()
+    rows = [[("orders", "INSERT", {}, {"id": key, "quantity": 2})] for key in range(30)]
+    for key in {*range(30)} - {20}:
+        recorder.confirm("orders", key)
+    assert recorder.inject(rows[:20], rows[20:21], rows[21:], confirms=False).unconfirmed == 1
 
 
 def test_transaction_that_lacks_its_usual_insert_is_partial():
-    later = [[credit(1)], *map(credited, range(60, 90))]
+    later = [[credit(250)], *map(credited, range(60, 90))]
     assert FakeRecorder().inject(map(credited, range(50)), [], later).partial == ["payments"]
 
 
-def test_transaction_that_lacks_its_usual_update_is_partial():
-    later = [payment(50), *map(credited, range(60, 90))]
-    assert FakeRecorder().inject(map(credited, range(50)), [], later).partial == ["wallets"]
+def test_insert_without_its_usual_update_is_partial_only_if_a_value_links_them():
+    def linked(number):
+        return [insert(number=number), credit(number)]
+
+    for work, expected in ((linked, "partial"), (credited, "undecided")):
+        later = [payment(50), *map(work, range(60, 90))]
+        assert verdict(FakeRecorder().inject(map(work, range(1, 50)), [], later)) == expected
 
 
 def test_transaction_across_the_start_of_the_baseline_is_not_learned_as_a_usual_part():
@@ -171,7 +199,7 @@ def test_transaction_across_the_start_of_the_baseline_is_not_learned_as_a_usual_
     recorder.rows = [
         RowChange("0", 1, START + at, *row) for at, row in zip((-0.01, 0.01), credited(-1), strict=True)
     ]
-    assert recorder.inject(map(credited, range(50)), [credited(50)], [[credit(250)]]).duplicates == 1
+    assert verdict(recorder.inject(map(credited, range(50)), [credited(50)], [[credit(250)]])) == "duplicates"
 
 
 def test_transaction_that_often_lacks_a_write_is_not_partial():
@@ -185,73 +213,27 @@ def test_separate_transactions_are_out_of_step_if_one_is_skipped(retry, tables):
         return [step for number in numbers for step in (payment(number), [credit(number)])]
 
     work = FakeRecorder().inject(jobs(range(1, 50)), [payment(50)], [*retry, *jobs(range(51, 80))])
-    assert (work.duplicates, work.out_of_step) == (0, tables)
+    assert (work.duplicates, work.out_of_step) == ({}, tables)
 
 
-@pytest.mark.parametrize(("values", "most"), [(100, 0), (1000, 1), (10_000, 1)])
-def test_random_amounts_are_hardly_ever_taken_for_duplicates(values, most):
+@pytest.mark.parametrize("values", [100, 1000, 10_000])
+def test_random_amounts_are_hardly_ever_taken_for_duplicates(values):
     rng = random.Random(values)
 
-    def payments(count):
+    def draw(count):
         return [payment(rng.randrange(values)) for _ in range(count)]
 
-    failed = 0
-    for _ in range(20):
-        recorder = FakeRecorder()
-        found = [recorder.inject(payments(40), payments(1), payments(25)) for _ in range(5)]
-        failed += any(work.duplicates for work in found) or sum(work.suspected for work in found) >= 3
-    assert failed <= most
+    for _ in range(40):
+        assert not FakeRecorder().inject(draw(40), draw(1), draw(25), confirms=False).duplicates
 
 
 @pytest.mark.parametrize(
-    ("table", "key", "expected"), [("payments", "7", False), ("payments", "8", True), ("jobs", "8", False)]
+    ("baseline", "unacknowledged", "expected"),
+    [(range(18), [50], 0), (range(19), [50], 1), (range(18), [50, 51], 2), ([1, *range(40)], [50], 0)],
 )
-def test_stored_row_is_unconfirmed_if_program_confirms_only_others_of_its_table(table, key, expected):
-    rows = [RowChange("1", 1, START, "payments", "INSERT", {}, {"id": 7})]
-    assert is_unconfirmed(rows, [ConfirmedWrite(START, table, key)]) == expected
-
-
-def payments(*numbers):
-    return [payment(number) for number in numbers]
-
-
-@pytest.mark.parametrize(
-    ("baseline", "unacknowledged", "after", "expected"),
-    [
-        ([1], [50], [50], (0, 0, True)),
-        (range(10), [50], [50], (0, 0, True)),
-        (range(11), [50], [50], (1, 0, False)),
-        (range(20), [50, 51], [50, 51], (0, 0, True)),
-        (range(21), [50, 51], [50, 51], (2, 0, False)),
-        (range(14), [50], [13], (0, 0, True)),
-        (range(15), [50], [14], (1, 0, False)),
-        (range(15), [50], [13], (0, 0, False)),
-        ([1, *range(30)], [50, 51], [50, 51], (0, 2, False)),
-        ([1, *range(13)], [50], [50], (0, 0, True)),
-        ([1, *range(14)], [50], [50], (0, 1, False)),
-        ([0, *range(49)], [50], [50], (0, 1, False)),
-        ([0, *range(48)], [50], [50], (0, 0, True)),
-        ([0, 0, *range(48)], [50], [50], (0, 0, True)),
-        (range(102), [500], [501, 500], (0, 0, True)),
-        (range(104), [500], [501, 500], (0, 1, False)),
-        (range(50), [], [60, 61, 62, 61, 62], (0, 2, False)),
-        (range(50), [], [60, 61, 62, 63, 64, 65, 61], (0, 0, False)),
-        (range(50), [], [60, 61, 62, 63, 64, 61], (0, 1, False)),
-    ],
-)
-def test_repeat_counts_only_if_the_baseline_makes_chance_unlikely(baseline, unacknowledged, after, expected):
-    work = FakeRecorder().inject(payments(*baseline), payments(*unacknowledged), payments(*after))
-    assert (work.duplicates, work.suspected, work.is_undecided) == expected
-
-
-def test_worker_that_often_repeats_its_own_values_proves_nothing():
-    recorder = FakeRecorder()
-    for session, number in [(1, 0), (2, 1), (1, 0), (2, 1), *((1, number) for number in range(2, 40))]:
-        recorder.session = session
-        recorder.commit(payments(number))
-    begin = recorder.now
-    recorder.commit(payments(50, 50))
-    assert verdict(recorder.detector.examine(START, begin, {recorder.rows[-2].transaction})) == "is_undecided"
+def test_equal_value_is_evidence_only_if_enough_others_all_differ(baseline, unacknowledged, expected):
+    work = FakeRecorder().inject(payments(*baseline), payments(*unacknowledged), payments(*unacknowledged))
+    assert (len(work.duplicates), bool(work.undecided)) == (expected, not expected)
 
 
 def test_retry_is_found_on_a_new_session_while_other_workers_go_on():
@@ -261,8 +243,8 @@ def test_retry_is_found_on_a_new_session_while_other_workers_go_on():
     recorder.commit(payments(51, 52, 53))
     recorder.session = 2
     recorder.commit(payments(50, 54))
-    work = recorder.detector.examine(START, unacknowledged.at - 0.01, {unacknowledged.transaction})
-    assert (work.duplicates, work.suspected, work.is_undecided) == (1, 0, False)
+    work = recorder.detector.examine(START, unacknowledged.at - 0.01, {unacknowledged.transaction}, [])
+    assert (len(work.duplicates), work.undecided) == (1, [])
 
 
 def test_break_is_at_the_longest_pause_if_the_sessions_survive():
@@ -274,16 +256,16 @@ def test_break_is_at_the_longest_pause_if_the_sessions_survive():
     recorder.commit(payments(51))
     recorder.now += 0.5
     recorder.commit(payments(52, 53))
-    assert recorder.detector.examine(START, begin, ()).duplicates == 1
+    assert len(recorder.detector.examine(START, begin, (), []).duplicates) == 1
 
 
-@pytest.mark.parametrize(("is_restarted", "expected"), [(True, "duplicates"), (False, "is_undecided")])
+@pytest.mark.parametrize(("is_restarted", "expected"), [(True, "duplicates"), (False, "undecided")])
 def test_restarted_program_may_count_from_the_beginning(is_restarted, expected):
     recorder = FakeRecorder()
     recorder.inject(payments(*range(30)), payments(30), [])
     if is_restarted:
         recorder.detector.forget_values()
-    work = recorder.inject(payments(*range(29, -1, -1)), payments(31, 32), payments(31, 30))
+    work = recorder.inject(payments(*range(31)), payments(31), payments(31), confirms=False)
     assert verdict(work) == expected
 
 
@@ -292,31 +274,20 @@ def test_transaction_is_learned_once_although_baselines_overlap():
     recorder.inject(payments(*range(30)), [], [])
     begin = recorder.now
     recorder.commit(payments(50, 50))
-    assert verdict(recorder.detector.examine(START, begin, {recorder.rows[-2].transaction})) == "duplicates"
+    assert recorder.detector.examine(START, begin, {recorder.rows[-2].transaction}, []).duplicates
 
 
-@pytest.mark.parametrize(
-    ("samples", "unacknowledged", "after", "expected"),
-    [
-        (7, 0, [1], (0, [], False)),
-        (8, 0, [1], (0, ["payments"], False)),
-        (8, 1, [1], (0, [], True)),
-        (8, 2, [250, 250], (2, [], False)),
-    ],
-)
-def test_verdict_on_a_part_of_a_usual_transaction(samples, unacknowledged, after, expected):
-    work = FakeRecorder().inject(
-        map(credited, range(samples)),
-        map(credited, range(50, 50 + unacknowledged)),
-        [[credit(cents)] for cents in after],
-    )
-    assert (work.duplicates, work.partial, work.is_undecided) == expected
+def test_commit_beyond_the_row_limit_is_undecided(monkeypatch):
+    monkeypatch.setattr(duplicates, "MAX_COMPARED_ROWS", 30)
+    recorder = FakeRecorder()
+    recorder.commit(payments(*range(30)))
+    assert "only 30 rows" in recorder.detector.examine(START, START, {"later"}, []).undecided[0]
 
 
 def test_transaction_that_the_row_limit_has_cut_is_not_learned(monkeypatch):
     monkeypatch.setattr(duplicates, "MAX_COMPARED_ROWS", 41)
     before = [[credit(250)], *map(credited, range(20))]
-    assert FakeRecorder().inject(before, [], [[credit(1)]]).partial == ["payments"]
+    assert FakeRecorder().inject(before, [], [[credit(250)]]).partial == ["payments"]
 
 
 @pytest.mark.parametrize(

@@ -62,11 +62,18 @@ def test_advice_for_exit_depends_on_exit_message(lines: list[str], advice: str) 
     assert advice in report_text(wrote_again=False, exit_code=1, last_line=find_exit_message(lines))
 
 
-@pytest.mark.parametrize("unanswered", [0, 1])
-def test_advice_for_hang_mentions_duplicate_key_only_after_unacknowledged_commit(unanswered: int) -> None:
-    text = report_text(wrote_again=False, gap=25.0, unanswered=unanswered)
-    assert PAUSE_ADVICE in text
-    assert ("duplicate key?" in text) == bool(unanswered)
+def test_hang_is_blamed_on_a_duplicate_key_only_if_the_program_keeps_printing_that_error() -> None:
+    assert "duplicate key" not in report_text(wrote_again=False, gap=25.0, unanswered=1)
+    error = last_new_error(['duplicate key value violates unique constraint "orders_pkey"'], [])
+    text = report_text(wrote_again=False, errors_go_on=True, last_line=error)
+    assert ("earlier attempt has succeeded" in text, CLOSE_ADVICE in text) == (True, False)
+
+
+@pytest.mark.parametrize("symptom", [{"wrote_again": False}, {"silent": ["orders"]}])
+def test_open_transaction_is_the_only_cause_that_is_named(symptom: dict[str, Any]) -> None:
+    text = report_text(**symptom, uncommitted=["orders"], unanswered=1, refused_writes=2)
+    assert "It wrote to orders in a transaction that is still open, and never committed it." in text
+    assert not any(cause in text for cause in ("reader", "duplicate key", "?"))
 
 
 @pytest.mark.parametrize(
@@ -75,13 +82,13 @@ def test_advice_for_hang_mentions_duplicate_key_only_after_unacknowledged_commit
         pytest.param(
             [(1, CONNECTION_CLOSED), (4, CONNECTION_CLOSED)],
             False,
-            [CLOSE_ADVICE, PAUSE_ADVICE],
+            [CLOSE_ADVICE],
             id="recurring error",
         ),
         pytest.param(
             [(7.9, CONNECTION_CLOSED), (8, CONNECTION_CLOSED)],
             False,
-            [CLOSE_ADVICE, PAUSE_ADVICE],
+            [CLOSE_ADVICE],
             id="burst of recent errors",
         ),
         pytest.param([(1, CONNECTION_CLOSED)], False, [PAUSE_ADVICE], id="single error"),
@@ -95,13 +102,13 @@ def test_advice_for_hang_mentions_duplicate_key_only_after_unacknowledged_commit
         pytest.param(
             [(1, CONNECTION_CLOSED)],
             True,
-            [TIMEOUT_ADVICE, PAUSE_ADVICE],
+            [TIMEOUT_ADVICE],
             id="single error, unresponsive connections",
         ),
         pytest.param(
             [(1, CONNECTION_CLOSED), (4, CONNECTION_CLOSED)],
             True,
-            [TIMEOUT_ADVICE, CLOSE_ADVICE, PAUSE_ADVICE],
+            [TIMEOUT_ADVICE],
             id="recurring error, unresponsive connections",
         ),
         pytest.param([(1, "sold 5 cups")], True, [TIMEOUT_ADVICE], id="no error, unresponsive connections"),
@@ -187,14 +194,14 @@ def test_refused_writes_get_reader_advice_if_ongoing_else_pause_advice() -> None
     ("observations", "mentions_lost", "mentions_duplicates"),
     [
         ({"is_retry_untested": True}, False, False),
-        ({"confirmed": 5, "has_indistinct_transactions": True}, True, False),
+        ({"confirmed": 5, "undecided": ["why"]}, True, False),
         ({"confirmed": 5, "unchecked": ["orders"]}, False, True),
     ],
 )
 def test_summary_rules_out_lost_and_duplicate_rows_only_if_checked(
     observations: dict[str, Any], mentions_lost: bool, mentions_duplicates: bool
 ) -> None:
-    text = report_text(**observations)
+    text = report_text(**observations, unanswered=1)
     assert ("is missing" in text, "twice" in text) == (mentions_lost, mentions_duplicates)
 
 
@@ -242,17 +249,17 @@ def test_driver_is_named_only_if_files_or_output_show_exactly_one(
     assert bool(example_fix_lines(NO_TIMEOUT, driver, engine)) == bool(driver)
 
 
-def test_errors_that_end_by_themselves_point_to_backoff_first() -> None:
+def test_errors_that_end_by_themselves_point_to_backoff() -> None:
     text = report_text(gap=10.0, errors_go_on=True, last_line=CONNECTION_CLOSED)
-    assert text.index("its driver or pool") < text.index(CLOSE_ADVICE)
+    assert ("its driver or pool" in text, CLOSE_ADVICE in text) == (True, False)
     assert "With psycopg" not in text
 
 
 @pytest.mark.parametrize("engine", [POSTGRESQL, MYSQL])
 def test_advice_against_duplicates_covers_the_whole_transaction(engine: str) -> None:
-    text = report_text(twice=1, engine=engine)
+    text = report_text(twice=1, engine=engine, repeated=["It wrote cart (id = 7)."], repeated_tables=["cart"])
     assert "skip the rest of the transaction" in text
-    assert "UPDATE wallets" in text
+    assert ("cart (id = 7)" in text, "write to cart" in text) == (True, True)
 
 
 @pytest.mark.parametrize("drops_packets", [True, False])
@@ -279,7 +286,7 @@ def test_summary_omits_database_recovery_if_there_was_no_downtime() -> None:
         ({"reported_closed_connections": True}, "its first error", True),
         ({"reported_closed_connections": True, "last_line": "Error"}, "its first error", False),
         ({"refusals_go_on": True}, "stayed on a reader", True),
-        ({"note": "It used no reader."}, "twice. It used no reader.", True),
+        ({"note": "It used no reader."}, "recovered. It used no reader.", True),
         ({"gap": 9.0, "downtime": 0.5}, "recovered after 0.5 s", True),
         ({"gap": 9.0, "downtime": 0.4}, "the whole time", True),
         ({"wrote_again": False}, "stopped waiting", True),

@@ -91,7 +91,8 @@ def test_late_confirmations_of_pruned_rows_are_excused_once():
     assert orders.check([1, 2]) == [1]
 
 
-@pytest.mark.parametrize(("operation", "expected"), [("INSERT", True), ("UPDATE", False)])
-def test_only_an_insert_can_be_unconfirmed_whatever_its_schema_and_case(operation, expected):
-    rows = [RowChange("1", 1, 0, "shop.Orders", operation, {}, {"id": 7})]
-    assert lost_writes.is_unconfirmed(rows, [ConfirmedWrite(0, "ORDERS", "8")]) == expected
+@pytest.mark.parametrize("key", [7, 8])
+def test_row_is_confirmed_by_its_key_whatever_its_schema_and_case(key):
+    rows = [RowChange("1", 1, 0, "shop.Orders", "INSERT", {}, {"id": number}) for number in (7, 8)]
+    keys = lost_writes.ConfirmedKeys(rows, [ConfirmedWrite(0, "ORDERS", str(key))])
+    assert keys.are_confirmed(keys.of(rows[:1])) == (key == 7)

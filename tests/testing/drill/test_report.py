@@ -30,6 +30,39 @@ def test_junit_report_is_valid_xml_despite_control_characters_in_output() -> Non
     assert "[31m<Error> &  more" in str(failure.get("message"))
 
 
+@pytest.mark.parametrize(
+    ("outcomes", "verdict", "counts"),
+    [
+        (OUTCOMES[:1], "✓ The program passed the drill.", (1, 0, 0, 0, "")),
+        ([Outcome("cut", "…")], "✓ The program passed what was checked.", (0, 0, 1, 0, "")),
+        (OUTCOMES, "✗ The program failed the drill.", (1, 1, 0, 0, ", 1 skipped, 1 not completed")),
+        (OUTCOMES[2:3], "- No incident ran.", (0, 0, 0, 0, ", 1 skipped")),
+        (
+            [OUTCOMES[0], Outcome("az", "…", skipped="ended", went_wrong=True, was_reached=False)],
+            "- The drill is incomplete.",
+            (1, 0, 0, 1, ""),
+        ),
+    ],
+)
+def test_verdict_counts_each_incident_once(
+    outcomes: list[Outcome], verdict: str, counts: tuple[Any, ...]
+) -> None:
+    template = "{} Incidents: {} passed, {} failed, {} passed with something not checked, {} not reached{}."
+    assert report.describe_verdict(outcomes) == template.format(verdict, *counts)
+
+
+def test_summary_wraps_at_spaces_and_keeps_code_whole() -> None:
+    outcome = Outcome(
+        "a", "…", twice=1, repeated=["It wrote cart (id = :smile:)."], mistakes=["stores twice"]
+    )
+    console = Console(file=io.StringIO(), width=40, soft_wrap=True)
+    report.print_summary(outcome, console, "1 of 1")
+    prose, code = console.file.getvalue().split("With any driver:")
+    assert max(map(len, prose.splitlines())) <= 40
+    assert " ".join(outcome.summary.split()) in " ".join(prose.split())
+    assert all(line in code for line in outcome.examples[1:])
+
+
 def test_sparkline_shows_dots_for_intervals_without_commits() -> None:
     assert report.format_sparkline([4, 8, 0, 0, 1]) == "▄█··▁"
     assert report.format_sparkline([0]) == "·"
@@ -78,18 +111,19 @@ def test_json_report_passes_only_if_every_incident_does() -> None:
         ({"downtime": 1.0, "gap": 2.0, "transactions": [1, 0]}, "✓ cut 1.0 s 2.0 s not checked 0 █·"),
         ({"confirmed": 5, "unanswered": 1, "strikes": 2}, "✓ cut 2 of 2 0.0 s 0.0 s 0 0"),
         (
-            {"confirmed": 5, "unchecked": ["orders"], "has_indistinct_transactions": True},
+            {"confirmed": 5, "unchecked": ["orders"], "undecided": ["why"]},
             "✓ cut 0.0 s 0.0 s not checked not checked",
         ),
         (
-            {"lost": ["jobs 1"], "unchecked": ["orders"], "twice": 2, "has_indistinct_transactions": True},
+            {"lost": ["jobs 1"], "unchecked": ["orders"], "twice": 2, "undecided": ["why"]},
             "✗ cut 0.0 s 0.0 s 1 2",
         ),
         ({"wrote_again": False}, "✗ cut 0.0 s ongoing not checked 0"),
         ({"confirmed": 5, "is_retry_untested": True}, "✓ cut 0.0 s 0.0 s 0 not checked"),
-        ({"confirmed": 5, "unconfirmed": 1}, "✓ cut 0.0 s 0.0 s 0 not checked"),
         ({"confirmed": 5, "out_of_step": ["a", "b"]}, "✓ cut 0.0 s 0.0 s 0 not checked"),
-        ({"skipped": "no reader"}, "- cut"),
+        ({"skipped": "no reader"}, "- cut skipped"),
+        ({"skipped": "oh", "went_wrong": True}, "- cut not completed"),
+        ({"skipped": "ended", "went_wrong": True, "was_reached": False}, "- cut not reached"),
     ],
 )
 def test_table_tells_zero_from_not_checked(fields: dict[str, Any], row: str) -> None:
@@ -100,9 +134,9 @@ def test_table_tells_zero_from_not_checked(fields: dict[str, Any], row: str) -> 
 
 
 def test_summary_json_and_junit_say_what_a_pass_leaves_unchecked() -> None:
-    outcome = Outcome("cut", "…", has_indistinct_transactions=True)
+    outcome = Outcome("cut", "…", undecided=["why"])
     assert "Not checked: duplicates." in outcome.summary
-    assert "no sign" not in outcome.summary
+    assert "nothing twice" not in outcome.summary
     assert list(report.build_json_report([outcome], 1)["incidents"][0]["not_checked"]) == [
         "lost rows",
         "duplicates",
@@ -165,6 +199,7 @@ def test_json_and_junit_have_the_fields_that_programs_read() -> None:
     data = report.build_json_report(outcomes, 7, 1)
     incident = data.pop("incidents")[0]
     conditions = report.describe_conditions(outcomes, 1)
+    assert data.pop("verdict") == report.describe_verdict(outcomes)
     assert data == {"seed": 7, "passed": False, "downtime": 1, "conditions": conditions}
     expected = {"away": 1, "gap": 9, "delay": 8, "held": 2, "passed": False, "examples": failed.examples}
     assert incident.items() >= {**expected, "sentence": failed.summary}.items()

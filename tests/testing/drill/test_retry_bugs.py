@@ -32,6 +32,7 @@ from aurora_lab.testing.cluster import MYSQL, ProgramCluster, temporary_cluster
 from aurora_lab.testing.connection_env import build_program_environment
 from aurora_lab.testing.name_resolution import resolvable_endpoints
 from aurora_lab.testing.write_probe import WriteProbe
+from support import ROOT
 from support.commands import run_command
 
 CASES = sorted(path.parent for path in Path(__file__).with_name("retry_bugs").glob("*/bug.py"))
@@ -39,6 +40,7 @@ DRILL = (sys.executable, "-m", "aurora_lab.cli", "drill")
 OPTIONS_LINE = re.compile(r"^# drill: (.*)$", re.MULTILINE)
 USER_SCHEMAS_SQL = "SELECT nspname::text FROM pg_namespace WHERE nspname = 'public' OR nspowner = %s::regrole"
 WALLET = Path(__file__).with_name("clients") / "wallet_variants.py"
+PARTS = WALLET.with_name("program_parts.py")
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 
@@ -187,6 +189,51 @@ def test_correct_wallet_gets_clean_pass(
     cluster: ProgramCluster, tmp_path: Path, variant: str, options: str
 ) -> None:
     result = drill(cluster, tmp_path, options, WALLET, *variant.split())
+    assert not (result.mistakes or result.not_checked), result
+
+
+@pytest.mark.parametrize("engine", ["cluster", "mysql_cluster"])
+@pytest.mark.parametrize(
+    ("parts", "mistakes", "evidence"),
+    [
+        ("confirms upsert", {"stores twice"}, "quantity from"),
+        ("confirms counter", {"stores twice"}, "campaigns (id = 1, conversions from"),
+        ("late-key audit", {"stores twice"}, "orders (id = "),
+        ("confirms guarded audit logs", set(), "retrying"),
+        ("confirms guarded audit counter", set(), "It stored nothing twice"),
+    ],
+)
+def test_program_from_parts_gets_true_verdict_with_evidence(
+    request: pytest.FixtureRequest, engine: str, parts: str, mistakes: set[str], evidence: str
+) -> None:
+    folder = request.getfixturevalue("tmp_path")
+    result = drill(request.getfixturevalue(engine), folder, "--only cut --strikes 4", PARTS, *parts.split())
+    assert (result.mistakes, evidence in repr(result)) == (mistakes, True), result
+
+
+@pytest.mark.parametrize("engine", ["cluster", "mysql_cluster"])
+def test_missing_commit_is_named_with_its_table(
+    request: pytest.FixtureRequest, tmp_path: Path, engine: str
+) -> None:
+    result = drill(request.getfixturevalue(engine), tmp_path, "--only cut", PARTS, "forgets-commit")
+    assert result.mistakes == {"hangs"}, result
+    assert "It wrote to orders in a transaction that is still open" in repr(result)
+
+
+def test_sqlalchemy_with_asyncpg_starts_unchanged_and_uses_tls(
+    cluster: ProgramCluster, tmp_path: Path
+) -> None:
+    result = drill(
+        cluster, tmp_path, "--only cut --strikes 2", WALLET.with_name("sqlalchemy_asyncpg_stock.py")
+    )
+    assert not (result.mistakes or result.not_checked), result
+
+
+def test_worker_of_the_manual_gets_clean_pass(cluster: ProgramCluster, tmp_path: Path) -> None:
+    manual = (ROOT / "docs/applications/drill.md").read_text(encoding="utf-8")
+    worker = tmp_path / "worker.py"
+    worker.write_text(manual.split("```python\n")[1].split("```")[0], encoding="utf-8")
+    result = drill(cluster, tmp_path, "--only crash --only cut --only failover --strikes 2", worker)
     assert not (result.mistakes or result.not_checked), result
 
 

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import json
 import random
+import shlex
 import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
-from unittest.mock import Mock
+from unittest.mock import MagicMock, Mock
 from xml.etree import ElementTree
 
 import pytest
@@ -410,6 +411,35 @@ def test_each_result_reaches_a_pipe_before_the_next_incident_ends() -> None:
 def test_downtime_that_would_have_no_effect_is_refused(options: list[str], message: str) -> None:
     result = CliRunner().invoke(command.drill_command, [*options, "--", "true"])
     assert (result.exit_code, message in result.output) == (2, True)
+
+
+def test_earlier_junit_report_does_not_outlast_a_drill_that_never_begins(tmp_path: Path) -> None:
+    junit = tmp_path / "drill.xml"
+    junit.write_text("<testsuite><testcase name='passed'/></testsuite>", encoding="utf-8")
+    CliRunner().invoke(command.drill_command, ["--only=cut", f"--junit={junit}", "--", "no-such-program"])
+    assert [case.get("name") for case in ElementTree.parse(junit).findall("testcase[error]")] == ["cut"]
+
+
+def test_report_ends_with_the_verdict_and_a_command_that_repeats_the_drill(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    for name in (
+        "temporary_cluster",
+        "build_program_environment",
+        "resolvable_endpoints",
+        "ProgramUnderTest",
+    ):
+        monkeypatch.setattr(command, name, MagicMock())
+    drill = Mock(run=lambda _incidents, on_outcome: on_outcome(Outcome("cut", "…", confirmed=1)))
+    monkeypatch.setattr(command, "Drill", Mock(return_value=drill))
+    options = ["--only=cut", "--gap=2.5", "--restart", "--", "echo", "a b"]
+    output = CliRunner().invoke(command.drill_command, options).stdout
+    assert "\n\n✓ The program passed the drill." in output
+    again = shlex.split(output.splitlines()[-1].partition("aurora-lab drill")[2])
+    assert again[2:] == ["--only", "cut", "--gap", "2.5", "--restart", "--", "echo", "a b"]
+    assert CliRunner().invoke(command.drill_command, again).stdout == output
+    longer = " ".join(output.split()).partition("To try that, add ")[2].partition(". ")[0].split()
+    assert CliRunner().invoke(command.drill_command, [*longer, *again]).exit_code == 0
 
 
 def test_list_option_prints_all_incident_names() -> None:

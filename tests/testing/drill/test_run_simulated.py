@@ -90,6 +90,7 @@ def confirm_anyway(worker, world):
 
 def store_again(worker, world):
     worker.retry = world.recorder.rows[-1].after["number"]
+    world.program.confirmed_writes.pop()  # it never saw that commit succeed
 
 
 def test_measurements_of_a_program_that_recovers(simulate):
@@ -158,7 +159,7 @@ def test_verdict_on_program(simulate, workers, mistakes, fields):
 
 def test_incident_is_not_charged_with_what_happened_in_an_earlier_one(simulate):
     def blunder(worker, world):
-        for mistake in (stay_on_reader, keep_password, confirm_anyway, store_again):
+        for mistake in (stay_on_reader, keep_password, store_again, confirm_anyway):
             mistake(worker, world)
         world.program.print("FATAL: the server is a reader")
 
@@ -361,19 +362,22 @@ def test_history_has_a_write_after_a_failover_that_completes_late(simulate):
     assert world.recorder.rows[-1].at > completed_at[-1]
 
 
-def test_suspected_duplicates_count_from_the_third_of_one_incident(simulate):
-    def retry_with_new_values(worker, world):
+def test_retry_with_a_new_key_is_reported_with_both_rows(simulate):
+    def retry(worker, world):
+        worker.retry = world.recorder.rows[-1].after["number"]
         reconnect(worker, world)
-        if world.probe.is_up:
-            row = world.recorder.rows[-1]
-            after = {**row.after, "id": -row.after["id"], "nonce": world.now}
-            world.recorder.rows.append(row._replace(transaction=str(world.now), at=world.now, after=after))
 
-    for repeats, twice in ((2, 0), (3, 1)):
-        world = simulate(Worker(retry_with_new_values))
-        incidents = [world.incident(name, lost_ack_injections=EVERY_INJECTION) for name in "ab"]
-        outcomes = drill(world, *incidents, repeats=repeats)
-        assert [(each.twice, each.has_indistinct_transactions) for each in outcomes] == [(twice, True)] * 2
+    world = simulate(Worker(retry))
+    outcome = drill(world, world.incident(lost_ack_injections=EVERY_INJECTION))
+    (key,) = world.injections[0].unacknowledged
+    assert (outcome.mistakes, outcome.repeated_tables) == (["stores twice"], ["orders"])
+    assert f"orders (id = {key}, number = {key}), and then orders (id = " in outcome.summary
+
+
+def test_open_transaction_reaches_the_outcome_of_a_program_that_stores_nothing(simulate):
+    world = simulate(Worker(exit_thread))
+    world.recorder.uncommitted = ["orders"]
+    assert drill(world).uncommitted == ["orders"]
 
 
 def test_writes_that_move_to_the_default_schema_are_reported(simulate):
@@ -488,6 +492,10 @@ def test_merged_outcome_is_the_worst_one_with_the_doubts_of_all():
         "has_cached_address": True,
         "confirmed": 9,
         "twice": 1,
+        "repeated": ["e"],
+        "repeated_tables": ["f"],
+        "undecided": ["g"],
+        "unanswered": 1,
         "lost": ["a 1", "a 2"],
     }
     first = Outcome("first", "…", gap=9, sessions_before=4, sessions_after=4, unconfirmed=1, **doubts)

@@ -419,11 +419,8 @@ def duplicates_after_retry(statement: str, cluster: ProgramCluster, program: Ses
     newest = "SELECT transaction::text FROM aurora_lab_drill.notes ORDER BY at DESC LIMIT 1"
     ((unacknowledged,),) = triggers.query_recorder(cluster, writer, newest)
     program.execute(statement.encode())
-    return (
-        duplicates.DuplicateDetector(TriggerRecorder(cluster))
-        .examine(since, began, {unacknowledged})
-        .duplicates
-    )
+    detector = duplicates.DuplicateDetector(TriggerRecorder(cluster))
+    return len(detector.examine(since, began, {unacknowledged}, []).duplicates)
 
 
 @pytest.mark.slow(ci=True)

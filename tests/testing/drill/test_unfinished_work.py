@@ -81,6 +81,27 @@ def test_counters_have_no_intermediate_step(detector, accounts):
     assert (detector.find_stuck_rows(rows[:50], rows[50:], ()), detector.untested_steps) == ([], [])
 
 
+@pytest.mark.parametrize("products", [5, 12, 40])
+@pytest.mark.parametrize("is_in_turn", [True, False])
+def test_stock_that_begins_equal_for_all_products_is_no_unfinished_work(detector, products, is_in_turn):
+    rng = random.Random(products)
+    stock = [100] * products
+    rows = jobs(lambda key: changes(key, None, {"stock": 100}), range(products))
+    for number in range(120):
+        key = number % products if is_in_turn else rng.randrange(products)
+        stock[key] -= 1
+        rows += changes(key, {"stock": stock[key] + 1}, {"stock": stock[key]})
+    assert (detector.find_stuck_rows(rows[:-40], rows[-40:], ()), detector.untested_steps) == ([], [])
+
+
+def test_job_with_numbered_states_can_be_stuck(detector):
+    def job(key):
+        return changes(key, {"state": 0}, {"state": 1}, {"state": 2})
+
+    stuck = detector.find_stuck_rows(jobs(job, range(10)), [job(10)[0], *jobs(job, range(11, 20))], ())
+    assert stuck == ["jobs 10 after `UPDATE jobs SET state = 1`"]
+
+
 def test_claim_is_untested_until_one_is_unacknowledged_in_this_incident(detector):
     before = jobs(with_state, range(10))
     insert, claim, _ = after = with_state(10)
