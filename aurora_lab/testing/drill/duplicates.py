@@ -78,7 +78,8 @@ class DuplicateDetector:
             items.index(waiting[-1]) + 1 if waiting else max(pauses, key=pauses.__getitem__, default=count)
         )
         last, first = _find_last_and_first(items[:split], items[split:], waiting)
-        later = [item for item in items[count:] if item not in first]
+        shapes = {item.shape for item in baseline}
+        later = [item for item in items[count:] if item.shape in shapes and item not in first]
         audit = _Audit(baseline, later, first, ConfirmedKeys(rows, confirmed))
         if len(after) == MAX_COMPARED_ROWS and unacknowledged and not (waiting and first):
             audit.work.undecided.append(
@@ -125,13 +126,15 @@ class _Audit:
         doubt = ""
         for retry in later:
             # The retry of a confirmed commit had that commit's key.
-            is_new = is_confirmed and any(
-                self._keys.of(retry.rows).get(name, own) - own for name, own in keys.items()
-            )
+            new_keys = [own - keys.get(table, set()) for table, own in self._keys.of(retry.rows).items()]
+            is_new = is_confirmed and any(new_keys)
+            is_odd = retry.shape not in self._shapes and self._shapes[commit.shape] >= MIN_USUAL
+            # A fault can also lose an acknowledgment by chance. Then the confirmation comes after the retry.
+            is_late = is_odd and self._keys.are_confirmed(keys, after=retry.at)
+            is_due = is_late or (is_lost and (is_odd or retry in self._first))
             for effect in retry.effects if retry in self._first or not is_new else ():
                 if earlier := next((index[link] for link in self._links(effect) if link in index), None):
-                    is_odd = retry.shape not in self._shapes and self._shapes[commit.shape] >= MIN_USUAL
-                    is_repeat = self._compare(earlier, effect, is_odd=is_odd, is_new=is_new, is_lost=is_lost)
+                    is_repeat = self._compare(earlier, effect, is_odd=is_odd, is_new=is_new, is_due=is_due)
                     if is_repeat and retry in self._first:
                         self.work.duplicates[retry] = f"It wrote {earlier}, and then {effect}."
                         return
@@ -154,36 +157,35 @@ class _Audit:
                 yield effect.kind, name, value
         yield effect.kind if effect.key else effect.row
 
-    def _compare(self, old: Effect, new: Effect, *, is_odd: bool, is_new: bool, is_lost: bool) -> bool | None:
-        """Return whether an effect repeats another, or None if it may. An odd transaction needs a fault to occur."""
+    def _compare(self, old: Effect, new: Effect, *, is_odd: bool, is_new: bool, is_due: bool) -> bool | None:
+        """Return whether an effect repeats another, or None if it may.
+
+        An odd transaction never occurs without a fault. A due one comes where a retry is to be expected.
+        """
         shared = {name for name, value in new.cells.items() if old.cells.get(name) == value}
         fresh = {name for name in new.cells if (new.kind, name) in self._identifying}
-        is_unexplained = is_lost and new.kind not in {kind for shape in self._shapes for kind in shape}
         if new.change.before and new.row == old.row:
             added = shared & new.added.keys()
             shared &= {*added, WHOLE_ROW} if added else set()
             # A step of one, beside other values or under such a name, may count the attempts.
-            is_equal = any(
+            is_same = is_equal = any(
                 new.added[name] != 1 or (old.kind == new.kind and not ATTEMPT_COUNTER.search(name))
                 for name in added
             )
-            is_same = is_equal
-            is_new &= bool(old.change.before)
+            is_new &= bool(old.change.before)  # new work has no reason to add to the commit's own row
             # A retry may also compute its amount anew, or toggle a value.
-            is_alike = added or (is_lost and old.kind == new.kind) or (is_unexplained and new.added)
+            is_alike = added or (is_due and (old.kind == new.kind or new.added))
         else:
             is_equal = WHOLE_ROW in shared and not new.generated.issuperset(new.values)
             is_same = old.kind == new.kind and new.differs_only_in(fresh, old)
-            is_alike = shared & fresh or (
-                not new.change.before and (WHOLE_ROW in shared or (is_odd and is_lost))
-            )
+            is_alike = shared & fresh or (not new.change.before and (WHOLE_ROW in shared or is_due))
         if is_new:
             is_key = any(
                 self._keys.is_confirmed(new.change.table, new.values.get(name)) for name in shared & fresh
             )
             return (is_same and is_key) or (None if shared & fresh else False)
         is_rare = any(self._values[new.kind, name][new.cells[name]] <= 1 for name in shared)
-        if (is_same and shared & fresh) or (is_equal and is_odd and (is_lost or is_rare)):
+        if (is_same and shared & fresh) or (is_equal and is_odd and (is_due or is_rare)):
             return True
         return None if is_alike else False
 

@@ -98,7 +98,9 @@ class ConfirmedKeys:
 
     def __init__(self, rows: Sequence[RowChange], confirmed_writes: Sequence[ConfirmedWrite]) -> None:
         self._confirmed = {
-            (write.table.lower(), key) for write in confirmed_writes for key in _key_spellings(write.key)
+            (write.table.lower(), key): write.at
+            for write in confirmed_writes
+            for key in _key_spellings(write.key)
         }
         matches = Counter(
             (table, name)
@@ -112,12 +114,14 @@ class ConfirmedKeys:
         # Another column, such as a quantity, may equal a few of the keys.
         self._columns = dict(column for column, _ in reversed(matches.most_common()))
 
-    def is_confirmed(self, table: str, key: object) -> bool:
-        return (unqualified(table).lower(), str(key)) in self._confirmed
+    def is_confirmed(self, table: str, key: object, after: float = 0.0) -> bool:
+        return self._confirmed.get((unqualified(table).lower(), str(key)), -1.0) >= after
 
-    def are_confirmed(self, keys: dict[str, set[str]]) -> bool:
+    def are_confirmed(self, keys: dict[str, set[str]], after: float = 0.0) -> bool:
         """Return whether there are keys, and one of each table's is confirmed."""
-        return bool(keys) and all(any(self.is_confirmed(table, key) for key in keys[table]) for table in keys)
+        return bool(keys) and all(
+            any(self.is_confirmed(table, key, after) for key in keys[table]) for table in keys
+        )
 
     def of(self, rows: Sequence[RowChange]) -> dict[str, set[str]]:
         """Return the keys of these rows, for each table whose rows the program confirms."""

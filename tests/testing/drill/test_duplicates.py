@@ -153,9 +153,21 @@ def test_audit_row_about_a_retry_is_no_mistake(row, is_stored):
     assert (work.duplicates, work.partial) == ({}, [])
 
 
+def test_audit_row_with_new_values_is_undecided_even_without_a_baseline():
+    orders = [[insert(), audit(token=number)] for number in range(5)]
+    assert (
+        verdict(FakeRecorder().inject(orders[:2], orders[2:3], [[audit(token=9)], *orders[3:]]))
+        == "undecided"
+    )
+
+
+def test_update_before_the_confirmation_of_the_last_commit_repeats_that_commit():
+    assert verdict(FakeRecorder().inject(map(credited, range(50)), [], [[credit(250)]])) == "duplicates"
+
+
 def test_line_without_its_order_is_partial():
     later = [with_lines(50)[1:], *map(with_lines, range(60, 90))]
-    work = FakeRecorder().inject(map(with_lines, range(50)), [], later)
+    work = FakeRecorder().inject(map(with_lines, range(50)), [], later, confirms=False)
     assert (work.partial, work.partial_row.startswith("lines (id = ")) == (["orders"], True)
 
 
@@ -182,7 +194,7 @@ def test_quantity_that_equals_a_confirmed_key_confirms_nothing():
 
 def test_transaction_that_lacks_its_usual_insert_is_partial():
     later = [[credit(250)], *map(credited, range(60, 90))]
-    assert FakeRecorder().inject(map(credited, range(50)), [], later).partial == ["payments"]
+    assert FakeRecorder().inject(map(credited, range(50)), [], later, confirms=False).partial == ["payments"]
 
 
 def test_insert_without_its_usual_update_is_partial_only_if_a_value_links_them():
@@ -191,7 +203,7 @@ def test_insert_without_its_usual_update_is_partial_only_if_a_value_links_them()
 
     for work, expected in ((linked, "partial"), (credited, "undecided")):
         later = [payment(50), *map(work, range(60, 90))]
-        assert verdict(FakeRecorder().inject(map(work, range(1, 50)), [], later)) == expected
+        assert verdict(FakeRecorder().inject(map(work, range(1, 50)), [], later, confirms=False)) == expected
 
 
 def test_transaction_across_the_start_of_the_baseline_is_not_learned_as_a_usual_part():
@@ -287,7 +299,7 @@ def test_commit_beyond_the_row_limit_is_undecided(monkeypatch):
 def test_transaction_that_the_row_limit_has_cut_is_not_learned(monkeypatch):
     monkeypatch.setattr(duplicates, "MAX_COMPARED_ROWS", 41)
     before = [[credit(250)], *map(credited, range(20))]
-    assert FakeRecorder().inject(before, [], [[credit(250)]]).partial == ["payments"]
+    assert FakeRecorder().inject(before, [], [[credit(250)]], confirms=False).partial == ["payments"]
 
 
 @pytest.mark.parametrize(

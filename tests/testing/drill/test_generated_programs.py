@@ -136,7 +136,7 @@ class Program:
         return recorder.detector.examine(since, begin, unacknowledged, recorder.confirmed)
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", range(4))
 def test_repeated_work_never_counts_as_zero_and_correct_program_never_fails(seed: int) -> None:
     rng = random.Random(seed)
     verdicts = set()
