@@ -306,8 +306,7 @@ def _print_report(outcomes: Sequence[Outcome], seed: int, downtime: float | None
 def _repeat_command(seed: int) -> str:
     """Return this command line with its seed, for a shell."""
     invocation = click.get_current_context()
-    words = ["uv", "run"] if "UV_RUN_RECURSION_DEPTH" in os.environ else []
-    words += ["aurora-lab", "drill", "--seed", str(seed)]
+    words = ["--seed", str(seed)]
     for option in invocation.command.params:
         name = option.name or ""
         is_given = invocation.get_parameter_source(name) is ParameterSource.COMMANDLINE
@@ -315,7 +314,8 @@ def _repeat_command(seed: int) -> str:
             value = invocation.params[name] if option.expose_value else context.get_home().folder
             for each in value if isinstance(value, tuple) else [value]:
                 words += [option.opts[0]] if option.is_flag else [option.opts[0], str(each)]
-    return shlex.join([*words, "--", *invocation.params["command"]])
+    words += ["--", *invocation.params["command"]]
+    return f"{invocation.command_path} {shlex.join(words)}"
 
 
 def _temporary_cluster(

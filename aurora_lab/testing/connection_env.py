@@ -77,7 +77,7 @@ def build_program_environment(cluster: ProgramCluster, environ: Mapping[str, str
         variables |= build_connection_variables(login, *addresses, jdbc_tls_options=jdbc_tls_options)
         # The URLs have no sslmode, because SQLAlchemy passes it on to drivers that refuse it. Drivers read PGSSLMODE
         # instead, except for Postgres.js.
-        variables["PGSSL"] = variables["PGSSLMODE"]
+        variables["PGSSL"] = jdbc_tls_options["sslmode"]
     return {
         **variables,
         NODE_CA_VARIABLE: str(_node_ca_bundle(home, environ)),

@@ -435,7 +435,7 @@ def test_report_ends_with_the_verdict_and_a_command_that_repeats_the_drill(
     options = ["--only=cut", "--gap=2.5", "--restart", "--", "echo", "a b"]
     output = CliRunner().invoke(command.drill_command, options).stdout
     assert "\n\n✓ The program passed the drill." in output
-    again = shlex.split(output.splitlines()[-1].partition("aurora-lab drill")[2])
+    again = shlex.split(output.splitlines()[-1].partition(": drill ")[2])
     assert again[2:] == ["--only", "cut", "--gap", "2.5", "--restart", "--", "echo", "a b"]
     assert CliRunner().invoke(command.drill_command, again).stdout == output
     longer = " ".join(output.split()).partition("To try that, add ")[2].partition(". ")[0].split()
