@@ -192,7 +192,9 @@ class _Audit:
     def examine_part(self, item: Transaction, items: Sequence[Transaction]) -> None:
         """Record whether a transaction that opens its session is only a part of a usual one."""
         wholes = [shape for shape, count in self._shapes.items() if count >= MIN_USUAL and item.shape < shape]
-        omitted = sorted({table for shape in wholes[:1] for table, _ in shape} - item.tables)
+        omitted = sorted(
+            {table for shape in wholes[:1] for table, _ in shape} - {row.table for row in item.rows}
+        )
         opener = next(other for other in items if other.session == item.session)
         if item is not opener or item.shape in self._shapes or not (omitted and item.effects):
             return
@@ -217,7 +219,8 @@ class _Audit:
                 if name not in effect.generated or isinstance(value, str)  # two sequences may run in step
             )
             if is_orphan or not all(map(ATTEMPT_COUNTER.search, effect.added)):
-                self.work.partial, self.work.partial_row = omitted, str(effect)
+                self.work.partial = omitted
+                self.work.partial_row = str(effect)
                 return
             self.work.undecided.append(
                 f"It wrote {effect} without its usual write to {omitted[0]}. {LOG_ELSEWHERE}"

@@ -115,7 +115,9 @@ def _merge_outcomes(outcomes: Sequence[Outcome]) -> Outcome:
     worst.confirmed = max(outcome.confirmed for outcome in outcomes)
     # The limits may have tolerated these in another injection.
     most = max(outcomes, key=lambda outcome: outcome.twice)
-    worst.twice, worst.repeated, worst.repeated_tables = most.twice, most.repeated, most.repeated_tables
+    worst.twice = most.twice
+    worst.repeated = most.repeated
+    worst.repeated_tables = most.repeated_tables
     worst.lost = max((outcome.lost for outcome in outcomes), key=len)
     return worst
 
@@ -501,7 +503,7 @@ class Drill:
         )
         outcome.twice = max(context.duplicates, len(work.duplicates))
         outcome.repeated = list(work.duplicates.values()) or context.repeated_rows
-        outcome.repeated_tables = sorted({table for item in work.duplicates for table in item.tables})
+        outcome.repeated_tables = sorted({row.table for item in work.duplicates for row in item.rows})
         outcome.undecided = work.undecided
         outcome.has_indistinct_transactions = bool(work.undecided)
         outcome.unconfirmed = work.unconfirmed

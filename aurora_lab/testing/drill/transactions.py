@@ -31,7 +31,7 @@ class Effect:
     values: dict[str, Any]
     """What was inserted or, in an update, set or added."""
     added: dict[str, Any]
-    generated: frozenset[str]
+    generated: set[str]
     """The columns that any retry may fill anew: keys, times and computed defaults."""
 
     @cached_property
@@ -77,10 +77,6 @@ class Transaction:
     def shape(self) -> frozenset[Kind]:
         return frozenset(effect.kind for effect in self.effects)
 
-    @cached_property
-    def tables(self) -> frozenset[str]:
-        return frozenset(row.table for row in self.rows)
-
 
 def group_transactions(
     rows: Sequence[RowChange], volatile: Collection[Column], unique_indexes: Sequence[tuple[str, list[str]]]
@@ -94,17 +90,14 @@ def group_transactions(
     volatile = set(volatile) - {
         (table, name) for table, names in unique_indexes if names[1:] for name in names
     }
-    generated = {
-        table: frozenset(name for owner, name in volatile if owner == table)
-        for table in {row.table for row in rows}
-    }
+    generated = {table: {name for owner, name in volatile if owner == table} for table, _ in volatile}
     inserted_keys: set[str] = set()
     transactions = []
     for transaction, changes in rows_by_transaction.items():
         effects = []
         deleted = set()
         for row in changes:
-            effect = _to_effect(row, primary_keys.get(row.table, []), generated[row.table])
+            effect = _to_effect(row, primary_keys.get(row.table, []), generated.get(row.table, set()))
             if row.operation == "DELETE":
                 deleted.add((row.table, effect.cells[WHOLE_ROW]))
             elif row.operation == "INSERT":
@@ -120,7 +113,7 @@ def group_transactions(
     return transactions
 
 
-def _to_effect(row: RowChange, key_columns: Sequence[str], generated: frozenset[str]) -> Effect:
+def _to_effect(row: RowChange, key_columns: Sequence[str], generated: set[str]) -> Effect:
     values = row.after or row.before
     key = {name: values.get(name) for name in key_columns}
     added = {}
