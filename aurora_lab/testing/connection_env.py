@@ -76,7 +76,7 @@ def build_program_environment(cluster: ProgramCluster, environ: Mapping[str, str
         jdbc_tls_options = {"sslmode": "verify-full", "sslrootcert": str(home.ca_file)}
         variables |= build_connection_variables(login, *addresses, jdbc_tls_options=jdbc_tls_options)
         # The URLs have no sslmode, because SQLAlchemy passes it on to drivers that refuse it. Drivers read PGSSLMODE
-        # instead, except for Postgres.js.
+        # instead, except for older versions of Postgres.js.
         variables["PGSSL"] = jdbc_tls_options["sslmode"]
     return {
         **variables,
