@@ -148,7 +148,11 @@ def _candidate_texts(text: str, separators: str) -> list[str]:
 
 def _parse_rows(text: str, separator: str, line_offset: int) -> Iterator[Row]:
     # Hand-typed files often have a space before an opening quote. In an export, that occurs only inside of quotes.
-    has_space_before_quote = f'{separator} "' in text and f'{separator} "' in QUOTED_PATTERN.sub('"', text)
+    # So has a pasted line that was indented.
+    spaced_quote = re.compile(rf'(?:^|{re.escape(separator)}) +"', re.MULTILINE)
+    has_space_before_quote = bool(
+        spaced_quote.search(text) and spaced_quote.search(QUOTED_PATTERN.sub('"', text))
+    )
     reader = csv.reader(
         StringIO(text, newline=""), delimiter=separator, skipinitialspace=has_space_before_quote
     )

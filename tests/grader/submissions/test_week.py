@@ -116,7 +116,7 @@ def test_week_with_two_lessons_a_late_notebook_and_an_appeal(week: Week) -> None
     assert "automatic mark for missing work" in week.read_feedback(CY)
     assert week.upload() == ["15.56", "18.00", "0.00", "EX"]
 
-    (line,) = re.findall(r'^  ("Young.*)', output, re.MULTILINE)
+    (line,) = re.findall(r'^(  "Young.*)', output, re.MULTILINE)
     week.adjust(line, "Ann Smith,00.6,1,Her answer is right too.")
     for _ in range(2):
         week.grade(*WEEK)
