@@ -589,19 +589,16 @@ lab.check("12.9")
 
 # %%
 for branch in rds.describe_branches()["Branches"]:
-    if branch["Status"] == "available":
-        rds.delete_branch(BranchName=branch["BranchName"], DBClusterIdentifier="library")
+    if branch["BranchName"] == "pr-7" and branch["Status"] == "available":
+        rds.delete_branch(BranchName="pr-7", DBClusterIdentifier="library")
 for name in ("library", "library-friday", "library-try", "library-own"):
     lab.cluster(name).delete()
 for item in rds.describe_db_cluster_snapshots(SnapshotType="manual")["DBClusterSnapshots"]:
     name = item["DBClusterSnapshotIdentifier"]
     if name in ("friday-evidence", "library-move"):
         rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier=name)
-kms = boto3.client("kms")
-for item in kms.list_keys()["Keys"]:
-    metadata = kms.describe_key(KeyId=item["KeyId"])["KeyMetadata"]
-    if metadata["Description"] == "library" and metadata["KeyState"] != "PendingDeletion":
-        kms.schedule_key_deletion(KeyId=item["KeyId"])
+if "key" in dir():  # unless you skipped the section on encryption
+    boto3.client("kms").schedule_key_deletion(KeyId=key)
 lab.progress()
 
 # %% [markdown]

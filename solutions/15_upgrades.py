@@ -477,7 +477,7 @@ choice = "b"
 lab.predict("15.5", choice)
 
 # %%
-deployment = rds.describe_blue_green_deployments()["BlueGreenDeployments"][0]
+deployment = scanners.describe_deployment()
 green = lab.cluster(deployment["Target"].split(":")[-1])  # an ARN ends with the name
 print(deployment["Status"], green.name, green.describe()["EngineVersion"])
 
@@ -517,7 +517,7 @@ lab.check("15.5")
 depot.query("insert into scans (belt) values ('after the switchover')")
 for cluster in rds.describe_db_clusters()["DBClusters"]:
     name = cluster["DBClusterIdentifier"]
-    if name.startswith("depot"):
+    if name in ("depot", "depot-old1"):
         scans = lab.cluster(name).query("select count(*) from scans")[0][0]
         print(f"{name}: version {cluster['EngineVersion']}, {scans} scans")
 

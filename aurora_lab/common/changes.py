@@ -25,6 +25,8 @@ class Verb(StrEnum):
     LINKED_TO = "linked-to"
     BEING_COPIED_TO = "being-copied-to"
     NAME_TAKEN = "name-taken"
+    PROTECTED = "protected"
+    """The user has changed one of the lesson's databases, and it is now protected or has another name."""
     MISSING = "missing"
     NO_DISK_SPACE = "no-disk-space"
 
@@ -37,6 +39,14 @@ class Change(NamedTuple):
     other_noun: str = ""
     other_name: str = ""
     """The new name, the object that was written to, or the other resource."""
+
+
+class Holding(NamedTuple):
+    noun: str
+    name: str
+    region: str
+    owner: str
+    """A lesson's number, "user", or "" if there is no record."""
 
 
 class Preview(NamedTuple):

@@ -231,6 +231,10 @@ class Lesson:
     """If true, a grader fetches OpenTofu and the AWS provider for the submission (`TERRAFORM` in its checks)."""
     max_scale: float = math.inf
     """A grader's lab clock runs at most this fast (`MAX_SCALE` in its checks)."""
+    given_names: Sequence[str] = ()
+    """What its given cells create, such as `cluster shop` or `instance shop-[1-9]` (`GIVEN_NAMES` in its checks)."""
+    asked_names: Sequence[str] = ()
+    """What its exercises ask learners to create, in any way (`ASKED_NAMES` in its checks)."""
 
     def __getitem__(self, exercise_id: str) -> Exercise:
         """Return an exercise by id. Raise CourseError if there is none."""
@@ -261,7 +265,8 @@ def load_lesson(path: Path) -> Lesson:
     mysql = bool(modules[0].get("MYSQL"))
     terraform = bool(modules[0].get("TERRAFORM"))
     max_scale = float(modules[0].get("MAX_SCALE", math.inf))
-    return Lesson(ordered[0].lesson, exercises, setup_cell, cell_seconds, mysql, terraform, max_scale)
+    names = (tuple(modules[0].get(name, ())) for name in ("GIVEN_NAMES", "ASKED_NAMES"))
+    return Lesson(ordered[0].lesson, exercises, setup_cell, cell_seconds, mysql, terraform, max_scale, *names)
 
 
 class _NoBytecodeLoader(importlib.machinery.SourceFileLoader):

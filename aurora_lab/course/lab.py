@@ -355,9 +355,8 @@ class Lab(LabHelpers, MySqlHelpers):
     def set_up(self, exercise: str, *, delete_clusters: bool = False) -> Card:
         """Take the region and this kernel to the start of an exercise, such as one that you skipped.
 
-        This deletes the lessons' clusters and this lesson's RDS instances, so it first lists them and asks for
-        `delete_clusters=True`. Your answers and your progress are kept. While a notebook is being graded, it does
-        nothing.
+        This deletes what the lesson has made, so it first lists that and asks for `delete_clusters=True`. Your answers
+        and your progress are kept. While a notebook is being graded, it does nothing.
         """
         self._exercise_metadata(exercise)
         if is_being_graded(self._home):
@@ -373,6 +372,16 @@ class Lab(LabHelpers, MySqlHelpers):
             self._lesson_record(exercise).record_set_up(exercise)
             self._cell_log.clear()
         return card
+
+    @_card_instead_of_error
+    def hand_over(self, lesson: str, *names: str) -> Card:
+        """Give resources of yours to a lesson, whose cells may then change and delete them.
+
+        Use it for what you made for that lesson outside its cells, or with an earlier release of the lab.
+        """
+        from aurora_lab.course.kernel.lesson_names import hand_over  # noqa: PLC0415 - rarely needed
+
+        return hand_over(self._home, find_places(), lesson, names)
 
     def cluster(self, name: str, region: str | None = None) -> LabCluster:
         """Return a cluster by name, with helpers to add an instance, wait, query the writer, or delete it."""

@@ -5,6 +5,8 @@ from aurora_lab.course.region_view import Document, Login, RegionView
 
 from ..common import require_cluster
 
+GIVEN_NAMES = ["instance first-[1-9]"]
+ASKED_NAMES = ["cluster first"]
 CLUSTER = "first"
 INSTANCE = "first-1"
 LOGIN = Login("me", "first-steps-1", "postgres")

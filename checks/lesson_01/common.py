@@ -8,6 +8,7 @@ from aurora_lab.course.region_view import Document, Login, RegionView, SqlError
 
 from ..common import count_connections, from_epoch, read_number
 
+GIVEN_NAMES = ["cluster bakery", "instance bakery-[1-9]"]
 CLUSTER = "bakery"
 LOGIN = Login("baker", "fresh-bread-1", "bakery")
 DELETED_EVENT = "DB instance deleted."

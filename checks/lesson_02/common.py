@@ -7,6 +7,8 @@ from aurora_lab.course.region_view import Document, Login, RegionView, SqlError
 
 from ..common import from_epoch
 
+GIVEN_NAMES = ["cluster aurora-shop", "cluster third-shop", "instance aurora-[1-9]"]
+ASKED_NAMES = ["instance rds-shop", "instance rds-copy"]
 CLUSTER = "aurora-shop"
 PRIMARY = "rds-shop"
 REPLICA = "rds-copy"

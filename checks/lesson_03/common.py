@@ -8,6 +8,8 @@ from aurora_lab.course.region_view import Document, RegionView, SqlError
 
 from ..common import from_epoch
 
+GIVEN_NAMES = ["cluster tickets", "instance tickets-[1-9]", "endpoint report", "endpoint website"]
+ASKED_NAMES = ["cluster boxoffice"]
 CLUSTER = "tickets"
 DATABASE = "tickets"
 REPORT_READER = "tickets-3"

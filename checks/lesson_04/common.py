@@ -21,6 +21,7 @@ from ..common import (
     require_writer,
 )
 
+GIVEN_NAMES = ["cluster weather", "instance weather-[1-9]"]
 CLUSTER = "weather"
 DATABASE = "weather"
 CREATED_EVENT = "DB cluster created."

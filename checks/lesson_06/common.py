@@ -10,6 +10,8 @@ from aurora_lab.course.region_view import Document, RegionView, SqlError
 from aurora_lab.models.billing import HOURS_PER_MONTH
 from aurora_lab.models.price_book import price_book
 
+GIVEN_NAMES = ["instance ferry-[1-9]"]
+ASKED_NAMES = ["cluster ferry", "snapshot night"]
 CLUSTER = DATABASE = "ferry"
 WRITER = "ferry-1"
 FOLLOWING_READER = "ferry-2"

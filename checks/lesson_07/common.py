@@ -8,6 +8,7 @@ from aurora_lab.course.region_view import Document, RegionView
 
 from ..common import format_names, require_cluster
 
+GIVEN_NAMES = ["cluster rail", "instance rail-[1-9]"]
 CLUSTER = "rail"
 USER = "announcer"
 WRITER = "rail-1"

@@ -10,6 +10,7 @@ from aurora_lab.course.region_view import RegionView, Row, SqlError
 
 from ..common import from_epoch, require_cluster, require_writer
 
+GIVEN_NAMES = ["cluster toll", "instance toll-[1-9]"]
 CELL_SECONDS = 120  # a drill is slow on a busy machine
 
 CLUSTER = "toll"

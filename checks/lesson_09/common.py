@@ -14,6 +14,7 @@ from aurora_lab.models.usage import ClusterUsage
 
 from ..common import parse_number, query_instance, require_cluster, require_writer
 
+GIVEN_NAMES = ["cluster parcels", "instance parcels-[1-9]"]
 CLUSTER = "parcels"
 DATABASE = "parcels"
 MONTH_HOURS = 730

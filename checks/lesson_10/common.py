@@ -10,6 +10,18 @@ from aurora_lab.course.region_view import Document, RegionGoneError, RegionView
 
 from ..common import query_instance, require_cluster
 
+GIVEN_NAMES = [
+    "cluster oregon",
+    "cluster saturday",
+    "instance oregon-[1-9]",
+    "instance saturday-[1-9]",
+    "instance ireland-[1-9] in eu-west-1",
+]
+ASKED_NAMES = [
+    "global database tickets",
+    "cluster ireland in eu-west-1",
+    "snapshot rds:unplanned-global-failover-oregon-*",
+]
 GLOBAL_CLUSTER = "tickets"
 DATABASE = "tickets"
 REGION_BY_CLUSTER = {"oregon": "us-west-2", "ireland": "eu-west-1", "saturday": "us-west-2"}

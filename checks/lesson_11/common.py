@@ -8,6 +8,7 @@ from typing import Any
 from aurora_lab.course.exercises import Mistake
 from aurora_lab.course.region_view import RegionView, SqlError
 
+GIVEN_NAMES = ["DSQL cluster tickets", "cluster old-shop"]
 MAX_SCALE = 10
 """DSQL ends a transaction after 5 lab minutes. On a faster clock, a busy machine would reach that."""
 CLUSTER_TAG = "tickets"

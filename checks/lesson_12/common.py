@@ -11,6 +11,21 @@ from aurora_lab.course.region_view import Document, Login, RegionView
 
 from ..common import from_epoch, query_instance, require_cluster, require_writer
 
+GIVEN_NAMES = [
+    "cluster library",
+    "instance library-[1-9]",
+    "instance library-friday-[1-9]",
+    "instance library-try-[1-9]",
+    "instance library-own-[1-9]",
+]
+ASKED_NAMES = [
+    "cluster library-friday",
+    "cluster library-try",
+    "cluster library-own",
+    "snapshot friday-evidence",
+    "snapshot library-move",
+    "branch pr-7",
+]
 LIBRARY = "library"
 RESTORED_CLUSTER = "library-friday"
 DATABASE = "library"

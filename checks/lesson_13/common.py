@@ -27,6 +27,8 @@ from aurora_lab.models.usage import ClusterUsage
 
 from ..common import from_epoch, query_instance, require_cluster, require_writer
 
+GIVEN_NAMES = ["instance bikes-[1-9]", "instance bikes-before-[1-9]"]
+ASKED_NAMES = ["cluster bikes", "cluster bikes-before"]
 CLUSTER = "bikes"
 MONTH_HOURS = 730
 GIB = 1 << 30

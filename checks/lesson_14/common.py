@@ -8,6 +8,8 @@ from aurora_lab.course.region_view import Document, RegionView, Row
 
 from ..common import from_epoch, query_instance, require_available_writer, require_cluster
 
+GIVEN_NAMES = ["cluster florist", "instance florist-[1-9]", "secret florist-proxy"]
+ASKED_NAMES = ["proxy florist"]
 CELL_SECONDS = 120  # a drill is slow on a busy machine
 
 CLUSTER = "florist"

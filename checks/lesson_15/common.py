@@ -9,6 +9,23 @@ from aurora_lab.course.region_view import Document, RegionView, Row, SqlError
 
 from ..common import query_instance, require_available_writer, require_cluster
 
+GIVEN_NAMES = [
+    "cluster depot",
+    "cluster rehearsal",
+    "instance depot-[1-9]",
+    "instance rehearsal-[1-9]",
+    "cluster parameter group depot-logical",
+    "cluster parameter group depot-logical-[0-9][0-9]",
+]
+ASKED_NAMES = [
+    "cluster tacoma",
+    "cluster depot-green-??????",
+    "cluster depot-old[1-9]",
+    "deployment next-version",
+    "snapshot preupgrade-depot-[0-9]*",
+    "snapshot preupgrade-depot-green-*",
+    "snapshot preupgrade-rehearsal-[0-9]*",
+]
 CLUSTER = "depot"
 REHEARSAL = "rehearsal"
 TACOMA = "tacoma"

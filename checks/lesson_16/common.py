@@ -24,6 +24,14 @@ from ..common import (
     unwrap_singleton,
 )
 
+GIVEN_NAMES = [
+    "cluster pizza",
+    "instance pizza-[1-9]",
+    "cluster parameter group pizza-logical",
+    "topic on-call",
+    "queue on-call",
+]
+ASKED_NAMES = ["event subscription pizza-events*", "alarm slot-lag"]
 CLUSTER = "pizza"
 DATABASE = "pizza"
 SAMPLE_COUNT = 15

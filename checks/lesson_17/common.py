@@ -7,6 +7,7 @@ from aurora_lab.course.region_view import Document, RegionView, Row
 
 from ..common import query_instance, require_available_writer, require_cluster
 
+GIVEN_NAMES = ["cluster hammer", "instance hammer-[1-9]", "endpoint visitors", "parameter group hammer-[1-9]"]
 CLUSTER = "hammer"
 DATABASE = "house"
 REPORT_READER = "hammer-3"

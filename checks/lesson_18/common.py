@@ -5,6 +5,8 @@ from aurora_lab.course.region_view import Document, RegionView
 
 from ..common import require_available_writer, require_cluster
 
+GIVEN_NAMES = ["instance school-[1-9]"]
+ASKED_NAMES = ["cluster school", "cluster parameter group school-settings"]
 CLUSTER = "school"
 PARAMETER_GROUP = "school-settings"
 MYSQL_COMMAND = 'mysql -h "$WRITER" -u teacher school'

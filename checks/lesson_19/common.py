@@ -10,6 +10,8 @@ from aurora_lab.course.region_view import Document, RegionView
 
 from ..common import require_available, require_cluster
 
+GIVEN_NAMES = ["cluster from-cli", "cluster webshop", "instance webshop-[1-9]"]
+ASKED_NAMES = ["cluster museum", "snapshot museum-final-snapshot"]
 CLUSTER = "museum"
 # The names that the console proposes.
 FIRST_INSTANCE = "museum-instance-1"

@@ -15,17 +15,24 @@ from aurora_lab.course.scenarios.lesson_20 import (
 
 from ..common import query_instance, require_available_writer, require_cluster
 
+GIVEN_NAMES = [
+    "cluster shop-trial",
+    "instance shop-trial-[1-9]",
+    "instance shop-new-[1-9]",
+    "instance shop-old",
+    "subnet group shop-old",
+    "security group shop-old",
+]
+ASKED_NAMES = [
+    "cluster shop-new",
+    "subnet group shop-aurora",
+    "security group shop-aurora",
+    "alarm shop-old-in-use",
+]
 NEW_CLUSTER = "shop-new"
 DATABASE = "shop"
 CELL_SECONDS = 120
 """The first cell creates an instance and loads its orders, and others copy them."""
-BEGIN = f"""
-from aurora_lab import lab
-from aurora_lab.course.scenarios.lesson_20 import ShopMoveScenario
-
-ShopMoveScenario(lab.cluster("{NEW_CLUSTER}")).delete_cluster_network()
-"""
-"""A checkpoint deletes only clusters. If their network stayed, 20.1 and 20.2 would already be solved."""
 PROMOTED_EVENT = "Promoted Read Replica cluster to a stand-alone database cluster."
 
 

@@ -8,6 +8,8 @@ from aurora_lab.course.region_view import Document, RegionView, SqlError
 
 from ..common import format_names, read_dict, read_string, require_available_writer, require_cluster
 
+GIVEN_NAMES = ["cluster catalog", "instance toyshop-[1-9]", "instance catalog-[1-9]"]
+ASKED_NAMES = ["cluster toyshop", "snapshot toyshop-final"]
 TERRAFORM = True
 CELL_SECONDS = 240
 """The provider waits for 30 seconds after each change, and one apply can make several."""

@@ -7,6 +7,8 @@ from statistics import median
 from aurora_lab.cli.bench.backups import time_plain_copy
 from aurora_lab.cli.bench.region import BenchRegion, time_call
 from aurora_lab.cli.bench.report import ResultRow
+from aurora_lab.course.exercises import Lesson
+from aurora_lab.course.kernel.lesson_names import LessonNames
 from aurora_lab.course.kernel.rerun.savepoint_client import SavepointClient
 from aurora_lab.testing.cluster import ProgramCluster
 
@@ -44,7 +46,7 @@ def measure_savepoints(bench: BenchRegion) -> list[ResultRow]:
 def _time_cells(bench: BenchRegion, cluster: ProgramCluster) -> tuple[float, float, float]:
     """Return the seconds for the first savepoint, around a cell that changes nothing, and for an undo."""
     client = SavepointClient(bench.home, "00", lambda _text: None)
-    client.names = [cluster.name]
+    LessonNames(bench.home, Lesson("00")).request("hand-over", resources=[cluster.name])
     savepoints: list[str] = []
 
     def begin() -> None:

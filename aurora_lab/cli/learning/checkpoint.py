@@ -32,10 +32,9 @@ def checkpoint_command(
 ) -> None:
     """Move the region and your notebook to the start of LESSON (a number or a name), or of an exercise such as 05.6.
 
-    This removes the lessons' clusters and this lesson's RDS instances with their data, ends outages, and creates what
-    the lesson needs. For an exercise, the earlier ones are solved for you. Your progress, your answers and your own
-    clusters are kept. If one of those has a name that the lesson needs, it is deleted with a final snapshot, unless it
-    is protected.
+    This removes what that lesson has made, with its data, ends outages, and creates what the lesson needs. For an
+    exercise, the earlier ones are solved for you. Your progress, your answers, your own resources and those of other
+    lessons are kept. If one of those has a name that the lesson needs, nothing is changed.
 
     To start a lesson over, use `aurora-lab reset LESSON`.
     """

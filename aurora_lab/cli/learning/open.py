@@ -66,8 +66,8 @@ def open_command(
     """Start the region and open the lessons in JupyterLab.
 
     LESSON is a number or a name. By default, your home page opens, which says where to start or continue. An
-    exercise, such as 08.4, opens on its own: the region's clusters are removed, and the region is prepared for that
-    exercise.
+    exercise, such as 08.4, opens on its own: what its lesson has made is removed, and the region is prepared for
+    that exercise.
 
     The address goes to standard output, and everything else to standard error. Ctrl-C stops JupyterLab, but the
     region keeps running.

@@ -65,6 +65,7 @@ def _watch_lesson(paths: CoursePaths, lesson: LessonFile, workspace: Workspace, 
     from aurora_lab.course.formats.editions import read_solution, select_edition_of_file  # noqa: PLC0415
     from aurora_lab.course.formats.plaintext import notebook_to_text  # noqa: PLC0415
     from aurora_lab.course.kernel.kernel_runner import KernelRunner  # noqa: PLC0415
+    from aurora_lab.course.kernel.request_author import lesson_environment  # noqa: PLC0415
     from aurora_lab.course.records.lesson_record import LessonRecord  # noqa: PLC0415
     from aurora_lab.course.records.progress import ProgressLog  # noqa: PLC0415
     from aurora_lab.course.watch.file_watcher import LessonFileWatcher  # noqa: PLC0415
@@ -72,7 +73,8 @@ def _watch_lesson(paths: CoursePaths, lesson: LessonFile, workspace: Workspace, 
 
     home = context.get_home()
     checker = CheckerClient(home)
-    runner = KernelRunner(workspace.folder, os.environ, lesson.number, _print_output) if text else None
+    environment = {**os.environ, **lesson_environment(lesson.number)}
+    runner = KernelRunner(workspace.folder, environment, lesson.number, _print_output) if text else None
     try:
         path = workspace.folder / lesson.name
         if text:

@@ -52,11 +52,11 @@ MAX_PARALLEL_CHECKPOINTS = 4
     "goal",
     default="",
     help=(
-        "Move every learner to the start of a lesson or an exercise (05.6). This removes their clusters, but keeps "
+        "Move every learner to the start of a lesson or an exercise (05.6). This removes its clusters, but keeps "
         "their progress."
     ),
 )
-@click.option("--yes", is_flag=True, help="Do not ask before the learners' clusters are removed.")
+@click.option("--yes", is_flag=True, help="Do not ask before the lesson's clusters are removed.")
 @click.option("--once", is_flag=True, help="Print the current state once and exit.")
 @click.option(
     "--csv",
@@ -176,10 +176,10 @@ def _checkpoint_all(folder: Path, names: list[str], goal: str, *, yes: bool) -> 
     """Run `checkpoint` for every learner. Raise CommandError if it fails for any."""
     lesson = find_lesson(find_places().lessons, goal.partition(".")[0])
     question = (
-        "Have the learners saved their notebooks? This removes the clusters of all "
+        "Have the learners saved their notebooks? This removes that lesson's clusters for all "
         f"{len(names)} learners, and moves them to the start of {goal} ({lesson.path.stem}). Continue?"
     )
-    context.confirm(question, "This would remove the clusters of every learner.", yes)
+    context.confirm(question, "This would remove that lesson's clusters for every learner.", yes)
     # The learners must not use the instructor's workspace.
     environment = {name: value for name, value in os.environ.items() if name != "AURORA_LAB_WORKSPACE"}
 

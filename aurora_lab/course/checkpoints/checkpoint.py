@@ -1,4 +1,4 @@
-"""Takes a region without the lessons' clusters (`cluster_removal.py`) to the start of a lesson or an exercise.
+"""Takes a region without the lesson's resources (`cluster_removal.py`) to the start of a lesson or an exercise.
 
 It creates the lesson's initial resources. For an exercise, it then replays the solved lesson in a kernel of its own.
 The learner's progress, answers, predictions and hints are preserved.

@@ -35,14 +35,16 @@ def set_up_exercise(
     lesson = load_lesson(paths.checks_path(exercise.partition(".")[0]))
     replay = plan_setup(paths, lesson, exercise, Path(find_notebook_name(namespace)))
     home = Home(default_home())
-    removal = plan_lesson_removal(home, paths, lesson.id)
+    removal = plan_lesson_removal(home, lesson)
     if removal.names() and not delete_clusters:
         rows = (
             *removal.describe(),
             ("", "Your answers and your progress stay."),
             ("To go ahead", f'`lab.set_up("{exercise}", delete_clusters=True)`'),
         )
-        return Card(Status.INFO, f"Setting up {exercise} starts without the lessons' databases.", rows)
+        return Card(
+            Status.INFO, f"Setting up {exercise} first deletes what lesson {lesson.id} has made.", rows
+        )
     remove_clusters(home, removal, print_line)
     with attributed_to(lesson.id):
         if error := _execute(to_python(lesson.setup_cell), namespace):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from aurora_lab.course.display.cards import Card, Status
 
-# `lab.set_up` and `aurora-lab checkpoint` wouldn't do: they keep snapshots, RDS instances, groups and outages.
+# `lab.set_up` and `aurora-lab checkpoint` wouldn't do: without an undo, the region can't tell what the lesson made.
 START_OVER = (
     "start over: `{prompt}aurora-lab reset --yes` sets all clusters aside, and keeps your progress. Then restart the "
     "kernel, and run the cells from the top."

@@ -98,9 +98,14 @@ def _start_cell_runner(shell: Any) -> Any:
         cells = LessonCells(path.absolute())
     except (OSError, ValueError):
         return None
+    from aurora_lab.course.exercises import Lesson, load_lesson  # noqa: PLC0415
     from aurora_lab.course.kernel.rerun.runner import CellRunner  # noqa: PLC0415 - slow to import
+    from aurora_lab.course.places import CourseError, find_places  # noqa: PLC0415
 
-    return CellRunner(shell, Home(default_home()), cells)
+    lesson = Lesson(cells.lesson)
+    with suppress(CourseError):  # `lab.check` says what is wrong with the checks.
+        lesson = load_lesson(find_places().checks_path(cells.lesson))
+    return CellRunner(shell, Home(default_home()), cells, lesson)
 
 
 def _is_running_lesson(shell: Any, source: str) -> bool:

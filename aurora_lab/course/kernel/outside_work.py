@@ -7,7 +7,6 @@ import re
 from aurora_lab.common.changes import UNREADABLE, Change, read_changes
 from aurora_lab.common.home import Home
 from aurora_lab.course.formats.answer_insertion import BLOCK
-from aurora_lab.course.kernel.rerun.lesson_cells import find_database_names
 from aurora_lab.course.kernel.rerun.savepoint_client import SavepointClient
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.run_journal import REPLAY_ROLE, read_journal
@@ -34,7 +33,6 @@ def find_outside_work(home: Home, exercise: str) -> list[Change]:
     # The work may have come before the answer, and a savepoint marks only the start of a run.
     first = answers[-2] if len(answers) > 1 else 0
     savepoints = SavepointClient(home, lesson, lambda _progress: None)
-    savepoints.names = find_database_names(run.source for run in runs)
     savepoints.workload_tables = sorted({table for run in runs for table in run.workload_tables})
 
     def find_losses(index: int) -> list[Change]:

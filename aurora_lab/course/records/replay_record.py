@@ -1,4 +1,4 @@
-"""Stores which exercises the latest replay has solved, because their checks then pass without the learner."""
+"""Stores which exercises each lesson's latest replay has solved, because their checks then pass without the learner."""
 
 from __future__ import annotations
 
@@ -18,16 +18,21 @@ class ReplayRecord:
         self._path = home.folder / "course" / "replay.json"
 
     def record(self, lesson: str, exercises: Collection[str]) -> None:
-        databases = [name for name, owner in self._fetch_owners().items() if owner == lesson]
+        """Replace the lesson's entries, and keep those of other lessons."""
+        solved, earlier = self._read()
+        solved = {name for name in solved if name.partition(".")[0] != lesson}
+        databases = [
+            name for name, owner in self._fetch_owners().items() if owner == lesson or name in earlier
+        ]
         self._path.parent.mkdir(parents=True, exist_ok=True)
-        write_atomically(self._path, json.dumps({"exercises": list(exercises), "databases": databases}))
+        write_atomically(self._path, json.dumps({"exercises": [*solved, *exercises], "databases": databases}))
 
     def has_solved(self, exercise: str) -> bool:
         exercises, databases = self._read()
-        return exercise in exercises and not self._fetch_owners().keys().isdisjoint(databases)
-
-    def clear(self) -> None:
-        self._path.unlink(missing_ok=True)
+        if exercise not in exercises:
+            return False
+        owners = self._fetch_owners()
+        return any(owners.get(name) == exercise.partition(".")[0] for name in databases)
 
     def _fetch_owners(self) -> dict[str, str]:
         return dict(client.call_lab_api(self._home, "savepoints", {"action": "creators"}))

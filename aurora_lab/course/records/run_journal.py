@@ -70,9 +70,3 @@ def start_journal_after_replay(home: Home, last_exercise: str) -> None:
     cell_id = f"answer-{last_exercise.replace('.', '-')}"
     run = CellRun(cell_id, REPLAY_ROLE, last_exercise, "", str(time.time_ns()))
     write_journal(home, last_exercise.partition(".")[0], [run])
-
-
-def clear_journals(home: Home) -> None:
-    """Forget all runs, because something else has replaced the lessons' resources."""
-    for path in journal_path(home, "00").parent.glob("runs-*.json"):
-        path.unlink(missing_ok=True)

@@ -319,15 +319,15 @@ class AuctionScenario(Scenario):
         """Close the idle sessions, and delete the cluster with its instances, endpoints and parameter group."""
         for session in _screen_sessions.pop(self.cluster.name, []):
             session.close()
+        # `set_up` names its group after the instance. Any other group is the learner's.
         groups = [
-            item["DBParameterGroupName"]
+            name
             for name in self.cluster.instances()
-            for item in self._parameter_groups(name)
+            if name in {item["DBParameterGroupName"] for item in self._parameter_groups(name)}
         ]
         self.cluster.delete()
-        for group in set(groups):
-            if not group.startswith("default."):
-                self.cluster.rds.delete_db_parameter_group(DBParameterGroupName=group)
+        for group in groups:
+            self.cluster.rds.delete_db_parameter_group(DBParameterGroupName=group)
 
     def _wait_for_standby_delay(self, instance: str) -> None:
         """Wait until the instance has the delay from its parameter group, unless that change waits for a reboot."""

@@ -476,18 +476,20 @@ class ShopMoveScenario(Scenario):
             response = ec2.create_vpc(
                 CidrBlock=VPC_RANGE, TagSpecifications=[{"ResourceType": "vpc", "Tags": tags}]
             )
-            vpc_id = response["Vpc"]["VpcId"]
-            subnets = [
-                ec2.create_subnet(VpcId=vpc_id, AvailabilityZone=zone, CidrBlock=f"10.20.{number}.0/24")[
-                    "Subnet"
-                ]
-                for number, zone in enumerate(ZONES[:2], start=1)
-            ]
+            for number, zone in enumerate(ZONES[:2], start=1):
+                ec2.create_subnet(
+                    VpcId=response["Vpc"]["VpcId"], AvailabilityZone=zone, CidrBlock=f"10.20.{number}.0/24"
+                )
+        # A setup removes the two groups, but keeps a VPC that isn't the lesson's or is still in use.
+        vpc_id = self._vpc_ids()[0]
+        subnets = ec2.describe_subnets(Filters=[{"Name": "vpc-id", "Values": [vpc_id]}])["Subnets"]
+        with suppress(rds.exceptions.DBSubnetGroupAlreadyExistsFault):
             rds.create_db_subnet_group(
                 DBSubnetGroupName=OLD_INSTANCE,
                 DBSubnetGroupDescription="The shop's RDS instance",
                 SubnetIds=[subnet["SubnetId"] for subnet in subnets],
             )
+        if not self._security_group_ids(OLD_INSTANCE):
             ec2.create_security_group(
                 GroupName=OLD_INSTANCE, Description="The shop's RDS instance", VpcId=vpc_id
             )

@@ -5,11 +5,19 @@ from __future__ import annotations
 import pytest
 
 from aurora_lab.common.environment import use_environment
-from aurora_lab.course.checkpoints.cluster_removal import plan_removal, remove_clusters
+from aurora_lab.course.checkpoints.cluster_removal import plan_lesson_removal, remove_clusters
 from aurora_lab.course.display.outage_advice import fetch_faults
+from aurora_lab.course.exercises import Lesson
+from aurora_lab.course.kernel.lesson_names import LessonNames
 from aurora_lab.course.scenarios.faults import inject_fault
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from support.live.region import start_local_region
+
+
+def hand_over_and_plan(region, *names):
+    lesson = Lesson("91", given_names=[f"* {name}{place}" for name in names for place in ("", " in *")])
+    LessonNames(region.home, lesson).request("hand-over", resources=names)
+    return plan_lesson_removal(region.home, lesson)
 
 
 @pytest.mark.slow
@@ -24,11 +32,12 @@ def test_global_database_is_listed_and_deleted_with_its_secondary(monkeypatch: p
             DBClusterIdentifier="far", Engine="aurora-postgresql", GlobalClusterIdentifier="world"
         )
         other_rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="far")
-        removal = plan_removal(region.home, [name])
-        assert [(item.name, item.region) for item in removal.removed] == [
+        removal = hand_over_and_plan(region, name, "far", "world")
+        assert {(item.name, item.region) for item in removal.preview.changes} == {
             (name, "us-west-2"),
+            ("world", "us-west-2"),
             ("far", "eu-west-1"),
-        ]
+        }
         remove_clusters(region.home, removal, print)
         assert region.rds.describe_global_clusters()["GlobalClusters"] == []
         assert (
@@ -52,7 +61,7 @@ def test_cluster_is_removed_during_an_outage_and_the_users_storage_fault_stays(k
             inject_fault(region.home, kind, target, None, name if kind == "storage-node" else None)
         if kind == "storage-node":
             inject_fault(region.home, kind, NODE_NAMES[0], None, own)
-        remove_clusters(region.home, plan_removal(region.home, [name]), print)
+        remove_clusters(region.home, hand_over_and_plan(region, name), print)
         assert [item["DBClusterIdentifier"] for item in region.rds.describe_db_clusters()["DBClusters"]] == [
             own
         ]

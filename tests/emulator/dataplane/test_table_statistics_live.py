@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from aurora_lab.course.exercises import Lesson
+from aurora_lab.course.kernel.lesson_names import LessonNames
 from aurora_lab.course.kernel.rerun.savepoint_client import SavepointClient
 from aurora_lab.emulator.runtime.versions import POSTGRES_SOURCES
 from support.live.region import eventually, start_local_region
@@ -39,7 +41,7 @@ def test_rows_and_statistics_are_the_same_after_a_rollback(major):
         ((before,),) = region.query(host, STATISTICS)
         assert (before["n_dead_tup"], before["idx_scan"] > 0, before["vacuum_count"]) == (8, True, 1)
         client = SavepointClient(region.home, "91", print)
-        client.names = [name]
+        LessonNames(region.home, Lesson("91")).request("hand-over", resources=[name])
         savepoint, _ = client.begin([])
         region.query(host, "DROP TABLE item")
         client.finish(savepoint)

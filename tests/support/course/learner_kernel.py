@@ -8,7 +8,7 @@ import shutil
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from ipykernel.kernelspec import get_kernel_dict
@@ -31,8 +31,10 @@ class Output:
 
 
 class LearnerKernel:
-    def __init__(self, region: LocalRegion, lesson: str, *, names_notebook: bool = True) -> None:
-        places = find_places()
+    def __init__(
+        self, region: LocalRegion, lesson: str, *, names_notebook: bool = True, edition: str = ""
+    ) -> None:
+        places = replace(find_places(), edition=edition)
         self._names_notebook = names_notebook
         self.region = region
         self.folder = region.home.folder.parent / "workspace"

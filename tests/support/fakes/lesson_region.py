@@ -18,6 +18,7 @@ from IPython.core.interactiveshell import InteractiveShell
 from traitlets.config import Config as ShellConfig
 
 from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, Home, RegionInfo
+from aurora_lab.course.exercises import Lesson
 from aurora_lab.course.kernel.request_author import install_request_hook
 from aurora_lab.course.kernel.rerun.lesson_cells import LessonCells
 from aurora_lab.course.kernel.rerun.runner import CellRunner
@@ -180,13 +181,14 @@ def write_lesson(path: Path, lesson: str, given: str = "", answers: int = 4) -> 
 class Kernel:
     """An IPython shell that undoes its cells. They reach the region through the variable `lab`."""
 
-    def __init__(self, lab: LessonRegion, notebook: Path) -> None:
+    def __init__(self, lab: LessonRegion, notebook: Path, **names) -> None:
         config = ShellConfig({"HistoryManager": {"enabled": False}})
         self.shell = InteractiveShell(config=config, user_ns={"lab": lab}, ipython_dir=str(notebook.parent))
         self.shell.get_parent = lambda: self._request
         self.shell.display_pub.publish = lambda data, **_: self._shown.append(data["text/plain"])
         self.shell.showtraceback = lambda *_, **__: None
-        runner = CellRunner(self.shell, lab.home, LessonCells(notebook))
+        cells = LessonCells(notebook)
+        runner = CellRunner(self.shell, lab.home, cells, Lesson(cells.lesson, **names))
         self.shell.events.register("pre_run_cell", runner.before_cell)
         self.error = None
 

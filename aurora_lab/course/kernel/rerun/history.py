@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Sequence
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -12,9 +12,7 @@ from IPython.utils.capture import capture_output
 
 from aurora_lab.common.changes import Preview, Verb
 from aurora_lab.common.home import Home
-from aurora_lab.course.formats.answer_insertion import BLOCK
 from aurora_lab.course.kernel.definitions import cell_definitions, execute_definitions
-from aurora_lab.course.kernel.request_author import attributed_to
 from aurora_lab.course.kernel.rerun import kernel_state, lesson_files
 from aurora_lab.course.kernel.rerun.kernel_state import KernelState
 from aurora_lab.course.kernel.rerun.lesson_cells import LessonCell, LessonCells
@@ -33,7 +31,6 @@ class ActiveRun:
     files: dict[str, str]
     sessions: set[int]
     connections: list[Any]
-    attribution: ExitStack
     is_in_place: bool
     """Whether it runs without a rollback, although it or a later cell has run."""
     began: str = field(default_factory=iso_timestamp)
@@ -99,7 +96,7 @@ class History:
             self.undo_variables(run.cell_id)
             self._undo_logs.pop(run.cell_id, None)
         if restart:
-            with capture_output(), attributed_to(self._cells.lesson):
+            with capture_output():
                 undo_log.reconnect(namespace)
         kept = runs[:target]
         start = runs[target].start
@@ -167,17 +164,14 @@ class History:
             lesson_files.read_files(self._cells.folder, self._cells.written_folders()),
             self._open_sessions(),
             kernel_state.find_open_connections(namespace),
-            ExitStack(),
             is_in_place,
         )
-        self.active.attribution.enter_context(attributed_to(self._cells.lesson))
         return problem
 
     def finish(self) -> list[CellRun]:
         """Record what the active run has changed, and return the journal."""
         active, self.active = self.active, None
         assert active is not None, "a run has begun"
-        active.attribution.close()
         run = active.run
         run.period = [active.began, iso_timestamp()]
         namespace = self._shell.user_ns
@@ -208,8 +202,6 @@ class History:
         return runs
 
     def _describe_lesson(self, runs: Sequence[CellRun]) -> None:
-        console_calls = (block["code"] for run in runs for block in BLOCK.finditer(run.source))
-        self._savepoints.names = self._cells.database_names(*console_calls)
         self._savepoints.workload_tables = sorted({table for run in runs for table in run.workload_tables})
 
     def _open_sessions(self) -> set[int]:

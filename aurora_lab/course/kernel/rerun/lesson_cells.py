@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -12,10 +12,6 @@ from typing import Any
 
 VS_CODE_CELL_PREFIX = "vscode-notebook-cell:"
 """VS Code sends a handle instead of the notebook's cell id, and the cell's metadata, which has the lab's id."""
-DATABASE_NAME = re.compile(
-    r"""(?:lab\.cluster\(|\bDB(?:Cluster|Instance)Identifier=)["']([a-z][\w-]*)["']"""
-    r"""|--db-(?:cluster|instance)-identifier[ =]+["']?([a-z][\w-]*)"""
-)
 WRITTEN_FOLDER = re.compile(r"^%%writefile ([\w-]+)/", re.MULTILINE)
 
 
@@ -55,11 +51,6 @@ class LessonCells:
             cell_id = self._ids_by_mark.get(mark_id, "") if is_original else ""
         return None if source.lstrip().startswith("%%real_aws") else self.cells.get(cell_id)
 
-    def database_names(self, *sources: str) -> list[str]:
-        """Return the clusters and instances that the given cells and `sources` name."""
-        given = [cell.source for cell in self.cells.values() if cell.role == "given"]
-        return find_database_names((*given, *sources))
-
     def written_folders(self) -> list[str]:
         """Return the folders into which the given cells write files, such as a Terraform configuration."""
         given = (cell.source for cell in self.cells.values() if cell.role == "given")
@@ -92,11 +83,6 @@ class LessonCells:
         self._ids_by_mark = {
             mark.get("id"): cell.id for (_, mark, _), cell in zip(marked, cells, strict=True)
         }
-
-
-def find_database_names(sources: Iterable[str]) -> list[str]:
-    matches = (DATABASE_NAME.findall(source) for source in sources)
-    return sorted({name for found in matches for names in found for name in names if name})
 
 
 def _list_marked_cells(cells: Any) -> list[tuple[int, Any, Any]]:

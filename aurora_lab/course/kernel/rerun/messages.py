@@ -50,6 +50,7 @@ _REASONS = {
     Verb.LINKED_TO: "{it} replicates with {other}, which isn't the lesson's",
     Verb.BEING_COPIED_TO: "{it} is still being copied to {other}",
     Verb.NAME_TAKEN: "{it} that exists now isn't the lesson's",
+    Verb.PROTECTED: "{it} has deletion protection, and you have changed it yourself",
     Verb.MISSING: "the lesson needed {it}, which was deleted",
     Verb.NO_DISK_SPACE: "the disk is too full",
 }
@@ -69,7 +70,7 @@ def undone_card(cell: LessonCell, preview: Preview, *, has_later_runs: bool) -> 
     rows = [("", f"{text} Run the cells below again, too." if has_later_runs else text)]
     if preview.losses:
         rows.append(("Also undone", f"{_capitalize(list_losses(preview.losses))}."))
-    rows += [("Kept", _capitalize(_format("{it}, because {other} uses it.", item))) for item in preview.kept]
+    rows += [("Kept", explain_kept(item)) for item in preview.kept]
     return Card(Status.INFO, "", tuple(rows))
 
 
@@ -103,6 +104,15 @@ def question_card(cell: LessonCell, later: Sequence[str], preview: Preview, *, i
 def not_undone_card(cell: LessonCell, reason: str) -> Card:
     advice = f' `lab.set_up("{cell.exercise}")` builds its starting point anew.' if cell.exercise else ""
     return notice(f"The lab can't undo this cell's last run. {reason}{advice}")
+
+
+def explain_kept(item: Change) -> str:
+    reason = "you have protected or renamed it" if item.verb is Verb.PROTECTED else "{other} uses it"
+    return _capitalize(_format(f"{{it}}, because {reason}.", item))
+
+
+def list_resources(changes: Sequence[Change]) -> str:
+    return _join([_format("{it}", item) for item in changes])
 
 
 def explain_refusal(preview: Preview) -> str:

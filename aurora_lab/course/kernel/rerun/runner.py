@@ -10,20 +10,23 @@ import ast
 import os
 import time
 from collections.abc import Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Any
 
+import psutil
 from IPython.core.error import InputRejected
 
 from aurora_lab.common.changes import Preview
 from aurora_lab.common.home import Home
 from aurora_lab.course.display.cards import Card, Status
+from aurora_lab.course.exercises import Lesson
 from aurora_lab.course.kernel.console_calls import forget_calls_since
 from aurora_lab.course.kernel.definitions import only_computes
 from aurora_lab.course.kernel.kernel_connection import connect_to_region
-from aurora_lab.course.kernel.request_author import install_request_hook
+from aurora_lab.course.kernel.lesson_names import LessonNames, leftovers_card, taken_card
+from aurora_lab.course.kernel.request_author import attributed_to, install_request_hook
 from aurora_lab.course.kernel.rerun import kernel_state, messages
 from aurora_lab.course.kernel.rerun.decision import (
     Action,
@@ -91,11 +94,13 @@ class RunAllDetector:
 class CellRunner:
     """Follows the cells that an IPython shell runs for one lesson. Its creator registers `before_cell`."""
 
-    def __init__(self, shell: Any, home: Home, cells: LessonCells) -> None:
+    def __init__(self, shell: Any, home: Home, cells: LessonCells, lesson: Lesson) -> None:
         self._shell = shell
         self._home = home
         self._cells = cells
         self._history = History(shell, home, cells, self._show_progress)
+        self._names = LessonNames(home, lesson)
+        self._attribution = ExitStack()
         self._run_all = RunAllDetector()
         self._question: Question | None = None
         self._refusal: Refusal | None = None
@@ -103,6 +108,7 @@ class CellRunner:
         """The id of the current cell's output that shows progress, and then the outcome."""
         self._shown_warnings: set[str] = set()
         self._has_resumed = False
+        self._region = home.info()
         self._depth = 0
         install_request_hook()
         shell.ast_transformers.append(self)
@@ -132,7 +138,10 @@ class CellRunner:
         is_run_all = False
         if (request.get("metadata") or {}).get("cellId"):  # An editor also sends requests of its own.
             is_run_all = self._run_all.start_cell(request["header"]["date"], cell.index if cell else None)
+        if cell is not None:  # The region guards the cell's requests even if the rest fails.
+            self._attribution.enter_context(attributed_to(self._cells.lesson))
         try:
+            self._follow_region()
             if cell is not None:
                 self._prepare(cell, info.raw_cell, is_run_all=is_run_all)
             elif not self._has_resumed and (
@@ -141,12 +150,25 @@ class CellRunner:
                 connect_to_region(self._home, os.environ)
                 self._history.resume(runs)
                 self._has_resumed = True
+            if (
+                cell is None
+            ):  # The learner may have solved the exercise in a terminal, and is now checking it.
+                with suppress(RegionError):
+                    self._names.claim()
         except KeyboardInterrupt:
             self._refusal = Refusal(
                 messages.notice("You interrupted the lab before this cell began. Run it again.")
             )
         except (RegionError, OSError) as error:
             self._warn(str(error))
+
+    def _follow_region(self) -> None:
+        """Reconnect after a crash or a restart, because another home's region may have taken the old address."""
+        if (info := self._home.info()) is None:
+            return
+        if self._region is not None and (info != self._region or not psutil.pid_exists(info.pid)):
+            info = connect_to_region(self._home, os.environ)
+        self._region = info
 
     def _identify(self, source: str) -> LessonCell | None:
         return self._cells.identify(source, self._shell.get_parent().get("metadata") or {})
@@ -161,6 +183,22 @@ class CellRunner:
             if not runs and "aurora_lab" not in source:
                 return  # The learner has skipped the first cell, and the error will say so.
             connect_to_region(self._home, os.environ)
+        if taken := self._names.claim():
+            self._refusal = Refusal(taken_card(self._cells.lesson, taken))
+            return
+        if cell.index == 0 and not runs and self._names.own:
+            self._show(leftovers_card(cell.exercise, self._names.own))
+        self._go_back_and_begin(cell, source, runs, question, is_run_all=is_run_all)
+
+    def _go_back_and_begin(
+        self,
+        cell: LessonCell,
+        source: str,
+        runs: list[CellRun],
+        question: Question | None,
+        *,
+        is_run_all: bool,
+    ) -> None:
         first = self._history.find_first_undone(runs, cell)
         if not self._has_resumed:
             self._history.resume(runs[:first])
@@ -240,6 +278,7 @@ class CellRunner:
         elif self._history.active is not None:
             with suppress(RegionError, OSError, KeyboardInterrupt):
                 self._history.finish()
+        self._attribution.close()
         self._run_all.end_cell()
 
     def _warn(self, reason: str) -> None:

@@ -26,7 +26,6 @@ class SavepointClient:
         self._home = home
         self._lesson = lesson
         self._show_progress = show_progress
-        self.names: Sequence[str] = ()
         self.workload_tables: Sequence[str] = ()
 
     def begin(self, keep: Sequence[str]) -> tuple[str, str]:
@@ -53,7 +52,6 @@ class SavepointClient:
         body = {
             "action": action,
             "lesson": self._lesson,
-            "names": list(self.names),
             "workload_tables": list(self.workload_tables),
             "savepoints": list(dict.fromkeys(filter(None, savepoints))),
             **options,

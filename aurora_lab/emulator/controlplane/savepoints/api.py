@@ -10,13 +10,12 @@ from typing import Any
 
 from aurora_lab.common.changes import read_changes
 from aurora_lab.emulator.controlplane.lab_api.api import LabError
+from aurora_lab.emulator.controlplane.savepoints.holdings import LessonOwnership
 from aurora_lab.emulator.controlplane.savepoints.lesson import LessonSavepoints, UndoRequest
-from aurora_lab.emulator.controlplane.savepoints.resources import Resource, list_resources, read_authors
+from aurora_lab.emulator.controlplane.savepoints.resources import list_resources, read_authors
 from aurora_lab.emulator.controlplane.savepoints.rollback import MountFinder
 from aurora_lab.emulator.controlplane.savepoints.storage import SAVEPOINT_ID, Storage
-from aurora_lab.emulator.controlplane.state.authors import Author
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.store import USER
 
 WATCH_SECONDS = 600.0
 """How long after a cell's end the region waits for a database that the cell has left without a writer."""
@@ -24,7 +23,7 @@ WATCH_POLL_SECONDS = 0.25
 
 
 class SavepointApi:
-    """Handles `{"action": …, "lesson": "05", "names": […], "savepoints": […]}`, one request at a time.
+    """Handles `{"action": …, "lesson": "05", "savepoints": […]}`, one request at a time.
 
     action     `savepoints`        result
     begin      those to keep       the `id` of a new one, and the `problem` that left it without a copy, if any
@@ -34,6 +33,13 @@ class SavepointApi:
     supersede                      nothing. Forgets the connections of the run from `since` to `until`
     progress                       the `bytes` copied so far. It doesn't wait for other requests
     creators                       the owner of each database, by resource id. It needs no lesson
+
+    These take the `names` that the lesson needs, and no savepoints. See `holdings.py`.
+
+    claim              the `holdings` of the lesson and of those who have its names. First takes the `adopted` names
+    hand-over          the `holdings` that were the user's `resources`, and are now the lesson's
+    preview-removal    a `Preview` of removing all that is the lesson's
+    remove             nothing. Carries out the changes of that preview, which are given as `accepted`
     """
 
     def __init__(self, first_region: RegionState, find_mount: MountFinder) -> None:
@@ -52,7 +58,7 @@ class SavepointApi:
             authors = read_authors(self._first_region, databases)
             # Not by data plane, because an RDS instance shares that with its replicas.
             return {
-                item.rules.unique_id(item.key, item.document): _find_owner(item, authors[item.id])
+                item.rules.unique_id(item.key, item.document): authors[item.id]["creator"]
                 for item in databases
             }
         if action == "progress":
@@ -60,6 +66,8 @@ class SavepointApi:
         savepoints = _read_strings(body, "savepoints")
         if not re.fullmatch(r"[0-9]{2}", number) or not all(map(SAVEPOINT_ID.fullmatch, savepoints)):
             raise LabError("A lesson has two digits, and a savepoint's id has 19.")
+        if action in ("claim", "hand-over", "preview-removal", "remove"):
+            return self._run_ownership_action(number, body)
         needs_savepoint = action in ("finish", "preview", "roll-back")
         if not (savepoints if needs_savepoint else action in ("begin", "supersede")):
             raise LabError(
@@ -72,10 +80,25 @@ class SavepointApi:
                 )
             return self._run_action(number, savepoints, body)
 
+    def _run_ownership_action(self, number: str, body: dict[str, Any]) -> dict[str, Any]:
+        action = body["action"]
+        ownership = LessonOwnership(self._first_region, number, _read_strings(body, "names"))
+        if action == "claim":
+            return {"holdings": ownership.claim(_read_strings(body, "adopted"))}
+        if action == "hand-over":
+            return {"holdings": ownership.hand_over(_read_strings(body, "resources"))}
+        with self._lock:
+            if action == "preview-removal":
+                return ownership.preview_removal()._asdict()
+            self._watch_ends.pop(number, threading.Event()).set()
+            accepted = read_changes(body.get("accepted", ()))
+            if not ownership.remove(accepted, self._find_mount, self._storage.open(number).chunks):
+                raise LabError("Something else has just changed them. Try again.")
+        return {}
+
     def _run_action(self, number: str, savepoints: list[str], body: dict[str, Any]) -> dict[str, Any]:
         action = body["action"]
         lesson = self._lessons[number]
-        lesson.names = _read_strings(body, "names")
         request = UndoRequest(savepoints, _read_strings(body, "workload_tables"))
         if action == "preview":
             return lesson.preview(request)._asdict()
@@ -110,12 +133,6 @@ class SavepointApi:
                 return
 
         threading.Thread(target=watch, name="aurora-lab-savepoint", daemon=True).start()
-
-
-def _find_owner(database: Resource, author: Author) -> str:
-    """Return its creator, unless it is protected and the user has changed it, which may have been to protect it."""
-    is_adopted = database.document.get("DeletionProtection") and USER in author["changes"]
-    return USER if is_adopted else author["creator"]
 
 
 def _read_strings(body: dict[str, Any], name: str) -> list[str]:

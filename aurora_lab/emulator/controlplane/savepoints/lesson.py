@@ -73,8 +73,6 @@ class LessonSavepoints:
         self._find_mount = find_mount
         self._storage = storage
         self._lesson = lesson
-        self.names: Collection[str] = ()
-        """The databases that the lesson's text names."""
         self._reserved = 0
         self._misfit: tuple[int, int] | None = None
         """The size of the files that last didn't fit, and the room that there was."""
@@ -239,9 +237,7 @@ class LessonSavepoints:
 
     def _select(self) -> list[Resource]:
         resources = list_resources(self._first_region)
-        return select_for_lesson(
-            resources, read_authors(self._first_region, resources), self._lesson, self.names
-        )
+        return select_for_lesson(resources, read_authors(self._first_region, resources), self._lesson)
 
     def _summarize(self, resources: Sequence[Resource]) -> Summary:
         return summarize(self._first_region, resources, read_authors(self._first_region, resources))

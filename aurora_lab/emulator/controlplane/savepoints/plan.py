@@ -1,7 +1,7 @@
 """Decides what a rollback replaces, what it leaves, and whose work it would lose. It reads and changes nothing.
 
     a resource that                                                   a rollback
-    is in the savepoint, or is a part of such a one                   replaces it
+    is in the savepoint, or is a part of such a one                   replaces it, if it is the lesson's
     the undone cells have made                                        removes it
     the undone cells have made, but that somebody else uses           keeps it, or is refused if it is a database
     somebody else has made, such as a cluster or a manual snapshot    leaves it alone
@@ -49,6 +49,7 @@ def plan_rollback(lesson: str, now: State, saved: State, needed: Sequence[Resour
     }
     existing = {address for item in now.resources for address in item.addresses}
     former = {address for item in saved.resources for address in item.addresses} - existing
+    own = Author(creator=lesson, changes={})
     kept = []
     while True:
         replaced = add_parts(roots.values(), now.resources, former)
@@ -60,7 +61,13 @@ def plan_rollback(lesson: str, now: State, saved: State, needed: Sequence[Resour
         user, item = use
         kept.append(describe(Verb.USED_BY, item, user))
         del roots[item.id]
-    obstacles = [*_find_links(replaced, others, saved_ids), *_find_missing(saved, others, needed)]
+    # The savepoints of 06f3f631 also have the user's databases whose names a cell mentions.
+    foreign = [
+        describe(Verb.NAME_TAKEN, item)
+        for item in saved.resources
+        if item.rules.noun and item.parent is None and now.authors.get(item.id, own)["creator"] != lesson
+    ]
+    obstacles = [*foreign, *_find_links(replaced, others, saved_ids), *_find_missing(saved, others, needed)]
     return Plan(
         replaced, kept, list(_find_losses(lesson, replaced, now, saved)), list(dict.fromkeys(obstacles))
     )

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -11,7 +11,7 @@ from aurora_lab.emulator.controlplane.controllers.registry import ControllerRegi
 from aurora_lab.emulator.controlplane.dsql.controller import DsqlComponent
 from aurora_lab.emulator.controlplane.dsql.documents import DSQL_CLUSTER
 from aurora_lab.emulator.controlplane.moto.persistence.requests import iter_strings
-from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE, TAGS
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE
 from aurora_lab.emulator.controlplane.state.authors import Author, find_author
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.resource_kinds import (
@@ -47,8 +47,7 @@ class Resource(NamedTuple):
 
     @property
     def name(self) -> str:
-        name = str(self.document.get(self.rules.name_field, self.key))
-        return name.rpartition(":")[2] if self.kind == TAGS else name
+        return self.rules.name(self.key, self.document)
 
     @property
     def plane_id(self) -> str:
@@ -59,14 +58,7 @@ class Resource(NamedTuple):
 
     @property
     def addresses(self) -> set[Address]:
-        rules = self.rules
-        handles = [
-            rules.unique_id(self.key, self.document),
-            self.document.get(rules.arn_field, ""),
-            self.plane_id,
-        ]
-        handles.append(f"{rules.prefix or self.kind}:{self.name}")
-        return self._to_addresses(handles)
+        return self._to_addresses([*self.rules.handles(self.kind, self.key, self.document), self.plane_id])
 
     @property
     def parent(self) -> Address | None:
@@ -109,18 +101,13 @@ def read_authors(first_region: RegionState, resources: Iterable[Resource]) -> di
 
 
 def select_for_lesson(
-    resources: Sequence[Resource], authors: Mapping[str, Author], lesson: str, names: Collection[str]
+    resources: Sequence[Resource], authors: Mapping[str, Author], lesson: str
 ) -> list[Resource]:
-    """Return what a savepoint copies: what the lesson's cells have made, and the databases that the lesson names.
-
-    A learner may create those in the console or in a terminal. A name is a reason to copy, and never to delete.
-    """
+    """Return what a savepoint copies: the lesson's own resources, with their parts."""
     roots = [
         item
         for item in resources
-        if item.rules.noun
-        and item.parent is None
-        and (authors[item.id]["creator"] == lesson or (item.kind in DATABASE_KINDS and item.key in names))
+        if item.rules.noun and item.parent is None and authors[item.id]["creator"] == lesson
     ]
     return add_parts(roots, resources)
 

@@ -1,7 +1,7 @@
-"""Records who has created and changed each resource: a lesson's cells, or the user in any other way.
+"""Records who has created and changed each resource, and keeps a lesson's cells from changing what isn't the lesson's.
 
-That is the lab's only proof that it may remove a resource. One without a record, as in the home of an earlier release,
-is the user's. A record outlives its resource, because a rename stores the resource anew.
+The record is the lab's only proof that a resource is a lesson's. One without a record, as in the home of an earlier
+release, is the user's. A record outlives its resource, because a rename stores the resource anew.
 """
 
 from __future__ import annotations
@@ -10,9 +10,10 @@ import re
 from functools import partial
 from typing import Final, TypedDict
 
+from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.schema.documents import BRANCH
-from aurora_lab.emulator.controlplane.state.resource_kinds import COVERED_KINDS
-from aurora_lab.emulator.controlplane.store import CURRENT_AUTHOR, Document, Kind, Store
+from aurora_lab.emulator.controlplane.state.resource_kinds import ATTRIBUTED_KINDS, COVERED_KINDS, identity
+from aurora_lab.emulator.controlplane.store import CURRENT_AUTHOR, USER, Document, Kind, Store
 
 
 class Author(TypedDict):
@@ -26,6 +27,8 @@ AUTHOR: Final = Kind[Author]("Author")
 """Stored by `resource_kinds.identity`."""
 SHARED_NAME = re.compile(r"default($|[.:])")
 """The region creates such a resource at its first use, for everybody. So it does AWS's own keys."""
+SERVICE_NAME = re.compile(r"rds!|TargetTracking-")
+"""RDS's secrets and auto scaling's alarms change with the resource that they serve, whoever asked for them."""
 
 
 def track_authors(store: Store) -> None:
@@ -36,26 +39,66 @@ def find_author(store: Store, resource_identity: str) -> Author:
     return store.get_uncached(AUTHOR, resource_identity) or Author(creator="", changes={})
 
 
+def find_owner(store: Store, kind: str, key: str, document: Document) -> str | None:
+    """Return the creator of the resource or, for a part such as an instance, of its whole. None is everybody."""
+    rules = ATTRIBUTED_KINDS[kind]
+    if _is_shared(kind, key, document) or SERVICE_NAME.match(rules.name(key, document)):
+        return None
+    if not (parent := rules.parent(key, document)):
+        return find_author(store, identity(kind, key, document))["creator"]
+    for other_kind, other_rules in ATTRIBUTED_KINDS.items():
+        for other_key, other in store.view(Kind[Document](other_kind)).items():
+            if other_kind in COVERED_KINDS and parent in other_rules.handles(other_kind, other_key, other):
+                return find_owner(store, other_kind, other_key, other)
+    return None  # Its whole is being created or deleted, which is checked by itself.
+
+
+def hand_over(store: Store, resource_identity: str, lesson: str) -> None:
+    changes = find_author(store, resource_identity)["changes"]
+    store.put(AUTHOR, resource_identity, Author(creator=lesson, changes=changes))
+
+
 def _record_change(store: Store, kind: str, key: str, new: Document | None) -> None:
     author = CURRENT_AUTHOR.get()
-    if kind not in COVERED_KINDS or not COVERED_KINDS[kind].noun:
+    if (rules := ATTRIBUTED_KINDS.get(kind)) is None:
         return
     if not author and key in store.view(Kind[Document](kind)):
         return
     old = store.get_uncached(Kind[Document](kind), key)
     if (document := new or old) is None or new == old:
         return
-    unique_id = COVERED_KINDS[kind].unique_id(key, document)
-    name = f"{kind} {unique_id or key}"
+    if author not in ("", USER) and (old or rules.parent(key, document)):
+        _refuse_unless_owner(store, author, kind, key, old or document)
+    name = identity(kind, key, document)
     record = store.get_uncached(AUTHOR, name)
-    is_renamed = record is not None and unique_id
-    is_shared = SHARED_NAME.match(key) or document.get("KeyManager") == "AWS"
-    if old is None and not is_renamed and not is_shared:
+    is_renamed = record is not None and rules.unique_id(key, document)
+    if old is None and not is_renamed and not _is_shared(kind, key, document):
         record = Author(creator=author or _find_requester(store, kind, key, document), changes={})
     record = record or Author(creator="", changes={})
     if author:
         record["changes"][author] = record["changes"].pop(author, 0) + 1
     store.put(AUTHOR, name, record)
+
+
+def _is_shared(kind: str, key: str, document: Document) -> bool:
+    is_default_network = (kind == "ec2:Vpc" and document.get("IsDefault")) or document.get("DefaultForAz")
+    return bool(SHARED_NAME.match(key) or document.get("KeyManager") == "AWS" or is_default_network)
+
+
+def _refuse_unless_owner(store: Store, lesson: str, kind: str, key: str, document: Document) -> None:
+    """Raise AwsError, which rolls back the request's transaction."""
+    owner = find_owner(store, kind, key, document)
+    if owner in (None, lesson):
+        return
+    rules = ATTRIBUTED_KINDS[kind]
+    name = rules.name(key, document)
+    advice = "Use a terminal, the console or a cell of your own."
+    if owner in ("", USER) and not rules.parent(key, document):
+        advice += f' If you made it for this lesson, first run lab.hand_over("{lesson}", "{name}").'
+    problem = (
+        f"The {rules.noun} {name} isn't lesson {lesson}'s, so the lab doesn't let that lesson change it."
+    )
+    raise AwsError("AccessDenied", f"{problem} {advice}", 403)
 
 
 def _find_requester(store: Store, kind: str, key: str, document: Document) -> str:
@@ -64,7 +107,8 @@ def _find_requester(store: Store, kind: str, key: str, document: Document) -> st
         source = f"DBCluster {document.get('DbClusterResourceId')}"
         if kind == "DBSnapshot":
             source = f"DBInstance {document.get('DbiResourceId')}"
-        return next(reversed(find_author(store, source)["changes"]), "")
+        author = find_author(store, source)
+        return next(reversed(author["changes"]), author["creator"])  # No request has changed a green cluster.
     if kind == "DBCluster":
         for name, deployment in store.view(Kind[Document]("BlueGreenDeployment")).items():
             if key.endswith(deployment["_lab"]["suffix"]):

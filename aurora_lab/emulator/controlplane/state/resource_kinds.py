@@ -42,6 +42,15 @@ class ResourceKind:
     service: str = ""
     """The service that keeps it in moto, if any."""
 
+    def name(self, key: str, document: Fields) -> str:
+        """Where the key is an ARN, the name is its last part."""
+        name = str(document.get(self.name_field, key))
+        return name.rpartition(":")[2] if name.startswith("arn:") else name
+
+    def handles(self, kind: str, key: str, document: Fields) -> list[str]:
+        arn = document.get(self.arn_field, "")
+        return [self.unique_id(key, document), arn, f"{self.prefix or kind}:{self.name(key, document)}"]
+
 
 def _field(name: str) -> Callable[[str, Fields], str]:
     return lambda _key, document: str(document.get(name, ""))
@@ -203,13 +212,34 @@ EXEMPT_KINDS: Final[Mapping[str, str]] = {
     **dict.fromkeys(("VpcSummary", "Subnet", "DeletedEc2Resource"), "It is derived from EC2's records."),
     **dict.fromkeys(("s3:ObjectVersion", "logs:LogStream"), "It is the user's content."),
 }
-REFERRING_KINDS: Final = (
-    *("s3:Bucket", "logs:LogGroup", "logs:ResourcePolicy", "SqsQueue", "SnsTopic", "SnsSubscription"),
-    *("EventBus", "EventRule", "iam:Role", "iam:Policy", "iam:User", "iam:Group", "iam:InstanceProfile"),
-    *("ec2:Address", "ec2:DhcpOptions", "ec2:EgressOnlyInternetGateway", "ec2:NatGateway"),
-    *("ec2:NetworkInterface", "ec2:PrefixList", "ec2:VpcEndpoint"),
-)
+REFERRING_KINDS: Final[Mapping[str, str]] = {
+    "s3:Bucket": "bucket",
+    "logs:LogGroup": "log group",
+    "logs:ResourcePolicy": "resource policy",
+    "SqsQueue": "queue",
+    "SnsTopic": "topic",
+    "SnsSubscription": "subscription",
+    "EventBus": "event bus",
+    "EventRule": "rule",
+    "iam:Role": "role",
+    "iam:Policy": "policy",
+    "iam:User": "user",
+    "iam:Group": "group",
+    "iam:InstanceProfile": "instance profile",
+    "ec2:Address": "address",
+    "ec2:DhcpOptions": "DHCP option set",
+    "ec2:EgressOnlyInternetGateway": "internet gateway",
+    "ec2:NatGateway": "NAT gateway",
+    "ec2:NetworkInterface": "network interface",
+    "ec2:PrefixList": "prefix list",
+    "ec2:VpcEndpoint": "VPC endpoint",
+}
 """Never rolled back: they hold content that a savepoint lacks, or no lesson changes them. What they use stays."""
+ATTRIBUTED_KINDS: Final[Mapping[str, ResourceKind]] = {
+    **{kind: rules for kind, rules in COVERED_KINDS.items() if rules.noun},
+    **{kind: ResourceKind(noun) for kind, noun in REFERRING_KINDS.items()},
+}
+"""Those that have an owner."""
 
 
 def identity(kind: str, key: str, document: Fields) -> str:

@@ -109,26 +109,6 @@ def test_cell_that_changed_nothing_leaves_work_from_the_console_alone(lab, shop)
     assert lab.names("DBCluster") == set()
 
 
-@pytest.mark.parametrize("given", ["lab.cluster('own')", "!aws rds x --db-cluster-identifier own"])
-def test_named_cluster_from_a_terminal_is_rolled_back_but_never_deleted(lab, tmp_path, given):
-    kernel = Kernel(lab, write_lesson(tmp_path / "91.ipynb", "91", given))
-    kernel.run("1", "lab.create_group('g')")
-    lab.create_cluster("own")
-    for row in "ab":
-        kernel.run("2", f"lab.insert('own', '{row}')")
-    assert lab.rows("own") == ["b"]
-    for _ in range(2):
-        kernel.run("1", "lab.create_group('g')")
-    assert (kernel.error, lab.rows("own")) == (None, ["b"])
-
-
-def test_users_cluster_that_a_cell_renamed_is_not_deleted(lab, kernel):
-    lab.create_cluster("own")
-    kernel.run("1", "lab.create_group('g'); lab.rename_cluster('own', 'new')")
-    kernel.run("1", "lab.create_group('h')")
-    assert (lab.names("DBCluster"), lab.names("DBClusterParameterGroup")) == ({"new"}, {"h"})
-
-
 def test_network_and_key_that_another_cluster_uses_are_kept_with_their_parts(lab, kernel):
     answer = """
 ec2 = lab.client('ec2')

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from contextlib import ExitStack, suppress
+
 import pytest
 
+from aurora_lab.emulator.endpoints.addresses import create_listener
 from support.course.learner_kernel import start_learner_kernel
 from support.waiting import eventually
 
@@ -119,3 +122,16 @@ def test_other_definitions_from_outside_the_lessons_cells_are_named(kernel):
         assert not kernel.run(f"lab.query(cluster_endpoint, {statement!r})").error
     question = kernel.answer("00.4").text
     assert [name for name in statements.values() if name not in question] == []
+
+
+def test_kernel_follows_its_region_after_a_crash(kernel):
+    kernel.solve_up_to("00.1")
+    killed = kernel.region.info
+    kernel.region.kill()
+    with ExitStack() as stack:
+        with suppress(OSError):  # Another test's region may have been quicker.
+            stack.enter_context(create_listener(killed.address, killed.port))
+        printed = kernel.run('print("at", os.environ["PGHOSTADDR"], os.environ["PGPORT"])').text
+    info = kernel.region.info
+    assert info.pid != killed.pid
+    assert f"at {info.address} {info.port}" in printed

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import replace
 from typing import Any
 
 import psycopg
@@ -11,7 +10,9 @@ import pytest
 from botocore.exceptions import ClientError
 from psycopg.errors import SerializationFailure
 
-from aurora_lab.course.checkpoints.cluster_removal import Removal, plan_removal, remove_clusters
+from aurora_lab.course.checkpoints.cluster_removal import plan_lesson_removal, remove_clusters
+from aurora_lab.course.exercises import Lesson
+from aurora_lab.course.kernel.lesson_names import LessonNames
 from aurora_lab.emulator.client import client
 from support.live.region import LocalRegion, eventually, start_local_region
 
@@ -223,9 +224,13 @@ def test_lesson_reset_deletes_linked_clusters_in_both_regions(
 ) -> None:
     for name, value in linked.lab.environment().items():
         monkeypatch.setenv(name, value)
-    linked.apis[HOME_REGION].create_cluster(multiRegionProperties=WITNESS_PROPERTIES)
-    clusters = plan_removal(linked.lab.home, ()).kept
-    removal = Removal(HOME_REGION, [replace(cluster, is_lessons=True) for cluster in clusters], [])
+    linked.apis[HOME_REGION].create_cluster(
+        multiRegionProperties=WITNESS_PROPERTIES, deletionProtectionEnabled=False
+    )
+    names = [item["identifier"] for api in linked.apis.values() for item in api.list_clusters()["clusters"]]
+    lesson = Lesson("91", given_names=["DSQL cluster *"])
+    LessonNames(linked.lab.home, lesson).request("hand-over", resources=names)
+    removal = plan_lesson_removal(linked.lab.home, lesson)
     remove_clusters(linked.lab.home, removal, lambda _message: None)
     for api in linked.apis.values():
         eventually(

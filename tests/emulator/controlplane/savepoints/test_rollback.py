@@ -404,19 +404,14 @@ def test_statistics_are_installed_only_in_copied_data_directories(lab, rows, mon
     install.assert_called_once_with(rows.parent, b"counts")
 
 
-def test_users_database_that_the_lesson_names_is_rolled_back(lab):
+def test_users_database_is_not_rolled_back(lab):
     with acting_as("user"):
-        named = lab.first.add_cluster("named")
-        other = lab.first.add_cluster("other")
-        lab.first.store.put(GROUP, "named", {"Description": "old"})
-    lab.savepoints.names = ["named"]
+        rows = lab.first.add_cluster("own")
     with lab.cell():
-        named.write_text("a")
-        other.write_text("a")
-        lab.first.change(GROUP, "named", Description="new")
+        rows.write_text("a")
+        lab.first.add_cluster("shop")
     lab.undo()
-    assert (named.read_text(), other.read_text()) == ("", "a")
-    assert lab.first.store.get(GROUP, "named") == {"Description": "new"}
+    assert (rows.read_text(), lab.first.names("DBCluster")) == ("a", {"own"})
 
 
 def test_files_of_an_rds_instance_are_rolled_back(lab):

@@ -1,0 +1,186 @@
+"""Tests that a lesson's cells change only what is the lesson's, on the fake region."""
+
+import re
+import shutil
+
+import pytest
+from botocore.exceptions import ClientError
+
+from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.kernel.lesson_names import hand_over
+from aurora_lab.course.kernel.request_author import attributed_to
+from aurora_lab.course.kernel.rerun.lesson_cells import LessonCells
+from aurora_lab.course.places import CourseError, find_places
+from aurora_lab.course.records.run_journal import journal_path
+from aurora_lab.emulator.controlplane.savepoints.resources import list_resources
+from aurora_lab.emulator.controlplane.state.authors import find_owner
+from support.fakes.lesson_region import Kernel, write_lesson
+
+PLACES = find_places()
+NAMES = {"given_names": ["cluster shop"], "asked_names": ["cluster copy"]}
+OWN = {"DBClusterIdentifier": "own"}
+INSTANCE = {"Engine": "aurora-postgresql", "DBInstanceClass": "db.t4g.medium", **OWN}
+ALARM = {"Namespace": "N", "MetricName": "m", "Statistic": "Sum", "Period": 60, "EvaluationPeriods": 1}
+
+
+@pytest.fixture
+def kernel(lab, tmp_path):
+    return Kernel(lab, write_lesson(tmp_path / "91.ipynb", "91"), **NAMES)
+
+
+def make_one_of_each(lab):
+    """Return requests that would change them, as a service, an action and its parameters."""
+    lab.create_group("own")
+    lab.create_cluster("own", DeletionProtection=True)
+    lab.create_snapshot("own", "own")
+    arn = lab.rds.describe_db_clusters(**OWN)["DBClusters"][0]["DBClusterArn"]
+    key = lab.client("kms").create_key(Description="library")["KeyMetadata"]["KeyId"]
+    vpc = lab.client("ec2").create_vpc(CidrBlock="10.9.0.0/16")["Vpc"]["VpcId"]
+    group = lab.client("ec2").create_security_group(GroupName="own", Description="x", VpcId=vpc)["GroupId"]
+    topic = lab.client("sns").create_topic(Name="own")["TopicArn"]
+    queue = lab.client("sqs").create_queue(QueueName="own")["QueueUrl"]
+    lab.client("secretsmanager").create_secret(Name="own", SecretString="x")
+    lab.client("s3").create_bucket(
+        Bucket="own", CreateBucketConfiguration={"LocationConstraint": "us-west-2"}
+    )
+    lab.client("cloudwatch").put_metric_alarm(
+        AlarmName="own", Threshold=1, ComparisonOperator="GreaterThanThreshold", **ALARM
+    )
+    rule = {"IpProtocol": "tcp", "FromPort": 1, "ToPort": 1, "CidrIp": "10.0.0.0/8"}
+    return [
+        ("rds", "modify_db_cluster", {**OWN, "DeletionProtection": False}),
+        ("rds", "modify_db_cluster", {**OWN, "NewDBClusterIdentifier": "new", "ApplyImmediately": True}),
+        ("rds", "create_db_instance", {**INSTANCE, "DBInstanceIdentifier": "added"}),
+        ("rds", "add_tags_to_resource", {"ResourceName": arn, "Tags": [{"Key": "a", "Value": "b"}]}),
+        ("rds", "delete_db_cluster_snapshot", {"DBClusterSnapshotIdentifier": "own"}),
+        ("rds", "delete_db_cluster_parameter_group", {"DBClusterParameterGroupName": "own"}),
+        ("kms", "schedule_key_deletion", {"KeyId": key}),
+        ("ec2", "authorize_security_group_ingress", {"GroupId": group, **rule}),
+        ("ec2", "delete_security_group", {"GroupId": group}),
+        ("sns", "delete_topic", {"TopicArn": topic}),
+        ("sqs", "delete_queue", {"QueueUrl": queue}),
+        ("s3", "delete_bucket", {"Bucket": "own"}),
+        ("secretsmanager", "delete_secret", {"SecretId": "own", "ForceDeleteWithoutRecovery": True}),
+        ("cloudwatch", "delete_alarms", {"AlarmNames": ["own"]}),
+    ]
+
+
+@pytest.mark.parametrize("owner", ["user", "92"])
+def test_lesson_can_change_no_kind_of_resource_of_another_owner_but_the_owner_can(lab, owner):
+    def read():
+        resources = list_resources(lab.region, with_referring=True)
+        return {item.id: item.document for item in resources if item.rules.noun or item.name == "own"}
+
+    with attributed_to(owner):
+        requests = make_one_of_each(lab)
+    before = read()
+    for service, action, parameters in requests:
+        with attributed_to("91"), pytest.raises(ClientError, match="isn't lesson 91's"):
+            getattr(lab.client(service), action)(**parameters)
+    assert read() == before
+    for service, action, parameters in requests[3:]:
+        with attributed_to(owner):
+            getattr(lab.client(service), action)(**parameters)
+
+
+def test_instance_goes_with_its_cluster_and_a_snapshot_is_its_makers(lab):
+    with attributed_to("91"):
+        lab.create_cluster("own")
+    lab.rds.create_db_instance(DBInstanceIdentifier="added", **INSTANCE)
+    lab.rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier="added")
+    lab.create_snapshot("own", "mine")
+    with attributed_to("91"):
+        lab.rds.delete_db_instance(DBInstanceIdentifier="added")
+        with pytest.raises(ClientError, match=re.escape('lab.hand_over("91", "mine")')):
+            lab.rds.delete_db_cluster_snapshot(DBClusterSnapshotIdentifier="mine")
+
+
+@pytest.mark.parametrize("name", ["shop", "copy"])
+def test_taken_name_stops_every_cell_until_it_is_free(lab, kernel, name):
+    lab.create_cluster(name)
+    for cell in ("first", "first", "2"):
+        assert f"Yours: the cluster `{name}`" in kernel.run(cell, f"lab.insert('{name}', 'a')")
+        assert kernel.has_asked
+    lab.rename_cluster(name, "mine")
+    assert kernel.run("first", "lab.create_cluster('shop')") == ""
+    assert (kernel.error, lab.rows("mine")) == (None, [])
+
+
+def test_card_names_the_other_lesson(lab, kernel):
+    with attributed_to("92"):
+        lab.create_cluster("copy")
+    card = kernel.run("first", "pass")
+    assert "Lesson 92 has: the cluster `copy`" in card
+    assert "`aurora-lab checkpoint 92`" in card
+    assert "hand_over" not in card
+
+
+def test_only_a_name_that_an_exercise_asks_for_is_adopted_from_a_terminal(lab, kernel):
+    kernel.run("first", "pass")
+    lab.create_cluster("copy")
+    kernel.run("check", "1 + 1")
+    for row in "ab":
+        kernel.run("2", f"lab.insert('copy', '{row}')")
+    assert lab.rows("copy") == ["b"]
+    lab.create_cluster("shop")
+    assert "Yours: the cluster `shop`, which" in kernel.run("3", "lab.delete_cluster('shop')")
+    assert "shop" in lab.names("DBCluster")
+
+
+def test_correction_leaves_a_cluster_alone_that_a_given_cell_mentions(lab, tmp_path):
+    kernel = Kernel(lab, write_lesson(tmp_path / "91.ipynb", "91", "lab.cluster('own')"))
+    lab.create_cluster("own")
+    kernel.run("1", "lab.create_cluster('shpo'); lab.insert('own', 'meanwhile')")
+    kernel.run("1", "lab.create_cluster('shop')")
+    assert (kernel.error, lab.rows("own")) == (None, ["meanwhile"])
+
+
+def test_home_without_records_goes_on_after_its_cluster_is_handed_over(lab, tmp_path):
+    lesson = load_lesson(PLACES.checks_path("00"))
+    lab.create_cluster("first")
+    lab.create_group("first")
+    for name in lab.names("Author"):
+        lab.region.store.delete("Author", name)
+    kernel = Kernel(lab, write_lesson(tmp_path / "00.ipynb", "00"), asked_names=lesson.asked_names)
+    card = kernel.run("3", "lab.delete_cluster('first')")
+    assert "no record of who made" in card
+    assert '`lab.hand_over("00", "first")`' in card
+    with pytest.raises(CourseError, match="Nothing of yours"):
+        hand_over(lab.home, PLACES, "00", ["frist"])
+    assert "now has the cluster `first`. Run" in repr(hand_over(lab.home, PLACES, "00", ["first"]))
+    kernel.run("3", "lab.delete_cluster('first')")
+    assert (kernel.error, lab.names("DBCluster")) == (None, set())
+
+
+def test_first_cell_names_what_an_earlier_try_has_left(lab, tmp_path, kernel):
+    kernel.run(
+        "1", "lab.create_cluster('shop'); lab.delete_cluster('shop', FinalDBSnapshotIdentifier='last')"
+    )
+    journal_path(lab.home, "91").unlink()
+    card = Kernel(lab, tmp_path / "91.ipynb", **NAMES).run("first", "pass")
+    assert 'has left the snapshot `last`. To start from scratch, run `lab.set_up("91.1")`' in card
+
+
+@pytest.mark.parametrize("number", PLACES.lesson_numbers())
+def test_each_lesson_stops_at_the_card_if_the_user_has_one_of_its_clusters(lab, tmp_path, number):
+    lesson = load_lesson(PLACES.checks_path(number))
+    names = {"given_names": lesson.given_names, "asked_names": lesson.asked_names}
+    patterns = (
+        re.fullmatch(r"cluster ([a-z-]+)", name) for name in (*lesson.given_names, *lesson.asked_names)
+    )
+    name = next(match[1] for match in patterns if match)
+    lab.create_cluster(name)
+    notebook = shutil.copy(PLACES.notebook_path(number), tmp_path / "lesson.ipynb")
+    kernel = Kernel(lab, notebook, **names)
+    cells = list(LessonCells(notebook).cells.values())
+    for cell in (cells[0], cells[-1]):
+        assert f"Yours: the cluster `{name}`" in kernel.run(cell.id, "pass")
+        assert kernel.has_asked
+
+
+def test_snapshot_that_the_region_takes_of_an_untouched_cluster_is_its_creators(lab):
+    store = lab.region.store
+    store.put("Author", "DBCluster cluster-GREEN", {"creator": "91", "changes": {}})
+    snapshot = {"SnapshotType": "manual", "DbClusterResourceId": "cluster-GREEN", "_lab": {"folder": "f"}}
+    store.before_change("DBClusterSnapshot", "preupgrade", snapshot)
+    assert find_owner(store, "DBClusterSnapshot", "preupgrade", snapshot) == "91"

@@ -1,0 +1,141 @@
+"""Takes the lessons one after another in one region, which also has the user's own resources.
+
+Each lesson is solved and cleaned up, its cleanup is undone, and it is set up anew. `-n 0` makes it one region for all.
+"""
+
+from __future__ import annotations
+
+import re
+from fnmatch import fnmatchcase
+
+import psycopg
+import pytest
+
+from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.kernel.lesson_names import LessonNames
+from aurora_lab.course.places import find_places
+from support.course.learner_kernel import LearnerKernel
+from support.course.lesson_sources import skip_without_programs
+from support.live.region import eventually, start_local_region
+
+PLACES = find_places()
+WITH_OUTAGES = ("01", "02", "04", "08", "10", "11", "13")
+"""They take down an Availability Zone or a Region, with everybody's instances in it."""
+GENERATED_NAME = re.compile(r"[0-9a-f]{8}|[0-9a-z]{26}|\d{13}")
+
+
+class OwnWork:
+    def __init__(self, region):
+        self.region = region
+        self.cluster = region.create_cluster(1, prefix="own")
+        self.host = region.describe_cluster(self.cluster)["Endpoint"]
+        region.query(self.host, "CREATE TABLE item AS SELECT generate_series(1, 100) AS id")
+        rds, client = region.rds, region.boto_client
+        rds.create_db_cluster_snapshot(DBClusterIdentifier=self.cluster, DBClusterSnapshotIdentifier="own")
+        rds.get_waiter("db_cluster_snapshot_available").wait(DBClusterSnapshotIdentifier="own")
+        family = {"DBParameterGroupFamily": "aurora-postgresql17", "Description": "own"}
+        rds.create_db_parameter_group(DBParameterGroupName="own", **family)
+        rds.create_db_cluster_parameter_group(DBClusterParameterGroupName="own", **family)
+        self.key = client("kms").create_key(Description="library")["KeyMetadata"]["KeyId"]
+        self.vpc = client("ec2").create_vpc(CidrBlock="10.9.0.0/16")["Vpc"]["VpcId"]
+        self.topic = client("sns").create_topic(Name="own")["TopicArn"]
+        client("sqs").create_queue(QueueName="own")
+        client("secretsmanager").create_secret(Name="own", SecretString="own")
+        rds.create_event_subscription(SubscriptionName="own", SnsTopicArn=self.topic)
+
+    def read(self):
+        """Each call raises if its resource is gone."""
+        rds, client = self.region.rds, self.region.boto_client
+        self.region.wait_available(self.cluster)
+        cluster = self.region.describe_cluster(self.cluster)
+        snapshots = rds.describe_db_cluster_snapshots(DBClusterSnapshotIdentifier="own")
+        return [
+            [
+                cluster[name]
+                for name in ("DbClusterResourceId", "DBClusterMembers", "EngineVersion", "TagList")
+            ],
+            self.region.query(self.host, "SELECT count(*) FROM item"),
+            snapshots["DBClusterSnapshots"],
+            rds.describe_db_parameter_groups(DBParameterGroupName="own")["DBParameterGroups"],
+            rds.describe_db_cluster_parameter_groups(DBClusterParameterGroupName="own")[
+                "DBClusterParameterGroups"
+            ],
+            rds.describe_event_subscriptions(SubscriptionName="own")["EventSubscriptionsList"][0][
+                "SnsTopicArn"
+            ],
+            client("kms").describe_key(KeyId=self.key)["KeyMetadata"],
+            client("ec2").describe_vpcs(VpcIds=[self.vpc])["Vpcs"],
+            client("sns").get_topic_attributes(TopicArn=self.topic)["Attributes"],
+            client("sqs").get_queue_url(QueueName="own")["QueueUrl"],
+            client("secretsmanager").get_secret_value(SecretId="own")["SecretString"],
+        ]
+
+    def accepts_connections(self):
+        try:
+            return self.region.query(self.host, "SELECT 1")
+        except psycopg.OperationalError:
+            return False
+
+
+@pytest.fixture(scope="module")
+def own():
+    with start_local_region() as region:
+        yield OwnWork(region)
+
+
+def solve(kernel, lesson):
+    """Run all cells and checks. Return the problems, which include a name that the lesson doesn't declare."""
+    names = LessonNames(kernel.region.home, lesson)
+    declared = [name.removesuffix(" in eu-west-1") for name in (*lesson.given_names, *lesson.asked_names)]
+    problems = set()
+    answered = ""
+    for cell in kernel.cells:
+        output = kernel.run(kernel.solutions[cell.id], cell.id)
+        print(f"--- {cell.id}\n{output.text[-1000:]}")
+        assert not output.error, output.text
+        assert f"isn't lesson {lesson.id}'s" not in output.text
+        assert names.claim() == []
+        for item in names.own:
+            is_declared = any(fnmatchcase(f"{item.noun} {item.name}", name) for name in declared)
+            if not is_declared and not GENERATED_NAME.search(item.name):
+                problems.add(f"undeclared: {item.noun} {item.name}")
+        answered = notebooks.cell_mark(cell).get("exercise", answered)
+        if (
+            answered
+            and cell.id == [f"answer-{answered.replace('.', '-')}", *kernel.cells_before_check(answered)][-1]
+        ):
+            card = kernel.check(answered)
+            problems.update([] if ": passed" in card else [card])
+    return problems
+
+
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize(
+    "number",
+    [pytest.param(number, marks=pytest.mark.slow(ci=number == "00")) for number in PLACES.lesson_numbers()],
+)
+def test_lesson_passes_and_leaves_the_users_resources_alone(own, number):
+    skip_without_programs(number)
+    lesson = load_lesson(PLACES.checks_path(number))
+    before = own.read()
+    kernel = LearnerKernel(own.region, number)
+    try:
+        with own.region.connect(own.host, autocommit=True) as session:
+            problems = solve(kernel, lesson)
+            cleanup = kernel.cells[-1]
+            undone = kernel.run("pass", cleanup.id) if cleanup.id.startswith("cell") else None
+            assert undone is None or not undone.error, undone.text
+            first = next(iter(lesson.exercises))
+            card = kernel.run(f'lab.set_up("{first}", delete_clusters=True)').text
+            assert f"{first} is set up" in card
+            assert "errors occurred" not in card
+            if number not in WITH_OUTAGES:
+                assert session.execute("SELECT count(*) FROM item").fetchone() == (100,)
+    finally:
+        kernel.close()
+        names = LessonNames(own.region.home, lesson)
+        names.request("remove", accepted=names.request("preview-removal")["changes"])
+    eventually(own.accepts_connections, "the user's cluster is up")
+    assert own.read() == before
+    assert not problems
