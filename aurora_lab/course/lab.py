@@ -626,6 +626,8 @@ class Lab(LabHelpers, MySqlHelpers):
         return Card(Status.FAIL, f"{metadata['id']} {metadata['title']}: {outcome}", tuple(rows))
 
     def _retry_rows(self, exercise: str, failures: int) -> list[tuple[str, str]]:
+        if os.environ.get(CHECK_MODE_ENV_VAR) == "raise":
+            return []  # The advice is for the learner's own region, and a grader's is temporary.
         shell = _ipython_shell()
         marks = [cell_mark(cell) for cell in self._read_cells(exercise) if cell.cell_type == "code"]
         return retry_rows(

@@ -21,7 +21,6 @@ from nbval.kernel import CURRENT_ENV_KERNEL_NAME  # type: ignore[import-untyped]
 from nbval.plugin import IPyNbCell, IPyNbFile, NbCellError, find_comment_markers, find_metadata_tags  # type: ignore[import-untyped]
 
 from aurora_lab.common.environment import isolated_environment, use_environment
-from aurora_lab.course.display.retry_advice import retry_row
 from aurora_lab.course.exercises import Lesson, load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.cell_matching import detect_lesson, read_shift_seed
@@ -37,8 +36,6 @@ from aurora_lab.grader.stash_keys import HAS_RESULT_KEY, POSITION_KEY
 from aurora_lab.grader.waiter import OperationWaiter
 
 CHECK_CELL_PATTERN = re.compile(r"""\s*lab\.check\(["'](\d\d\.\d+)["']\)\s*""")
-RETRY_ROW_PATTERN = re.compile(rf"\n  {retry_row(can_undo=True, is_in_kernel=True)[0]}:.*(?:\n {{3,}}.*)*")
-"""Matches a card's advice on running an answer again. It is for the learner's own region, and this one is temporary."""
 OUTPUT_TIMEOUT_SECONDS = 60
 """How long to wait for a cell's outputs after its reply. nbval's five seconds are too short on a busy machine."""
 AWS_OPT_IN_PATTERN = re.compile(r"^[^#\n]*\buse_real_aws\s*\(", re.MULTILINE)
@@ -161,7 +158,7 @@ class NbvalLessonCell(IPyNbCell):  # type: ignore[misc]
             output for output in self.test_outputs or () if output.get("ename") == CheckFailedError.__name__
         ]
         if isinstance(excinfo.value, NbCellError) and errors:
-            return RETRY_ROW_PATTERN.sub("", str(errors[0]["evalue"])).strip()
+            return str(errors[0]["evalue"]).strip()
         if isinstance(excinfo.value, pytest.fail.Exception):
             return str(excinfo.value)
         return super().repr_failure(excinfo)
