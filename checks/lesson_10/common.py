@@ -21,6 +21,7 @@ ASKED_NAMES = [
     "global database tickets",
     "cluster ireland in eu-west-1",
     "snapshot rds:unplanned-global-failover-oregon-*",
+    "snapshot rds:unplanned-global-failover-ireland-* in eu-west-1",
 ]
 GLOBAL_CLUSTER = "tickets"
 DATABASE = "tickets"

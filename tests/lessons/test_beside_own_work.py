@@ -22,7 +22,7 @@ from support.live.region import eventually, start_local_region
 PLACES = find_places()
 WITH_OUTAGES = ("01", "02", "04", "08", "10", "11", "13")
 """They take down an Availability Zone or a Region, with everybody's instances in it."""
-GENERATED_NAME = re.compile(r"[0-9a-f]{8}|[0-9a-z]{26}|\d{13}")
+GENERATED_NAME = re.compile(r"[0-9a-f]{8}|[0-9a-z]{26}|\d{13}|^branch-")
 
 
 class OwnWork:
