@@ -246,7 +246,7 @@ class Outcome:
     def _describe_recovery(self) -> str:
         if self.has_other_writer:
             return "It kept running, but the drill can't tell whether it wrote."
-        text = "It kept writing as if nothing had happened."
+        text = "It kept writing."
         if self.gap >= NOTICEABLE_SECONDS + self.pace:
             when = (
                 f"{self.recovery_delay:.1f} s after"

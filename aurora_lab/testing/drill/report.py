@@ -95,8 +95,11 @@ def describe_verdict(outcomes: Sequence[Outcome]) -> str:
         verdict = "- The drill is incomplete."
     elif not passed:
         verdict = "- No incident ran."
+    elif unchecked:
+        subjects = dict.fromkeys(subject for outcome in passed for subject in outcome.not_checked)
+        verdict = f"? Nothing failed, but the drill couldn't check: {', '.join(subjects)}."
     else:
-        verdict = f"✓ The program passed{' what was checked' if unchecked else ' the drill'}."
+        verdict = "✓ The program passed the drill."
     return f"{verdict} Incidents: {', '.join(f'{count} {name}' for name, count in counts.items())}."
 
 

@@ -206,8 +206,8 @@ def test_summary_rules_out_lost_and_duplicate_rows_only_if_checked(
 
 
 def test_summary_claims_no_impact_only_without_errors_or_lost_sessions() -> None:
-    assert "as if nothing" in report_text(gap=0.2, sessions_before=3, sessions_after=3)
-    assert "as if nothing" not in report_text(gap=0.2, last_line=CONNECTION_CLOSED)
+    assert "It kept writing." in report_text(gap=0.2, sessions_before=3, sessions_after=3)
+    assert "It kept writing." not in report_text(gap=0.2, last_line=CONNECTION_CLOSED)
     assert "only 2 of its connections" in report_text(gap=0.2, sessions_before=3, sessions_after=2)
     assert "It printed: Worker exited" in report_text(
         sessions_before=3, sessions_after=2, last_line="Worker exited"
@@ -279,7 +279,7 @@ def test_summary_omits_database_recovery_if_there_was_no_downtime() -> None:
     [
         ({"gap": 0.5, "downtime": 0.5}, "as soon as", True),
         ({"gap": 1.5}, "0.5 s after", True),
-        ({"gap": 1.2, "pace": 1.0}, "as if nothing", True),
+        ({"gap": 1.2, "pace": 1.0}, "It kept writing.", True),
         ({"gap": 0.2, "sessions_before": 2, "sessions_after": 1}, "without a pause", True),
         ({"has_other_writer": True}, "resumed", False),
         ({"waiting": 2}, "2 connections", True),

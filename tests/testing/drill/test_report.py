@@ -34,7 +34,11 @@ def test_junit_report_is_valid_xml_despite_control_characters_in_output() -> Non
     ("outcomes", "verdict", "counts"),
     [
         (OUTCOMES[:1], "✓ The program passed the drill.", (1, 0, 0, 0, "")),
-        ([Outcome("cut", "…")], "✓ The program passed what was checked.", (0, 0, 1, 0, "")),
+        (
+            [Outcome("cut", "…")],
+            "? Nothing failed, but the drill couldn't check: lost rows.",
+            (0, 0, 1, 0, ""),
+        ),
         (OUTCOMES, "✗ The program failed the drill.", (1, 1, 0, 0, ", 1 skipped, 1 not completed")),
         (OUTCOMES[2:3], "- No incident ran.", (0, 0, 0, 0, ", 1 skipped")),
         (
