@@ -29,7 +29,7 @@ class LessonPage:
             cell["id"] for cell in json.loads(learners_notebook.read_text(encoding="utf-8"))["cells"]
         ]
         page.set_viewport_size(TALL_WINDOW)
-        expect(page.locator(".jp-Notebook .jp-Cell")).to_have_count(len(self._ids))
+        expect(page.locator(".jp-Notebook .jp-Cell")).to_have_count(len(self._ids), timeout=CELL_TIMEOUT_MS)
 
     def solve(self, first: str, last: str, *, runs_checks: bool = False) -> None:
         """Run the cells of these exercises, and see each check pass."""
