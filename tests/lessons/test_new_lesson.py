@@ -188,7 +188,7 @@ def test_lesson_checkpoint_needs_yes_then_resets_region_and_notebook(
     in_lesson = boto3.Session("a", "b", region_name=region.info.region)
     rds, dsql = (in_lesson.client(name, endpoint_url=region.info.url) for name in ("rds", "dsql"))
     name = "left"
-    with attributed_to("97"):
+    with attributed_to("98"):
         login = {"MasterUsername": "me", "MasterUserPassword": "first-steps-1"}
         rds.create_db_cluster(
             DBClusterIdentifier=name, Engine="aurora-postgresql", DeletionProtection=True, **login
@@ -220,8 +220,8 @@ def test_lesson_checkpoint_needs_yes_then_resets_region_and_notebook(
     refused = run_aurora_lab("checkpoint", "98", **variables)
     assert refused.returncode == 1
     (other,) = dsql.list_clusters()["clusters"]
-    assert f"Deletes `{name}`, `{other['identifier']}`, with all data." in refused.stderr
-    assert f"Keeps `{own}`" in refused.stderr
+    assert f"the cluster `{name}` and the DSQL cluster `{other['identifier']}`, with all" in refused.stderr
+    assert own not in refused.stderr
     assert "--yes" in refused.stderr
     assert region.describe_cluster(name)["Status"] == "available"
     assert (work / "98_tiny.ipynb").read_text() == "my work"

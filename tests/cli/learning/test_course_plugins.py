@@ -114,7 +114,7 @@ def return_to_skipped_exercise(page: Page) -> None:
         check.get_by_role("button", name="Show a hint").click()
         expect_output(check, f"Hint {number} of 3")
     check.get_by_role("button", name="Set it up again").click()
-    expect_output(check, "Deletes: bakery, with all data.")
+    expect_output(check, "Deletes: the cluster bakery, with all data")
     check.get_by_role("button", name="Delete and set up").click()
     expect_output(check, "01.5 is set up.")
 

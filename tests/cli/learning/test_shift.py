@@ -71,7 +71,7 @@ def test_interrupted_shift_writes_partial_report_and_notebook(
 @pytest.mark.slow
 def test_missed_option_replays_only_missed_incidents_and_updates_home_page(tmp_path: Path) -> None:
     missed = Outcome("old password", "loyalty", 200.0, 9.0, False)
-    (tmp_path / HOME_PAGE).write_text("")
+    (tmp_path / HOME_PAGE).write_text("# Your lessons\n\n[00](00_start_here.ipynb)\n")
     with start_local_region() as region:
         save_shift(region.home, ShiftRecord(7, 45, "2027-01-02", 5, [FIXED_OUTCOME, missed]))
         result = subprocess.run(
