@@ -30,7 +30,6 @@ from typing import NamedTuple
 import platformdirs
 from filelock import FileLock
 
-from aurora_lab.common.environment import PYTHON_COMMAND
 from aurora_lab.emulator.runtime import downloads, ownership
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.downloads import DownloadInterruptedError, NoBuildError, download_folder
@@ -267,6 +266,8 @@ def unpack_conda_archive(archive: PinnedArchive, title: str, staging: Path, targ
 
 
 def _run_conda_forge(arguments: Sequence[str], title: str, staging: Path, target: Path) -> None:
+    from aurora_lab.common.environment import PYTHON_COMMAND  # noqa: PLC0415 - not needed for startup
+
     folder = download_folder(target)
     installer.download_package(
         RATTLER_PACKAGE, staging / "library", folder, f"the installer (py-rattler) for {title}"

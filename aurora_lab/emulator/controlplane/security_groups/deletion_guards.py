@@ -20,13 +20,11 @@ from aurora_lab.emulator.controlplane.schema.documents import (
 )
 from aurora_lab.emulator.controlplane.schema.shapes import DBProxyEndpoint
 from aurora_lab.emulator.controlplane.simple_resources.subnets import (
+    DEFAULT_GROUP_NAME,
     get_subnet_group,
     subnet_group_name,
 )
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-
-DEFAULT_GROUP_NAME = "default"
-"""The name of each VPC's default group."""
 
 
 def install_deletion_guards(region: RegionState, backend: Any) -> None:

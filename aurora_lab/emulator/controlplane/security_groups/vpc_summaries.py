@@ -6,8 +6,11 @@ import importlib
 from collections.abc import Iterable, Mapping
 from typing import Any, Final, TypeVar
 
-from aurora_lab.emulator.controlplane.security_groups.deletion_guards import DEFAULT_GROUP_NAME
-from aurora_lab.emulator.controlplane.simple_resources.subnets import EC2_SECURITY_GROUP, VPC_SUMMARY
+from aurora_lab.emulator.controlplane.simple_resources.subnets import (
+    DEFAULT_GROUP_NAME,
+    EC2_SECURITY_GROUP,
+    VPC_SUMMARY,
+)
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind, Store
 

@@ -40,6 +40,8 @@ SUBNET_ID_PATTERN = re.compile(r"subnet-[0-9a-f]{8}(?:[0-9a-f]{9})?")
 SUBNET: Final = Kind[Document]("Subnet")
 """The document kind of EC2 subnets. The default subnets are not stored (`security_groups/ec2.py`)."""
 EC2_SECURITY_GROUP: Final = Kind[Document]("SecurityGroup")
+DEFAULT_GROUP_NAME = "default"
+"""The name of each VPC's default group."""
 VPC_SUMMARY: Final = Kind[Document]("VpcSummary")
 """What RDS needs to know about each VPC. It is derived from EC2 (`security_groups/vpc_summaries.py`)."""
 DELETED_EC2_RESOURCE: Final = Kind[Document]("DeletedEc2Resource")

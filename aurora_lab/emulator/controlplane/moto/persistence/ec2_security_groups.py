@@ -10,9 +10,8 @@ from moto.ec2.models import security_groups as models
 from aurora_lab.emulator.controlplane.moto.persistence.records import (
     RecordType,
 )
-from aurora_lab.emulator.controlplane.security_groups.deletion_guards import DEFAULT_GROUP_NAME
 from aurora_lab.emulator.controlplane.security_groups.rules import normalize_protocol
-from aurora_lab.emulator.controlplane.simple_resources.subnets import EC2_SECURITY_GROUP
+from aurora_lab.emulator.controlplane.simple_resources.subnets import DEFAULT_GROUP_NAME, EC2_SECURITY_GROUP
 from aurora_lab.emulator.controlplane.store import Document
 
 RULE_ATTRIBUTES = ("id", "ip_protocol", "from_port", "to_port", "ip_range", "source_group", "prefix_list_id")
