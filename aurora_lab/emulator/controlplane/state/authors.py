@@ -69,10 +69,11 @@ def _record_change(store: Store, kind: str, key: str, new: Document | None) -> N
         return
     if author not in ("", USER) and (old or rules.parent(key, document)):
         _refuse_unless_owner(store, author, kind, key, old or document)
-    name = identity(kind, key, document)
+    unique_id = rules.unique_id(key, document)
+    name = f"{kind} {unique_id or key}"
     record = store.get_uncached(AUTHOR, name)
-    is_renamed = record is not None and rules.unique_id(key, document)
-    if old is None and not is_renamed and not _is_shared(kind, key, document):
+    # With a record under its id, a database or snapshot that seems new is being renamed.
+    if old is None and (record is None if unique_id else not _is_shared(kind, key, document)):
         record = Author(creator=author or _find_requester(store, kind, key, document), changes={})
     record = record or Author(creator="", changes={})
     if author:
