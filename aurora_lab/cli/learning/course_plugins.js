@@ -12,6 +12,7 @@ const NOT_PROSE = "a, button, code, pre, h1, h2, h3, h4, mjx-container, .aurora-
 // See answer_insertion.py.
 const CONSOLE_BLOCK = /^# From the console: .*\n((?:.*\n)*?)# End of the console's calls[ \t]*\n*/gm;
 const SHOW_ELAPSED_AFTER_SECONDS = 3;
+const STABLE_TICKS = 20;
 // The calls that get a button where a card quotes them. A card may quote a learner's data, so each pattern is exact.
 const ACTIONS = [
   [/^lab\.hint\("\d\d\.\d+"\)$/, "Show a hint"],
@@ -178,19 +179,26 @@ class LessonPage {
 
   // An exercise begins below the check before it, because its prediction comes before its heading. That check may be
   // in a folded section.
-  async scrollToExercise(exercise) {
+  scrollToExercise(exercise) {
     const { content } = this.#panel;
     const answer = exercise ? content.widgets.findIndex((cell) => markOf(cell).exercise === exercise) : -1;
     if (answer < 0) return;
     const start = content.widgets.slice(0, answer).findLastIndex(isCheck) + 1;
     this.flow.advanceFrom(start);
-    await content.scrollToItem(content.activeCellIndex, "start");
-    // Cells change their height as they are rendered, so scroll again each time, until the learner takes over.
-    const { node } = content.activeCell;
-    const observer = new ResizeObserver(() => node.scrollIntoView());
-    observer.observe(node.parentElement ?? content.node);
+    const { activeCell, activeCellIndex } = content;
+    const { node } = activeCell;
+    // Cells change their height as they are rendered, and JupyterLab may drop a request to scroll meanwhile. So scroll
+    // again until the cell has stayed in place, or the learner takes over.
+    let stableTicks = 0;
+    const timer = setInterval(() => {
+      if (content.isDisposed || content.activeCell !== activeCell || stableTicks >= STABLE_TICKS) return clearInterval(timer);
+      const before = node.getBoundingClientRect().top;
+      if (node.offsetParent) node.scrollIntoView();
+      else content.scrollToItem(activeCellIndex, "start").catch(() => {});
+      stableTicks = node.offsetParent && Math.abs(node.getBoundingClientRect().top - before) < 1 ? stableTicks + 1 : 0;
+    }, 250);
     for (const type of ["wheel", "keydown", "pointerdown"]) {
-      document.addEventListener(type, () => observer.disconnect(), { capture: true, once: true, passive: true });
+      document.addEventListener(type, () => clearInterval(timer), { capture: true, once: true, passive: true });
     }
   }
 
