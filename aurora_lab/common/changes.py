@@ -47,6 +47,8 @@ class Holding(NamedTuple):
     region: str
     owner: str
     """A lesson's number, "user", or "" if there is no record."""
+    is_part: bool
+    """Whether it goes with another resource, as an instance does with its cluster."""
 
 
 class Preview(NamedTuple):

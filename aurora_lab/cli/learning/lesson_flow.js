@@ -200,6 +200,9 @@ export class LessonFlow {
     await queued;
     // The kernel drops its queue after an error. A cell that only asked whether to undo has nothing to check yet.
     const isDropped = errorName && errorName !== "CellNotRunError" && !check.model?.executionCount;
+    if (errorName === "CellNotRunError" && check.model && cell.model?.executionState !== "running") {
+      check.model.executionState = "idle"; // JupyterLab would go on showing it as running.
+    }
     if (isDropped && !check.isDisposed && cell.model?.executionState !== "running") await run().catch(console.warn);
     this.#showResult(cell, check, errorName);
   }

@@ -23,8 +23,8 @@ class LessonNames:
     def __init__(self, home: Home, lesson: Lesson) -> None:
         self._home = home
         self._lesson = lesson
-        self.were_free = False
-        """Whether the last claim found no name taken."""
+        self.taken: list[Holding] | None = None
+        """The result of the last claim, if there was one."""
         self.own: list[Holding] = []
         """What the lesson had at the last claim."""
 
@@ -34,12 +34,11 @@ class LessonNames:
         An exercise may be solved in a terminal or the console. So what has appeared since the last claim, under a name
         that an exercise asks for, becomes the lesson's. What was there before this kernel looked never does.
         """
-        adopted = self._lesson.asked_names if self.were_free else ()
+        adopted = self._lesson.asked_names if self.taken == [] else ()
         holdings = [Holding(*row) for row in self.request("claim", adopted=list(adopted))["holdings"]]
         self.own = [item for item in holdings if item.owner == self._lesson.id]
-        taken = [item for item in holdings if item.owner != self._lesson.id]
-        self.were_free = not taken
-        return taken
+        self.taken = [item for item in holdings if item.owner != self._lesson.id]
+        return self.taken
 
     def request(self, action: str, timeout: float = 60.0, **options: Any) -> Any:
         names = [*self._lesson.given_names, *self._lesson.asked_names]
@@ -70,20 +69,18 @@ def taken_card(lesson: str, taken: Sequence[Holding]) -> Card:
         rows.append(
             ("To go on", f"Finish that lesson, or delete what it has made: run {removal} in a terminal.")
         )
-    if made := [item for item in taken if item.owner == USERS[0]]:
+    users = [item for item in taken if item.owner in USERS]
+    if made := [item for item in users if item.owner]:
         rows.append(("Yours", f"{list_holdings(made)}, which no lesson's cell made."))
-    if unknown := [item for item in taken if item.owner == USERS[1]]:
-        rows.append(("Possibly yours", f"{list_holdings(unknown)}. The lab has no record of who made that."))
-    if users := [*made, *unknown]:
-        rows.append(("To go on", "Rename or delete it in a terminal or the console, and try again."))
-        names = ", ".join(f'"{name}"' for name in sorted({item.name for item in users}))
-        rows.append(
-            (
-                "If it is this lesson's",
-                "Hand it over, and the lesson may change and **delete** it. In a new cell, run "
-                f'`from aurora_lab import lab`, and then `lab.hand_over("{lesson}", {names})`',
-            )
-        )
+    if unknown := [item for item in users if not item.owner]:
+        rows.append(("Unknown", f"The lab has no record of who made {list_holdings(unknown)}."))
+    if names := ", ".join(sorted({f'"{item.name}"' for item in users if not item.is_part})):
+        call = f'from aurora_lab import lab; lab.hand_over("{lesson}", {names})'
+        text = f"Run `{call}` in a new cell. The lesson may then change and delete it."
+        rows.append(("If you made it for this lesson", text))
+    if users:
+        text = "Rename or delete each of them in the console or a terminal. Renaming keeps the data."
+        rows.append(("If it is your own work", text))
     return Card(Status.INFO, f"Lesson {lesson} needs a name that is taken. Nothing was changed.", tuple(rows))
 
 

@@ -180,7 +180,7 @@ class CellRunner:
             is_run_all = is_run_all or question.is_run_all
         runs = self._history.read()
         if "lab" not in self._shell.user_ns:
-            if not runs and "aurora_lab" not in source:
+            if not runs and "aurora_lab" not in source and not self._names.taken:
                 return  # The learner has skipped the first cell, and the error will say so.
             connect_to_region(self._home, os.environ)
         if taken := self._names.claim():

@@ -108,7 +108,11 @@ class LessonOwnership:
                 store = stores[item.region]
                 if (owner := find_owner(store, item.kind, item.key, item.document)) is not None:
                     noun = ATTRIBUTED_KINDS[item.kind].noun
-                    yield Owned(item, store, Holding(noun, _visible_name(item), item.region, owner))
+                    yield Owned(
+                        item,
+                        store,
+                        Holding(noun, _visible_name(item), item.region, owner, item.parent is not None),
+                    )
 
     def _matches(self, item: Resource, patterns: Collection[str]) -> bool:
         name = f"{ATTRIBUTED_KINDS[item.kind].noun} {_visible_name(item)}"

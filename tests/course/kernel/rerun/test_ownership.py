@@ -144,7 +144,7 @@ def test_home_without_records_goes_on_after_its_cluster_is_handed_over(lab, tmp_
     kernel = Kernel(lab, write_lesson(tmp_path / "00.ipynb", "00"), asked_names=lesson.asked_names)
     card = kernel.run("3", "lab.delete_cluster('first')")
     assert "no record of who made" in card
-    assert '`lab.hand_over("00", "first")`' in card
+    assert 'lab.hand_over("00", "first")`' in card
     with pytest.raises(CourseError, match="Nothing of yours"):
         hand_over(lab.home, PLACES, "00", ["frist"])
     assert "now has the cluster `first`. Run" in repr(hand_over(lab.home, PLACES, "00", ["first"]))
@@ -184,3 +184,14 @@ def test_snapshot_that_the_region_takes_of_an_untouched_cluster_is_its_creators(
     snapshot = {"SnapshotType": "manual", "DbClusterResourceId": "cluster-GREEN", "_lab": {"folder": "f"}}
     store.before_change("DBClusterSnapshot", "preupgrade", snapshot)
     assert find_owner(store, "DBClusterSnapshot", "preupgrade", snapshot) == "91"
+
+
+def test_card_offers_no_hand_over_for_an_instance_of_the_users_cluster(lab, tmp_path):
+    lab.create_cluster("own")
+    lab.rds.create_db_instance(DBInstanceIdentifier="shop-1", **INSTANCE)
+    kernel = Kernel(lab, write_lesson(tmp_path / "91.ipynb", "91"), given_names=["instance shop-[1-9]"])
+    del kernel.shell.user_ns["lab"]
+    for cell, source in (("first", "import aurora_lab"), ("2", "shop.delete()")):
+        card = kernel.run(cell, source)
+        assert "Yours: the instance `shop-1`" in card
+        assert "hand_over" not in card
