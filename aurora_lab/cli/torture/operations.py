@@ -60,7 +60,6 @@ _DRILL_NEEDS_WRITER = _lab_limit("has no writer", "The drill needs a writer.")
 _NO_MANAGED_PASSWORD = _lab_limit("not offered by this local region", "Only clusters have managed passwords.")
 _PROMOTE_FIRST = _lab_limit("Promote it first", "Promote it first.")
 _SECONDARY_HAS_NO_BACKUP = _lab_limit("secondary", "A secondary cluster has no backup of its own.")
-_TOKEN_NEEDS_WRITER = _lab_limit("no writer", "Signing in with a token needs a writer in the cluster.")
 _ONLY_TOKENS = "It accepts only auth tokens."
 
 KINDS = {
@@ -88,9 +87,8 @@ KINDS = {
     "secondary": DatabaseKind(
         "global secondary",
         "aurora-postgresql",
-        "password proxy reboot key kill",
+        "password token proxy reboot key kill",
         {
-            "token": _TOKEN_NEEDS_WRITER,
             "secret": Refusal("primary's password", "A member of a global database can't have one."),
             "failover": Refusal(
                 "no writer", "It has no writer. Switch over or fail over the global database."
@@ -105,11 +103,11 @@ KINDS = {
     "aurora_replica": DatabaseKind(
         "Aurora read replica",
         "aurora-postgresql",
-        "password reboot key kill",
+        "password token reboot key kill",
         dict.fromkeys(
             ("secret", "proxy", "failover", "stop", "snapshot", "point_in_time", "delete"), _PROMOTE_FIRST
         )
-        | {"token": _TOKEN_NEEDS_WRITER, "drill": _DRILL_NEEDS_WRITER},
+        | {"drill": _DRILL_NEEDS_WRITER},
     ),
     "promoted_replica": DatabaseKind("promoted Aurora read replica", "aurora-postgresql", _ALL_FOR_A_CLUSTER),
     "rds": DatabaseKind(

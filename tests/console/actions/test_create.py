@@ -121,10 +121,8 @@ def test_estimate_follows_the_choices(console_client: ConsoleClient) -> None:
 def test_full_configuration_applies_its_fields(
     console_client: ConsoleClient, fake_lab: FakeRdsRegion
 ) -> None:
-    page = console_client.get(f"actions/{FULL}").fill(
-        {"Dev/Test": True, "DB instance class": "db.r5.24xlarge"}
-    )
-    assert "no price for db.r5.24xlarge" in page.text()
+    page = console_client.get(f"actions/{FULL}").fill({"Dev/Test": True, "DB instance class": "db.r7i.large"})
+    assert "no price for db.r7i.large" in page.text()
     page.submit(
         {
             "Serverless v2": True,

@@ -154,6 +154,7 @@ class Cluster(Database):
 
     def reboot(self):
         for instance in self.region.describe_instances(self.name):
+            self.wait_for()  # A writer's reboot restarts its readers, too.
             self.rds.reboot_db_instance(DBInstanceIdentifier=instance)
 
     def stop(self):
