@@ -6,6 +6,7 @@ Each lesson is solved and cleaned up, its cleanup is undone, and it is set up an
 from __future__ import annotations
 
 import re
+from contextlib import ExitStack
 from fnmatch import fnmatchcase
 
 import psycopg
@@ -14,15 +15,21 @@ import pytest
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.kernel.lesson_names import LessonNames
+from aurora_lab.course.learning_paths import FIRST_PATH
 from aurora_lab.course.places import find_places
+from aurora_lab.testing.cluster import Login, ProgramCluster
 from support.course.learner_kernel import LearnerKernel
 from support.course.lesson_sources import skip_without_programs
-from support.live.region import eventually, start_local_region
+from support.live.region import MASTER_USERNAME, PASSWORD, eventually, start_local_region
 
 PLACES = find_places()
 WITH_OUTAGES = ("01", "02", "04", "08", "10", "11", "13")
 """They take down an Availability Zone or a Region, with everybody's instances in it."""
 GENERATED_NAME = re.compile(r"[0-9a-f]{8}|[0-9a-z]{26}|\d{13}|^branch-")
+EDITIONS = [("05", "2"), ("12", ""), ("20", "3")]
+"""Those of release ca812e08, whose cleanups find their resources by name."""
+ROWS_SQL = "CREATE TABLE item AS SELECT generate_series(1, 100) AS id"
+FAMILY = {"DBParameterGroupFamily": "aurora-postgresql17", "Description": "own"}
 
 
 class OwnWork:
@@ -30,13 +37,12 @@ class OwnWork:
         self.region = region
         self.cluster = region.create_cluster(1, prefix="own")
         self.host = region.describe_cluster(self.cluster)["Endpoint"]
-        region.query(self.host, "CREATE TABLE item AS SELECT generate_series(1, 100) AS id")
+        region.query(self.host, ROWS_SQL)
         rds, client = region.rds, region.boto_client
         rds.create_db_cluster_snapshot(DBClusterIdentifier=self.cluster, DBClusterSnapshotIdentifier="own")
         rds.get_waiter("db_cluster_snapshot_available").wait(DBClusterSnapshotIdentifier="own")
-        family = {"DBParameterGroupFamily": "aurora-postgresql17", "Description": "own"}
-        rds.create_db_parameter_group(DBParameterGroupName="own", **family)
-        rds.create_db_cluster_parameter_group(DBClusterParameterGroupName="own", **family)
+        rds.create_db_parameter_group(DBParameterGroupName="own", **FAMILY)
+        rds.create_db_cluster_parameter_group(DBClusterParameterGroupName="own", **FAMILY)
         self.key = client("kms").create_key(Description="library")["KeyMetadata"]["KeyId"]
         self.vpc = client("ec2").create_vpc(CidrBlock="10.9.0.0/16")["Vpc"]["VpcId"]
         self.topic = client("sns").create_topic(Name="own")["TopicArn"]
@@ -112,14 +118,24 @@ def solve(kernel, lesson):
 
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize(
-    "number",
-    [pytest.param(number, marks=pytest.mark.slow(ci=number == "00")) for number in PLACES.lesson_numbers()],
+    ("number", "edition"),
+    [
+        *(
+            pytest.param(number, "", id=number, marks=pytest.mark.slow(ci=number == "00"))
+            for number in PLACES.lesson_numbers()
+        ),
+        *(
+            pytest.param(number, "", id=f"{number}-again", marks=pytest.mark.slow)
+            for number in FIRST_PATH.lessons
+        ),
+        *(pytest.param(*edition, marks=pytest.mark.slow) for edition in EDITIONS),
+    ],
 )
-def test_lesson_passes_and_leaves_the_users_resources_alone(own, number):
+def test_lesson_passes_and_leaves_the_users_resources_alone(own, number, edition):
     skip_without_programs(number)
     lesson = load_lesson(PLACES.checks_path(number))
     before = own.read()
-    kernel = LearnerKernel(own.region, number)
+    kernel = LearnerKernel(own.region, number, edition=edition)
     try:
         with own.region.connect(own.host, autocommit=True) as session:
             problems = solve(kernel, lesson)
@@ -139,3 +155,77 @@ def test_lesson_passes_and_leaves_the_users_resources_alone(own, number):
     eventually(own.accepts_connections, "the user's cluster is up")
     assert own.read() == before
     assert not problems
+
+
+def take_names(own, lesson, cleanup):
+    """Create the user's resources under the lesson's names. Return the cluster, and a function that reads them all."""
+    region, rds, client = own.region, own.region.rds, own.region.boto_client
+    names = {}
+    for pattern in (*lesson.given_names, *lesson.asked_names):
+        if match := re.fullmatch(r"([a-z ]+) ([a-z-]+)", pattern):
+            names.setdefault(match[1], match[2])
+    cluster = ProgramCluster(region.home, names["cluster"], Login(MASTER_USERNAME, PASSWORD))
+    cluster.create(1)
+    cleanup.callback(cluster.delete)
+    region.wait_available(cluster.name)
+    readers = [lambda: region.describe_cluster(cluster.name)["DbClusterResourceId"]]
+
+    def add(api, kind, parameter, noun, **settings):
+        if noun in names:
+            named = {parameter: names[noun]}
+            getattr(api, f"create_{kind}")(**named, **settings)
+            cleanup.callback(getattr(api, f"delete_{kind}"), **named)
+            readers.append(lambda: getattr(api, f"describe_{kind}s")(**named) | {"ResponseMetadata": None})
+
+    add(
+        rds, "db_cluster_snapshot", "DBClusterSnapshotIdentifier", "snapshot", DBClusterIdentifier=own.cluster
+    )
+    if "snapshot" in names:
+        rds.get_waiter("db_cluster_snapshot_available").wait(DBClusterSnapshotIdentifier=names["snapshot"])
+    add(rds, "db_cluster_parameter_group", "DBClusterParameterGroupName", "cluster parameter group", **FAMILY)
+    subnets = [
+        subnet["SubnetId"] for subnet in client("ec2").describe_subnets()["Subnets"] if subnet["DefaultForAz"]
+    ]
+    add(
+        rds,
+        "db_subnet_group",
+        "DBSubnetGroupName",
+        "subnet group",
+        DBSubnetGroupDescription="own",
+        SubnetIds=subnets,
+    )
+    if "topic" in names:
+        topic = {"TopicArn": client("sns").create_topic(Name=names["topic"])["TopicArn"]}
+        cleanup.callback(client("sns").delete_topic, **topic)
+        readers.append(lambda: client("sns").get_topic_attributes(**topic)["Attributes"])
+    if "secret" in names:
+        secrets, secret = client("secretsmanager"), {"SecretId": names["secret"]}
+        secrets.create_secret(Name=names["secret"], SecretString="own")
+        cleanup.callback(secrets.delete_secret, **secret, ForceDeleteWithoutRecovery=True)
+        readers.append(lambda: secrets.get_secret_value(**secret)["SecretString"])
+    return cluster.name, lambda: [read() for read in readers]
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize(
+    ("number", "edition"), [*((number, "") for number in PLACES.lesson_numbers()), *EDITIONS]
+)
+def test_lesson_stops_at_the_card_if_the_user_has_its_names(own, number, edition):
+    lesson = load_lesson(PLACES.checks_path(number))
+    with ExitStack() as cleanup:
+        cluster, read = take_names(own, lesson, cleanup)
+        host = own.region.describe_cluster(cluster)["Endpoint"]
+        session = cleanup.enter_context(own.region.connect(host, autocommit=True))
+        session.execute(ROWS_SQL)
+        before = read()
+        kernel = LearnerKernel(own.region, number, edition=edition)
+        cleanup.callback(kernel.close)
+        for cell in (*kernel.cells, kernel.cells[-1]):
+            assert f"the cluster `{cluster}`" in kernel.run(kernel.solutions[cell.id], cell.id).text
+        set_up = (
+            f'from aurora_lab import lab; lab.set_up("{list(lesson.exercises)[1]}", delete_clusters=True)'
+        )
+        assert f"the cluster `{cluster}`" in kernel.run(set_up).text
+        assert session.execute("SELECT count(*) FROM item").fetchone() == (100,)
+        assert read() == before
