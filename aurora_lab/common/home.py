@@ -29,8 +29,10 @@ DUMMY_SECRET = "aurora-lab-dummy-secret"
 TOKEN_HEADER = "X-Aurora-Lab-Token"
 """The HTTP header that carries the region's token in lab API calls that change something."""
 
+APP_ID_VARIABLE = "AWS_SDK_UA_APP_ID"
+"""The AWS CLI, Terraform and all SDKs send its value in their user agent."""
 LESSON_APP_ID_PREFIX = "aurora-lab-lesson-"
-"""With a lesson's number, the SDK application id (`AWS_SDK_UA_APP_ID`) by which the region knows its requests."""
+"""With a lesson's number, the application id by which the region knows its requests."""
 
 PUBLIC_ENTRIES = ("data", "certificates", "aws-config")
 """The lab's entries that others may enter: server files have their own owner and mode, and the rest has no secrets."""

@@ -9,7 +9,6 @@ import re
 from contextlib import ExitStack
 from fnmatch import fnmatchcase
 
-import psycopg
 import pytest
 
 from aurora_lab.course.exercises import load_lesson
@@ -20,11 +19,9 @@ from aurora_lab.course.places import find_places
 from aurora_lab.testing.cluster import Login, ProgramCluster
 from support.course.learner_kernel import LearnerKernel
 from support.course.lesson_sources import skip_without_programs
-from support.live.region import MASTER_USERNAME, PASSWORD, eventually, start_local_region
+from support.live.region import MASTER_USERNAME, PASSWORD, start_local_region
 
 PLACES = find_places()
-WITH_OUTAGES = ("01", "02", "04", "08", "10", "11", "13")
-"""They take down an Availability Zone or a Region, with everybody's instances in it."""
 GENERATED_NAME = re.compile(r"[0-9a-f]{8}|[0-9a-z]{26}|\d{13}|^branch-")
 EDITIONS = [("05", "2"), ("12", ""), ("20", "3")]
 """Those of release ca812e08, whose cleanups find their resources by name."""
@@ -76,12 +73,6 @@ class OwnWork:
             client("sqs").get_queue_url(QueueName="own")["QueueUrl"],
             client("secretsmanager").get_secret_value(SecretId="own")["SecretString"],
         ]
-
-    def accepts_connections(self):
-        try:
-            return self.region.query(self.host, "SELECT 1")
-        except psycopg.OperationalError:
-            return False
 
 
 @pytest.fixture(scope="module")
@@ -146,13 +137,11 @@ def test_lesson_passes_and_leaves_the_users_resources_alone(own, number, edition
             card = kernel.run(f'lab.set_up("{first}", delete_clusters=True)').text
             assert f"{first} is set up" in card
             assert "errors occurred" not in card
-            if number not in WITH_OUTAGES:
-                assert session.execute("SELECT count(*) FROM item").fetchone() == (100,)
+            assert session.execute("SELECT count(*) FROM item").fetchone() == (100,)
     finally:
         kernel.close()
         names = LessonNames(own.region.home, lesson)
         names.request("remove", accepted=names.request("preview-removal")["changes"])
-    eventually(own.accepts_connections, "the user's cluster is up")
     assert own.read() == before
     assert not problems
 

@@ -10,10 +10,8 @@ from typing import Any
 
 from botocore import handlers
 
-from aurora_lab.common.home import LESSON_APP_ID_PREFIX
+from aurora_lab.common.home import APP_ID_VARIABLE, LESSON_APP_ID_PREFIX
 
-APP_ID_VARIABLE = "AWS_SDK_UA_APP_ID"
-"""The AWS CLI, Terraform and all SDKs send its value in their user agent."""
 _LESSON_APP_ID = re.compile(rf" ?app/{LESSON_APP_ID_PREFIX}\d\d")
 
 

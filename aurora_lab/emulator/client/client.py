@@ -22,7 +22,7 @@ import psutil
 from filelock import FileLock, Timeout
 
 from aurora_lab.common.environment import PYTHON_COMMAND, internal_environment
-from aurora_lab.common.home import TOKEN_HEADER, Home, RegionInfo
+from aurora_lab.common.home import APP_ID_VARIABLE, LESSON_APP_ID_PREFIX, TOKEN_HEADER, Home, RegionInfo
 from aurora_lab.common.timeouts import StallTimeout, wait_until
 from aurora_lab.emulator.controlplane.orphans import stop_orphans
 from aurora_lab.emulator.controlplane.release import region_code_digest
@@ -250,6 +250,10 @@ def call_lab_api(home: Home, route: str, body: dict[str, Any] | None = None, sec
     if info is None:
         raise RegionError(NOT_RUNNING_MESSAGE)
     path = f"{route}?region={home.region}" if home.region else route
+    if route == "fault" and (
+        lesson := os.environ.get(APP_ID_VARIABLE, "").partition(LESSON_APP_ID_PREFIX)[2]
+    ):
+        body = {**(body or {}), "lesson": lesson}
     try:
         return _send_request(info, path, body, seconds)
     except (OSError, HTTPException, ValueError) as error:

@@ -29,7 +29,11 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     find_custom_endpoints,
 )
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
-from aurora_lab.emulator.controlplane.state.outages import storage_nodes_in_zone, zone_outages
+from aurora_lab.emulator.controlplane.state.outages import (
+    is_zone_down_for,
+    storage_nodes_in_zone,
+    zone_outages,
+)
 from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.dataplane.images import BackupError
 from aurora_lab.emulator.dataplane.types import ClusterError, MasterUser, RestoreSource
@@ -62,7 +66,7 @@ def create_volume(
             raise
         fail_creation(controller, cluster, error)
         return True
-    _apply_outages(controller)
+    _apply_outages(controller, cluster)
     prepare(controller, controller.current_target() or cluster)
     controller.update_cluster(_finish_creation)
     if restore is not None:
@@ -217,8 +221,9 @@ def _prepare_restore_image(
     return target, until
 
 
-def _apply_outages(controller: ClusterController) -> None:
+def _apply_outages(controller: ClusterController, cluster: Cluster) -> None:
     """Apply AZ outages to a new cluster's storage nodes."""
     for zone, action in zone_outages(controller.region).items():
-        for node in storage_nodes_in_zone(zone):
-            controller.plane.nodes.inject_fault(node, action)
+        if is_zone_down_for(controller.region, zone, cluster):
+            for node in storage_nodes_in_zone(zone):
+                controller.plane.nodes.inject_fault(node, action)

@@ -15,6 +15,8 @@ From outside, a hung machine looks like an unreachable one: no data passes, and 
 suspends the processes, as "pause" does.
 
 While an AZ is down, the region starts nothing in it (FACTS 4.12).
+
+A lesson's cell can't aim a fault at somebody else's database, and its outage of an AZ or a Region spares those.
 """
 
 from __future__ import annotations
@@ -22,6 +24,7 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
+from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.clusters.controller import get_cluster_controller
 from aurora_lab.emulator.controlplane.controllers.controller import Controller
 from aurora_lab.emulator.controlplane.controllers.registry import instance_controller
@@ -39,13 +42,18 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     is_rds_instance,
     server_zone,
 )
+from aurora_lab.emulator.controlplane.state.authors import refuse_unless_owner
 from aurora_lab.emulator.controlplane.state.global_databases import secondary_storage_server
 from aurora_lab.emulator.controlplane.state.outages import (
+    is_affected,
+    is_zone_down_for,
+    outage_lessons,
     storage_node_zone,
     storage_nodes_in_zone,
     zone_outages,
 )
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import DocumentView
 from aurora_lab.emulator.dataplane.quorum_commit import FAULT_STATES, NODE_NAMES
 from aurora_lab.emulator.endpoints.names import cluster_endpoint, reader_endpoint
 from aurora_lab.emulator.endpoints.outages import MAX_HOLD_SECONDS
@@ -67,7 +75,7 @@ class FaultError(Exception):
 def apply_fault(region: RegionState, params: dict[str, Any]) -> dict[str, Any]:
     """Inject or undo a fault. Raises FaultError.
 
-    `params` has "kind", "name", "action" (kill, pause, cut, destroy or undo), and optionally "cluster".
+    `params` has "kind", "name", "action" (kill, pause, cut, destroy or undo), and optionally "cluster" and "lesson".
     """
     result = _dispatch_fault(region, params)
     region.router.refresh_listeners()
@@ -78,16 +86,17 @@ def _dispatch_fault(region: RegionState, params: dict[str, Any]) -> dict[str, An
     kind = str(params.get("kind", ""))
     name = str(params.get("name", "")).lower()
     action = str(params.get("action", ""))
+    lesson = str(params.get("lesson", ""))
     if kind not in FAULT_KINDS:
         raise FaultError(f"The kind of fault must be one of {', '.join(FAULT_KINDS)}.")
     if kind == "region" or (kind == "network" and region.regions.get(name) is not None):
-        _apply_region_fault(region, name, kind, action)
+        _apply_region_fault(region, name, kind, action, lesson)
         return {"kind": kind, "name": name, "action": action}
     if kind == "dns":
-        _apply_dns_fault(region, _require_cluster(region, name), action)
+        _apply_dns_fault(region, _require_cluster(region, name, lesson), action)
         return {"kind": kind, "name": name, "action": action}
     if kind == "downtime":
-        _hold_outage(region, _require_cluster(region, name), action, params.get("seconds"))
+        _hold_outage(region, _require_cluster(region, name, lesson), action, params.get("seconds"))
         return {"kind": kind, "name": name, "action": action}
     if kind == "network":
         kind = _network_target_kind(region, name)
@@ -95,17 +104,17 @@ def _dispatch_fault(region: RegionState, params: dict[str, Any]) -> dict[str, An
     if action not in (*FAULT_STATES, UNDO) and (kind, action) != ("instance", VANISH):
         raise FaultError(f"The action must be one of {', '.join(FAULT_STATES)} or {UNDO}.")
     if kind == "storage-node":
-        cluster = _require_cluster(region, params.get("cluster"))
+        cluster = _require_cluster(region, params.get("cluster"), lesson)
         _apply_storage_node_fault(region, cluster, name, action)
     elif kind == "az":
         name = _resolve_zone(region, name)
-        _apply_zone_fault(region, name, action)
+        _apply_zone_fault(region, name, action, lesson)
     else:
-        _apply_instance_fault(region, _require_instance(region, name), action)
+        _apply_instance_fault(region, _require_instance(region, name, lesson), action)
     return {"kind": kind, "name": name, "action": action}
 
 
-def _apply_region_fault(region: RegionState, name: str, kind: str, action: str) -> None:
+def _apply_region_fault(region: RegionState, name: str, kind: str, action: str, lesson: str) -> None:
     """Take down a Region, cut it off, or bring it back."""
     target = region.regions.get(name)
     if target is None:
@@ -123,7 +132,7 @@ def _apply_region_fault(region: RegionState, name: str, kind: str, action: str) 
     zones = [f"{name}{letter}" for letter in sorted({node[0] for node in NODE_NAMES})] if is_outage else []
     if action == UNDO:
         for zone in zones:
-            _apply_zone_fault(target, zone, action)
+            _apply_zone_fault(target, zone, action, lesson)
     # Mark the Region as down before its AZs fail, and as up only after they are back. That way, no server starts
     # there and no WAL arrives there while only some of its AZs are down.
     store.put(REGION, key, {"regions": sorted(affected_after)})
@@ -132,10 +141,11 @@ def _apply_region_fault(region: RegionState, name: str, kind: str, action: str) 
         other_region.component(DsqlComponent).disconnect_unavailable_endpoints()
     if action != UNDO:
         for zone in zones:
-            _apply_zone_fault(target, zone, action)
+            _apply_zone_fault(target, zone, action, lesson)
     if is_outage:
         for cluster in target.store.all(CLUSTER):
-            if (storage := secondary_storage_server(cluster)) is not None and action != UNDO:
+            storage = secondary_storage_server(cluster)
+            if storage is not None and is_zone_down_for(target, zones[0], cluster):
                 get_cluster_controller(target, cluster).plane.kill(storage["resource"])
             target.wake_cluster(cluster["DBClusterIdentifier"])
 
@@ -173,7 +183,7 @@ def _apply_storage_node_fault(region: RegionState, cluster: Cluster, node: str, 
     if action != UNDO:
         controller.plane.nodes.inject_fault(node, action)
         outcome = FAULT_STATES[action]
-    elif storage_node_zone(region, node) in zone_outages(region):
+    elif is_zone_down_for(region, storage_node_zone(region, node), cluster):
         raise FaultError(
             f"Storage node {node} is in an AZ that is down: bring back {storage_node_zone(region, node)} instead."
         )
@@ -184,19 +194,27 @@ def _apply_storage_node_fault(region: RegionState, cluster: Cluster, node: str, 
     controller.maintain_volume()
 
 
-def _apply_zone_fault(region: RegionState, zone: str, action: str) -> None:
+def _apply_zone_fault(region: RegionState, zone: str, action: str, lesson: str) -> None:
     if action == "destroy":
         raise FaultError(
             "An AZ can be killed, paused or cut off, but not destroyed. Destroy its storage nodes one by one."
         )
     zones = zone_outages(region)
+    lessons_by_zone = outage_lessons(region)
+    earlier = lessons_by_zone.pop(zone, [])
+    is_everybodys = not lesson or (zone in zones and not earlier)
+    lessons = None if is_everybodys else sorted({*earlier, lesson})
     if action == UNDO:
         zones.pop(zone, None)
     else:
         zones[zone] = action
+        if lessons:
+            lessons_by_zone[zone] = lessons
     # Record the outage first, so that no controller starts anything in the AZ.
-    region.store.put(REGION, "outages", {"zones": zones})
+    region.store.put(REGION, "outages", {"zones": zones, "lessons": lessons_by_zone})
     for cluster in region.store.all(CLUSTER):
+        if not is_affected(region, cluster, lessons):
+            continue
         controller = get_cluster_controller(region, cluster)
         if cluster["Status"] != "deleting":
             # The cluster and its volume may be deleted concurrently.
@@ -211,7 +229,7 @@ def _apply_zone_fault(region: RegionState, zone: str, action: str) -> None:
         controller.maintain_volume()
         controller.wake()
     for instance in region.store.all(INSTANCE):
-        if is_rds_instance(instance):
+        if is_rds_instance(instance) and is_affected(region, instance, lessons):
             _apply_to_rds_instance(region, instance, zone, action)
 
 
@@ -275,21 +293,31 @@ def _resolve_zone(region: RegionState, name: str) -> str:
     return zone
 
 
-def _require_instance(region: RegionState, name: str) -> Instance:
+def _require_instance(region: RegionState, name: str, lesson: str) -> Instance:
     instance = region.store.get(INSTANCE, name)
     if instance is None:
         names = ", ".join(item["DBInstanceIdentifier"] for item in region.store.all(INSTANCE))
         raise FaultError(f"There is no instance {name!r}. Available instances: {names or 'none'}.")
+    _require_owner(region, lesson, INSTANCE, name, instance)
     return instance
 
 
-def _require_cluster(region: RegionState, name: object) -> Cluster:
+def _require_owner(region: RegionState, lesson: str, kind: str, name: str, database: DocumentView) -> None:
+    if lesson:
+        try:
+            refuse_unless_owner(region.store, lesson, kind, name, database)
+        except AwsError as error:
+            raise FaultError(error.message) from error
+
+
+def _require_cluster(region: RegionState, name: object, lesson: str) -> Cluster:
     """Return the named cluster, or the only one if `name` is None. Raises FaultError."""
     clusters = region.store.all(CLUSTER)
     matches = [
         cluster for cluster in clusters if name is None or cluster["DBClusterIdentifier"] == str(name).lower()
     ]
     if len(matches) == 1:
+        _require_owner(region, lesson, CLUSTER, matches[0]["DBClusterIdentifier"], matches[0])
         return matches[0]
     names = ", ".join(cluster["DBClusterIdentifier"] for cluster in clusters) or "none"
     if name is not None:

@@ -19,14 +19,14 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     replica_source,
     server_zone,
 )
-from aurora_lab.emulator.controlplane.state.outages import zone_outages
+from aurora_lab.emulator.controlplane.state.outages import is_zone_down_for
 from aurora_lab.emulator.dataplane.types import InstanceSpec, NotReachableError
 from aurora_lab.emulator.runtime.base import ServerStartError
 
 
 def is_server_zone_up(controller: RdsInstanceController, instance: Instance, server_id: str) -> bool:
     """Return whether the server's Availability Zone is up. No server starts during an outage (FACTS 4.12)."""
-    return server_zone(instance, server_id) not in zone_outages(controller.region)
+    return not is_zone_down_for(controller.region, server_zone(instance, server_id), instance)
 
 
 def _require_zone_up(controller: RdsInstanceController, instance: Instance, server_id: str) -> None:

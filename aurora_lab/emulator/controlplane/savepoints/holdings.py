@@ -83,7 +83,7 @@ class LessonOwnership:
             return False
         savepoint = Savepoint(iso_timestamp(), {}, Mark({}, {}))
         rollback = Rollback(self._first_region, find_mount, chunks, savepoint, Copy([], {}, [], {}, {}))
-        rollback.run(self._plan_removal()[0].replaced, ())
+        rollback.run(self._plan_removal()[0].replaced, (), self._lesson)
         return True
 
     def _plan_removal(self) -> tuple[Plan, list[Resource]]:

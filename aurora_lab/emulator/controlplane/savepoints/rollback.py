@@ -68,14 +68,14 @@ class Rollback:
         self._savepoint = savepoint
         self._copy = copy
 
-    def run(self, replaced: Sequence[Resource], changed_settings: Collection[str]) -> bool:
+    def run(self, replaced: Sequence[Resource], changed_settings: Collection[str], lesson: str) -> bool:
         """Return whether the servers accept connections again. Raises OSError."""
         first_region = self._first_region
         self._stop_servers(replaced)
         replaced = self._read_again(replaced)
         folders = find_folders(first_region, [*replaced, *self._copy.resources])
         self._delete_documents(replaced)
-        settings.restore_settings(first_region, self._savepoint.start.settings, changed_settings)
+        settings.restore_settings(first_region, self._savepoint.start.settings, changed_settings, lesson)
         scale = first_region.clock.scale
         settings.set_clock_scale(first_region, min(scale, MAX_SCALE_WHILE_STARTING))
         try:

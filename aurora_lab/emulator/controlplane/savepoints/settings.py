@@ -35,7 +35,9 @@ def find_changed(before: Settings, after: Settings) -> set[str]:
     return {key for key in before.keys() | after.keys() if before.get(key) != after.get(key)}
 
 
-def restore_settings(first_region: RegionState, saved: Settings, keys: Collection[str]) -> None:
+def restore_settings(
+    first_region: RegionState, saved: Settings, keys: Collection[str], lesson: str = ""
+) -> None:
     # A Region's fault also sets those of its zones, so it comes first.
     for key in sorted(keys, reverse=True):
         kind, region_name, name = key.split(" ")
@@ -46,7 +48,9 @@ def restore_settings(first_region: RegionState, saved: Settings, keys: Collectio
         elif (region := first_region.regions.get(region_name)) is None:
             continue
         elif kind not in LAGS:
-            apply_fault(region, {"kind": kind, "name": name, "action": saved.get(key, UNDO)})
+            apply_fault(
+                region, {"kind": kind, "name": name, "action": saved.get(key, UNDO), "lesson": lesson}
+            )
         elif key in saved:
             region.store.put(REGION, kind, {"milliseconds": saved[key]})
         else:

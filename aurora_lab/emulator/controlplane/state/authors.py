@@ -13,7 +13,7 @@ from typing import Final, TypedDict
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.schema.documents import BRANCH
 from aurora_lab.emulator.controlplane.state.resource_kinds import ATTRIBUTED_KINDS, COVERED_KINDS, identity
-from aurora_lab.emulator.controlplane.store import CURRENT_AUTHOR, USER, Document, Kind, Store
+from aurora_lab.emulator.controlplane.store import CURRENT_AUTHOR, USER, Document, DocumentView, Kind, Store
 
 
 class Author(TypedDict):
@@ -25,8 +25,10 @@ class Author(TypedDict):
 
 AUTHOR: Final = Kind[Author]("Author")
 """Stored by `resource_kinds.identity`."""
-SHARED_NAME = re.compile(r"default($|[.:])")
-"""The region creates such a resource at its first use, for everybody. So it does AWS's own keys."""
+SHARED_RESOURCE = re.compile(
+    r"(DBSubnetGroup|OptionGroup|DB(Cluster)?ParameterGroup|EventBus) default($|[.:])"
+)
+"""Matches a kind and a key that the region creates at its first use, for everybody. So it does AWS's own keys."""
 SERVICE_NAME = re.compile(r"rds!|TargetTracking-")
 """RDS's secrets and auto scaling's alarms change with the resource that they serve, whoever asked for them."""
 
@@ -39,7 +41,7 @@ def find_author(store: Store, resource_identity: str) -> Author:
     return store.get_uncached(AUTHOR, resource_identity) or Author(creator="", changes={})
 
 
-def find_owner(store: Store, kind: str, key: str, document: Document) -> str | None:
+def find_owner(store: Store, kind: str, key: str, document: DocumentView) -> str | None:
     """Return the creator of the resource or, for a part such as an instance, of its whole. None is everybody."""
     rules = ATTRIBUTED_KINDS[kind]
     if _is_shared(kind, key, document) or SERVICE_NAME.match(rules.name(key, document)):
@@ -68,7 +70,7 @@ def _record_change(store: Store, kind: str, key: str, new: Document | None) -> N
     if (document := new or old) is None or new == old:
         return
     if author not in ("", USER) and (old or rules.parent(key, document)):
-        _refuse_unless_owner(store, author, kind, key, old or document)
+        refuse_unless_owner(store, author, kind, key, old or document)
     unique_id = rules.unique_id(key, document)
     name = f"{kind} {unique_id or key}"
     record = store.get_uncached(AUTHOR, name)
@@ -81,12 +83,14 @@ def _record_change(store: Store, kind: str, key: str, new: Document | None) -> N
     store.put(AUTHOR, name, record)
 
 
-def _is_shared(kind: str, key: str, document: Document) -> bool:
+def _is_shared(kind: str, key: str, document: DocumentView) -> bool:
     is_default_network = (kind == "ec2:Vpc" and document.get("IsDefault")) or document.get("DefaultForAz")
-    return bool(SHARED_NAME.match(key) or document.get("KeyManager") == "AWS" or is_default_network)
+    return bool(
+        SHARED_RESOURCE.match(f"{kind} {key}") or document.get("KeyManager") == "AWS" or is_default_network
+    )
 
 
-def _refuse_unless_owner(store: Store, lesson: str, kind: str, key: str, document: Document) -> None:
+def refuse_unless_owner(store: Store, lesson: str, kind: str, key: str, document: DocumentView) -> None:
     """Raise AwsError, which rolls back the request's transaction."""
     owner = find_owner(store, kind, key, document)
     if owner in (None, lesson):
@@ -102,7 +106,7 @@ def _refuse_unless_owner(store: Store, lesson: str, kind: str, key: str, documen
     raise AwsError("AccessDenied", f"{problem} {advice}", 403)
 
 
-def _find_requester(store: Store, kind: str, key: str, document: Document) -> str:
+def _find_requester(store: Store, kind: str, key: str, document: DocumentView) -> str:
     """Return whose request a controller is carrying out by creating a final snapshot, a green cluster or a branch."""
     if document.get("SnapshotType") == "manual":
         source = f"DBCluster {document.get('DbClusterResourceId')}"

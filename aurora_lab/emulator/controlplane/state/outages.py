@@ -1,12 +1,16 @@
 """Reports which Availability Zones, Regions and inter-Region links are down.
 
-`lab_api/faults.py` starts and ends these outages.
+`lab_api/faults.py` starts and ends these outages. One that a lesson's cell starts affects only that lesson's databases.
 """
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 from aurora_lab.emulator.controlplane.schema.documents import REGION, Instance
+from aurora_lab.emulator.controlplane.state.authors import find_owner
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import DocumentView
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 
 
@@ -15,8 +19,25 @@ def zone_outages(region: RegionState) -> dict[str, str]:
     return dict(region.store.view(REGION).get("outages", {}).get("zones", {}))
 
 
+def outage_lessons(region: RegionState) -> dict[str, list[str]]:
+    """Map each Availability Zone that is down only for some lessons to those lessons."""
+    return dict(region.store.view(REGION).get("outages", {}).get("lessons", {}))
+
+
+def is_affected(region: RegionState, database: DocumentView, lessons: Collection[str] | None) -> bool:
+    """Return whether an outage for these lessons, or for everybody if None, affects a cluster or an instance."""
+    if lessons is None:
+        return True
+    kind = "DBInstance" if "DBInstanceIdentifier" in database else "DBCluster"
+    return find_owner(region.store, kind, database[f"{kind}Identifier"], database) in lessons
+
+
+def is_zone_down_for(region: RegionState, zone: str, database: DocumentView) -> bool:
+    return zone in zone_outages(region) and is_affected(region, database, outage_lessons(region).get(zone))
+
+
 def is_in_failed_zone(region: RegionState, instance: Instance) -> bool:
-    return instance["AvailabilityZone"] in zone_outages(region)
+    return is_zone_down_for(region, instance["AvailabilityZone"], instance)
 
 
 def is_region_down(region: RegionState) -> bool:

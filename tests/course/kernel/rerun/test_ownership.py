@@ -2,6 +2,7 @@
 
 import re
 import shutil
+from contextlib import nullcontext
 
 import pytest
 from botocore.exceptions import ClientError
@@ -12,8 +13,11 @@ from aurora_lab.course.kernel.request_author import attributed_to
 from aurora_lab.course.kernel.rerun.lesson_cells import LessonCells
 from aurora_lab.course.places import CourseError, find_places
 from aurora_lab.course.records.run_journal import journal_path
+from aurora_lab.emulator.client.client import RegionError, call_lab_api
 from aurora_lab.emulator.controlplane.savepoints.resources import list_resources
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER
 from aurora_lab.emulator.controlplane.state.authors import find_owner
+from aurora_lab.emulator.controlplane.state.outages import is_zone_down_for
 from support.fakes.lesson_region import Kernel, write_lesson
 
 PLACES = find_places()
@@ -195,3 +199,45 @@ def test_card_offers_no_hand_over_for_an_instance_of_the_users_cluster(lab, tmp_
         card = kernel.run(cell, source)
         assert "Yours: the instance `shop-1`" in card
         assert "hand_over" not in card
+
+
+@pytest.mark.parametrize(
+    "fault",
+    [
+        {"kind": "instance", "name": "own-1", "action": "kill"},
+        {"kind": "network", "name": "own-1", "action": "cut"},
+        {"kind": "storage-node", "name": "a1", "action": "kill", "cluster": "own"},
+        {"kind": "dns", "name": "own", "action": "keep"},
+        {"kind": "downtime", "name": "own", "action": "hold", "seconds": 1},
+    ],
+    ids=lambda fault: fault["kind"],
+)
+def test_lesson_cannot_aim_a_fault_at_the_users_database(lab, fault):
+    lab.create_cluster("own")
+    lab.rds.create_db_instance(DBInstanceIdentifier="own-1", **INSTANCE)
+    with attributed_to("91"), pytest.raises(RegionError, match="isn't lesson 91's"):
+        call_lab_api(lab.home, "fault", fault)
+
+
+def test_outage_affects_the_lessons_that_started_it_or_else_everybody(lab):
+    for owner in ("91", "92", "user"):
+        with attributed_to(owner):
+            lab.create_cluster(f"of-{owner}")
+
+    def affected_after(author, action):
+        with nullcontext() if author == "user" else attributed_to(author):
+            call_lab_api(lab.home, "fault", {"kind": "az", "name": "a", "action": action})
+        clusters = lab.region.store.view(CLUSTER).items()
+        return {name[3:] for name, item in clusters if is_zone_down_for(lab.region, "us-west-2a", item)}
+
+    assert affected_after("91", "kill") == {"91"}
+    assert affected_after("92", "kill") == {"91", "92"}
+    assert affected_after("91", "undo") == set()
+    assert affected_after("user", "kill") == affected_after("91", "kill") == {"91", "92", "user"}
+    assert affected_after("91", "undo") == set()
+
+
+def test_users_cluster_named_default_is_not_everybodys(lab):
+    lab.create_cluster("default")
+    with attributed_to("91"), pytest.raises(ClientError, match="isn't lesson 91's"):
+        lab.rds.delete_db_cluster(DBClusterIdentifier="default", SkipFinalSnapshot=True)
