@@ -69,7 +69,9 @@ class Database:
 
     @property
     def is_writer(self) -> bool:
-        return self.role == "Writer instance"
+        members = self.parent.document.get("DBClusterMembers", ()) if self.parent else ()
+        name = self.document.get("DBInstanceIdentifier")
+        return any(member["IsClusterWriter"] and member["DBInstanceIdentifier"] == name for member in members)
 
     @property
     def has_gateway(self) -> bool:

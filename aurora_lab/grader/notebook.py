@@ -103,6 +103,7 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
     """The first exercise that failed since the region last matched the solved lesson."""
     in_doubt = False
     """Whether the current failure may be due to the machine rather than the learner."""
+    _given_failure_count = 0
     given_cell_failed = False
     """Whether one of the lesson's own cells has failed before the current answer."""
 
@@ -277,9 +278,10 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
         if block.exercise in self.started_exercises:
             return []
         self.started_exercises.add(block.exercise)
+        earlier_count = self._given_failure_count
         failures = self.run_cells(block.before_answer)
         self._given_cells += _given_cells_in(block)
-        self.given_cell_failed = any(failure.startswith("the given cell") for failure in failures)
+        self.given_cell_failed = self._given_failure_count > earlier_count
         return failures
 
     def reset_to_solved_state(self, block: ExerciseBlock) -> bool:
@@ -381,6 +383,7 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
                 failures.append(f"the {cell.role} cell: {failure}")
                 self.in_doubt |= self._is_first_try and bool(TIMEOUT_ERROR_PATTERN.search(failure))
                 if cell.role == "given":
+                    self._given_failure_count += 1
                     self._record_setup_error(f"One of the lesson's own cells failed: {failure}")
         return failures
 

@@ -238,7 +238,7 @@ class RdsInstanceActions(RdsInstanceModifyActions):
         request_rules.STOP_RULES.reject_unsupported(params)
 
         def stop(instance: Instance) -> None:
-            _require_rds_instance(instance, "stopping")
+            _require_rds_instance(instance, "stopping", "stop-db-cluster")
             identifier = instance["DBInstanceIdentifier"]
             if (
                 replica_source(instance)
@@ -260,7 +260,7 @@ class RdsInstanceActions(RdsInstanceModifyActions):
         request_rules.START_RULES.reject_unsupported(params)
 
         def start(instance: Instance) -> None:
-            _require_rds_instance(instance, "starting")
+            _require_rds_instance(instance, "starting", "start-db-cluster")
             require_instance_status(self.region, instance, "stopped", KEY_INACCESSIBLE_RECOVERABLE)
             require_accessible_key(self.region, instance)
             if (source := replica_source(instance)) is not None:
@@ -293,10 +293,9 @@ def _require_promotable_replicas(region: RegionState, source: Instance) -> None:
         )
 
 
-def _require_rds_instance(instance: Instance, operation: str) -> None:
+def _require_rds_instance(instance: Instance, operation: str, alternative: str) -> None:
     """Reject an Aurora instance, because Aurora stops and starts only whole clusters."""
     if not is_rds_instance(instance):
         raise rules.invalid_parameter_combination(
-            f"{instance['Engine']} DB instances are not eligible for {operation}: "
-            f"use {operation.removesuffix('ping').removesuffix('ing')}-db-cluster."
+            f"{instance['Engine']} DB instances are not eligible for {operation}: use {alternative}."
         )

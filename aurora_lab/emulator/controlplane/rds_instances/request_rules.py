@@ -9,7 +9,7 @@ from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
 PRODUCT = "RDS for PostgreSQL"
 
 NO_DIRECTORY_SERVICE = "its servers can't join a directory service domain"
-NO_SECRETS_MANAGER = "passwords are not managed by Secrets Manager here"
+NO_SECRETS_MANAGER = "Secrets Manager manages only the passwords of clusters here"
 NOT_IN_POSTGRESQL = "it does not apply to PostgreSQL"
 RDS_CUSTOM_ONLY = "it is for RDS Custom"
 NO_RESERVATION = "it has no capacity reservations"
