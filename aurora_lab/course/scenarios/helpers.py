@@ -266,7 +266,7 @@ def wait_until_available(rds: Any, name: str) -> None:
         message = f"{name} is still {status}."
         if status == "creating" and time.monotonic() < started_at + HINT_AFTER_SECONDS:
             return message
-        if not (down := failed_zones(rds.meta.region_name)):
+        if not (down := failed_zones(rds.meta.region_name, name)):
             return message
         zones = [zone for zone in (instance_zone, instance.get("SecondaryAvailabilityZone")) if zone in down]
         # Only a new instance, or one with a cluster volume, also depends on other AZs.

@@ -43,13 +43,15 @@ def find_lasting_cause(host: str) -> str:
     return _explain_cluster(parsed._replace(name=owners[0]), clusters, instances)
 
 
-def failed_zones(region: str) -> list[str]:
+def failed_zones(region: str, instance: str) -> list[str]:
+    """Return the AZs that are down for an instance. Another lesson's outage spares it."""
     home = Home(default_home())
     home.region = region
     try:
-        return list(client.call_lab_api(home, "outages")["zones"])
+        outages = client.call_lab_api(home, "outages")
     except RegionError:  # The region may run an earlier release.
         return []
+    return [] if instance in outages.get("spared", ()) else list(outages["zones"])
 
 
 def _describe_all(rds: Any, action: str, key: str, identifier: str) -> dict[str, Document]:
@@ -69,14 +71,15 @@ def _explain_cluster(
         return _describe_missing("cluster", host)
     if cluster["Status"] in STOPPED_STATUSES:
         return f"The cluster {host.name} is {cluster['Status']}. `rds.start_db_cluster` starts it."
-    zones = {
-        item.get("AvailabilityZone", "")
-        for item in instances.values()
+    zone_by_member = {
+        name: item.get("AvailabilityZone", "")
+        for name, item in instances.items()
         if item.get("DBClusterIdentifier") == host.name and item["DBInstanceStatus"] != "deleting"
     }
+    zones = set(zone_by_member.values())
     if not zones:
         return f"The cluster {host.name} has no instance, so nothing can run a query. Add one first."
-    if zones <= set(failed_zones(host.region)):
+    if zones <= set(failed_zones(host.region, min(zone_by_member))):
         return f"Every instance of {host.name} is in an AZ that is down: {', '.join(sorted(zones))}."
     return ""
 
@@ -87,7 +90,7 @@ def _explain_instance(host: HostName, instances: Mapping[str, Document]) -> str:
         return _describe_missing("instance", host)
     if instance["DBInstanceStatus"] in STOPPED_STATUSES:
         return f"The instance {host.name} is {instance['DBInstanceStatus']}. Start it first."
-    zones = failed_zones(host.region)
+    zones = failed_zones(host.region, host.name)
     stranded = {
         name: item["AvailabilityZone"]
         for name, item in instances.items()

@@ -14,7 +14,7 @@ def test_wait_advises_ending_only_an_outage_of_the_instances_az(monkeypatch, zon
     rds = Mock()
     instance = {"DBInstanceStatus": "modifying", "AvailabilityZone": zone}
     rds.describe_db_instances.return_value = {"DBInstances": [instance]}
-    monkeypatch.setattr(helpers, "failed_zones", lambda _region: ["us-west-2a"])
+    monkeypatch.setattr(helpers, "failed_zones", lambda *_: ["us-west-2a"])
     monkeypatch.setattr(helpers, "wait_while", wait := Mock())
     helpers.wait_until_available(rds, "copy")
     pending_reason = wait.call_args.args[0]

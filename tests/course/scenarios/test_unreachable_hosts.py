@@ -37,7 +37,7 @@ def paginate(monkeypatch):
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", DUMMY_KEY)
     monkeypatch.setenv("AWS_ENDPOINT_URL", "http://127.0.0.1:9")
     monkeypatch.setattr(unreachable_hosts, "create_client", lambda *_: client)
-    monkeypatch.setattr(unreachable_hosts, "failed_zones", lambda _region: ["us-west-2a"])
+    monkeypatch.setattr(unreachable_hosts, "failed_zones", lambda *_: ["us-west-2a"])
     monkeypatch.setattr(
         psycopg, "connect", Mock(side_effect=[psycopg.OperationalError("refused"), MagicMock()])
     )

@@ -8,6 +8,7 @@ from aurora_lab.emulator.controlplane.clusters.controller import get_cluster_con
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER
 from aurora_lab.emulator.controlplane.state.outages import (
     failed_regions,
+    is_zone_down_for,
     isolated_regions,
     storage_node_zone,
     zone_outages,
@@ -38,5 +39,5 @@ def _faults_within(region: RegionState) -> Iterator[dict[str, str]]:
     for name, cluster in region.store.view(CLUSTER).items():
         for node, fault in sorted(get_cluster_controller(region, cluster).plane.nodes.faults().items()):
             # The region rebuilds a destroyed node by itself.
-            if fault != "destroy" and storage_node_zone(region, node) not in zones:
+            if fault != "destroy" and not is_zone_down_for(region, storage_node_zone(region, node), cluster):
                 yield {"kind": "storage-node", "name": node, "cluster": name}

@@ -40,7 +40,6 @@ from aurora_lab.emulator.controlplane.global_databases.links import (
     set_global_lag,
 )
 from aurora_lab.emulator.controlplane.iam_authentication.token_validation import expire_tokens
-from aurora_lab.emulator.controlplane.lab_api.active_faults import list_active_faults
 from aurora_lab.emulator.controlplane.lab_api.live_view import LiveView
 from aurora_lab.emulator.controlplane.lab_api.status import (
     DirectMetrics,
@@ -63,7 +62,7 @@ from aurora_lab.emulator.controlplane.security_groups.rules import (
     proxy_blocked_reason,
 )
 from aurora_lab.emulator.controlplane.state.auto_pause import pause_state
-from aurora_lab.emulator.controlplane.state.outages import zone_outages
+from aurora_lab.emulator.controlplane.state.outages import list_spared_instances, zone_outages
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerStartError, ToolError
@@ -158,7 +157,8 @@ class LabApi:
                 "problems": lambda: {"problems": all_failure_causes(region)},
                 "outages": lambda: {
                     "zones": sorted(zone_outages(region)),
-                    "faults": list_active_faults(region),
+                    "faults": self._list_active_faults(),
+                    "spared": list_spared_instances(region),
                 },
                 "closed": lambda: {
                     "closed": _blocked_connection_reasons(region),
@@ -322,6 +322,11 @@ class LabApi:
                 f"There is no instance {body.get('instance')!r}. Available instances: {names or 'none'}."
             )
         return instance
+
+    def _list_active_faults(self) -> list[dict[str, str]]:
+        from aurora_lab.emulator.controlplane.lab_api import active_faults  # noqa: PLC0415 - speeds up startup
+
+        return active_faults.list_active_faults(self._region)
 
     def _inject_fault(self, body: dict[str, Any]) -> dict[str, Any]:
         """Inject a fault into a server, a storage node, an AZ or a network.

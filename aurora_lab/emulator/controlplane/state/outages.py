@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from aurora_lab.emulator.controlplane.schema.documents import REGION, Instance
+from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, REGION, Instance
 from aurora_lab.emulator.controlplane.state.authors import find_owner
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import DocumentView
@@ -60,3 +60,13 @@ def failed_regions(first_region: RegionState) -> list[str]:
 def isolated_regions(first_region: RegionState) -> list[str]:
     """Return the Regions that no other Region can reach."""
     return list(first_region.store.view(REGION).get("cut-off", {}).get("regions", []))
+
+
+def list_spared_instances(region: RegionState) -> list[str]:
+    """Return the instances that no outage affects although AZs are down, because those are lessons' outages."""
+    zones = zone_outages(region)
+    return [
+        name
+        for name, instance in region.store.view(INSTANCE).items()
+        if zones and not any(is_zone_down_for(region, zone, instance) for zone in zones)
+    ]

@@ -223,6 +223,9 @@ def test_outage_affects_the_lessons_that_started_it_or_else_everybody(lab):
     for owner in ("91", "92", "user"):
         with attributed_to(owner):
             lab.create_cluster(f"of-{owner}")
+            lab.rds.create_db_instance(
+                **INSTANCE | {"DBClusterIdentifier": f"of-{owner}"}, DBInstanceIdentifier=f"i-{owner}"
+            )
 
     def affected_after(author, action):
         with nullcontext() if author == "user" else attributed_to(author):
@@ -231,6 +234,7 @@ def test_outage_affects_the_lessons_that_started_it_or_else_everybody(lab):
         return {name[3:] for name, item in clusters if is_zone_down_for(lab.region, "us-west-2a", item)}
 
     assert affected_after("91", "kill") == {"91"}
+    assert sorted(call_lab_api(lab.home, "outages")["spared"]) == ["i-92", "i-user"]
     assert affected_after("92", "kill") == {"91", "92"}
     assert affected_after("91", "undo") == set()
     assert affected_after("user", "kill") == affected_after("91", "kill") == {"91", "92", "user"}
