@@ -39,7 +39,7 @@ QUERY_RETRY_SECONDS = 15.0
 TRANSIENT_ERRORS = (
     "is not accepting connections",
     "no instance is behind",
-    "session is read-only",
+    "server is in hot standby mode",
     "starting up",
     "closed",
 )
@@ -194,11 +194,12 @@ class LabCluster:
         An instance that has just died is reported as available until the failure is detected, and the endpoint may
         resolve to it until the DNS TTL expires.
         """
-        host = self.describe()["Endpoint"]
+        cluster = self.describe()
+        role = "any" if cluster.get("ReplicationSourceIdentifier") else "primary"
 
         def pending_reason() -> str:
             try:
-                psycopg.connect(host=host, target_session_attrs="primary").close()
+                psycopg.connect(host=cluster["Endpoint"], target_session_attrs=role).close()
             except psycopg.OperationalError as error:
                 if any(fragment in str(error) for fragment in TRANSIENT_ERRORS):
                     return f"{self.name} has no reachable writer yet."

@@ -84,7 +84,7 @@ def test_wait_until_available_retries_while_writer_is_unreachable(
     """The endpoint may still resolve to a dead instance whose status is "available"."""
     errors = [
         psycopg.OperationalError('FATAL: the instance "toll-1" is not accepting connections'),
-        psycopg.OperationalError("session is read-only"),
+        psycopg.OperationalError("server is in hot standby mode"),
         psycopg.OperationalError('password authentication failed for user "keeper"'),
     ]
     remaining = list(errors)
