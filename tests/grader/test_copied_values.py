@@ -200,7 +200,7 @@ def answer_with_time(seconds: int) -> Callable[[str], str]:
     """Return an answer that restores to the audit row's time, rounded down, plus `seconds`."""
 
     def answer(printed: str) -> str:
-        match = re.search(r"(\S+ \S+)\.\d+\+00:00 \| Pat", printed)
+        match = re.search(r"(\S+ \S+)\.\d+\+00:00 \| Pat \| .* book = book", printed)
         assert match
         moment = datetime.fromisoformat(match[1]) + timedelta(seconds=seconds)
         call = f'"library-friday", SourceDBClusterIdentifier="library", RestoreToTime="{moment}+00:00"'

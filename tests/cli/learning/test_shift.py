@@ -43,7 +43,7 @@ def test_interrupted_shift_writes_partial_report_and_notebook(
     with start_local_region() as region, log_file.open("wb") as output:
         shift = subprocess.Popen(
             [*command, "--seed", "7", "--minutes", "3", "--page", str(page)],
-            env=region.environment(),
+            env=region.environment() | {"COLUMNS": "120"},  # the test looks for a whole phrase
             stdin=subprocess.DEVNULL,
             stdout=output,
             stderr=subprocess.STDOUT,
