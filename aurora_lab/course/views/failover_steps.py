@@ -30,16 +30,16 @@ STEP_TEXTS = {
     "chosen": ("Choice", "chosen", "Aurora chooses {name}, a reader in promotion tier {tier}."),
     "only-reader": ("Choice", "chosen", "Aurora chooses {name}, the only reader."),
     "best-tier": ("Choice", "chosen", "Aurora chooses {name}, the reader with the lowest promotion tier."),
+    "stopped": (
+        "No writer",
+        "stopped",
+        "{name} is stopped, which breaks every connection to it. The cluster has no writer now.",
+    ),
     "not-promoted": ("Error", "not promoted", "The promotion of {name} fails."),
     "promoted": (
         "Promotion",
         "promoted",
-        "{name} is promoted to writer, on the volume that it already shares.",
-    ),
-    "switched": (
-        "Promotion",
-        "promoted",
-        "{old} is stopped, which closes any connection to it, and {name} is promoted to writer.",
+        "After {outage:.2f} s without a writer, {name} is promoted, on the volume that it already shares.",
     ),
     "repointed": (
         "Endpoint",
@@ -69,6 +69,15 @@ STEP_TEXTS = {
     "rejoined": ("Restart", "restarted", "The old writer {name} comes back as a reader."),
 }
 """For each kind of step: its title, the note in its instance's box, and its sentence."""
+OUTAGE_KINDS = ("crashed", "unresponsive", "az-outage", "stopped")
+"""The steps with which the time without a writer begins."""
+CLIENT_STATES = {
+    **dict.fromkeys(OUTAGE_KINDS, ("lost its writer, and can't write", False)),
+    "repointed": ("can't write until it reconnects", False),
+    "misrouted": ("reached a reader, and can't write", False),
+    "connected": ("reconnected, and can write", True),
+}
+"""What a step means for a program that uses the cluster endpoint, and whether it can write then."""
 ENDPOINT_KINDS = frozenset({"repointed", "connected"})
 """The steps in which the map highlights the cluster endpoint, too."""
 
@@ -107,34 +116,41 @@ def describe_steps(recording: Recording) -> list[FailoverStep]:
     """Return one step for each that was recorded, and no other."""
     first = recording["steps"][0]
     steps = []
+    outage_start = 0.0
+    client = ("can write", True)
     for step in recording["steps"]:
         cluster = step["cluster"]
+        seconds = (datetime.fromisoformat(step["at"]) - datetime.fromisoformat(first["at"])).total_seconds()
         # The target may have been deleted meanwhile.
         subject: LiveState = next(
             (item for item in cluster["instances"] if item["id"] == step["instance"]), {}
         )
-        kind = _refine_kind(step, subject, first)
+        kind = _refine_kind(step, subject)
+        if kind in OUTAGE_KINDS:
+            outage_start = seconds
+        client = CLIENT_STATES.get(kind, client)
         title, note, sentence = STEP_TEXTS[kind]
         sentence = sentence.format(
-            name=step["instance"], old=first["instance"], az=subject.get("az"), tier=subject.get("tier")
+            name=step["instance"],
+            az=subject.get("az"),
+            tier=subject.get("tier"),
+            outage=seconds - outage_start,
         )
         highlighted = {
             **cluster,
             "instances": [{**item, "note": note if item is subject else ""} for item in cluster["instances"]],
             "highlighted_endpoint": WRITER if kind in ENDPOINT_KINDS else None,
+            "client": client,
         }
-        elapsed = datetime.fromisoformat(step["at"]) - datetime.fromisoformat(first["at"])
-        steps.append(FailoverStep(title, sentence, elapsed.total_seconds(), recording["region"], highlighted))
+        steps.append(FailoverStep(title, sentence, seconds, recording["region"], highlighted))
     return steps
 
 
-def _refine_kind(step: LiveState, subject: LiveState, first: LiveState) -> str:
+def _refine_kind(step: LiveState, subject: LiveState) -> str:
     """Return a more specific key of STEP_TEXTS, if the recorded state bears it out."""
     kind: str = step["kind"]
     if kind == "connected" and subject.get("role") != WRITER:
         return "misrouted"
-    if kind == "promoted" and first["kind"] in {"requested", "deleted", "resized"}:
-        return "switched"
     if kind == "chosen" and subject:
         others = [
             item for item in step["cluster"]["instances"] if item["role"] != WRITER and item is not subject

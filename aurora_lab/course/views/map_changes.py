@@ -19,7 +19,12 @@ MAX_ANNOUNCED_CHANGES = 4
 
 MapResources = tuple[Sequence[LiveState], Sequence[LiveState]]
 """The clusters and the RDS instances on a map."""
-PASSIVE_STATUSES = {"creating": "being created", "deleting": "being deleted", "modifying": "being modified"}
+PASSIVE_STATUSES = {
+    "creating": "being created",
+    "deleting": "being deleted",
+    "modifying": "being modified",
+    **{f"server {state}": state for state in ("frozen", "stopped", "down")},
+}
 
 
 def describe_changes(before: MapResources, after: MapResources) -> list[str]:

@@ -33,6 +33,7 @@ STYLE_ATTRIBUTE = f'style="max-width:100%;height:auto;{THEME_CSS}"'
 MARGIN = 12
 GAP = 8
 PILL_TOP = 38
+PILL_WIDTH = 270
 PILL_HEIGHT = 42
 LANE_WIDTH = 9
 BOX_GAP = 8
@@ -113,11 +114,31 @@ def _draw_sections(
     if not clusters and not rds_instances:
         yield svg_text(map_width / 2, 44, empty_message, 15, DIM_TEXT_COLOR, anchor="middle"), 72
     for cluster in clusters:
+        if "client" in cluster:
+            yield _draw_client(cluster, map_width)
         yield _draw_cluster(cluster, zones, map_width)
         yield _draw_problems([cluster, *cluster["instances"]], map_width)
     if rds_instances:
         yield _draw_rds_instances(rds_instances, zones, map_width)
         yield _draw_problems(rds_instances, map_width)
+
+
+def _draw_client(cluster: LiveState, map_width: int) -> tuple[str, float]:
+    """Draw a program for a failover's step, with a line down to the cluster endpoint in the next section."""
+    state, can_write = cluster["client"]
+    width = (map_width - 2 * MARGIN) / len(text_map.endpoint_routes(cluster))
+    line = (
+        f"stroke='{ROLE_COLORS[WRITER]}'" if can_write else f"stroke='{ERROR_COLOR}' stroke-dasharray='6 4'"
+    )
+    text = f"{'✓' if can_write else '✗'} A program on the cluster endpoint: {state}"
+    # The line starts left of the cluster's title, and within the endpoint's label.
+    x = MARGIN + width / 2 - min(width - 8, PILL_WIDTH) / 2 + 24
+    markup = (
+        f"<rect class='al-client' x='{MARGIN + 4}' y='{GAP}' width='{map_width - 2 * MARGIN - 8}' height='26' rx='6' "
+        f"fill='none' stroke-width='2' {line}/>"
+        f"<path d='M {x:g} 34 v {PILL_TOP}' stroke-width='2' {line}/>"
+    )
+    return markup + svg_text(MARGIN + 14, 26, text, 13, TEXT_COLOR, bold=True), 34
 
 
 def _draw_problems(items: Iterable[LiveState], map_width: int) -> tuple[str, float]:
@@ -213,7 +234,7 @@ def _draw_endpoint(layout: _ClusterLayout, number: int, endpoint: EndpointRoute,
     """
     step = (layout.map_width - 2 * MARGIN) / len(layout.endpoints)
     middle = MARGIN + step * (number + 0.5)
-    width = min(step - 8, 270)
+    width = min(step - 8, PILL_WIDTH)
     color = ROLE_COLORS[endpoint.kind]
     dashes = DASHES[endpoint.kind]
     line = f"fill='none' stroke='{color}' stroke-width='2'{dashes}"

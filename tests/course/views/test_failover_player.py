@@ -13,7 +13,7 @@ from aurora_lab.course.places import find_places
 from aurora_lab.course.views.cluster_map import render_map
 from aurora_lab.course.views.failover_player import player_state, render_player
 from aurora_lab.course.views.failover_steps import STEP_TEXTS, describe_steps, latest_failover
-from aurora_lab.emulator.controlplane.clusters.failover_recorder import PLANNED_CAUSES, Cause
+from aurora_lab.emulator.controlplane.clusters.failover_recorder import Cause
 
 
 @pytest.fixture
@@ -30,11 +30,24 @@ def test_player_has_one_radio_button_and_map_for_each_recorded_step(recording):
 
 
 @pytest.mark.parametrize("cause", get_args(Cause))
-def test_only_a_planned_failover_stops_the_writer(recording, cause):
+def test_each_cause_has_its_own_first_step(recording, cause):
     recording["steps"][0]["kind"] = cause
-    first, _, promotion, *_ = describe_steps(recording)
-    assert first.title == STEP_TEXTS[cause][0]
-    assert ("bakery-1 is stopped" in promotion.sentence) == (cause in PLANNED_CAUSES)
+    assert describe_steps(recording)[0].title == STEP_TEXTS[cause][0]
+
+
+@pytest.mark.parametrize(("kinds", "start"), [(("crashed", "chosen"), 0), (("requested", "stopped"), 1)])
+def test_promotion_says_how_long_there_was_no_writer(recording, kinds, start):
+    for step, kind in zip(recording["steps"], kinds, strict=False):
+        step["kind"] = kind
+    recording["steps"][0]["at"] = "2020-01-01T00:00:00.000Z"
+    steps = describe_steps(recording)
+    assert steps[2].sentence.startswith(f"After {steps[2].seconds - steps[start].seconds:.2f} s without")
+
+
+def test_program_cannot_write_from_the_failure_until_it_has_reconnected(recording):
+    kinds = [step["kind"] for step in recording["steps"]]
+    can_write = ["✓ A program" in step.render_svg() for step in describe_steps(recording)]
+    assert can_write == [index >= kinds.index("connected") for index in range(len(kinds))]
 
 
 def test_names_stay_text(recording):

@@ -64,7 +64,7 @@ def test_map_follows_failover_while_cell_runs_and_is_saved_as_picture(lesson_pag
     for key in ("Enter", "Tab", "ArrowRight", "ArrowRight", "ArrowDown", "ArrowLeft"):
         lesson_page.keyboard.press(key)
     step = live.locator(".aurora-lab-failover p:visible")
-    expect(step).to_contain_text("shop-2 is promoted to writer")
+    expect(step).to_contain_text("The cluster has no writer now")
     expect(live.get_by_role("radio", checked=True)).to_be_focused()
     expect(picture).to_be_hidden()
 

@@ -133,6 +133,7 @@ def promote_replica(controller: ClusterController, cluster: Cluster) -> bool:
             _start_paused_instances(controller, cluster, old_writer, target)
         if old_writer is not None:
             controller.set_serving(old_writer["DbiResourceId"], False)
+            controller.failover_recorder.record_stop()
         try:
             messages = controller.plane.promote(
                 controller.instance_spec(cluster, target),

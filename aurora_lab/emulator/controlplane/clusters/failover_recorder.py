@@ -6,6 +6,7 @@ recording is kept in memory only.
 kind           instance          recorded when
 a `Cause`      the old writer    the failover begins
 chosen, named  the target        the region has chosen it, or the request names it
+stopped        the old writer    a planned failover stops it
 not-promoted   the target        its promotion has failed
 promoted       the target        it accepts writes
 repointed      the target        the cluster endpoint resolves to it
@@ -76,6 +77,13 @@ class FailoverRecorder:
             recording.first_connections = self._region.connection_log.watch(cluster["Endpoint"])
         state = self._describe_cluster(cluster, recording)
         recording.steps.append({"kind": kind, "instance": instance, "at": iso_timestamp(), "cluster": state})
+
+    def record_stop(self) -> None:
+        """Note that the old writer is being stopped, unless it is down already."""
+        recording = self._recording
+        if recording is not None and not recording.down_writer:
+            recording.down_writer = recording.old_writer
+            self.record("stopped", recording.old_writer)
 
     def record_start(self, instance: str) -> None:
         """Note that an instance has started. It is a step only the first time that the replaced writer does."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from datetime import timedelta
 
 import pytest
@@ -39,10 +40,11 @@ def failed_over(fake_region):
 
 def test_requested_failover_has_no_failure_and_no_client_that_did_not_connect(failed_over):
     failed_over.connection_log.record(failed_over.describe_cluster("shop")["ReaderEndpoint"], "shop-1")
-    assert wait_for_step(failed_over, "rejoined") == [
+    assert [re.sub(r"\d+\.\d\d", "N", text) for text in wait_for_step(failed_over, "rejoined")] == [
         "A failover is requested while shop-1 is the writer.",
         "The request names shop-2 as the reader to promote.",
-        "shop-1 is stopped, which closes any connection to it, and shop-2 is promoted to writer.",
+        "shop-1 is stopped, which breaks every connection to it. The cluster has no writer now.",
+        "After N s without a writer, shop-2 is promoted, on the volume that it already shares.",
         "The cluster endpoint keeps its name, and now points to shop-2.",
         "The failover is complete, and the cluster is available again.",
         "The old writer shop-1 comes back as a reader.",
@@ -61,6 +63,7 @@ def test_each_step_has_the_cluster_as_it_was(failed_over):
     assert states == [
         ("available", "shop-1", "writer running", "reader running"),
         ("failing-over", "shop-1", "writer running", "reader running"),
+        ("failing-over", "shop-1", "writer down", "reader running"),
         ("failing-over", "shop-1", "reader down", "writer running"),
         ("failing-over", "shop-2", "reader down", "writer running"),
         ("available", "shop-2", "reader down", "writer running"),
@@ -72,7 +75,7 @@ def test_first_connection_to_each_instance_is_a_step_and_outlasts_the_log(failed
     endpoint = failed_over.describe_cluster("shop")["Endpoint"]
     for instance in ["shop-1", *["shop-2"] * MAX_LOGGED_CONNECTIONS]:
         failed_over.connection_log.record(endpoint, instance)
-    stale, fresh = wait_for_step(failed_over, "connected")[6:]
+    stale, fresh = wait_for_step(failed_over, "connected")[7:]
     assert "a cached DNS answer sends it to shop-1" in stale
     assert fresh.endswith("and reaches shop-2.")
 
@@ -80,7 +83,7 @@ def test_first_connection_to_each_instance_is_a_step_and_outlasts_the_log(failed
 def test_late_connection_is_not_a_step(failed_over, monkeypatch):
     monkeypatch.setattr(failover_recorder, "RECONNECT_WINDOW", timedelta(seconds=-1))
     failed_over.connection_log.record(failed_over.describe_cluster("shop")["Endpoint"], "shop-2")
-    assert len(read_steps(failed_over)) == 6
+    assert len(read_steps(failed_over)) == 7
 
 
 def test_old_failover_is_not_reported(failed_over, monkeypatch):
