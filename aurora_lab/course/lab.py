@@ -46,7 +46,14 @@ from aurora_lab.course.kernel.rerun.messages import list_losses
 from aurora_lab.course.overview.home_page import record_solved
 from aurora_lab.course.overview.review import read_prediction
 from aurora_lab.course.overview.review_prompt import review_in_notebook
-from aurora_lab.course.places import CatalogEntry, CourseError, CoursePaths, find_places, read_catalog
+from aurora_lab.course.places import (
+    CatalogEntry,
+    CourseError,
+    CoursePaths,
+    find_places,
+    read_catalog,
+    read_learner_catalog,
+)
 from aurora_lab.course.real_aws.api import RealAws
 from aurora_lab.course.real_aws.cell_magic import RealAwsMagic
 from aurora_lab.course.real_aws.errors import RealAwsError
@@ -162,7 +169,7 @@ class Lab(LabHelpers, MySqlHelpers):
             outside = find_outside_work(self._home, exercise) if log.is_answer_only_work(exercise) else []
             is_missing = bool(outside) and log.was_answer_insufficient(exercise)
             if not is_missing:
-                record.record_pass(exercise)
+                record.record_pass(exercise, verdict["seen"])
                 record_solved(self._home, exercise)
             log.record_check(exercise, passed=True)
             card = self._passed_card(metadata, record, verdict)
@@ -223,9 +230,7 @@ class Lab(LabHelpers, MySqlHelpers):
         prediction = record.entry(exercise).get("prediction")
         record.record_reveal(exercise)
         title = "Your prediction was right." if prediction == metadata["right"] else "The result"
-        return Card(
-            Status.INFO, title, tuple(_prediction_rows(self._open_edition(exercise), metadata, prediction))
-        )
+        return Card(Status.INFO, title, tuple(self._reveal_prediction(metadata, record)))
 
     @_card_instead_of_error
     def answer(self, exercise: str, **evidence: Any) -> Card:
@@ -239,7 +244,7 @@ class Lab(LabHelpers, MySqlHelpers):
     @_card_instead_of_error
     def progress(self) -> Card:
         """Show how much of each lesson is done."""
-        return progress_card(read_catalog(find_places().lessons), ProgressLog(self._home))
+        return progress_card(self._read_learner_catalog(), ProgressLog(self._home))
 
     @_card_instead_of_error
     def review(self) -> None:
@@ -501,6 +506,10 @@ class Lab(LabHelpers, MySqlHelpers):
     def _open_notebook(self) -> Path:
         return Path(find_notebook_name(self._namespace()))
 
+    def _read_learner_catalog(self) -> list[CatalogEntry]:
+        notebook = self._open_notebook()
+        return read_learner_catalog(find_places().lessons, notebook.parent if notebook.name else None)
+
     def _open_edition(self, exercise: str) -> CoursePaths:
         """Return the edition of the lesson that the open notebook was copied from."""
         paths = find_places()
@@ -530,7 +539,7 @@ class Lab(LabHelpers, MySqlHelpers):
             predicted = entry.get("prediction")
             # Who predicted correctly needs no explanation, so it is one click away.
             collapsed = ("Question", "Why") if predicted == metadata["right"] else ("Question",)
-            for row in _prediction_rows(self._open_edition(metadata["id"]), metadata, predicted):
+            for row in self._reveal_prediction(metadata, record):
                 (details if row[0] in collapsed else rows).append(row)
         rows += self._lesson_progress_rows(metadata["id"].partition(".")[0])
         return Card(
@@ -541,10 +550,18 @@ class Lab(LabHelpers, MySqlHelpers):
             passed=True,
         )
 
+    def _reveal_prediction(self, metadata: Mapping[str, Any], record: LessonRecord) -> list[tuple[str, str]]:
+        """Return the prediction's rows. A wrong one is kept, in this edition's words, for the end of the path."""
+        predicted = record.entry(metadata["id"]).get("prediction")
+        rows = _prediction_rows(self._open_edition(metadata["id"]), metadata, predicted)
+        if predicted not in (None, metadata["right"]):
+            record.record_surprise(metadata["id"], " ".join(text for label, text in rows if label != "Why"))
+        return rows
+
     def _lesson_progress_rows(self, lesson: str) -> list[tuple[str, str]]:
         """Return card rows that say how much of a lesson is done, and what is next."""
         progress = ProgressLog(self._home)
-        catalog = read_catalog(find_places().lessons)
+        catalog = self._read_learner_catalog()
         matching = (entry for entry in catalog if entry.number == lesson)
         known = tuple(name for name in self._metadata if name.startswith(f"{lesson}."))
         entry = next(matching, None) or CatalogEntry(lesson, "", 0, known, Path())

@@ -25,6 +25,8 @@ class LearningPath:
 
     continues_with: str = ""
     """The id of the path to offer at this one's end."""
+    highlights: tuple[str, ...] = ()
+    """The exercises whose results the page at its end shows."""
 
     def select(self, catalog: Sequence[CatalogEntry], solved: Collection[str] = ()) -> list[CatalogEntry]:
         """Return this path's lessons in order. Of two alternatives, take the one that the learner is further in."""
@@ -48,6 +50,7 @@ FIRST_PATH = LearningPath(
     "choose between Aurora and RDS, build a cluster, and make a program survive a failover",
     ("00", "01", "02", "03", "05"),
     continues_with="day",
+    highlights=("01.1", "01.4", "02.4", "02.6", "03.8", "05.11", "19.8"),
 )
 LEARNING_PATHS = {
     path.id: path
@@ -59,6 +62,7 @@ LEARNING_PATHS = {
             "also use Serverless v2 and auto scaling, shorten a failover, and estimate the bill",
             (*FIRST_PATH.lessons, "06", "07", "08", "09"),
             continues_with="four-weeks",
+            highlights=(*FIRST_PATH.highlights, "06.10", "07.5", "08.2", "09.6"),
         ),
         LearningPath(
             "four-weeks",

@@ -6,7 +6,7 @@ import json
 import os
 import re
 from collections.abc import Collection, Iterable, Set
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import lru_cache
 from itertools import takewhile
 from pathlib import Path
@@ -160,6 +160,24 @@ def read_catalog(lessons: Path) -> list[CatalogEntry]:
     return [_read_catalog_entry(path, path.stat().st_mtime_ns) for path in paths]
 
 
+def read_learner_catalog(lessons: Path, folder: Path | None) -> list[CatalogEntry]:
+    """Like `read_catalog`, for a learner whose copies in `folder` may be of an earlier edition.
+
+    An exercise that is optional in their copy stays so, and the order is that of their copy.
+    """
+
+    def adapt(entry: CatalogEntry) -> CatalogEntry:
+        if folder is None or not (path := folder / entry.path.name).is_file():
+            return entry
+        own = _read_catalog_entry(path, path.stat().st_mtime_ns)
+        if sorted(own.exercises) != sorted(entry.exercises):
+            return entry
+        optional = entry.optional_exercises | own.optional_exercises
+        return replace(entry, exercises=own.exercises, optional_exercises=optional)
+
+    return list(map(adapt, read_catalog(lessons)))
+
+
 def first_unfinished_lesson(entries: list[CatalogEntry], solved: Set[str]) -> CatalogEntry | None:
     """Return the first lesson that isn't done, the last one if all are, or None if there are no lessons."""
     for entry in entries:
@@ -168,7 +186,7 @@ def first_unfinished_lesson(entries: list[CatalogEntry], solved: Set[str]) -> Ca
     return entries[-1] if entries else None
 
 
-@lru_cache(64)
+@lru_cache(128)
 def _read_catalog_entry(path: Path, _mtime_ns: int) -> CatalogEntry:
     number, _, slug = path.stem.partition("_")
     metadata: dict[str, Any] = {}

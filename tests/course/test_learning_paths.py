@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import re
+import shutil
+from dataclasses import replace
 from pathlib import Path
 
 from aurora_lab.cli.learning.course_server import find_next_exercises
 from aurora_lab.common.home import Home
 from aurora_lab.course.learning_paths import LEARNING_PATHS
 from aurora_lab.course.overview.home_page import render_home_page
-from aurora_lab.course.places import find_places, read_catalog
+from aurora_lab.course.places import find_places, read_catalog, read_learner_catalog
 from aurora_lab.course.records.progress import (
     ProgressLog,
     format_lesson_progress,
@@ -85,14 +87,21 @@ def test_first_path_ends_and_offers_the_second() -> None:
     assert before.endswith("Next is lesson 05, Hands-on with psql, or lesson 19 instead.")
 
 
-def test_ending_lists_what_was_solved_and_skipped_and_the_lessons_ahead() -> None:
+def test_ending_has_the_learners_results_and_surprises_and_the_lessons_ahead() -> None:
     done = solved(*HALF_DAY.lessons, "06")
     del done["00.2"]
-    ending = render_home_page(LESSONS, done, "", path=HALF_DAY).partition("## Your path")[0]
+    records = {"02": {"02.4": {"seen": "`a_b` has <0> of $1 and $2.", "surprise": "You chose a."}}}
+    page = render_home_page(
+        LESSONS, done, "", path=HALF_DAY, read_record=lambda lesson: records.get(lesson, {})
+    )
+    ending = page.partition("## Your path")[0]
     did, _, ahead = ending.partition("## What to take next")
     assert "You skipped 00.2." in did
     assert "completed" not in did
-    assert did.count(" · ") == len(solved(*HALF_DAY.lessons)) - 1 - len(HALF_DAY.lessons)
+    assert "running.** `a_b` has &#60;0&#62; of &#36;1 and &#36;2.\n" in did
+    assert "- **01.1 Crash the instance.**\n" in did, "an earlier release has stored no result"
+    assert "19.8" not in did
+    assert did.endswith("## What surprised you\n\n- **02.4** You chose a.\n\n")
     assert re.findall(r"^- \[(\d\d)", ahead, re.MULTILINE) == ["07", "08", "09"]
     assert "without 00.2" in format_lesson_progress(LESSONS[5], done, LESSONS, HALF_DAY)
 
@@ -105,3 +114,14 @@ def test_progress_card_lists_only_the_path_and_lesson_reopens_at_next_exercise(t
     assert card.title.startswith(f"1 of {len(solved(*HALF_DAY.lessons))} exercises")
     assert tuple(label[:2] for label, _ in card.rows[:-1]) == HALF_DAY.lessons
     assert find_next_exercises(Home(tmp_path)) == {"00": "00.2"}
+
+
+def test_copy_of_an_earlier_edition_keeps_its_optional_exercises_and_its_order(tmp_path: Path) -> None:
+    places = find_places()
+    for lesson in ("02", "05"):
+        shutil.copy(replace(places, edition="5").notebook_path(lesson), tmp_path)
+    (tmp_path / places.notebook_path("03").name).write_text("{}", encoding="utf-8")
+    own = read_learner_catalog(places.lessons, tmp_path)
+    assert own[2].unsolved_required(()) == ["02.1", "02.2", "02.4"]
+    assert own[5].exercises[-2:] == ("05.10", "05.11")
+    assert own[3] == LESSONS[3]

@@ -11,12 +11,13 @@ from jupyter_server.base.handlers import APIHandler
 from jupyter_server.utils import url_path_join
 from tornado import web
 
+from aurora_lab.cli.learning.workspace import resolve_workspace
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.facts import load_facts
 from aurora_lab.course.glossary import load_terms
 from aurora_lab.course.learning_paths import LEARNING_PATHS
-from aurora_lab.course.places import find_places, read_catalog
+from aurora_lab.course.places import find_places, read_learner_catalog
 from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.emulator.controlplane.release import release_version
 
@@ -50,7 +51,7 @@ def find_next_exercises(home: Home) -> dict[str, str]:
     solved = ProgressLog(home).solved_exercises()
     return {
         entry.number: upcoming[0]
-        for entry in read_catalog(find_places().lessons)
+        for entry in read_learner_catalog(find_places().lessons, resolve_workspace(None))
         if solved.keys() & set(entry.exercises) and (upcoming := entry.upcoming(solved))
     }
 

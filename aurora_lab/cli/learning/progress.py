@@ -9,9 +9,10 @@ import click
 
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
+from aurora_lab.cli.learning.workspace import resolve_workspace
 from aurora_lab.cli.options import home_option
 from aurora_lab.common.home import Home
-from aurora_lab.course.places import find_places, read_catalog
+from aurora_lab.course.places import find_places, read_learner_catalog
 from aurora_lab.course.records.progress import ProgressLog, progress_card
 from aurora_lab.course.shift.record import income_sparkline, load_recent_shift
 
@@ -30,7 +31,8 @@ def progress_command(learners: Path | None) -> None:
         print_class_progress(learners.expanduser())
         return
     progress = ProgressLog(context.get_home())
-    click.echo(repr(progress_card(read_catalog(find_places().lessons), progress)))
+    catalog = read_learner_catalog(find_places().lessons, resolve_workspace(None))
+    click.echo(repr(progress_card(catalog, progress)))
     click.echo(f"Saved in {progress.path}.", err=True)
 
 

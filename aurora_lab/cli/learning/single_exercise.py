@@ -14,7 +14,7 @@ import click
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.learning.jupyter import JupyterSession
 from aurora_lab.cli.learning.removal_prompt import remove_lessons_clusters
-from aurora_lab.common.home import Home
+from aurora_lab.common.home import APP_ID_VARIABLE, Home
 from aurora_lab.common.timeouts import StallTimeout, load_factor
 from aurora_lab.course.checkpoints import checkpoint
 from aurora_lab.course.checkpoints.replay import Replay, Stop, plan_replay, split_into_sections
@@ -22,7 +22,7 @@ from aurora_lab.course.checkpoints.replay_runner import report_errors, run_repla
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.kernel.kernel_runner import KernelRunner
-from aurora_lab.course.kernel.request_author import APP_ID_VARIABLE, lesson_environment
+from aurora_lab.course.kernel.request_author import lesson_environment
 from aurora_lab.course.places import CourseError, CoursePaths
 
 STATEMENT_TIMEOUT_SECONDS = 600.0

@@ -9,9 +9,10 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
+from typing import Any
 from urllib.parse import quote
 
 from aurora_lab.common.home import Home
@@ -27,8 +28,9 @@ from aurora_lab.course.places import (
     CourseError,
     CoursePaths,
     find_places,
-    read_catalog,
+    read_learner_catalog,
 )
+from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import (
     ProgressLog,
     alternative_lesson,
@@ -41,6 +43,10 @@ from aurora_lab.course.records.progress import (
 from aurora_lab.course.shift.incidents import REQUIRED_LESSONS
 from aurora_lab.course.shift.record import ShiftRecord, load_recent_shift
 
+ReadRecord = Callable[[str], Mapping[str, Mapping[str, Any]]]
+"""Returns a lesson's `LessonRecord.entries`."""
+MAX_SURPRISES = 5
+"""How many wrong predictions the end of a path recalls. The review asks about all of them."""
 QUESTIONS_NOTEBOOK = "Questions.ipynb"
 EXERCISE_HEADING = re.compile(r"^### (\d\d\.\d+) (.+)$", re.MULTILINE)
 CONSOLE_LINK = "#open-console"
@@ -59,13 +65,20 @@ repair them in a simulation, so you need no AWS account, and it costs nothing.""
 
 def write_home_page(home: Home, paths: CoursePaths, folder: Path) -> str:
     """Write the page to the learner's folder, and return what to tell them, such as due questions. Raises OSError."""
-    lessons = read_catalog(paths.lessons)
+    lessons = read_learner_catalog(paths.lessons, folder)
     progress = ProgressLog(home)
     solved_at = progress.solved_exercises()
     due_line = format_due_count(len(ReviewSchedule(home, lessons).due_exercises()))
     notice = set_learners_file_aside(folder / HOME_PAGE, _is_home_page)
     (folder / HOME_PAGE).write_text(
-        render_home_page(lessons, solved_at, due_line, load_recent_shift(home), progress.chosen_path()),
+        render_home_page(
+            lessons,
+            solved_at,
+            due_line,
+            load_recent_shift(home),
+            progress.chosen_path(),
+            read_record=lambda lesson: LessonRecord(home, lesson).entries(),
+        ),
         encoding="utf-8",
     )
     if solved_at and not (folder / QUESTIONS_NOTEBOOK).exists():
@@ -112,6 +125,8 @@ def render_home_page(
     due_line: str,
     shift: ShiftRecord | None = None,
     path: LearningPath | None = None,
+    *,
+    read_record: ReadRecord = lambda _lesson: {},
 ) -> str:
     """Return the page as Markdown. `due_line` comes from `format_due_count`, and `shift` is the most recent shift."""
     if path is None and shift is None and not solved_at:
@@ -125,7 +140,10 @@ def render_home_page(
         ]
         sections += ["## All lessons", _format_lessons(lessons, solved_at)]
     else:
-        sections = ["# Your lessons", *_format_next_steps(lessons, solved_at, due_line, shift, path)]
+        sections = [
+            "# Your lessons",
+            *_format_next_steps(lessons, solved_at, due_line, shift, path, read_record=read_record),
+        ]
         on_path = path.select(lessons, solved_at) if path else list(lessons)
         if path:
             sections += [f"## Your path: {path.title}", _format_path_progress(on_path, solved_at)]
@@ -145,6 +163,8 @@ def _format_next_steps(
     due_line: str,
     shift: ShiftRecord | None,
     path: LearningPath | None,
+    *,
+    read_record: ReadRecord,
 ) -> Iterator[str]:
     if exercise := next_exercise(lessons, solved_at, path):
         lesson = next(entry for entry in lessons if exercise in entry.exercises)
@@ -157,13 +177,13 @@ def _format_next_steps(
             if other.number == alternative_lesson(lesson, path) and not is_started:
                 yield f"If you prefer clicking to typing, take {_lesson_link(other)} instead."
     elif path and path.continues_with:
-        yield from _format_ending(lessons, solved_at, path)
+        yield from _format_ending(lessons, solved_at, path, read_record)
     else:
         yield describe_end(path, list_skipped(lessons, solved_at))
     if due_line:
         yield f"**{due_line[0].upper()}{due_line[1:]}:** [answer here]({QUESTIONS_NOTEBOOK})"
     elif solved_at:
-        yield f"Days after you solve an exercise, [{QUESTIONS_NOTEBOOK}]({QUESTIONS_NOTEBOOK}) asks about it again."
+        yield f"In a few days, [{QUESTIONS_NOTEBOOK}]({QUESTIONS_NOTEBOOK}) will ask about what you've solved."
     if shift and (shift.outcomes or shift.again):
         yield _format_last_shift(shift)
     elif not any(lesson.upcoming(solved_at) for lesson in lessons if lesson.number in REQUIRED_LESSONS):
@@ -171,7 +191,7 @@ def _format_next_steps(
 
 
 def _format_ending(
-    catalog: Sequence[CatalogEntry], solved_at: Mapping[str, str], path: LearningPath
+    catalog: Sequence[CatalogEntry], solved_at: Mapping[str, str], path: LearningPath, read_record: ReadRecord
 ) -> Iterator[str]:
     """Yield what the learner did on a path that has ended, and what to take next."""
     on_path = path.select(catalog, solved_at)
@@ -179,13 +199,21 @@ def _format_ending(
         yield f"**You've reached the end of your path. You can stop here.** You skipped {', '.join(skipped)}."
     else:
         yield "**You've completed your path. You can stop here.**"
-    yield "## What you did"
-    rows = ["| Lesson | Exercises that you solved |", "|:--|:--|"]
-    for lesson in on_path:
-        titles = _read_exercise_titles(lesson)
-        solved = " · ".join(titles.get(name, name) for name in lesson.exercises if name in solved_at)
-        rows.append(f"| {_lesson_link(lesson)} | {solved} |")
-    yield "\n".join(rows)
+    entries = {name: entry for lesson in on_path for name, entry in read_record(lesson.number).items()}
+    titles = {name: title for lesson in on_path for name, title in _read_exercise_titles(lesson).items()}
+    if results := [name for name in path.highlights if name in solved_at and name in titles]:
+        yield "## What you did"
+        # A pass of an earlier release has no recorded result.
+        yield "\n".join(
+            f"- **{name} {titles[name]}.** {_escape(entries.get(name, {}).get('seen', ''))}".rstrip()
+            for name in results
+        )
+    if surprises := [name for name in titles if entries.get(name, {}).get("surprise")]:
+        surprises.sort(key=lambda name: name not in path.highlights)
+        yield "## What surprised you"
+        yield "\n".join(
+            f"- **{name}** {_escape(entries[name]['surprise'])}" for name in surprises[:MAX_SURPRISES]
+        )
 
     following = LEARNING_PATHS[path.continues_with]
     ahead = [lesson for lesson in following.select(catalog, solved_at) if lesson.upcoming(solved_at)]
@@ -194,6 +222,13 @@ def _format_ending(
         yield f"Will you use Aurora at work? On the next path, you {following.outcome}."
         yield "\n".join(f"- {_lesson_link(lesson)}, {lesson.minutes} minutes" for lesson in ahead)
         yield _start_button(f"Go on with lesson {ahead[0].number}", ahead[0], following)
+
+
+def _escape(text: object) -> str:
+    """Keep a result from being read as Markdown, HTML or a formula, except for its code spans."""
+    parts = " ".join(str(text).split()).split("`")
+    parts[::2] = [re.sub(r"[\\*_\[\]<>&$]", lambda match: f"&#{ord(match[0])};", part) for part in parts[::2]]
+    return "`".join(parts)
 
 
 def _start_button(label: str, lesson: CatalogEntry, path: LearningPath | None = None) -> str:

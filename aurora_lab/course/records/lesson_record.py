@@ -86,6 +86,9 @@ class LessonRecord:
         """Record that the answer to the prediction has been shown."""
         self._update_entry(exercise, lambda entry: entry.update(revealed=True))
 
+    def record_surprise(self, exercise: str, text: str) -> None:
+        self._update_entry(exercise, lambda entry: entry.update(surprise=text))
+
     def record_evidence(self, exercise: str, evidence: Mapping[str, Any]) -> None:
         self._update_entry(exercise, lambda entry: entry.setdefault("evidence", {}).update(evidence))
 
@@ -97,9 +100,11 @@ class LessonRecord:
 
         self._update_entry(exercise, increment_failures)
 
-    def record_pass(self, exercise: str) -> None:
-        """Record the time of the first pass."""
-        self._update_entry(exercise, lambda entry: entry.setdefault("passed", iso_timestamp()))
+    def record_pass(self, exercise: str, seen: str = "") -> None:
+        """Record the time of the first pass, and what the check saw at the latest one."""
+        self._update_entry(
+            exercise, lambda entry: entry.update(passed=entry.get("passed", iso_timestamp()), seen=seen)
+        )
 
     def record_outside_work(self, exercise: str, changes: Sequence[Change]) -> None:
         """Record what had been done outside the notebook at a pass, so that the next exercise isn't blamed for it."""
