@@ -298,3 +298,15 @@ def allow_both_resized(call: CheckCall) -> Any:
         if not all(call.lesson.find_event_times(call.region, each, CLASS_CHANGE_EVENT) for each in instances):
             raise
     return call.common.Passed("You resized both instances, with a failover for each. A reader needs none.")
+
+
+def allow_drill_on_webshop(call: CheckCall) -> Any:
+    """Release 06f3f631 runs the program on a new cluster, after the learner's own has been deleted."""
+    try:
+        return call.run()
+    except call.common.Mistake as mistake:
+        if mistake.name not in ("no-cluster", "no-drill") or "webshop-1" not in call.region.instances(
+            "webshop"
+        ):
+            raise
+    return call.common.verify_drill(call.region, "%%drill webshop failover", "orders", first_number=1)

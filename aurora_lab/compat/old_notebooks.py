@@ -6,6 +6,8 @@ the check runs, and puts the old names back into the card.
 Some checks need no row, because they skip a step whose variable or table is missing. Old notebooks rely on that:
 
     01.1               orders 1 to 20 were taken before the exercise
+    02.6               no `setups`
+    03.8               no stale read is noted
     04.4, 04.5, 04.6   no random cases
     08.2               no table `measurement`
     08.4               no measurement `keepalives` or `vanished`
@@ -15,6 +17,7 @@ Some checks need no row, because they skip a step whose variable or table is mis
     10.4               the sale may go through Ireland's own endpoint
     10.6               no table `sunday`
     11.4               no table `lobby_reading`
+    13.2               no `cheapest`
     13.5, 13.6         fewer tables, and no checksum in `diary`
     15.4               an abandoned green cluster costs no point
     20.5, 20.6         no table `gift_cards`
@@ -60,6 +63,7 @@ DIFFERENCES = {
     "03.3": Difference("check_pool", adapter=adapters.supply_pause),
     "03.6": Difference("check_read_only_job", variables=("for_others",), adapter=adapters.verify_pgoptions),
     "04.6": Difference("check_quorum_candidates", adapter=adapters.allow_nine_candidates),
+    "05.11": Difference("check_program_survived", adapter=adapters.allow_drill_on_webshop),
     "06.5": Difference("check_pause_and_resume", {"said": "login_result", "knocks": "login_attempts"}),
     "06.6": Difference("check_idle_connection_closed", adapter=adapters.rename_tills),
     "06.8": Difference("check_cheaper_days", variables=("hours",), adapter=adapters.verify_acu_hours),
@@ -95,6 +99,7 @@ DIFFERENCES = {
     ),
     "18.4": Difference("check_mysql_reader", {"said": "output"}),
     "19.6": Difference("check_reader_resized", adapter=adapters.allow_both_resized),
+    "19.8": Difference("check_program_survived", adapter=adapters.allow_drill_on_webshop),
 }
 
 

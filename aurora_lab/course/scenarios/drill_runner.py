@@ -19,13 +19,14 @@ from rich.console import Console
 
 from aurora_lab.common.timeouts import wait_or_raise
 from aurora_lab.course.display.output import print_line
+from aurora_lab.course.scenarios.drill_timeline import format_timeline
 from aurora_lab.course.scenarios.random_cuts import RandomCuts, RelayedCluster, open_relay
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.runtime import ownership
 from aurora_lab.testing.cluster import READY_TIMEOUT_SECONDS, ProgramCluster
 from aurora_lab.testing.connection_env import build_program_environment
 from aurora_lab.testing.drill import report
-from aurora_lab.testing.drill.findings import Limits
+from aurora_lab.testing.drill.findings import Limits, Outcome, describe_exit
 from aurora_lab.testing.drill.incidents import INCIDENTS
 from aurora_lab.testing.drill.program import ProgramUnderTest
 from aurora_lab.testing.drill.run import Drill, DrillError
@@ -45,6 +46,8 @@ REPORT_WIDTH = 92
 """The number of columns that JupyterLab shows beside its file list."""
 CLI_ONLY_ADVICE = re.compile(r" If something starts it again in production.*--restart\.")
 """Matches advice about command-line options, which a notebook doesn't have."""
+FAILOVER_WRITES_SQL = """select extract(epoch from at)::float8, place::text, coalesce(after, before)::text
+  from notes_failover order by at"""
 
 
 class NotebookCluster(ProgramCluster):
@@ -53,6 +56,11 @@ class NotebookCluster(ProgramCluster):
     A notebook that is being graded doesn't have the region's token, so it can't administer the region or reach all of
     its addresses. It uses the learner's login and the region's first address instead.
     """
+
+    @property
+    def port(self) -> int:
+        """A learner may have chosen another port than the region's."""
+        return int(self.rds.describe_db_clusters(DBClusterIdentifier=self.name)["DBClusters"][0]["Port"])
 
     def endpoint_addresses(self) -> dict[str, str]:
         """Return the address of each endpoint, by host name."""
@@ -136,12 +144,34 @@ def run_cell_drill(
         except DrillError as error:
             print_line(str(error))
             return None
+    if list(incidents) == ["failover"] and not outcomes[0].skipped:
+        _print_timeline(cluster, outcomes[0])
+    else:
+        _print_report(outcomes)
+    return cuts if cuts and cuts.passed_by_seed else None
+
+
+def _print_timeline(cluster: ProgramCluster, outcome: Outcome) -> None:
+    """A single failover ends the first path, whose learners look for their own rows. The check gives the verdict."""
+    rows = cluster.execute_as_admin(cluster.writer_and_readers()[0], FAILOVER_WRITES_SQL)
+    timeline = format_timeline([(at, table, row) for at, table, row in rows], outcome)
+    print_line("\n" + "\n".join(timeline))
+    if outcome.exit_code is not None:  # The advice for that would be the exercise's answer.
+        print_line(f"\nIt {describe_exit(outcome.exit_code)}.")
+    elif outcome.mistakes:
+        print_line("\n" + _format_findings(outcome, ""))
+
+
+def _print_report(outcomes: Sequence[Outcome]) -> None:
     text = StringIO()
     report.print_table(
         outcomes, Console(file=text, width=REPORT_WIDTH, soft_wrap=True, highlight=False, force_jupyter=False)
     )
-    for outcome in outcomes:  # without example code, because writing the fix is the learner's exercise
-        findings = report.wrap(CLI_ONLY_ADVICE.sub("", outcome.findings), REPORT_WIDTH, "  ")
-        text.write(f"\nWhen {outcome.what}:\n{findings}\n")
+    for outcome in outcomes:
+        text.write(f"\nWhen {outcome.what}:\n{_format_findings(outcome, '  ')}\n")
     print_line("\n" + text.getvalue().rstrip())
-    return cuts if cuts and cuts.passed_by_seed else None
+
+
+def _format_findings(outcome: Outcome, indent: str) -> str:
+    """Leave out the example code, because writing the fix is the learner's exercise."""
+    return report.wrap(CLI_ONLY_ADVICE.sub("", outcome.findings), REPORT_WIDTH, indent)

@@ -25,7 +25,7 @@ from typing import Any, Protocol
 
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.formats.lesson_source import GIVEN, SourceError
-from aurora_lab.course.formats.notebooks import Notebook, NotebookError
+from aurora_lab.course.formats.notebooks import Notebook, NotebookError, cell_mark
 from aurora_lab.course.lab import Lab
 from aurora_lab.course.places import CourseError
 from aurora_lab.course.records.lesson_record import LessonRecord
@@ -93,7 +93,10 @@ class WatchLoop:
     def __init__(self, lesson: str, context: WatchContext) -> None:
         self.lesson = lesson
         self.context = context
-        self.titles = {item["id"]: str(item["title"]) for item in context.lab.exercises(lesson)}
+        titles = {item["id"]: str(item["title"]) for item in context.lab.exercises(lesson)}
+        marks = [cell_mark(cell) for cell in context.original.cells]
+        self.titles = {mark["exercise"]: "" for mark in marks if mark.get("exercise") in titles} | titles
+        """In the notebook's order, which isn't always that of the ids."""
         self.current = next(iter(self._unsolved()), next(iter(self.titles)))
         self._executed_cells: set[SavedCell] = set()
         self._confirming_reset = False
