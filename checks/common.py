@@ -23,7 +23,6 @@ from aurora_lab.course.region_view import Document, RegionView, SqlError
 
 DRILL_DATABASE = "drill"
 """The database of the latest `%%drill`."""
-FAILOVER_DRILL_LINE = "%%drill webshop failover"
 IN_FLIGHT_WINDOW = timedelta(seconds=0.5)
 """Missing numbers are ignored for this long before the last write.
 
@@ -222,6 +221,13 @@ def verify_drill(region: RegionView, first_line: str, table: str, first_number: 
     row_counts: Counter[int] = Counter()
     for _, operation, number in writes:
         row_counts[number] += {"INSERT": 1, "DELETE": -1}.get(operation, 0)
+    if first_number and min(row_counts) > first_number:
+        # Without event triggers, as on macOS, the recording begins a moment after the table is created.
+        writer = require_available_writer(region, require_cluster(region, cluster_name))
+        query = f"select number from {table} where number < %s"
+        row_counts.update(
+            row[0] for row in region.sql(writer, query, min(row_counts), database=DRILL_DATABASE)
+        )
     last_required = max((number for at, _, number in writes if at < last_at - IN_FLIGHT_WINDOW), default=0)
     missing = [
         number for number in range(first_number or min(row_counts), last_required) if row_counts[number] < 1
@@ -243,8 +249,10 @@ def verify_drill(region: RegionView, first_line: str, table: str, first_number: 
     return Passed(f"{seen} Each number was stored exactly once.")
 
 
-def _failover_program(caught: str = "psycopg.Error", on_error: str = "pass", key: str = "primary key") -> str:
-    return f"""{FAILOVER_DRILL_LINE}
+def _failover_program(
+    first_line: str, caught: str = "psycopg.Error", on_error: str = "pass", key: str = "primary key"
+) -> str:
+    return f"""{first_line}
 import time
 
 import psycopg
@@ -265,40 +273,47 @@ while True:
 """
 
 
-def define_failover_exercise(exercise_id: str) -> Exercise:
-    """Return the last exercise of the first path, which both of its hands-on lessons end with."""
+def define_failover_exercise(exercise_id: str, cluster: str = "webshop", needs: str = "") -> Exercise:
+    """Return the finale of the first path. `needs` is the exercise that gives the cluster a reader."""
+    first_line = f"%%drill {cluster} failover"
 
     @exercise(
         exercise_id,
         "Survive a failover",
-        needs=(),
+        needs=needs.split(),
         cell_seconds=120,  # a drill is slow on a busy machine
         hints=[
-            "A broken connection stays broken. The program needs a new one, and connecting can fail, too.",
-            "The first blank is the call that connects, from near the end of the cell. The other two are lines of "
-            "the old loop.",
+            "Which line raised the error in your cell's output? An error in an `except` block isn't caught, so let "
+            "that block only close the connection.",
+            "Inside one `try`: connect if the session is closed, insert with `on conflict do nothing`, and only then "
+            "increase `number`.",
             "Fill in the rest:\n"
+            "    while True:\n"
             "        try:\n"
             "            if session.closed:\n"
-            "                session = psycopg.connect(autocommit=True)\n"
-            "            session.execute(INSERT, [number])\n"
-            "            number += ...",
+            "                session = ...\n"
+            '            session.execute("insert into orders values (%s) on conflict ...", [number])\n'
+            "            number += 1\n"
+            "        except psycopg.Error as error:\n"
+            "            print(error)\n"
+            "            session.close()\n"
+            "        time.sleep(0.05)",
         ],
         wrong={
             "stopped": Wrong(
-                _failover_program(caught="ConnectionError"),
-                "The drill's report shows what the program did. To survive, it has to catch `psycopg.Error`, and "
-                "open a new connection inside the `try`, with `autocommit=True`.",
+                _failover_program(first_line, caught="ConnectionError"),
+                "Your cell's output has the error that stopped it. The program has to get past three: the broken "
+                "connection, a new connection that fails, and an order that's already stored.",
             ),
             "missing": Wrong(
-                _failover_program(on_error="number += 1"),
+                _failover_program(first_line, on_error="number += 1"),
                 "The program has to send an order again until it's stored. Increase `number` only after a "
                 "successful insert, inside the `try`.",
             ),
             "twice": Wrong(
-                _failover_program(key=""),
-                "An order that is sent again must not be stored again. Keep both `primary key` and `on conflict "
-                "do nothing`.",
+                _failover_program(first_line, key=""),
+                "An order that is sent again must not be stored again. That takes both `primary key` and `on "
+                "conflict do nothing`.",
             ),
         },
         prediction=Prediction(
@@ -308,10 +323,12 @@ def define_failover_exercise(exercise_id: str) -> Exercise:
             "reconnect by itself.",
             tempting="**a**. The endpoint moves by itself, so people expect the driver to follow it.",
             ask="What does your own application do when its database connection breaks?",
+            question="A program connects to the cluster endpoint with psycopg, and stores one order after another. "
+            "It catches no errors. What does it do when the cluster fails over?",
         ),
     )
     def check_program_survived(region: RegionView, _evidence: Evidence) -> Passed:
-        return verify_drill(region, FAILOVER_DRILL_LINE, "orders", first_number=1)
+        return verify_drill(region, first_line, "orders", first_number=1)
 
     return check_program_survived
 

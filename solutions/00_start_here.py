@@ -336,7 +336,9 @@ lab.progress()
 # - AWS makes changes in the background. A **waiter** returns when a change is complete.
 
 # %% [markdown]
-# **That's the end of this lesson.** Go on with [lesson 01](01_what_aurora_is.ipynb).
+# **That's the end of this lesson.** You deleted the instance first, and then the cluster. Where were your notes in
+# between? Find out next, in [lesson 01](01_what_aurora_is.ipynb), where you'll delete the only instance of a busy shop.
+#
 # The rest of this page is for reference.
 
 # %% [markdown]
@@ -391,7 +393,6 @@ lab.progress()
 # <!-- held by test_psql_connects_by_endpoint_name_with_tls | test_boto3_waiters_succeed_on_first_attempt -->
 
 # %% [markdown]
-# ## One more question
+# ## What next?
 #
-# You deleted the instance first, and then the cluster. Where were your notes in between? Find out next, in
-# [lesson 01](01_what_aurora_is.ipynb), where you'll delete the only instance of a busy shop.
+# Ready for more? Go on with [lesson 01](01_what_aurora_is.ipynb).

@@ -7,7 +7,7 @@
 #     title: What Aurora is
 #     minutes: 30
 #     objectives:
-#       - crash a database, and show that no confirmed order is lost
+#       - crash a database, and say what happens to its confirmed orders
 #       - explain how Aurora separates compute from storage, and replace an instance without copying data
 #       - say how many copies of the data there are, and what readers add
 #       - say what Serverless v2, Global Database and DSQL are for
@@ -550,7 +550,10 @@ lab.progress()
 # - AWS restarts crashed instances, and backups are always on [11.1].
 
 # %% [markdown]
-# **That's the end of this lesson.** Go on with [lesson 02](02_aurora_vs_rds.ipynb).
+# **That's the end of this lesson.** RDS also offers ordinary PostgreSQL, with a standby in another AZ. It has automatic
+# restarts, backups and failover too. So what does Aurora add? Find out next, in [lesson 02](02_aurora_vs_rds.ipynb),
+# where you'll run the same tests on both.
+#
 # The rest of this page is for reference.
 
 # %% [markdown]
@@ -610,8 +613,6 @@ lab.progress()
 # <!-- held by test_new_cluster_has_endpoints_and_defaults_but_no_instance | test_storage_encrypted_is_reported_but_data_files_stay_plaintext, test_instance_class_changes_neither_cpu_affinity_nor_priority -->
 
 # %% [markdown]
-# ## One more question
+# ## What next?
 #
-# RDS also offers ordinary PostgreSQL, with a standby in another AZ. It has automatic restarts, backups and failover
-# too. So what does Aurora add? Find out next, in [lesson 02](02_aurora_vs_rds.ipynb), where you'll run the same tests
-# on both.
+# Ready for more? Go on with [lesson 02](02_aurora_vs_rds.ipynb).

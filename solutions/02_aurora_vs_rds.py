@@ -8,7 +8,7 @@
 #     minutes: 40
 #     objectives:
 #       - explain the difference between an RDS standby, an RDS read replica and an Aurora reader
-#       - show that a promoted RDS replica can lose confirmed orders, and that Aurora doesn't
+#       - say which kind of promotion can lose confirmed orders, and why
 #       - compare their prices, and say when RDS is the better choice
 #     when_late: Skip the optional sections. Nothing else depends on them.
 #   kernelspec:
@@ -26,15 +26,15 @@
 # **RDS for PostgreSQL**, or RDS for short, is ordinary PostgreSQL that AWS runs for you. Its main server, the
 # **primary**, has its own disk [4.6]. In Aurora, all instances share one volume [1.1].
 #
-# In this lesson, you run the same shop on both, and fill in the question marks in the diagram.
-# The next cell creates the Aurora shop: a writer and a reader, in two Availability Zones (AZs).
+# In this lesson, you run the same shop on both, and find out what the diagram's question marks stand for. The next cell
+# creates the Aurora shop: a writer and a reader, in two Availability Zones (AZs).
 
 # %% [markdown] tags=["instructor"]
 # | exercise | 02.1 | 02.2 | 02.3 | 02.4 | 02.5 | 02.6 |
 # |---|---|---|---|---|---|---|
-# | minutes | 9 | 9 | 9 | 12 | 8 | 11 |
+# | minutes | 4 | 6 | 9 | 10 | 8 | 10 |
 #
-# The core is 02.1, 02.2 and 02.4. The others are optional, and aren't part of the 40 minutes.
+# 02.3 and 02.5 are optional, and aren't part of the 40 minutes.
 #
 # Keep the picture on the screen, and fill in its question marks as you go: the standby takes over, the read replica
 # serves reads, and Aurora's readers do both.
@@ -85,39 +85,29 @@ lab.predict("02.1", choice)
 # %% [markdown]
 # ### 02.1 Create a Multi-AZ instance
 #
-# 1. Create `rds-shop` with a standby and 20 GiB of storage. Copy the code below, and fill in the blanks.
-# 2. Find the standby's AZ in `describe_instance("rds-shop")`, and store it in `standby`.
+# The call in the next cell creates a single server. The shop must survive the loss of that server's AZ, without losing
+# an order. Add the one parameter that does this:
 #
-# ```python
-# rds.create_db_instance(
-#     DBInstanceIdentifier=...,
-#     Engine="postgres",
-#     DBInstanceClass="db.r6g.large",  # r6g classes have extra memory
-#     AllocatedStorage=...,
-#     MultiAZ=...,
-#     DBName="shop",
-#     MasterUsername="baker",
-#     MasterUserPassword="fresh-bread-1",
-# )
-# lab.wait_until_available("rds-shop")
-# ```
+# - `BackupRetentionPeriod=35` keeps backups for 35 days.
+# - `MultiAZ=True` keeps a synchronous copy in another AZ.
+# - `DeletionProtection=True` keeps anyone from deleting the instance.
 
 # %% exercise="02.1"
-standby = ...
-### BEGIN SOLUTION
 rds.create_db_instance(
     DBInstanceIdentifier="rds-shop",
     Engine="postgres",
     DBInstanceClass="db.r6g.large",
-    AllocatedStorage=20,
-    MultiAZ=True,
+    AllocatedStorage=20,  # in GiB
     DBName="shop",
     MasterUsername="baker",
     MasterUserPassword="fresh-bread-1",
+    ### BEGIN SOLUTION
+    MultiAZ=True,
+    ### END SOLUTION
 )
 lab.wait_until_available("rds-shop")
-standby = describe_instance("rds-shop")["SecondaryAvailabilityZone"]
-### END SOLUTION
+standby = describe_instance("rds-shop").get("SecondaryAvailabilityZone", "no AZ")
+print("The primary is in", describe_instance("rds-shop")["AvailabilityZone"])
 print("The standby is in", standby)
 
 # %% check="02.1"
@@ -169,19 +159,15 @@ lab.predict("02.2", choice)
 # %% [markdown]
 # ### 02.2 Add a read replica
 #
-# 1. How many servers can serve reads in each shop, including the writable one? Store the numbers in `rds_machines` and
-#    `aurora_machines`.
-# 2. Test your numbers. Add the code below to the cell, and fill in the blanks: it creates `rds-copy`, a replica of
-#    `rds-shop`, in `us-west-2c`.
+# 1. Create `rds-copy`, a replica of `rds-shop`. Choose its AZ from `us-west-2a`, `us-west-2b` and `us-west-2c`, so that
+#    no outage takes out two of the shop's three servers.
+# 2. How many servers can serve reads in each shop, including the writable one? Store the numbers in `rds_machines` and
+#    `aurora_machines`. The cell's last lines test them.
 #
 # ```python
 # rds.create_db_instance_read_replica(
 #     DBInstanceIdentifier=..., SourceDBInstanceIdentifier=..., AvailabilityZone=...
 # )
-# lab.wait_until_available("rds-copy")
-# replica_endpoint = describe_instance("rds-copy")["Endpoint"]["Address"]
-# print("RDS:", count_roles(rds_endpoint), count_roles(replica_endpoint))
-# print("Aurora:", count_roles(cluster_endpoint), count_roles(reader_endpoint))
 # ```
 
 # %% exercise="02.2"
@@ -192,12 +178,12 @@ rds.create_db_instance_read_replica(
     SourceDBInstanceIdentifier="rds-shop",
     AvailabilityZone="us-west-2c",
 )
+rds_machines, aurora_machines = 2, 2
+### END SOLUTION
 lab.wait_until_available("rds-copy")
 replica_endpoint = describe_instance("rds-copy")["Endpoint"]["Address"]
 print("RDS:", count_roles(rds_endpoint), count_roles(replica_endpoint))
 print("Aurora:", count_roles(cluster_endpoint), count_roles(reader_endpoint))
-rds_machines, aurora_machines = 2, 2
-### END SOLUTION
 
 # %% check="02.2"
 lab.check("02.2")
@@ -316,7 +302,7 @@ lab.map()
 
 # %% [markdown]
 # That night, `us-west-2c` fails, taking out `rds-copy` and `aurora-3`. Both shops confirm 100 more orders. Then the
-# writers' AZ fails too. Finally, `us-west-2c` comes back, and each shop promotes the server that was down.
+# writers' AZ fails too. Finally, `us-west-2c` comes back, and its servers have to take over.
 #
 # **Predict.** How many of the 100 confirmed orders are missing afterward?
 #
@@ -340,14 +326,17 @@ lab.fault("az", "us-west-2c", "undo")
 lab.map()
 
 # %% [markdown]
-# ### 02.4 Promote the replica
+# ### 02.4 Get both shops running
 #
-# Both writers are down. Watch the map: Aurora promotes `aurora-3` automatically, but RDS leaves that to you. Leave the
-# writers' AZ down.
+# Both writers have failed, and their AZ stays down. Look at the map: which shop has recovered by itself? For the other,
+# choose a call:
 #
-# 1. Promote `rds-copy` with `rds.promote_read_replica(DBInstanceIdentifier=...)`, and wait until it's available.
-# 2. Call `count_missing(host, 301, 400)` for `replica_endpoint` and `cluster_endpoint`. Store the results in `rds_lost`
-#    and `aurora_lost`.
+# - `rds.failover_db_cluster(DBClusterIdentifier=...)` makes an Aurora reader the writer.
+# - `rds.reboot_db_instance(DBInstanceIdentifier=..., ForceFailover=True)` fails over to an RDS standby.
+# - `rds.promote_read_replica(DBInstanceIdentifier=...)` makes an RDS replica a writable database.
+#
+# Wait with `lab.wait_until_available(name)`. Then call `count_missing(host, 301, 400)` for `replica_endpoint` and
+# `cluster_endpoint`, and store the results in `rds_lost` and `aurora_lost`.
 
 # %% exercise="02.4"
 rds_lost, aurora_lost = ..., ...
@@ -425,15 +414,10 @@ lab.check("02.5")
 # as a reader.
 
 # %% [markdown]
-# ## Optional: choose, and prove it
+# ## 4 · Which to choose
 #
-# The owner has three requirements:
-#
-# - She pays for only **two servers**.
-# - Reports run on the second server.
-# - If the writer's AZ fails, the shop recovers **automatically**, without losing an order.
-#
-# **Predict.** Which setup meets all three?
+# **Predict.** You want automatic failover, and a second server for reports. Which setup does both with only two
+# servers?
 #
 # - **a** RDS with a standby
 # - **b** RDS with a read replica
@@ -452,63 +436,58 @@ aurora.wait_until_available()
 lab.map("aurora-shop")
 
 # %% [markdown]
-# ### 02.6 Test Aurora with one reader
+# One `db.r6g.large` server costs \$0.225 an hour on RDS [8.22], and \$0.26 on Aurora [8.16] (us-east-1, 2026-07). You
+# pay for a standby as for any other server [4.17]. Without storage, a month costs:
 #
-# Put Aurora to the test. The map above shows each instance's role and AZ.
+# | setup | servers | dollars |
+# |---|---|--:|
+# | `rds` | a primary | 164 |
+# | `aurora` | a writer | 190 |
+# | `rds+standby` | a primary and a standby | 328 |
+# | `rds+replica` | a primary and a read replica | 328 |
+# | `aurora+reader` | a writer and a reader | 380 |
+# | `rds+standby+replica` | all three | 493 |
 #
-# 1. Run 20 reports on the reader: `reports = count_roles(reader_endpoint)`.
-# 2. Take orders 601 to 800 through `cluster_endpoint`, and make the **writer's** AZ fail halfway through, with an
-#    argument like `fault="az us-west-2a"`. Store the result in `gap`.
-# 3. End the outage: `lab.fault("az", ..., "undo")`.
+# If a lone Aurora instance loses its AZ, the data is safe, but you have to create a new instance yourself [4.12].
+
+# %% [markdown]
+# ### 02.6 Choose, and prove it
+#
+# 1. In `setups`, choose the **cheapest** setup that meets each customer's requirements.
+#
+# | customer | if an AZ fails | reads |
+# |---|---|---|
+# | clinic | recover automatically, and lose no commit | few |
+# | newspaper | someone is on call, and the last few comments may be lost | too many for one server |
+# | bakery | recover automatically, and lose no commit | reports need a second server |
+#
+# 2. The rest of the cell runs reports on Aurora's reader, and takes orders while an AZ fails. Look at the map above,
+#    and set `test_zone` to the AZ whose outage proves that Aurora recovers automatically.
 
 # %% exercise="02.6"
-reports, gap = ..., ...
+setups = {"clinic": "?", "newspaper": "?", "bakery": "?"}
+test_zone = "us-west-2?"
 ### BEGIN SOLUTION
-writer = aurora.writer()
-writer_zone = describe_instance(writer)["AvailabilityZone"]
-reports = count_roles(reader_endpoint)
-gap = lab.take_orders(cluster_endpoint, 601, 800, fault=f"az {writer_zone}")
-lab.fault("az", writer_zone, "undo")
+setups = {"clinic": "rds+standby", "newspaper": "rds+replica", "bakery": "aurora+reader"}
+test_zone = describe_instance(aurora.writer())["AvailabilityZone"]
 ### END SOLUTION
+reports = count_roles(reader_endpoint)
+gap = lab.take_orders(cluster_endpoint, 601, 800, fault=f"az {test_zone}")
+lab.fault("az", test_zone, "undo")
 print("Reports:", reports, "Missing:", count_missing(cluster_endpoint, 601, 800))
 
 # %% check="02.6"
 lab.check("02.6")
 
 # %% [markdown]
-# ## 4 · Which to choose
-#
-# | | RDS standby | RDS read replica | Aurora reader |
-# |---|---|---|---|
-# | data | a synchronous copy [4.1] | an asynchronous copy [4.5] | the shared volume [4.7] |
-# | serves reads | no | yes | yes |
-# | takes over | automatically | only if you promote it | automatically |
-# | committed rows lost | none | any that it hasn't received | none |
-#
-# So RDS needs three servers for both automatic failover and a second server for reads. Aurora needs two. (RDS also has
+# RDS needs three servers for both automatic failover and a second server for reads, and Aurora needs two. (RDS also has
 # a **Multi-AZ DB cluster**, with two readable standbys [4.3]. Despite its name, it isn't Aurora [4.4].)
-
-# %% [markdown]
-# One `db.r6g.large` server costs \$0.225 an hour on RDS [8.22], and \$0.26 on Aurora [8.16] (us-east-1, 2026-07). You
-# pay for a standby as for any other server [4.17]. Which one is cheaper for the shop?
-
-# %%
-HOURS = 730  # in a month
-for need, rds_servers, aurora_servers in [
-    ("one server", 1, 1),
-    ("automatic failover", 2, 2),
-    ("failover, and a server for reads", 3, 2),
-]:
-    rds_cost = rds_servers * 0.225 * HOURS
-    aurora_cost = aurora_servers * 0.26 * HOURS
-    print(f"{need:34} RDS ${rds_cost:.0f}   Aurora ${aurora_cost:.0f} a month")
-
-# %% [markdown]
+#
 # Storage is extra on both. By default, Aurora also charges for I/O [8.4], and RDS doesn't [8.23].
 #
-# - **Choose RDS** if one server can handle your load, and a minute or two of downtime in a failover is acceptable
-#   [4.2]. It costs less, and the bill is easier to predict.
-# - **Choose Aurora** if you need readers, or a faster failover: often under 30 s [4.8].
+# - **Choose RDS** if you need either automatic failover or a server for reads, and a minute or two of downtime in a
+#   failover is acceptable [4.2]. It costs less, and the bill is easier to predict.
+# - **Choose Aurora** if you need both, or a faster failover: often under 30 s [4.8].
 
 # %% [markdown]
 # ## Clean up
@@ -532,7 +511,9 @@ lab.progress()
 # - RDS costs less per server [8.22]. If you don't need readers, it's often the better choice.
 
 # %% [markdown]
-# **That's the end of this lesson.** Go on with [lesson 03](03_cluster_and_endpoints.ipynb).
+# **That's the end of this lesson.** For a while, Aurora's reader endpoint had two readers behind it. Which one gets
+# your queries, and what decides that? Find out next, in [lesson 03](03_cluster_and_endpoints.ipynb).
+#
 # The rest of this page is optional, or for reference.
 
 # %% [markdown]
@@ -690,7 +671,6 @@ lab.aws.remove_everything()
 # <!-- held by | test_larger_allocated_storage_needs_no_restart_or_disk_space -->
 
 # %% [markdown]
-# ## One more question
+# ## What next?
 #
-# For a while, Aurora's reader endpoint had two readers behind it. Which one gets your queries, and what decides that?
-# Find out next, in [lesson 03](03_cluster_and_endpoints.ipynb).
+# Ready for more? Go on with [lesson 03](03_cluster_and_endpoints.ipynb).

@@ -8,7 +8,7 @@
 #     minutes: 30
 #     objectives:
 #       - read an Aurora host name, and say where it points before and after a failover
-#       - explain why a reader refuses writes, and why it can return a stale row
+#       - explain what a reader does with a write, and with a read right after one
 #       - choose the endpoint for an application's settings
 #     when_late: Skip the optional sections. Nothing else depends on them.
 #   kernelspec:
@@ -525,6 +525,8 @@ def sell_seats(write_host, read_host):
             free = sale.fetchone()[0]
             shown = page.execute("select free from seats").fetchone()[0]
             print(f"{free} seats are free. The page shows {shown}.")
+            if shown != free:
+                lab.answer("03.8", stale_read=[shown, free])  # for your results
 
 
 # %% [markdown]
@@ -588,12 +590,13 @@ lab.progress()
 #
 # - Send writes to the cluster endpoint. An instance endpoint doesn't follow a failover [3.3].
 # - A reader refuses writes [7.12], and lags slightly behind the writer [1.15].
-# - To read what you just wrote, use the cluster endpoint. Send other reads to the reader endpoint, which spreads
-#   connections, not queries, over the readers [3.9].
+# - To read what you just wrote, use the cluster endpoint. Send other reads to the reader endpoint [3.2].
 
 # %% [markdown]
-# **That's the end of this lesson.** Next, build a cluster with the AWS CLI and psql in
-# [lesson 05](05_hands_on_psql.ipynb), or in the web console in [lesson 19](19_hands_on_console.ipynb).
+# **That's the end of this lesson.** So far, Python and the lab's helpers have built your clusters. Can you build one
+# with the tools that you'd use at work? That's next, and you have a choice: the AWS CLI and psql in [lesson
+# 05](05_hands_on_psql.ipynb), or the web console in [lesson 19](19_hands_on_console.ipynb).
+#
 # The rest of this page is optional, or for reference.
 
 # %% [markdown]
@@ -730,11 +733,9 @@ lab.aws.remove_everything()
 # <!-- held by test_server_certificate_matches_every_endpoint_kind_but_no_other_domain | test_ca_name_constraints_permit_only_aws_and_loopback -->
 
 # %% [markdown]
-# ## One more question
+# ## What next?
 #
-# So far, Python and the lab's helpers have built your clusters. Can you build one with the tools that you'd use at
-# work? That's next, and you have a choice: the AWS CLI and psql in [lesson 05](05_hands_on_psql.ipynb), or the web
-# console in [lesson 19](19_hands_on_console.ipynb).
+# Ready for more? Go on with [lesson 05](05_hands_on_psql.ipynb) or [lesson 19](19_hands_on_console.ipynb).
 #
 # If you're taking every lesson, continue with [lesson 04](04_the_storage_layer.ipynb). It shuts down storage nodes
 # until writes stop.

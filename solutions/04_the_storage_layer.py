@@ -693,11 +693,12 @@ lab.check("04.10")
 # %% [markdown]
 # ## 6 · What the read quorum is for
 #
-# **Predict.** Two nodes are left, and now the writer crashes. When does the reader become the writer?
+# **Predict.** Two nodes are left, and now the writer crashes. Then a third node comes back. What can a client of the
+# cluster endpoint do now?
 #
-# - **a** within seconds, as in any failover
-# - **b** when a third node is back
-# - **c** when a fourth node is back
+# - **a** nothing, until a fourth node is back
+# - **b** connect to a new writer and query, but not commit
+# - **c** everything, as before
 
 # %% predict="04.11"
 choice = "?"

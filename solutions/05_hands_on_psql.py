@@ -30,12 +30,13 @@
 # variables: **the lesson sets them in Python with `os.environ`, and you use them as `"$NAME"`.** A variable that you
 # set in a `%%bash` cell lasts only for that cell.
 #
-# Run the next cell. It sets the login, which psql reads from these variables.
+# Run the next cell. It sets the login, which psql reads from these variables. (The exercises' numbers have gaps, where
+# optional sections are folded.)
 
 # %% [markdown] tags=["instructor"]
-# | exercise | 05.1 | 05.2 | 05.3 | 05.4 | 05.5 | 05.6 | 05.7 | 05.8 | 05.9 | 05.10 | 05.11 |
+# | exercise | 05.1 | 05.2 | 05.3 | 05.4 | 05.5 | 05.6 | 05.7 | 05.8 | 05.9 | 05.11 | 05.10 |
 # |---|---|---|---|---|---|---|---|---|---|---|---|
-# | minutes | 7 | 5 | 8 | 5 | 5 | 7 | 5 | 6 | 6 | 4 | 10 |
+# | minutes | 7 | 5 | 6 | 5 | 5 | 7 | 5 | 6 | 6 | 12 | 4 |
 #
 # 05.5 to 05.7 and 05.9 are optional, and aren't part of the 55 minutes.
 #
@@ -55,11 +56,12 @@ lab.map()
 # %% [markdown]
 # ## 1 · A cluster and its writer
 #
-# **Predict.** A new cluster has no instance yet. Does it already have endpoints?
+# **Predict.** The command that creates a cluster returns at once, long before the cluster is ready. What does its JSON
+# response already contain?
 #
-# - **a** yes, one for the writer and one for the readers
-# - **b** only one, for the writer
-# - **c** no, not until it has an instance
+# - **a** the host names of both endpoints
+# - **b** the name of the writer instance
+# - **c** neither
 
 # %% predict="05.1"
 choice = "?"
@@ -71,18 +73,16 @@ lab.predict("05.1", choice)
 # %% [markdown]
 # ### 05.1 Create the cluster
 #
-# Copy these commands below `%%bash`, and replace each `...`. Name both the cluster and its database `library`. A `\` at
-# the end of a line continues the command on the next line. Don't put a space after it.
+# Each boto3 call has a CLI command with the same words. `rds.create_db_cluster(Engine="x")` becomes `aws rds
+# create-db-cluster --engine x`.
 #
-# ```sh
-# aws rds create-db-cluster --db-cluster-identifier ... \
-#   --engine aurora-postgresql --database-name ... \
-#   --master-username "$PGUSER" --master-user-password "$PGPASSWORD"
-# aws rds wait db-cluster-available --db-cluster-identifier library
-# ```
+# Create a cluster named `library`, with the engine `aurora-postgresql`, and a database that's also named `library`. The
+# login is in `"$PGUSER"` and `"$PGPASSWORD"`. You need these options:
 #
-# The first command returns at once, and prints the new cluster as JSON. The second one waits until the cluster is
-# ready.
+# `--db-cluster-identifier`, `--engine`, `--database-name`, `--master-username`, `--master-user-password`
+#
+# A `\` at the end of a line continues a command on the next line. Don't put a space after it. The command prints the
+# new cluster as JSON. The cell's last line waits until it's ready.
 
 # %% exercise="05.1" language="bash"
 # ### BEGIN SOLUTION
@@ -90,25 +90,25 @@ lab.predict("05.1", choice)
 #   --engine aurora-postgresql --database-name library \
 #   --master-username "$PGUSER" --master-user-password "$PGPASSWORD" \
 #   --query "DBCluster.[DBClusterIdentifier, Status]" --output text
-# aws rds wait db-cluster-available --db-cluster-identifier library
 # ### END SOLUTION
+# aws rds wait db-cluster-available --db-cluster-identifier library
 
 # %% check="05.1"
 lab.check("05.1")
 
 # %% [markdown]
-# The `--query` option picks fields from that JSON:
+# The `--query` option picks fields from a response. Here are the endpoints, and the empty list of instances:
 
 # %% language="bash"
 # aws rds describe-db-clusters --db-cluster-identifier library \
 #   --query "DBClusters[0].[Endpoint, ReaderEndpoint, DBClusterMembers]"
 
 # %% [markdown]
-# **Predict.** You add the first instance. Which role does it get?
+# **Predict.** `create-db-instance` has no option for an instance's role. What decides which instance is the writer?
 #
-# - **a** reader, until you make it the writer
-# - **b** writer
-# - **c** none, until there's a second instance
+# - **a** its name: the first in the alphabet
+# - **b** the order: the first that you create
+# - **c** its class: the largest
 
 # %% predict="05.2"
 choice = "?"
@@ -120,14 +120,17 @@ lab.predict("05.2", choice)
 # %% [markdown]
 # ### 05.2 Add an instance
 #
-# Create `library-1` in the Availability Zone (AZ) `us-west-2a`.
+# Create `library-1` in the Availability Zone (AZ) `us-west-2a`. It will be busy all day, in production. Choose its
+# **class** [12.14]:
 #
-# ```sh
-# aws rds create-db-instance --db-instance-identifier ... --availability-zone ... \
-#   --db-cluster-identifier library --engine aurora-postgresql \
-#   --db-instance-class db.r6g.large --query DBInstance.DBInstanceStatus
-# aws rds wait db-instance-available --db-instance-identifier ...
-# ```
+# - `db.t4g.medium` is **burstable**: it's cheap, and meant to be busy only now and then.
+# - `db.r6g.large` is **memory optimized**: it costs more, and has more memory.
+#
+# The command is `aws rds create-db-instance`, with these options:
+#
+# `--db-instance-identifier`, `--db-cluster-identifier`, `--engine`, `--availability-zone`, `--db-instance-class`
+#
+# Add `--query DBInstance.DBInstanceStatus`, or it prints three screens of JSON.
 
 # %% exercise="05.2" language="bash"
 # ### BEGIN SOLUTION
@@ -135,8 +138,8 @@ lab.predict("05.2", choice)
 #   --availability-zone us-west-2a --db-cluster-identifier library \
 #   --engine aurora-postgresql --db-instance-class db.r6g.large \
 #   --query DBInstance.DBInstanceStatus
-# aws rds wait db-instance-available --db-instance-identifier library-1
 # ### END SOLUTION
+# aws rds wait db-instance-available --db-instance-identifier library-1
 
 # %% check="05.2"
 lab.check("05.2")
@@ -144,8 +147,7 @@ lab.check("05.2")
 # %% [markdown]
 # ## 2 · Connect with psql
 #
-# The next cell stores the two endpoints in the variables `WRITER` and `READER`. `DNS_TTL` is the number of seconds
-# for which your computer caches an endpoint's address.
+# The next cell stores the two endpoints in the variables `WRITER` and `READER`.
 
 # %%
 cluster = lab.cluster("library").describe()
@@ -157,7 +159,7 @@ os.environ.update(DNS_TTL=str(lab.dns_ttl()))
 # The lab sets psql's `sslmode` to `verify-full`, so psql also checks that the server's certificate is trusted and
 # matches the host name [3.28]. Use that mode at work too.
 #
-# **Predict.** The first command below turns encryption off. What happens?
+# **Predict.** You connect with `sslmode=disable`, which turns encryption off. What happens?
 #
 # - **a** it connects without encryption
 # - **b** the connection is rejected
@@ -178,9 +180,11 @@ lab.predict("05.3", choice)
 lab.reveal("05.3")
 
 # %% [markdown]
-# In the error, `pg_hba.conf` is PostgreSQL's list of who may connect, and how. The second command connected normally,
-# and asked whether its connection is encrypted: `t` means true.
-#
+# In the error, `pg_hba.conf` is PostgreSQL's list of who may connect, and how. AWS gives the same error, but the hint
+# is only about the lab. The second command connected normally, and asked whether its connection is encrypted: `t` means
+# true.
+
+# %% [markdown]
 # ### 05.3 Create a table and insert rows
 #
 # To run several statements, put them between `<<'SQL'` and `SQL`. Create this table, and insert at least three books,
@@ -221,11 +225,11 @@ lab.check("05.3")
 # %% [markdown]
 # ## 3 · Add readers
 #
-# **Predict.** Suppose that `books` held 100 GB. When you add a reader, how much data has to be copied to it?
+# **Predict.** Suppose that `books` held 100 GB, and you add two readers. What happens to the storage part of your bill?
 #
-# - **a** all 100 GB
-# - **b** only the latest changes
-# - **c** none
+# - **a** it triples
+# - **b** it doubles, because the readers share one copy
+# - **c** it stays the same
 
 # %% predict="05.4"
 choice = "?"
@@ -237,7 +241,10 @@ lab.predict("05.4", choice)
 # %% [markdown]
 # ### 05.4 Add two readers
 #
-# Use the commands from 05.2 to add `library-2` in `us-west-2b`, and `library-3` in `us-west-2c`. Wait for both.
+# Add `library-2` and `library-3`, with the command from 05.2. Choose their AZs and their class:
+#
+# - Whichever of `us-west-2a`, `us-west-2b` and `us-west-2c` fails, the library must be left with two instances.
+# - Either reader may become the writer, and must then carry the writer's load.
 
 # %% exercise="05.4" language="bash"
 # ### BEGIN SOLUTION
@@ -249,20 +256,31 @@ lab.predict("05.4", choice)
 #   --availability-zone us-west-2c --db-cluster-identifier library \
 #   --engine aurora-postgresql --db-instance-class db.r6g.large \
 #   --query DBInstance.DBInstanceStatus
+# ### END SOLUTION
 # aws rds wait db-instance-available --db-instance-identifier library-2
 # aws rds wait db-instance-available --db-instance-identifier library-3
-# ### END SOLUTION
 
 # %% check="05.4"
 lab.check("05.4")
 
 # %% [markdown]
-# Which instance answers on the reader endpoint? This command runs two queries on one connection, so both go to the same
-# reader. The `-At` option prints only the values.
+# Which instance answers on each endpoint? Each line of the next cell's output is one connection that runs two queries.
+# `-At` makes psql print only the values, and `$(...)` puts them on one line.
+#
+# Your computer caches an endpoint's address for `$DNS_TTL` seconds. `sleep "$DNS_TTL"` waits that long, so that the
+# next connection looks the address up again.
 
 # %% language="bash"
-# psql -h "$READER" -At -c "select aurora_db_instance_identifier()" \
-#   -c "select aurora_db_instance_identifier()"
+# WHICH="select aurora_db_instance_identifier()"
+# echo "cluster endpoint:" $(psql -h "$WRITER" -At -c "$WHICH" -c "$WHICH")
+# for attempt in 1 2 3 4 5 6 7; do
+#   sleep "$DNS_TTL"
+#   echo "reader endpoint: " $(psql -h "$READER" -At -c "$WHICH" -c "$WHICH")
+# done
+
+# %% [markdown]
+# A new connection may reach either reader, but all of its queries stay there. The reader endpoint spreads
+# **connections, not queries** [3.9].
 
 # %% [markdown]
 # ## Optional: write to a reader
@@ -352,9 +370,9 @@ lab.predict("05.6", choice)
 lab.check("05.6")
 
 # %% [markdown]
-# The reader endpoint balances **connections, not queries** [3.9]. It uses **DNS**, the system that translates a host
-# name to an address: each lookup returns one reader, at random [3.10]. Your computer reuses that address for 5 seconds,
-# its **TTL** (time to live) [3.16]. The lab's clock runs faster, so `$DNS_TTL` is shorter.
+# The reader endpoint uses **DNS**, the system that translates a host name to an address: each lookup returns one
+# reader, at random [3.10]. Your computer reuses that address for 5 seconds, its **TTL** (time to live) [3.16]. The
+# lab's clock runs faster, so `$DNS_TTL` is shorter.
 
 # %% [markdown]
 # ## Optional: a custom endpoint
@@ -385,8 +403,8 @@ lab.check("05.7")
 # %% [markdown]
 # ## 4 · Fail over
 #
-# If you don't name a target, Aurora promotes the reader with the lowest **tier** [4.9]. The next cell makes that
-# `library-3`.
+# In a failover, Aurora promotes the reader with the lowest **promotion tier**, unless you name another [4.9]. The
+# default is 1 [4.11]. A colleague has given `library-3` tier 0:
 
 # %%
 rds.modify_db_instance(
@@ -398,11 +416,11 @@ lab.wait_until_available("library-3")
 lab.map()
 
 # %% [markdown]
-# **Predict.** A program writes through the cluster endpoint. What does it have to change after a failover?
+# **Predict.** One of the two readers becomes the writer. Which instances does the reader endpoint point to afterward?
 #
-# - **a** the host name
-# - **b** nothing, but it has to reconnect
-# - **c** nothing at all: its open connection moves too
+# - **a** the same two as before
+# - **b** the other reader, and the old writer
+# - **c** only the other reader
 
 # %% predict="05.8"
 choice = "?"
@@ -414,15 +432,16 @@ lab.predict("05.8", choice)
 # %% [markdown]
 # ### 05.8 Fail over, and write again
 #
-# Make `library-2` the writer instead, and insert the book `After the failover` (2026) through the cluster endpoint. The
-# `sleep` waits for the cached address to expire. The SQL is in double quotes, so put the title in single quotes.
+# Tonight, `library-1` needs maintenance, so another instance has to be the writer. `library-3` is running the monthly
+# report, and must stay a reader.
+#
+# 1. Fail over with `aws rds failover-db-cluster --db-cluster-identifier library --query DBCluster.Status`. Do you need
+#    `--target-db-instance-identifier NAME`?
+# 2. Wait for the cluster, as in 05.1. Then let the cached address expire: `sleep "$DNS_TTL"`.
+# 3. Choose an endpoint, and insert a book through it:
 #
 # ```sh
-# aws rds failover-db-cluster --db-cluster-identifier library \
-#   --target-db-instance-identifier ... --query DBCluster.Status
-# aws rds wait db-cluster-available --db-cluster-identifier library
-# sleep "$DNS_TTL"
-# psql -h ... -c "insert into books (title, year) values (...)"
+# psql -h ... -c "insert into books (title, year) values ('After the failover', 2026)"
 # ```
 
 # %% exercise="05.8" language="bash"
@@ -494,62 +513,23 @@ lab.check("05.9")
 # %% [markdown]
 # So the reader endpoint doesn't protect you from writes. If a program must never write, give it a database user without
 # write privileges.
-
-# %% [markdown]
-# ## 5 · Delete the cluster
 #
-# ### 05.10 Delete everything
-#
-# These commands delete any readers, then the writer, and then the cluster. Fill in the names of the writer and the
-# cluster. The `&&` skips a wait if the deletion fails.
-#
-# ```sh
-# readers=$(aws rds describe-db-clusters --db-cluster-identifier library --output text \
-#   --query 'DBClusters[0].DBClusterMembers[?!IsClusterWriter].DBInstanceIdentifier')
-# for name in $(echo "$readers") ...; do
-#   aws rds delete-db-instance --db-instance-identifier "$name" \
-#     --query DBInstance.DBInstanceStatus &&
-#   aws rds wait db-instance-deleted --db-instance-identifier "$name"
-# done
-# aws rds delete-db-cluster --db-cluster-identifier ... --skip-final-snapshot \
-#   --query DBCluster.Status &&
-# aws rds wait db-cluster-deleted --db-cluster-identifier library
-# ```
-#
-# **Don't use `--skip-final-snapshot` in production.** Use `--final-db-snapshot-identifier NAME` instead.
-
-# %% exercise="05.10" language="bash"
-# ### BEGIN SOLUTION
-# readers=$(aws rds describe-db-clusters --db-cluster-identifier library --output text \
-#   --query 'DBClusters[0].DBClusterMembers[?!IsClusterWriter].DBInstanceIdentifier')
-# for name in $readers library-2; do
-#   aws rds delete-db-instance --db-instance-identifier "$name" \
-#     --query DBInstance.DBInstanceStatus &&
-#   aws rds wait db-instance-deleted --db-instance-identifier "$name"
-# done
-# aws rds delete-db-cluster --db-cluster-identifier library --skip-final-snapshot \
-#   --query DBCluster.Status &&
-# aws rds wait db-cluster-deleted --db-cluster-identifier library
-# ### END SOLUTION
-
-# %% check="05.10"
-lab.check("05.10")
-
-# %% [markdown]
-# ## 6 · Your program meets a failover
-#
-# One test is left, on a new cluster with a writer and a reader. Until now, the lab's helpers and psql have opened new
-# connections for you. A real program keeps its connection open.
+# The rest of the lesson needs the readers, so add them again:
 
 # %%
-webshop = lab.cluster("webshop")
-webshop.create()
-webshop.add_instance("webshop-1", "us-west-2a")
-webshop.add_instance("webshop-2", "us-west-2b")
+library = lab.cluster("library")
+library.add_instance("library-1", "us-west-2a", size="db.r6g.large")
+library.add_instance("library-3", "us-west-2c", size="db.r6g.large")
 
 # %% [markdown]
-# **Predict.** A program connects to the cluster endpoint with psycopg, and stores one order after another. What does it
-# do when the cluster fails over?
+# ## 5 · Your program meets a failover
+#
+# psql opens a new connection for each command. A real program keeps its connection open. The one below connects to the
+# cluster endpoint with psycopg, and stores 20 orders a second.
+#
+# The lab's `%%drill` starts the program, fails `library` over to a random reader, and shows what the program stored.
+#
+# **Predict.** What does this program do when the cluster fails over?
 #
 # - **a** it pauses, and then continues on the new writer
 # - **b** it exits with an error
@@ -562,85 +542,140 @@ choice = "b"
 ### END SOLUTION
 lab.predict("05.11", choice)
 
-# %% [markdown]
-# ### 05.11 Survive a failover
-#
-# The line `%%drill` runs the program below it, fails the cluster over, and reports what happened. (Ignore "not
-# checked": the check looks at every order.)
-#
-# 1. Run the cell as it is, and read how the program ends.
-# 2. Make it reconnect and retry. Replace the `while` loop with this one, fill in the blanks from the original program,
-#    and run it again.
-#
-# ```python
-#     while True:
-#         try:
-#             if session.closed:
-#                 session = ...  # with autocommit, as before
-#             ...  # store the order
-#             ...  # only then go on to the next number
-#         except psycopg.Error:
-#             session.close()
-#         time.sleep(0.05)
-# ```
-
-# %% exercise="05.11"
-# %%drill webshop failover
+# %%
+# %%drill library failover
 import time
 
 import psycopg
 
-INSERT = "insert into orders values (%s) on conflict do nothing"
+session = psycopg.connect(autocommit=True)  # the drill sets the host: the cluster endpoint
+session.execute("""create table orders (number integer primary key,
+  stored_by text default aurora_db_instance_identifier())""")
+number = 1
+while True:
+    session.execute("insert into orders values (%s)", [number])
+    number += 1
+    time.sleep(0.05)
+
+# %%
+lab.reveal("05.11")
+
+# %% [markdown]
+# ### 05.11 Survive a failover
+#
+# Change `take_orders`, so that it keeps going, and stores **every number exactly once**. Each run starts without a
+# table. Decide what to do with these facts:
+#
+# - Every database error is a `psycopg.Error`. Catch it with `except psycopg.Error as error:`, and print it.
+# - A broken connection stays broken. After `session.close()`, `session.closed` is true.
+# - While there's no writer, `connect()` fails, too.
+# - An insert that raised an error may still have been stored. With `on conflict do nothing` at its end, an insert skips
+#   a number that's already there.
+
+
+# %% exercise="05.11"
+# %%drill library failover
+import time
+
+import psycopg
+
+
+def connect():
+    return psycopg.connect(autocommit=True)
 
 
 def take_orders(session):
     number = 1
     while True:
-        session.execute(INSERT, [number])
+        session.execute("insert into orders values (%s)", [number])
         number += 1
         time.sleep(0.05)
 
 
 ### BEGIN SOLUTION
 def take_orders(session):
+    insert = "insert into orders values (%s) on conflict do nothing"
     number = 1
     while True:
         try:
             if session.closed:
-                session = psycopg.connect(autocommit=True)
-            session.execute(INSERT, [number])
+                session = connect()
+            session.execute(insert, [number])
             number += 1
-        except psycopg.Error:
+        except psycopg.Error as error:
+            print(error)
             session.close()
         time.sleep(0.05)
 
 
 ### END SOLUTION
-session = psycopg.connect(autocommit=True)  # the drill sets the host: the cluster endpoint
-session.execute("create table orders (number integer primary key)")
+session = connect()
+session.execute("""create table orders (number integer primary key,
+  stored_by text default aurora_db_instance_identifier())""")
 take_orders(session)
 
 # %% check="05.11"
 lab.check("05.11")
 
 # %% [markdown] tags=["instructor"]
-# **05.11.** Have everyone run the unchanged program first. Afterward, ask why it closes the connection after any error:
-# a cached DNS answer can send it to the old writer, which is now a reader and refuses the insert.
+# **05.11.** A program without `on conflict` reconnects, and then fails on the same order forever: the drill lets the
+# writer store one order without confirming it. Afterward, ask why the program closes its connection after any error: a
+# cached DNS answer can send it to the old writer, which is now a reader and refuses the insert.
 
 # %% [markdown]
-# Aurora moves the endpoint, but reconnecting is your program's job. After an error, it can't tell whether the order was
-# stored. The primary key and `on conflict do nothing` make it safe to send that order again.
+# Aurora moves the endpoint, but reconnecting and retrying are your program's job. The primary key makes it safe to send
+# an order again.
 #
-# Run the next cell, and press **Step through the failover** to see what your program went through.
+# Run the next cell, and press **Step through the failover**, above the map. In each step, the box above the cluster
+# stands for your program.
 
 # %%
-lab.map("webshop")
+lab.map("library")
 
 # %% [markdown]
-# That button is above the map. When you've seen the steps, delete this cluster, too.
+# ## 6 · Delete the cluster
+#
+# ### 05.10 Delete everything
+#
+# You're done with the library, and don't need its data. Delete the three instances, and then the cluster, with these
+# commands:
+#
+# ```sh
+# aws rds delete-db-instance --db-instance-identifier NAME \
+#   --query DBInstance.DBInstanceStatus
+# aws rds delete-db-cluster --db-cluster-identifier NAME --skip-final-snapshot \
+#   --query DBCluster.Status &&
+# aws rds wait db-cluster-deleted --db-cluster-identifier NAME
+# ```
+#
+# The `&&` skips the wait if the deletion fails.
+#
+# Deleting the writer while it has a reader causes a needless failover. The map above shows which instance is the writer
+# now, so choose the order.
+#
+# **Don't use `--skip-final-snapshot` in production.** Use `--final-db-snapshot-identifier NAME` instead.
+
+# %% exercise="05.10" language="bash"
+# ### BEGIN SOLUTION
+# # The drill chooses the new writer at random, so look it up. Typing the names is fine.
+# writer=$(psql -h "$WRITER" -At -c "select aurora_db_instance_identifier()")
+# for name in library-1 library-2 library-3; do
+#   if [ "$name" != "$writer" ]; then
+#     aws rds delete-db-instance --db-instance-identifier "$name" \
+#       --query DBInstance.DBInstanceStatus
+#   fi
+# done
+# aws rds delete-db-instance --db-instance-identifier "$writer" \
+#   --query DBInstance.DBInstanceStatus
+# aws rds delete-db-cluster --db-cluster-identifier library --skip-final-snapshot \
+#   --query DBCluster.Status &&
+# aws rds wait db-cluster-deleted --db-cluster-identifier library
+# ### END SOLUTION
+
+# %% check="05.10"
+lab.check("05.10")
 
 # %%
-webshop.delete()
 lab.progress()
 
 # %% [markdown]

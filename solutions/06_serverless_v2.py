@@ -700,7 +700,7 @@ lab.check("06.9")
 # | dollars per hour | 0.26 | 0.519 | 1.038 | 2.076 | 4.152 |
 
 # %% [markdown]
-# **Predict.** The ferry company's load averages 5.3 ACUs, and peaks at 20. With a range of 12 to 26 ACUs, how does
+# **Predict.** The ferry company's load averages 5.3 ACUs, and peaks at 20. With your range from 06.9, how does
 # serverless compare with provisioned instances?
 #
 # - **a** it costs about 40% less
@@ -720,7 +720,7 @@ lab.predict("06.10", choice)
 # Calculate the dollars per month for the **two instances**, the writer and its tier 1 reader. Every day is like
 # `needed`.
 #
-# 1. `serverless`: with a range of 12 to 26 ACUs.
+# 1. `serverless`: with your range from 06.9.
 # 2. `provisioned`: with the smallest class that fits the working set and the load.
 
 # %% exercise="06.10"

@@ -32,8 +32,7 @@
 # |---|---|---|---|---|---|---|---|---|---|
 # | minutes | 14 | 7 | 5 | 6 | 10 | 10 | 8 | 6 | 5 |
 #
-# 12.8 and 12.9 are optional. Anyone who skipped lesson 05's cleanup still has its `library` cluster, and has to
-# delete it.
+# 12.8 and 12.9 are optional.
 
 # %%
 import os
@@ -50,9 +49,7 @@ rds = boto3.client("rds")
 library = lab.cluster("library")
 
 # %% [markdown]
-# This lesson needs a new cluster named `library`. Lesson 05 uses the same name, so if its cluster still exists, the
-# next cell fails with `DBClusterAlreadyExistsFault`. In that case, run `library.delete()` in a new cell, and try again.
-# That deletes lesson 05's data, but not your progress.
+# The next cell creates the cluster and its two tables.
 
 # %%
 rds.create_db_cluster(
@@ -66,26 +63,30 @@ library.add_instance()
 library.query("""
   create table loans (
     number int primary key, book text, at timestamptz default clock_timestamp());
-  create table diary (at timestamptz default clock_timestamp(), who text, did text)""")
+  create table diary (
+    id serial, at timestamptz default clock_timestamp(), who text, did text)""")
 
 # %% [markdown]
 # ## 1 · Point-in-time restore
 #
-# It's Friday. Kim records 60 loans. Then Pat runs a `delete`, and forgets the `where`. Nobody notices, and Kim records
-# 20 more. The table `diary` is the library's audit log.
+# It's Friday. Kim records 80 loans, and Pat tidies up now and then. In the evening, only the last 20 loans are left,
+# and nobody knows since when. The table `diary` is the library's audit log.
 
 # %%
-ADD_LOANS = """insert into loans
-  select n, 'Encyclopedia, volume ' || mod(n, 15)
-  from generate_series(%s::int, %s::int) n"""
-library.query(ADD_LOANS, 1, 60)
-time.sleep(2)
-library.query("""insert into diary (who, did) values ('Pat', 'delete from loans');
-  delete from loans""")
-time.sleep(2)
-library.query(ADD_LOANS, 61, 80)
+ADD_LOANS = """insert into loans select n, 'Encyclopedia, volume ' || mod(n, 15)
+  from generate_series({}, {}) n"""
+for who, sql in [
+    ("Kim", ADD_LOANS.format(1, 40)),
+    ("Pat", "delete from loans where book = ''"),
+    ("Kim", ADD_LOANS.format(41, 60)),
+    ("Pat", "delete from loans where book = book"),
+    ("Kim", ADD_LOANS.format(61, 80)),
+    ("Pat", "delete from loans where number > 80"),
+]:
+    time.sleep(2.1)
+    library.query(f"insert into diary (who, did) values ('{who}', $${sql}$$); {sql}")
 print(library.query("select count(*), min(number), max(number) from loans"))
-print(library.query("select * from diary"))
+print(library.query("select id, at, who, left(did, 40) as did from diary"))
 
 # %% [markdown]
 # Aurora's **automated backup** is always on. It runs continuously, and is kept for the **retention period**: 1 day,
@@ -103,7 +104,7 @@ friday = lab.cluster("library-friday")  # you'll create this cluster in 12.1
 # %% [markdown]
 # The backup isn't there. AWS keeps it in its own buckets, so you can only use it through the RDS API [11.1].
 #
-# **Predict.** You restore to the second before Pat's mistake. Where will the 60 loans be?
+# **Predict.** You restore to the second before the mistake. Where will the 60 loans be?
 #
 # - **a** in `library`, which goes back to how it was at that second
 # - **b** in `library`, next to the 20 new ones
@@ -119,16 +120,17 @@ lab.predict("12.1", choice)
 # %% [markdown]
 # ### 12.1 Restore to just before the mistake
 #
-# 1. `deleted` is the time of Pat's mistake. Set `moment` to one second earlier, using `timedelta(seconds=1)`.
+# 1. Find the statement that deleted the 60 loans, and get its time from `diary`. Set `moment` to one second earlier,
+#    using `timedelta(seconds=1)`.
 # 2. Restore `library` to that moment, as `library-friday`. Call `rds.restore_db_cluster_to_point_in_time` with
 #    `DBClusterIdentifier`, `SourceDBClusterIdentifier` and `RestoreToTime`.
 # 3. Count the loans with `friday.query("select count(*) from loans")`. Like any new cluster, the restored one can't run
 #    queries yet. Add what's missing first.
 
 # %% exercise="12.1"
-deleted = library.query("select at from diary where who = 'Pat'")[0][0]
 moment = ...
 ### BEGIN SOLUTION
+deleted = library.query("select at from diary where id = 4")[0][0]
 moment = deleted - timedelta(seconds=1)
 rds.restore_db_cluster_to_point_in_time(
     DBClusterIdentifier="library-friday",
@@ -149,8 +151,10 @@ lab.check("12.1")
 
 # %% [markdown]
 # A restore never changes the source cluster. It creates a new one, with new endpoints and no instance. Its parameter
-# group and security groups are the defaults, unless you name your own [11.3].
-#
+# group and security groups are the defaults, unless you name your own [11.3]. It took seconds here, but on AWS it can
+# take hours [12.17]. Time a restore of your own database before you need one.
+
+# %% [markdown]
 # ## 2 · Recover the rows
 #
 # Now you have two clusters, and neither is complete: `library-friday` doesn't have the last 20 loans. A colleague
@@ -159,7 +163,7 @@ lab.check("12.1")
 # **Predict.** You want all 80 loans in one cluster. Which point in time would you restore to?
 #
 # - **a** one just after Kim's last loan
-# - **b** one between Pat's `delete` and Kim's next loan
+# - **b** one between Pat's mistake and Kim's next loan
 # - **c** there isn't one
 
 # %% predict="12.2"
@@ -175,7 +179,7 @@ lab.predict("12.2", choice)
 # `library` should end up with all 80 loans, each with its original book and time.
 #
 # `friday.query("select ...")` returns a list of rows, so you can loop over it: `for number, book, at in ...`. To pass
-# values to a statement, put `%s` in the SQL, and add the values as arguments, as the cell with `ADD_LOANS` does.
+# values to a statement, put `%s` in the SQL, and add the values as arguments: `library.query("select %s, %s", 1, 2)`.
 
 # %% exercise="12.2"
 ### BEGIN SOLUTION

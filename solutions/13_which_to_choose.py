@@ -32,7 +32,7 @@
 # %% [markdown] tags=["instructor"]
 # | exercise | 13.1 | 13.2 | 13.3 | 13.4 | 13.5 | 13.6 | 13.7 |
 # |---|---|---|---|---|---|---|---|
-# | minutes | 12 | 10 | 12 | 9 | 15 | 10 | 7 |
+# | minutes | 11 | 11 | 12 | 9 | 15 | 10 | 7 |
 
 # %%
 import os
@@ -191,21 +191,50 @@ for customer, needs in CUSTOMERS.items():
 lab.reveal("13.2")
 
 # %% [markdown]
+# Often, several candidates meet the requirements. Then the load and the price decide. These setups all run PostgreSQL
+# with 16 GiB of memory, and fail over automatically (us-east-1, 2026-07) [8.3] [8.4] [8.16] [8.19] [8.22]:
+#
+# | setup | dollars a month, for two instances | per million I/Os | second instance serves reads |
+# |---|---|---|---|
+# | `rds` | 328 | included | no |
+# | `provisioned` Aurora | 380 | 0.20 | yes |
+# | `io-optimized` Aurora | 493 | included | yes |
+# | `serverless` Aurora | 175 × the day's average ACUs [5.1] | 0.20 | yes |
+
+# %% [markdown]
 # ### 13.2 Find the deciding requirement
 #
-# For each customer, exactly **one** of the three requirements is the deciding factor: without it, the choice would
-# change. Find it by reasoning, or by calling `choose` with two requirements at a time.
+# 1. For each customer, exactly **one** requirement decides: without it, `choose` would pick something else. Two are
+#    filled in. Add the other three to `decides`.
+# 2. For these three, the load decides. Their databases are small, so ignore storage. Put the cheapest suitable setup in
+#    `cheapest`.
+#
+# | customer | load | million I/Os a month |
+# |---|---|--:|
+# | payroll | 8 ACUs all day | 100 |
+# | canteen | 8 ACUs for two hours a day, otherwise 0.5 | 50 |
+# | harbor | 8 ACUs all day, and reports on the second instance | 1,000 |
 
 # %% exercise="13.2"
-decides = {"choir": ..., "shop": ..., "school": ..., "radio": ..., "auction": ...}
+decides = {
+    "choir": "scale to zero",
+    "shop": "?",
+    "school": "?",
+    "radio": "?",
+    "auction": "writers in 2 Regions",
+}
+cheapest = {"payroll": "?", "canteen": "?", "harbor": "?"}
 ### BEGIN SOLUTION
-for customer, needs in CUSTOMERS.items():
-    for need in needs:
-        others = [other for other in needs if other != need]
-        if choose(others) != choose(needs):
-            decides[customer] = need
+decides = {
+    "choir": "scale to zero",
+    "shop": "MySQL compatibility",
+    "school": "in-place rewind",
+    "radio": "survives a Region outage",
+    "auction": "writers in 2 Regions",
+}
+# Serverless costs the canteen 175 × 1.125 + 10. Provisioned costs the harbor 380 + 200.
+cheapest = {"payroll": "rds", "canteen": "serverless", "harbor": "io-optimized"}
 ### END SOLUTION
-decides
 
 # %% check="13.2"
 lab.check("13.2")
@@ -494,7 +523,8 @@ lab.progress()
 # %% [markdown]
 # ## Summary
 #
-# - Choose the simplest database that meets the requirements, and challenge the deciding requirement.
+# - Choose the simplest database that meets the requirements, and challenge the deciding requirement. If several
+#   setups fit, the load decides which is cheapest.
 # - Features change, so check how old a comparison is [10.20].
 # - Price a design before you build it, and then validate your assumptions with measurements.
 # - Add a reader in another AZ, and increase the backup retention period. Neither is the default [1.26] [11.1].

@@ -8,11 +8,10 @@
 #     minutes: 60
 #     objectives:
 #       - decide which reads can go to a reader, and which can't
-#       - read your own writes from a reader, and measure what that costs
 #       - route reads to readers in SQLAlchemy, without making decisions on stale data
 #       - find the session on a reader that keeps vacuum from removing dead rows
 #       - run a long report without blocking other clients
-#     when_late: Skip 17.2. Nothing else depends on it.
+#     when_late: Skip the optional sections. Nothing else depends on them.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -34,7 +33,9 @@
 # %% [markdown] tags=["instructor"]
 # | exercise | 17.1 | 17.2 | 17.3 | 17.4 | 17.5 | 17.6 |
 # |---|---|---|---|---|---|---|
-# | minutes | 10 | 13 | 9 | 11 | 10 | 7 |
+# | minutes | 13 | 17 | 12 | 14 | 14 | 9 |
+#
+# 17.2 and 17.6 are optional, and aren't part of the 60 minutes.
 
 # %%
 import os
@@ -133,7 +134,7 @@ lab.check("17.1")
 # "is this name taken?".
 
 # %% [markdown]
-# ## 2 · Read your own writes
+# ## Optional: read your own writes
 #
 # Some pages show people what they have just done. If you sent all of those reads to the writer, the readers would have
 # little left to do.
@@ -221,7 +222,7 @@ lab.check("17.2")
 # [7.56].
 
 # %% [markdown]
-# ## 3 · One transaction, one server
+# ## 2 · One transaction, one server
 #
 # A colleague has set up SQLAlchemy, a Python database library, to use the readers. A `Routed` session sends each
 # `select` to a reader, and everything else to the writer:
@@ -321,7 +322,7 @@ lab.check("17.3")
 # **17.3.** Changing `Routed` instead, for example with a flag in `session.info`, is just as good.
 
 # %% [markdown]
-# ## 4 · Dead rows that vacuum can't remove
+# ## 3 · Dead rows that vacuum can't remove
 #
 # In PostgreSQL, an `update` writes a new version of a row. The old version is a **dead row** until **vacuum** removes
 # it. `update_and_vacuum` updates all 5,000 lots, and then runs `vacuum (verbose) lots` on the writer:
@@ -386,7 +387,7 @@ lab.check("17.4")
 # reader all day.
 
 # %% [markdown]
-# ## 5 · A long report on a reader
+# ## 4 · A long report on a reader
 #
 # Every night, a report reads all lots on `hammer-3`. It takes seconds here, but it would take hours in production.
 # Tonight, somebody adds a column to `lots` while the report is running. On the writer, that takes milliseconds.
@@ -442,6 +443,9 @@ lab.check("17.5")
 
 # %% [markdown]
 # The visitors no longer wait, but the report is still canceled whenever somebody alters the table.
+
+# %% [markdown]
+# ## Optional: let the report finish
 #
 # ### 17.6 Let the report finish
 #
@@ -481,7 +485,7 @@ lab.progress()
 # ## Summary
 #
 # - Readers lag a little. A read that a write depends on belongs on the writer, in the same transaction as the write.
-# - To show users their own writes, wait until the reader has reached that LSN, and fall back to the writer.
+# - To show users their own writes, read from the writer, or wait until the reader has caught up.
 # - An open transaction on a reader keeps vacuum from removing dead rows.
 # - Give long reports their own reader, and route everyone else through a custom endpoint.
 

@@ -425,6 +425,8 @@ lab.check("18.6")
 # %% [markdown]
 # ## Optional: the binlog
 #
+# This section needs the parameter group from 18.3.
+#
 # Readers and backups don't need the binlog [12.3]. You only need it if something **outside** the cluster replicates
 # your changes, such as a data warehouse or a blue/green deployment [12.33]. So what does it cost?
 #

@@ -32,9 +32,9 @@
 # beside this notebook. If you close the console, the **Console** button in the toolbar brings it back.
 
 # %% [markdown] tags=["instructor"]
-# | exercise | 19.1 | 19.2 | 19.3 | 19.4 | 19.5 | 19.6 | 19.7 | 19.8 |
+# | exercise | 19.1 | 19.2 | 19.3 | 19.4 | 19.5 | 19.6 | 19.8 | 19.7 |
 # |---|---|---|---|---|---|---|---|---|
-# | minutes | 8 | 7 | 4 | 4 | 5 | 5 | 7 | 10 |
+# | minutes | 8 | 6 | 4 | 4 | 5 | 5 | 12 | 6 |
 #
 # 19.6 is optional, and isn't part of the 55 minutes. Demo **Insert into notebook** on the projector: points come only
 # from what is in the notebook.
@@ -131,7 +131,8 @@ lab.predict("19.2", choice)
 # aws rds wait db-cluster-available --db-cluster-identifier from-cli
 #
 # echo "cluster, days of backups, Extended Support:"
-# aws rds describe-db-clusters --output text --query \
+# aws rds describe-db-clusters --filters Name=db-cluster-id,Values=museum,from-cli \
+#   --output text --query \
 #   "DBClusters[].[DBClusterIdentifier, BackupRetentionPeriod, EngineLifecycleSupport]"
 #
 # aws rds delete-db-cluster --db-cluster-identifier from-cli --skip-final-snapshot > /dev/null
@@ -159,8 +160,8 @@ print("reader endpoint:", cluster["ReaderEndpoint"])
 # ### 19.2 Connect with psql
 #
 # Sell the first tickets. In the answer cell, run these two statements through the cluster endpoint. For each one, type
-# `psql -h "$WRITER" -c "..."` on its own line, replacing the dots with the statement. Keep the double
-# quotes: with single quotes there, the shell would remove those around the names.
+# `psql -h "$WRITER" -c "..."` on its own line, replacing the dots with the statement. Keep the double quotes: with
+# single quotes there, the shell would remove those around the names.
 #
 # ```sql
 # create table tickets (visitor text)
@@ -229,10 +230,10 @@ choice = "c"
 lab.predict("19.4", choice)
 
 # %% [markdown]
-# ### 19.4 Query the reader endpoint
+# ### 19.4 Count the tickets
 #
-# Run this query with psql through the **reader** endpoint, `$READER`. It shows which instance answers [7.34], and how
-# many tickets that instance sees.
+# The director wants a ticket count every minute, and that must not slow down the box office. Choose the endpoint, and
+# run this query through it with psql. It also shows which instance answers [7.34].
 #
 # ```sql
 # select aurora_db_instance_identifier(), count(*) from tickets
@@ -332,7 +333,118 @@ lab.check("19.6")
 # then fail over to it. A resize can take 15 minutes or more, so if it's your only reader, add a larger one instead.
 
 # %% [markdown]
-# ## 6 · Delete the cluster
+# ## 6 · Your program meets a failover
+#
+# psql opens a new connection for each command. A real program keeps its connection open. The one below connects to the
+# cluster endpoint with psycopg, and stores 20 orders a second.
+#
+# The lab's `%%drill` starts the program, fails `museum` over to a random reader, and shows what the program stored.
+#
+# **Predict.** What does this program do when the cluster fails over?
+#
+# - **a** it pauses, and then continues on the new writer
+# - **b** it exits with an error
+# - **c** it keeps running, but loses a few orders
+
+# %% predict="19.8"
+choice = "?"
+### BEGIN SOLUTION
+choice = "b"
+### END SOLUTION
+lab.predict("19.8", choice)
+
+# %%
+# %%drill museum failover
+import time
+
+import psycopg
+
+session = psycopg.connect(autocommit=True)  # the drill sets the host: the cluster endpoint
+session.execute("""create table orders (number integer primary key,
+  stored_by text default aurora_db_instance_identifier())""")
+number = 1
+while True:
+    session.execute("insert into orders values (%s)", [number])
+    number += 1
+    time.sleep(0.05)
+
+# %%
+lab.reveal("19.8")
+
+# %% [markdown]
+# ### 19.8 Survive a failover
+#
+# Change `take_orders`, so that it keeps going, and stores **every number exactly once**. Each run starts without a
+# table. Decide what to do with these facts:
+#
+# - Every database error is a `psycopg.Error`. Catch it with `except psycopg.Error as error:`, and print it.
+# - A broken connection stays broken. After `session.close()`, `session.closed` is true.
+# - While there's no writer, `connect()` fails, too.
+# - An insert that raised an error may still have been stored. With `on conflict do nothing` at its end, an insert skips
+#   a number that's already there.
+
+
+# %% exercise="19.8"
+# %%drill museum failover
+import time
+
+import psycopg
+
+
+def connect():
+    return psycopg.connect(autocommit=True)
+
+
+def take_orders(session):
+    number = 1
+    while True:
+        session.execute("insert into orders values (%s)", [number])
+        number += 1
+        time.sleep(0.05)
+
+
+### BEGIN SOLUTION
+def take_orders(session):
+    insert = "insert into orders values (%s) on conflict do nothing"
+    number = 1
+    while True:
+        try:
+            if session.closed:
+                session = connect()
+            session.execute(insert, [number])
+            number += 1
+        except psycopg.Error as error:
+            print(error)
+            session.close()
+        time.sleep(0.05)
+
+
+### END SOLUTION
+session = connect()
+session.execute("""create table orders (number integer primary key,
+  stored_by text default aurora_db_instance_identifier())""")
+take_orders(session)
+
+# %% check="19.8"
+lab.check("19.8")
+
+# %% [markdown] tags=["instructor"]
+# **19.8.** A program without `on conflict` reconnects, and then fails on the same order forever: the drill lets the
+# writer store one order without confirming it. Afterward, ask why the program closes its connection after any error: a
+# cached DNS answer can send it to the old writer, which is now a reader and refuses the insert.
+
+# %% [markdown]
+# Aurora moves the endpoint, but reconnecting and retrying are your program's job. The primary key makes it safe to send
+# an order again.
+#
+# Run the next cell, and press **Step through the failover**, above the map. In each step, the box above the cluster
+# stands for your program.
+
+# %%
+lab.map("museum")
+
+# %% [markdown]
+# ## 7 · Delete the cluster
 #
 # **Predict.** You delete the cluster in the console, and accept the defaults. What's left of the ticket data?
 #
@@ -353,10 +465,10 @@ lab.predict("19.7", choice)
 # Use **Actions** > **Delete** three times. Record **each** action before you start the next, because the banner shows
 # only the latest. Run the answer cell at the end.
 #
-# 1. Delete the reader. (Deleting the writer first would cause a needless failover.)
-# 2. Delete the writer.
-# 3. When both are gone, delete the cluster. Leave the form's options as they are. (On AWS, read the form in step 2: the
-#    console may delete the cluster with its last instance [1.35].)
+# 1. Delete both instances. Deleting the writer while it has a reader causes a needless failover, so look at the
+#    **Role** column, and choose the order.
+# 2. When both are gone, delete the cluster. Leave the form's options as they are. (On AWS, read each form: the console
+#    may delete the cluster with its last instance [1.35].)
 
 # %% exercise="19.7" language="bash"
 # ### BEGIN SOLUTION
@@ -381,113 +493,7 @@ lab.check("19.7")
 #
 # Did you record everything else? Click **Points** in the toolbar to find out.
 
-# %% [markdown]
-# ## 7 · Your program meets a failover
-#
-# One test is left, on a new cluster with a writer and a reader. Until now, the lab's helpers and psql have opened new
-# connections for you. A real program keeps its connection open.
-
 # %%
-os.environ.update(PGPORT="5432")  # in case you chose another port for `museum`
-webshop = lab.cluster("webshop")
-webshop.create()
-webshop.add_instance("webshop-1", "us-west-2a")
-webshop.add_instance("webshop-2", "us-west-2b")
-
-# %% [markdown]
-# **Predict.** A program connects to the cluster endpoint with psycopg, and stores one order after another. What does it
-# do when the cluster fails over?
-#
-# - **a** it pauses, and then continues on the new writer
-# - **b** it exits with an error
-# - **c** it keeps running, but loses a few orders
-
-# %% predict="19.8"
-choice = "?"
-### BEGIN SOLUTION
-choice = "b"
-### END SOLUTION
-lab.predict("19.8", choice)
-
-# %% [markdown]
-# ### 19.8 Survive a failover
-#
-# The line `%%drill` runs the program below it, fails the cluster over, and reports what happened. (Ignore "not
-# checked": the check looks at every order.)
-#
-# 1. Run the cell as it is, and read how the program ends.
-# 2. Make it reconnect and retry. Replace the `while` loop with this one, fill in the blanks from the original program,
-#    and run it again.
-#
-# ```python
-#     while True:
-#         try:
-#             if session.closed:
-#                 session = ...  # with autocommit, as before
-#             ...  # store the order
-#             ...  # only then go on to the next number
-#         except psycopg.Error:
-#             session.close()
-#         time.sleep(0.05)
-# ```
-
-# %% exercise="19.8"
-# %%drill webshop failover
-import time
-
-import psycopg
-
-INSERT = "insert into orders values (%s) on conflict do nothing"
-
-
-def take_orders(session):
-    number = 1
-    while True:
-        session.execute(INSERT, [number])
-        number += 1
-        time.sleep(0.05)
-
-
-### BEGIN SOLUTION
-def take_orders(session):
-    number = 1
-    while True:
-        try:
-            if session.closed:
-                session = psycopg.connect(autocommit=True)
-            session.execute(INSERT, [number])
-            number += 1
-        except psycopg.Error:
-            session.close()
-        time.sleep(0.05)
-
-
-### END SOLUTION
-session = psycopg.connect(autocommit=True)  # the drill sets the host: the cluster endpoint
-session.execute("create table orders (number integer primary key)")
-take_orders(session)
-
-# %% check="19.8"
-lab.check("19.8")
-
-# %% [markdown] tags=["instructor"]
-# **19.8.** Have everyone run the unchanged program first. Afterward, ask why it closes the connection after any error:
-# a cached DNS answer can send it to the old writer, which is now a reader and refuses the insert.
-
-# %% [markdown]
-# Aurora moves the endpoint, but reconnecting is your program's job. After an error, it can't tell whether the order was
-# stored. The primary key and `on conflict do nothing` make it safe to send that order again.
-#
-# Run the next cell, and press **Step through the failover** to see what your program went through.
-
-# %%
-lab.map("webshop")
-
-# %% [markdown]
-# That button is above the map. When you've seen the steps, delete this cluster, too.
-
-# %%
-webshop.delete()
 lab.progress()
 
 # %% [markdown]

@@ -23,10 +23,9 @@ lab.wait_until_available("rds-shop")
     "02.1",
     "Create a Multi-AZ instance",
     hints=[
-        "The three blanks are the instance's name in quotes, a number of GiB, and `True` or `False`.",
-        'Print `describe_instance("rds-shop")`. Two of its fields end in `AvailabilityZone`.',
-        "Almost the whole answer: the code from the task with `MultiAZ=True`, and then\n"
-        'standby = describe_instance("rds-shop")["Secondary..."]',
+        "Which of the three keeps the shop running while its AZ is down? A backup has to be restored first.",
+        "The standby is the synchronous copy. Its parameter goes inside the call, on a line of its own.",
+        "Almost the whole answer: replace the comment in the call with\n    MultiAZ=...,",
     ],
     wrong={
         "single-az": Wrong(

@@ -27,15 +27,11 @@ _QUERY_ALL_HOSTS = (
     "02.2",
     "Add a read replica",
     hints=[
-        "The three blanks are names in quotes: the new replica's, its source's, and the AZ's.",
+        "The output of 02.1 shows which two AZs are taken. All three values in the call are names in quotes.",
         "Each server that you can reach through an endpoint serves reads. Which RDS server has no endpoint?",
         "Almost the whole answer:\n"
         'rds.create_db_instance_read_replica(DBInstanceIdentifier="rds-copy",\n'
         '    SourceDBInstanceIdentifier=..., AvailabilityZone="us-west-2c")\n'
-        'lab.wait_until_available("rds-copy")\n'
-        'replica_endpoint = describe_instance("rds-copy")["Endpoint"]["Address"]\n'
-        "for host in (rds_endpoint, replica_endpoint, cluster_endpoint, reader_endpoint):\n"
-        "    print(count_roles(host))\n"
         "rds_machines, aurora_machines = ..., ...",
     ],
     wrong={
@@ -92,7 +88,9 @@ def check_readable_instances(region: RegionView, evidence: Evidence) -> Passed:
         )
     if replica["AvailabilityZone"] != "us-west-2c":
         raise Mistake(
-            "replica-in-other-az", f"`{REPLICA}` is in {replica['AvailabilityZone']}.", "It is in us-west-2c."
+            "replica-in-other-az",
+            f"`{REPLICA}` is in {replica['AvailabilityZone']}.",
+            "An AZ that has none of the shop's other servers.",
         )
     since = replica["InstanceCreateTime"]
     hosts = {

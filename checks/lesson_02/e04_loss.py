@@ -29,9 +29,9 @@ _WAIT_FOR_AURORA = "aurora_lost = count_missing(cluster_endpoint, 301, 400)\n"
 
 @exercise(
     "02.4",
-    "Promote the replica",
+    "Get both shops running",
     hints=[
-        "You need four lines: promote, wait, and one count for each shop.",
+        "Aurora needs no help, and the RDS shop has no standby anymore. Which call is left?",
         'Wait with `lab.wait_until_available("rds-copy")`. After the promotion, the RDS shop is at `replica_endpoint`.',
         "Almost the whole answer:\n"
         'rds.promote_read_replica(DBInstanceIdentifier="rds-copy")\n'
@@ -65,8 +65,9 @@ _WAIT_FOR_AURORA = "aurora_lost = count_missing(cluster_endpoint, 301, 400)\n"
         "in several AZs first [1.3], and a reader takes over without losing anything [4.7].",
         tempting='**a**. People assume that "confirmed" means every copy has it.',
         ask="Which server confirmed those 100 orders, and what did it know about the replica?",
-        question="An RDS instance has a read replica in another AZ, and an Aurora cluster has a reader there. "
-        "That AZ fails. Then each database confirms 100 more orders, and the writers' AZ fails, too. The first "
+        question="An RDS instance without a standby has a read replica in another AZ, and an Aurora cluster has a "
+        "reader there. That AZ fails. Then each database confirms 100 more orders, and the writers' AZ fails, too. "
+        "The first "
         "AZ comes back, and the replica and the reader are promoted. How many of the 100 orders are missing in "
         "RDS, and in Aurora?",
     ),
@@ -82,7 +83,9 @@ def check_data_loss(region: RegionView, evidence: Evidence) -> Passed:
     # A replica keeps its source while it is being promoted.
     if "ReadReplicaSourceDBInstanceIdentifier" in replica and replica["DBInstanceStatus"] != "modifying":
         raise Mistake(
-            "not-promoted", f"`{REPLICA}` is still a read replica of `{PRIMARY}`.", "A standalone database."
+            "not-promoted",
+            f"`{REPLICA}` is still a read replica of `{PRIMARY}`.",
+            "A database that accepts writes.",
         )
     require_instance_available(replica)
     outage_times = [

@@ -3,15 +3,36 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
 
-from ..common import format_names, read_number, require_available_writer, require_cluster
+from ..common import (
+    format_names,
+    parse_string,
+    read_dict,
+    read_number,
+    require_available_writer,
+    require_cluster,
+)
 from .common import AURORA_FAILOVER_COMPLETED, CLUSTER, az_outages, event_times, require_order_times
 
 DELETED_EVENT = "DB instance deleted."
 ORDER_RANGE = (601, 800)
 INSTANCE_COUNT = 2
 MIN_REPORTS = 10
+FAILOVER = "no-failover"
+READS = "no-second-server"
+"""Each requirement goes by the name of the mistake that misses it."""
+REQUIREMENTS = {"clinic": {FAILOVER}, "newspaper": {READS}, "bakery": {FAILOVER, READS}}
+SETUPS: dict[str, tuple[int, set[str]]] = {
+    "rds": (164, set()),
+    "aurora": (190, set()),
+    "rds+standby": (328, {FAILOVER}),
+    "rds+replica": (328, {READS}),
+    "aurora+reader": (380, {FAILOVER, READS}),
+    "rds+standby+replica": (493, {FAILOVER, READS}),
+}
+"""The dollars per month (FACTS 8.16, 8.22), and the requirements that a setup meets."""
 
 _FIND_WRITER = """
+setups = {"clinic": "rds+standby", "newspaper": "rds+replica", "bakery": "aurora+reader"}
 writer = lab.query(cluster_endpoint, "select aurora_db_instance_identifier()")[0][0]
 zones = {name: item["AvailabilityZone"] for name, item in aurora.instances().items()}
 (reader_zone,) = set(zones.values()) - {zones[writer]}
@@ -22,18 +43,34 @@ _FAIL_WRITER_AZ = 'gap = lab.take_orders(cluster_endpoint, 601, 800, fault="az "
 _RESTORE_WRITER_AZ = 'lab.fault("az", zones[writer], "undo")\n'
 
 
+def _choose_code(*setups: str) -> str:
+    return f"setups = {dict(zip(REQUIREMENTS, setups, strict=True))}\n"
+
+
 @exercise(
     "02.6",
-    "Test Aurora with one reader",
+    "Choose, and prove it",
     hints=[
-        "Find the writer on the map. Its AZ is the one that has to fail.",
-        '`aurora.writer()` returns the writer\'s name, and `describe_instance(name)["AvailabilityZone"]` its AZ.',
+        "Ask two questions for each customer: must a server take over automatically? Must a second one serve reads?",
+        "A standby does the first job, a read replica the second, and an Aurora reader both. For the test, find the "
+        "writer on the map: its AZ has to fail.",
         "Almost the whole answer, if the writer is in us-west-2c:\n"
-        "reports = count_roles(reader_endpoint)\n"
-        'gap = lab.take_orders(cluster_endpoint, 601, 800, fault="az ...")\n'
-        'lab.fault("az", "us-west-2c", "undo")',
+        'setups = {"clinic": "rds+standby", "newspaper": "rds+...", "bakery": "..."}\n'
+        'test_zone = "us-west-2c"',
     ],
     wrong={
+        "no-failover": Wrong(
+            _choose_code("rds+replica", "rds+replica", "aurora+reader"),
+            "Only an RDS standby or an Aurora reader takes over automatically, with every commit [4.1] [4.7].",
+        ),
+        "no-second-server": Wrong(
+            _choose_code("rds+standby", "rds+standby", "aurora+reader"),
+            "Only an RDS read replica or an Aurora reader is a second server for reads. A standby serves none [4.1].",
+        ),
+        "too-expensive": Wrong(
+            _choose_code("aurora+reader", "aurora+reader", "aurora+reader"),
+            "That setup works, but a cheaper one meets this customer's requirements, too.",
+        ),
         "skipped-reports": Wrong(
             _FIND_WRITER + 'reports = "none"\n' + _FAIL_WRITER_AZ + _RESTORE_WRITER_AZ,
             (
@@ -60,7 +97,7 @@ _RESTORE_WRITER_AZ = 'lab.fault("az", zones[writer], "undo")\n'
             '"undo")`.',
         ),
     },
-    variables=("reports", "gap"),
+    variables=("setups", "reports", "gap"),
     prediction=Prediction(
         "abc",
         "c",
@@ -71,10 +108,11 @@ _RESTORE_WRITER_AZ = 'lab.fault("az", zones[writer], "undo")\n'
     ),
 )
 def check_two_instance_cluster(region: RegionView, evidence: Evidence) -> Passed:
-    """Check that two instances are left, and that the reader served the reports and then took over.
+    """Check the setups, and that Aurora's only reader served the reports and then took over.
 
     The takeover must follow an outage of the writer's AZ.
     """
+    choices = _verify_setups(evidence) if evidence.get("setups") is not None else ""
     cluster = require_cluster(region, CLUSTER)
     instances = region.instances(CLUSTER)
     if len(instances) != INSTANCE_COUNT:
@@ -101,7 +139,7 @@ def check_two_instance_cluster(region: RegionView, evidence: Evidence) -> Passed
             "no-outage",
             "No AZ has failed since the first order.",
             "The writer's AZ fails halfway through.",
-            'Pass `fault="az ..."` to `lab.take_orders`, with the writer\'s AZ, and read what your cell prints.',
+            "`lab.take_orders` needs the writer's AZ in its `fault`. Read what your cell prints.",
         )
     if not failover_times:
         seen = f"{outages[-1][1]} failed, and {writer} kept writing."
@@ -135,10 +173,33 @@ def check_two_instance_cluster(region: RegionView, evidence: Evidence) -> Passed
             f"At least {MIN_REPORTS}.",
         )
     return Passed(
-        f"{format_names(instances)}: {len(reports)} reports on {format_names(set(reports))}. Then {zone} "
-        f"failed, {writer} took over, and none of the {len(order_times)} orders is missing. "
-        f"The downtime was {read_number(evidence, 'gap'):g} s."
+        f"{choices}Aurora's reader served {len(reports)} reports. Then {zone} failed, {writer} took over, and none of "
+        f"the {len(order_times)} orders is missing. The downtime was {read_number(evidence, 'gap'):g} s."
     )
+
+
+def _verify_setups(evidence: Evidence) -> str:
+    """Return a sentence about the setups, if each is the cheapest that meets its customer's requirements."""
+    setups = read_dict(evidence, "setups", *REQUIREMENTS)
+    choices = []
+    for customer, required in REQUIREMENTS.items():
+        name = "".join(parse_string(setups[customer], f'setups["{customer}"]').lower().split())
+        expected = f"The cheapest setup that meets the {customer}'s requirements."
+        if name not in SETUPS:
+            raise Mistake(
+                "no-setup",
+                f"For the {customer}, `setups` has {name[:40]!r}.",
+                expected,
+                f"Choose one of {', '.join(SETUPS)}.",
+            )
+        dollars, met = SETUPS[name]
+        seen = f"For the {customer}, you chose `{name}`, for ${dollars} a month."
+        if missed := required - met:
+            raise Mistake(min(missed), seen, expected)
+        if any(price < dollars and required <= other for price, other in SETUPS.values()):
+            raise Mistake("too-expensive", seen, expected)
+        choices.append(f"`{name}` for the {customer}")
+    return f"You chose {', '.join(choices)}. "
 
 
 def _unix_epoch() -> datetime:

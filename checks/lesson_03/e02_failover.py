@@ -59,7 +59,7 @@ rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="tickets")
             # learner's.
             _failover_code("tickets-2")
             + 'tickets.wait_until_available()\nsell(2, host)\nhost = instance_endpoint("tickets-2")\nsell(3, host)\n',
-            f"An instance endpoint works only until the next failover. {_SELL_AGAIN_ADVICE}",
+            "An instance endpoint works only until the next failover. Which kind of endpoint follows the writer?",
         ),
         "connected-only": Wrong(
             _failover_code("tickets-2")

@@ -82,4 +82,8 @@ def check_fresh_reads(region: RegionView, evidence: Evidence) -> Passed:
         raise Mistake(
             "not-sold", f"{free} seats are free.", "Ten sales from the experiment, and ten from your answer."
         )
-    return Passed(f"The page reads from {writer}, the writer, so it sees each sale at once.")
+    seen = f"Now the page reads from {writer}, the writer, so it sees each sale at once."
+    match evidence.get("stale_read"):
+        case [shown, actual]:
+            return Passed(f"From a reader, the page showed {shown} seats when {actual} were free. {seen}")
+    return Passed(seen)

@@ -55,11 +55,11 @@ _CRASH_WRITER = _KILL_FOUR_NODES + 'lab.fault("instance", weather.writer())\n' +
         "abc",
         "b",
         "A new writer has to find every confirmed commit. Each is on four nodes, so any three nodes include one "
-        "that has it. Two might both have missed it [1.4] [2.41].",
-        tempting="**a**. In earlier lessons, a failover never had to wait for anything.",
+        "that has it. Two might both have missed it [1.4] [2.41]. A commit still needs four.",
+        tempting="**a**. A writer that can't commit seems to be no writer at all.",
         ask="What could go wrong if the new writer trusted the two nodes that are left?",
-        question="Only two of a volume's six storage nodes are left, and the writer crashes. When does the reader "
-        "become the writer?",
+        question="Only two of a volume's six storage nodes are left, and the writer crashes. Then a third node comes "
+        "back. What can a client of the cluster endpoint do now?",
     ),
 )
 def check_failover_without_read_quorum(region: RegionView, _evidence: Evidence) -> Passed:

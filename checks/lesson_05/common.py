@@ -3,12 +3,7 @@
 from aurora_lab.course.exercises import Mistake
 from aurora_lab.course.region_view import Login, RegionView, SqlError
 
-GIVEN_NAMES = [
-    "cluster webshop",
-    "instance library-[1-9]",
-    "instance webshop-[1-9]",
-    "endpoint library-reports",
-]
+GIVEN_NAMES = ["instance library-[1-9]", "endpoint library-reports"]
 ASKED_NAMES = ["cluster library"]
 CLUSTER = "library"
 LOGIN = Login("librarian", "quiet-please-5", "library")

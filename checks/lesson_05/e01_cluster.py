@@ -21,8 +21,9 @@ def _create_cluster(
     "05.1",
     "Create the cluster",
     hints=[
-        "Keep `%%bash` as the cell's first line, and paste both commands below it.",
-        "Both `...` become `library`, without quotes. Nothing may follow a `\\` on its line, not even a space.",
+        "Type the command between `%%bash` and the wait. Each option is followed by a space and its value.",
+        "The identifier and the database's name are both `library`. Nothing may follow a `\\` on its line, not even a "
+        "space.",
         "Fill in the rest:\n" + _create_cluster(database="--database-name ..."),
     ],
     wrong={
@@ -50,8 +51,8 @@ def _create_cluster(
         "Both endpoints are there from the start. Only the instances are missing [1.26].",
         tempting="**c**. Elsewhere, a server gets its name when it starts.",
         ask="What could you set up in advance, if you know the address before the database is there?",
-        question="A new Aurora cluster is `available`, but it doesn't have an instance yet. Does it have "
-        "endpoints, the host names that clients connect to?",
+        question="The command that creates a cluster returns at once, long before the cluster is ready. What does "
+        "its JSON response already contain?",
     ),
 )
 def check_cluster(region: RegionView, _evidence: Evidence) -> Passed:

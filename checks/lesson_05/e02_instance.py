@@ -9,18 +9,18 @@ from .common import CLUSTER, bash_cell, create_instance, require_available_statu
     "05.2",
     "Add an instance",
     hints=[
-        "There are three blanks. Two are the instance's name, and one is its AZ.",
-        "The instance is `library-1`, and its cluster is `library`. It needs no login: that belongs to the cluster.",
-        "Fill in the rest:\n" + create_instance("library-1", "..."),
+        "Which of the two classes suits a database that is never idle?",
+        "The instance is `library-1`, its cluster is `library`, and its engine is the cluster's. It needs no login.",
+        "Fill in the rest:\n" + create_instance("library-1", "us-west-2a", "..."),
     ],
     wrong={
         "other-name": Wrong(
             bash_cell(create_instance("library", "us-west-2a")),
             "Later cells expect the name library-1. Use it in both commands.",
         ),
-        "other-class": Wrong(
+        "burstable": Wrong(
             bash_cell(create_instance("library-1", "us-west-2a", "db.t4g.medium")),
-            "The class determines the memory, the CPUs and the price. Correct `--db-instance-class`.",
+            "AWS recommends burstable classes only for development and tests [12.14]. Take the task's other class.",
         ),
         "other-az": Wrong(
             bash_cell(create_instance("library-1", "us-west-2b")),
@@ -31,9 +31,8 @@ from .common import CLUSTER, bash_cell, create_instance, require_available_statu
         "abc",
         "b",
         "A cluster has one writer, and the first instance gets that role. All the others become readers [1.32].",
-        tempting='**c**. "Writer" sounds like a role that only makes sense next to a reader.',
+        tempting="**c**. The writer does the hardest work, so people expect the largest instance to get it.",
         ask="What would have to happen for this instance to lose the role?",
-        question="You add the first DB instance to a new cluster. Which role does it get?",
     ),
 )
 def check_instance(region: RegionView, _evidence: Evidence) -> Passed:
@@ -51,9 +50,10 @@ def check_instance(region: RegionView, _evidence: Evidence) -> Passed:
     instance = instances["library-1"]
     if instance["DBInstanceClass"] != "db.r6g.large":
         raise Mistake(
-            "other-class",
+            "burstable" if instance["DBInstanceClass"].startswith("db.t") else "other-class",
             f"`library-1` has the class {instance['DBInstanceClass']}.",
             "The class db.r6g.large.",
+            "Take one of the two classes that the task offers.",
         )
     if instance["AvailabilityZone"] != "us-west-2a":
         raise Mistake("other-az", f"`library-1` is in {instance['AvailabilityZone']}.", "It's in us-west-2a.")

@@ -13,8 +13,8 @@ READERS = {"library-2", "library-3"}
     "05.4",
     "Add two readers",
     hints=[
-        "You create a reader with the same command as the writer. It becomes a reader because a writer already exists.",
-        "Copy both commands from 05.2, twice. In each copy, change the AZ, and the instance's name in two places.",
+        "You create a reader with the same command as the writer. How many instances can share an AZ?",
+        "Copy your command from 05.2, twice. Keep the class, and give each copy its own name and its own AZ.",
         "Fill in the rest:\n" + create_instance("library-2", "us-west-2b") + "... the same for library-3",
     ],
     wrong={
@@ -34,7 +34,7 @@ READERS = {"library-2", "library-3"}
     prediction=Prediction(
         "abc",
         "c",
-        "A reader uses the same volume: nothing is copied, no matter how much data there is [4.7].",
+        "A reader uses the same volume, so nothing is copied, and there's no more storage to pay for [4.7] [8.1].",
         tempting="**a**. That's how replicas work everywhere else.",
         ask="How long does it take to add a replica to your largest database today?",
     ),
@@ -64,8 +64,10 @@ def check_readers(region: RegionView, _evidence: Evidence) -> Passed:
     if len(classes) > 1:
         raise Mistake(
             "other-class",
-            f"The classes are {format_names(classes)}.",
+            ", ".join(f"{name} is {item['DBInstanceClass']}" for name, item in sorted(instances.items()))
+            + ".",
             "All instances have the same class as the writer.",
+            "A smaller reader can't carry the writer's load after a failover, and a larger one only costs more [4.16].",
         )
     for name in sorted(READERS):
         require_available_status(instances[name]["DBInstanceStatus"], f"`{name}`")

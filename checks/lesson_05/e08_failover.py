@@ -20,8 +20,8 @@ def _fail_over(target: str) -> str:
     "Fail over, and write again",
     needs=("05.4",),
     hints=[
-        "The target is the instance that should become the writer. The insert comes last, after the `sleep`.",
-        'The host is `"$WRITER"`. The values are the title in single quotes, a comma, and the year.',
+        "Without a target, Aurora promotes `library-3`, which has the lowest tier. Which reader is left?",
+        "The insert comes last, after the `sleep`. Only one of the two endpoints leads to the writer.",
         "Fill in the rest:\n" + _fail_over("...") + _INSERT_BOOK,
     ],
     wrong={
@@ -32,8 +32,8 @@ def _fail_over(target: str) -> str:
         ),
         "other-target": Wrong(
             bash_cell(_fail_over(""), _INSERT_BOOK),
-            "Name library-2 with `--target-db-instance-identifier`. Without that option, Aurora chooses a reader "
-            "itself.",
+            "Without `--target-db-instance-identifier`, Aurora promotes the reader with the lowest tier [4.9]. Name "
+            "the reader that should become the writer.",
         ),
         "no-row": Wrong(
             bash_cell(_fail_over("library-2"), _INSERT_BOOK.replace("$WRITER", "$READER")),
@@ -48,10 +48,12 @@ def _fail_over(target: str) -> str:
     prediction=Prediction(
         "abc",
         "b",
-        "The cluster endpoint points to the new writer [3.1]. But a failover breaks all connections to the old one "
-        "[3.19].",
-        tempting="**c**. The name moves, so why not the connection?",
-        ask="What does your program do with a broken connection: retry, give up, or hang?",
+        "Both endpoints keep their names, and follow the new roles [3.1] [3.2]. The old writer comes back as a reader "
+        "[3.13]. Only a new connection sees the change.",
+        tempting="**c**. The old writer has been replaced, so it seems to be gone.",
+        ask="Which of your read-only programs would mind that it now runs on the former writer?",
+        question="A cluster has a writer and two readers. In a failover, one of the readers becomes the writer. Which "
+        "instances does the reader endpoint point to afterward?",
     ),
 )
 def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
@@ -73,10 +75,12 @@ def check_failover(region: RegionView, _evidence: Evidence) -> Passed:
     writer = require_writer(cluster)
     if writer not in targets:
         raise Mistake(
-            "no-failover", f"The writer is {writer}, but there was no failover.", "A failover to `library-2`."
+            "no-failover", f"The writer is {writer}, but there was no failover.", "A failover to a reader."
         )
     if writer != "library-2":
-        raise Mistake("other-target", f"The writer is {writer}.", "The writer is `library-2`.")
+        raise Mistake(
+            "other-target", f"The writer is {writer}.", "A new writer, and `library-3` is still a reader."
+        )
     written_by = fetch_book_writers(region, writer, "After the failover")
     if not written_by:
         raise Mistake(

@@ -13,17 +13,19 @@ _DELETE_CLUSTER = "aws rds delete-db-cluster --db-cluster-identifier library"
     needs=("05.8",),
     hints=[
         "You can't delete a cluster while it has instances. `lab.map()` shows which ones are left.",
-        "Since the failover, the writer is library-2. The cluster is library.",
-        f"Fill in the rest:\nfor name in $readers library-2; do\n  ...\ndone\n{_DELETE_CLUSTER} --skip-final-snapshot",
+        "Write the first command three times, with the writer last. Then delete the cluster, `library`.",
+        "Fill in the rest:\n"
+        + 3 * "aws rds delete-db-instance --db-instance-identifier library-...\n"
+        + f"{_DELETE_CLUSTER} --skip-final-snapshot",
     ],
     wrong={
         "instances-left": Wrong(
             bash_cell(f"{_DELETE_CLUSTER} --skip-final-snapshot\n"),
-            "AWS doesn't delete a cluster that still has instances. The loop needs the name of the current "
-            "writer, which changed in the failover. Look for `error` in the cell's output.",
+            "AWS doesn't delete a cluster that still has instances. Delete each of them first, and look for `error` "
+            "in the cell's output.",
         ),
         "cluster-left": Wrong(
-            bash_cell(delete_instance("library-2")),
+            bash_cell(*(delete_instance(f"library-{number}") for number in (1, 2, 3))),
             "The volume belongs to the cluster, and on AWS you keep paying for it [8.1]. `delete-db-cluster` takes "
             "the cluster's name, `library`, not an instance's. Read what that command prints.",
         ),
@@ -56,7 +58,10 @@ def check_cleanup(region: RegionView, _evidence: Evidence) -> Passed:
         )
     if cluster["Status"] in ("stopping", "stopped"):
         raise Mistake("stopped", f"`{CLUSTER}` is {cluster['Status']}.", "The cluster is gone.")
-    remaining = region.instances(CLUSTER)
+    instances = region.instances(CLUSTER)
+    remaining = [name for name, item in instances.items() if item["DBInstanceStatus"] != "deleting"]
     if remaining:
         raise Mistake("instances-left", f"`{CLUSTER}` still has {format_names(remaining)}.", "No instances.")
-    raise Mistake("cluster-left", f"`{CLUSTER}` is still there, with no instances.", "The cluster is gone.")
+    raise Mistake(
+        "cluster-left", f"`{CLUSTER}` is still there, without its instances.", "The cluster is gone."
+    )

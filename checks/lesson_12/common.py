@@ -38,6 +38,9 @@ CUSTOMER_KEY_CLUSTER = "library-own"
 BRANCH = "pr-7"
 LOGIN = Login("librarian", "quiet-please-12", DATABASE)
 
+IS_MISTAKE_SQL = "did in ('delete from loans where book = book', 'delete from loans')"
+"""Finds Pat's mistake in `diary`. Earlier editions have the second statement."""
+
 ADD_RESTORED_INSTANCE_CODE = "friday.add_instance()\n"
 
 
@@ -92,7 +95,7 @@ def require_branch(region: RegionView) -> Document:
         raise Pending(
             "not-available",
             f"`{BRANCH}` is {branch['Status']}.",
-            "It is available.",
+            "It's available.",
             'Wait for it with `rds.get_waiter("branch_available")`, then check again.',
         )
     return branch
@@ -100,7 +103,7 @@ def require_branch(region: RegionView) -> Document:
 
 def accidental_delete_time(region: RegionView) -> datetime:
     """Return when Pat deleted the loans. Raise Mistake `no-friday` if that cell hasn't run yet."""
-    query = "select extract(epoch from max(at))::float8 from diary where who = 'Pat'"
+    query = f"select extract(epoch from max(at))::float8 from diary where {IS_MISTAKE_SQL}"
     ((at,),) = query_writer(region, require_cluster(region, LIBRARY), query)
     if at is None:
         raise Mistake(

@@ -7,6 +7,7 @@ from ..common import require_cluster, require_writer
 from .common import (
     ADD_RESTORED_INSTANCE_CODE,
     DELETED_LOANS,
+    IS_MISTAKE_SQL,
     LIBRARY,
     RESTORED_CLUSTER,
     accidental_delete_time,
@@ -16,15 +17,18 @@ from .common import (
     restore_cluster_code,
 )
 
-_READ_DELETE_TIME = "((deleted,),) = library.query(\"select at from diary where who = 'Pat'\")\n"
+
+def _restore_before_code(entry: int) -> str:
+    read_time = f'deleted = library.query("select at from diary where id = {entry}")[0][0]\n'
+    return read_time + restore_cluster_code("library-friday", "RestoreToTime=deleted - timedelta(seconds=1)")
 
 
 @exercise(
     "12.1",
     "Restore to just before the mistake",
     hints=[
-        "Any moment between loan 60 and Pat's mistake works. The source is `library`, and the new cluster is "
-        "`library-friday`.",
+        "Pat ran three `delete` statements. Whose `where` is true for every row? "
+        '`library.query("select at from diary where id = ...")[0][0]` returns its time.',
         "A restored cluster has no instance, so it can't run queries. Add one with `friday.add_instance()`.",
         "Almost the whole answer:\n"
         "moment = ... - timedelta(seconds=1)\n"
@@ -34,21 +38,17 @@ _READ_DELETE_TIME = "((deleted,),) = library.query(\"select at from diary where 
     ],
     wrong={
         "too-late": Wrong(
-            restore_cluster_code("library-friday", "UseLatestRestorableTime=True")
-            + ADD_RESTORED_INSTANCE_CODE,
-            "The restored cluster includes Pat's mistake: you restored to the latest time, or to one after the "
-            "`delete`. Restore to a moment before `deleted`.",
+            _restore_before_code(6) + ADD_RESTORED_INSTANCE_CODE,
+            "The restored cluster includes the mistake, so it happened earlier. Which `delete` came before loan 61, "
+            "the oldest that is left?",
         ),
         "too-early": Wrong(
-            'earliest = library.describe()["EarliestRestorableTime"]\n'
-            + restore_cluster_code("library-friday", "RestoreToTime=earliest + timedelta(seconds=0.01)")
-            + ADD_RESTORED_INSTANCE_CODE,
-            "At that moment, the loans hadn't been recorded yet. They came only two seconds before the `delete`. "
-            "Don't go back as far.",
+            _restore_before_code(2) + ADD_RESTORED_INSTANCE_CODE,
+            "At that moment, Kim hadn't recorded all 60 loans yet. Restore to just one second before the `delete` "
+            "that removed them.",
         ),
         "no-instance": Wrong(
-            _READ_DELETE_TIME
-            + restore_cluster_code("library-friday", "RestoreToTime=deleted - timedelta(seconds=1)"),
+            _restore_before_code(4),
             "The volume is restored, but nothing can run queries: a restored cluster has no instance [11.3]. Give it "
             "one with `friday.add_instance()`.",
         ),
@@ -83,7 +83,7 @@ def check_point_in_time_restore(region: RegionView, _evidence: Evidence) -> Pass
     except Mistake as error:
         raise Mistake("too-early", error.seen, expected) from error
     seen = f"`{RESTORED_CLUSTER}` has {format_loan_range(loans)}."
-    ((diary_entries,),) = query_writer(region, restored, "select count(*) from diary")
+    ((diary_entries,),) = query_writer(region, restored, f"select count(*) from diary where {IS_MISTAKE_SQL}")
     if diary_entries:
         raise Mistake("too-late", seen, expected)
     if len(loans) < DELETED_LOANS:

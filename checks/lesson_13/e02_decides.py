@@ -4,7 +4,7 @@ from typing import Any
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import read_dict
+from ..common import parse_string, read_dict
 from .common import CANDIDATES, RULES, parse_candidates
 
 STANDBY_READS = "readable standby"
@@ -16,6 +16,9 @@ CUSTOMERS = {
     "radio": ["PostgreSQL extensions", "survives a Region outage", STANDBY_READS],
     "auction": ["survives a Region outage", STANDBY_READS, "writers in 2 Regions"],
 }
+LOADS = {"payroll": (8.0, 100, False), "canteen": (1.125, 50, False), "harbor": (8.0, 1000, True)}
+"""The average ACUs, the millions of I/Os a month, and whether the second instance has to serve reads."""
+_RIGHT_DECIDES = "choose(others) != choose(needs)", "need"
 
 
 def _decision_loop_code(condition: str, value: str) -> str:
@@ -33,9 +36,8 @@ def _decision_loop_code(condition: str, value: str) -> str:
     "13.2",
     "Find the deciding requirement",
     hints=[
-        "Start with the choir, and leave out one requirement. What does `choose` return for the other two?",
-        "`choose([other for other in needs if other != need])` is the answer without one of them. Compare it with "
-        "`choose(needs)`.",
+        "Start with the shop, and leave out one requirement. What does `choose` return for the other two?",
+        "For `cheapest`, price all four setups for each customer. The canteen averages (2 × 8 + 22 × 0.5) / 24 ACUs.",
         "for customer, needs in CUSTOMERS.items():\n"
         "    for need in needs:\n"
         "        others = ...\n"
@@ -60,6 +62,16 @@ def _decision_loop_code(condition: str, value: str) -> str:
                 "requirement rules them out, too. Leave it out, and call `choose`."
             ),
         ),
+        "too-expensive": Wrong(
+            _decision_loop_code(*_RIGHT_DECIDES)
+            + 'cheapest = {"payroll": "rds", "canteen": "serverless", "harbor": "provisioned"}\n',
+            "Another suitable setup costs less. Add up the instances and the I/Os for each one.",
+        ),
+        "no-reads": Wrong(
+            _decision_loop_code(*_RIGHT_DECIDES)
+            + 'cheapest = {"payroll": "rds", "canteen": "serverless", "harbor": "rds"}\n',
+            "An RDS standby serves no reads [4.1], so the reports would have no second instance.",
+        ),
         "already-out": Wrong(
             "decides = {}\n"
             "for customer, needs in CUSTOMERS.items():\n"
@@ -67,7 +79,7 @@ def _decision_loop_code(condition: str, value: str) -> str:
             "Without this requirement, the choice stays the same. Try the customer's other two.",
         ),
     },
-    variables=("decides", "can"),
+    variables=("decides", "can", "cheapest"),
     prediction=Prediction(
         "abc",
         "a",
@@ -118,6 +130,7 @@ def check_deciding_requirement(_region: RegionView, evidence: Evidence) -> Passe
                 for name, requirements in CUSTOMERS.items()
             )
             + "."
+            + (_verify_cheapest(evidence) if evidence.get("cheapest") is not None else "")
         )
     first_wrong_customer = wrong_customers[0]
     requirement = str(answers[first_wrong_customer])
@@ -131,6 +144,33 @@ def check_deciding_requirement(_region: RegionView, evidence: Evidence) -> Passe
     if requirement == min(requirements, key=lambda name: len(RULES[name].candidates)):
         raise Mistake("rules-out-most", seen, expected)
     raise Mistake("already-out", seen, expected)
+
+
+def _verify_cheapest(evidence: Evidence) -> str:
+    """Return a sentence about the setups, if each is the cheapest that suits its customer's load."""
+    answers = read_dict(evidence, "cheapest", *LOADS)
+    results = []
+    for customer, (acus, million_ios, needs_reads) in LOADS.items():
+        io_cost = 0.20 * million_ios  # FACTS 8.3, 8.4, 8.16, 8.19, 8.22
+        costs = {
+            "rds": 328.0,
+            "provisioned": 380 + io_cost,
+            "io-optimized": 493.0,
+            "serverless": 175 * acus + io_cost,
+        }
+        setup = parse_string(answers[customer], f'cheapest["{customer}"]').lower()
+        seen = f"For the {customer}, `cheapest` has {setup[:40]!r}"
+        expected = f"The cheapest setup that suits the {customer}."
+        if setup not in costs:
+            raise Mistake("no-setup", f"{seen}.", expected, f"Choose one of {', '.join(costs)}.")
+        if needs_reads:
+            del costs["rds"]
+        if setup not in costs:
+            raise Mistake("no-reads", f"{seen}.", expected)
+        if costs[setup] > min(costs.values()):
+            raise Mistake("too-expensive", f"{seen}, which costs ${costs[setup]:,.0f} a month.", expected)
+        results.append(f"{setup} for the {customer} (${costs[setup]:.0f})")
+    return f" By price: {', '.join(results)}."
 
 
 def _first_wrong_line(table: Any) -> str:

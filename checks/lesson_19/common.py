@@ -10,7 +10,7 @@ from aurora_lab.course.region_view import Document, RegionView
 
 from ..common import require_available, require_cluster
 
-GIVEN_NAMES = ["cluster from-cli", "cluster webshop", "instance webshop-[1-9]"]
+GIVEN_NAMES = ["cluster from-cli"]
 ASKED_NAMES = ["cluster museum", "snapshot museum-final-snapshot"]
 CLUSTER = "museum"
 # The names that the console proposes.
@@ -77,7 +77,7 @@ def require_instance_available(instance: Document) -> None:
         raise Mistake(
             "not-available",
             f"The status of `{instance['DBInstanceIdentifier']}` is {instance['DBInstanceStatus']}.",
-            "It is available.",
+            "It's available.",
             "Wait until the console shows it as Available, then check again.",
         )
 

@@ -16,9 +16,9 @@ _QUERY = '-c "select aurora_db_instance_identifier(), count(*) from tickets"'
 
 @exercise(
     "19.4",
-    "Query the reader endpoint",
+    "Count the tickets",
     hints=[
-        "It's a psql command like those in 19.2, with another host.",
+        "It's a psql command like those in 19.2. Which instance can answer without slowing down the writer?",
         "The reader endpoint has `cluster-ro` in its name. The variable `$READER` holds it.",
         'Almost the whole answer: `psql -h "$READER" -c "select ..."`',
     ],

@@ -25,6 +25,8 @@ OLD_METHOD = re.compile(
     rf"\.(?:{'|'.join(RENAMED_METHODS.keys() - {'add', 'remove'})}|wait_for|later|mend)\("
 )
 LAST_BASIC_LESSON = "09"
+ENDS_WITH_DELETION = ("05", "19")
+"""Their finale has the highest id, but needs the cluster. Ids can't be swapped, because stored notebooks have them."""
 
 pytestmark = pytest.mark.parametrize("number", PLACES.lesson_numbers())
 
@@ -44,9 +46,10 @@ def read_code(number: str, *, with_extras: bool) -> str:
 def test_exercises_are_in_order_and_their_minutes_fit_the_lesson(number: str) -> None:
     source, lesson = load_source(number), load_lesson(PLACES.checks_path(number))
     steps = list(read_steps(source, lesson))
-    assert [step.exercise.id for step in steps] == list(lesson.exercises), (
-        "Each check needs its cells, in the same order."
-    )
+    expected = list(lesson.exercises)
+    if number in ENDS_WITH_DELETION:
+        expected[-2:] = reversed(expected[-2:])
+    assert [step.exercise.id for step in steps] == expected, "Each check needs its cells, in the same order."
     for step in steps:
         assert step.minutes, (
             f"Add {step.exercise.id} to the table of minutes in the lesson's instructor cell."

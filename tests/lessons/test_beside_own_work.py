@@ -23,7 +23,7 @@ from support.live.region import MASTER_USERNAME, PASSWORD, start_local_region
 
 PLACES = find_places()
 GENERATED_NAME = re.compile(r"[0-9a-f]{8}|[0-9a-z]{26}|\d{13}|^branch-")
-EDITIONS = [("05", "2"), ("12", ""), ("20", "3")]
+EDITIONS = [("05", "2"), ("12", "5"), ("20", "3")]
 """Those of release ca812e08, whose cleanups find their resources by name."""
 ROWS_SQL = "CREATE TABLE item AS SELECT generate_series(1, 100) AS id"
 FAMILY = {"DBParameterGroupFamily": "aurora-postgresql17", "Description": "own"}

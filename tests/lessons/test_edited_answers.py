@@ -5,9 +5,12 @@ from datetime import UTC, datetime
 
 import pytest
 
+from aurora_lab.course.exercises import load_lesson
+from aurora_lab.course.places import find_places
 from aurora_lab.course.region_view import SqlError
+from support.course import recordings
 from support.course.recordings import SOLUTION, decode, load_case
-from support.course.replay import assert_card_is_complete, replay_edited
+from support.course.replay import assert_card_is_complete, replay, replay_edited
 
 PASSES = ""
 REFUSED = "database-refused"
@@ -260,7 +263,7 @@ CASES = [
     case("03.2", "not-tried", {'connections("tickets-1': connected(LONG_AGO)}),
     case("03.3", "small-pool", answers=["tickets-1"] * 99),
     case("03.3", "by-instance-names", {TO_READERS: returns([])}),
-    case("03.3", "by-instance-names", {'connections("tickets-3': connected(FAR_AHEAD)}),
+    case("03.3", "by-instance-names", {'connections("tickets-1': connected(FAR_AHEAD)}),
     case("03.3", PASSES, {'connections("tickets-': returns([])}),
     case("03.3", "not-these-connections", answers=["tickets-1"] * 100),
     case(
@@ -380,8 +383,8 @@ CASES = [
     case("05.10", "no-cluster", {"library-2": drops("deleted")}),
     case("05.10", "still-deleting", {CLUSTER: status("deleting")}, "cluster-left"),
     case("05.10", "stopped", {CLUSTER: status("stopping")}, "cluster-left"),
-    case("05.11", "no-drill", {"notes_failover": fails("42P01")}),
-    case("05.11", "no-drill", {"notes_failover": fails("3D000")}),
+    case("05.11", "no-drill", {"notes_failover": fails("42P01"), 'instances("webshop")': returns({})}),
+    case("05.11", "no-drill", {"notes_failover": fails("3D000"), 'instances("webshop")': returns({})}),
     case("05.11", REFUSED, {"notes_failover": fails("42501")}),
     case("05.11", "never-wrote", {"notes_failover": returns([])}),
     case("05.11", "no-numbers", {"notes_failover": returns([(0.0, "INSERT", None)])}),
@@ -390,7 +393,6 @@ CASES = [
     case("05.11", "stopped", {EVENTS: drops("Completed failover")}),
     case("05.11", "stopped", drill_writes(1)),
     case("05.11", PASSES, drill_writes(1, 2, 3, 5)),
-    case("05.11", "missing", drill_writes(2, 3, 4)),
     case("05.11", "missing", drill_writes(1, 3, 4)),
     case("05.11", "missing", drill_writes(1, 2, 3, -1, 4)),
     case("05.11", "twice", drill_writes(1, 2, 2)),
@@ -448,3 +450,13 @@ def test_verdict_on_edited_answer(exercise, expected, edits, answer, evidence):
     verdict = replay_edited(exercise, edits, answer, **evidence)
     assert verdict.name == expected, verdict
     assert_card_is_complete(verdict)
+
+
+@pytest.mark.parametrize(("stored", "verdict"), [([], "missing"), ([(1,)], PASSES)])
+def test_orders_from_before_the_drills_recording_are_looked_up(stored, verdict):
+    recorded = recordings.load_case("05.11", SOLUTION)
+    (history,) = (call for call in recorded.calls if "notes_failover" in call)
+    lookup = '"select number from orders where number < %s", 2, {"database": "drill"})'
+    recorded.calls[history] = [recordings.encode(drill_writes(2, 3, 4)["notes_failover"](None))]
+    recorded.calls[f"{history.partition(',')[0]}, {lookup}"] = [recordings.encode(stored)]
+    assert replay(load_lesson(find_places().checks_path("05"))["05.11"], recorded).name == verdict

@@ -39,7 +39,7 @@ def test_optional_sections_start_a_cell_and_hold_exactly_the_optional_exercises(
     assert checks == CATALOG[number].unsolved_required(())
 
 
-@pytest.mark.parametrize("exercise", ["02.4", "03.2", "03.8", "05.11", "19.8"])
+@pytest.mark.parametrize("exercise", ["02.4", "02.6", "03.2", "03.8", "05.11", "19.8"])
 def test_core_has_lost_orders_a_refused_write_a_stale_read_and_a_program(exercise: str) -> None:
     assert exercise in CATALOG[exercise[:2]].unsolved_required(())
 
@@ -73,6 +73,25 @@ def test_ending_follows_the_last_code_cell_of_the_core_and_links_to_the_home_pag
     ending = cells[cells.index(last_code) + 1].source
     assert ending.startswith("## You can stop here")
     assert f"]({HOME_PAGE})" in ending
+
+
+@pytest.mark.parametrize(
+    ("number", "last", "cluster"), [("05", ["05.11", "05.10"], "library"), ("19", ["19.8", "19.7"], "museum")]
+)
+def test_program_runs_on_the_learners_own_cluster_before_its_deletion(number, last, cluster) -> None:
+    assert CATALOG[number].unsolved_required(())[-2:] == last
+    drills = [cell.source.splitlines()[0] for cell in read_core(number) if cell.source.startswith("%%drill")]
+    assert drills == 2 * [f"%%drill {cluster} failover"]
+
+
+def test_core_of_lesson_02_ends_with_the_choice() -> None:
+    assert CATALOG["02"].unsolved_required(())[-1] == "02.6"
+
+
+@pytest.mark.parametrize("number", BASICS)
+def test_question_about_the_next_lesson_is_where_the_lesson_ends(number: str) -> None:
+    (ending,) = [cell.source for cell in load_source(number).cells if "the end of this lesson" in cell.source]
+    assert "?" in ending
 
 
 @pytest.mark.parametrize("hands_on", HANDS_ON)

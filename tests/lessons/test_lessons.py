@@ -100,9 +100,9 @@ def test_wrong_answers_fail_with_their_own_mistakes(
 @pytest.mark.parametrize("lesson", LESSONS)
 def test_unanswered_lesson_earns_no_points(lesson: str, shared: SharedResources) -> None:
     results = grade_lesson(lesson, PLACES.notebook_path(lesson), shared=shared)
-    assert [(result.exercise, result.points, result.seen) for result in results] == [
-        (exercise, 0, "Not answered.") for exercise in LESSONS[lesson].exercises
-    ]
+    assert {result.exercise: (result.points, result.seen) for result in results} == dict.fromkeys(
+        LESSONS[lesson].exercises, (0, "Not answered.")
+    )
 
 
 @pytest.mark.containers

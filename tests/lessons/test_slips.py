@@ -41,7 +41,7 @@ SECOND_RUN_MISTAKES = {
     "08.6": {"twice"},
 }
 """Known wrong answers whose explanation is also accurate when the correct answer has been run twice."""
-OPTIONAL_VARIABLES = {"01.8", "02.3", "02.6", "11.3", "12.6", "14.6", "14.7"}
+OPTIONAL_VARIABLES = {"01.8", "02.3", "11.3", "12.6", "14.6", "14.7"}
 """Exercises that are decided by the region's state. Their variables only make the card more specific."""
 
 
@@ -126,7 +126,7 @@ def test_slips_pass_or_get_accurate_mistake(
     verdicts = [json.loads(line) for line in (tmp_path / "verdicts").read_text().splitlines()]
     for slip in (slips.CLUSTER_RENAMED, slips.RUN_TWICE):
         tried = [verdict["exercise"] for verdict in verdicts if verdict["slip"] == slip]
-        assert tried == list(LESSONS[lesson].exercises)
+        assert sorted(tried) == sorted(LESSONS[lesson].exercises)
     assert [verdict for verdict in verdicts if not is_accurate(verdict)] == []
 
 

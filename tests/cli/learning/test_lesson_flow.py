@@ -117,5 +117,6 @@ def test_shift_enter_stays_on_the_core_and_the_path_ends_on_its_summary():
         page.get_by_role("button", name="See what you did").first.click()
         home = page.locator(".jp-MarkdownViewer")
         expect(home).to_contain_text("You've completed your path")
-        expect(home).to_contain_text("Add two readers")
+        expect(home).to_contain_text("Each number was stored exactly once")
+        expect(home).to_contain_text("but the answer is “it exits with an error”")
         expect(home.get_by_role("link", name="Go on with lesson 06")).to_be_visible()

@@ -150,7 +150,7 @@ def test_correct_answers_outside_answer_cells_earn_full_points(learner: Learner)
             "check-00-2": [SOLVED["answer-00-2"]],
             find_cell_id("## 4 · Write something"): [SOLVED["answer-00-3"], 'lab.check("00.3")'],
             "answer-00-4": ["lab.map()", SOLVED["answer-00-4"]],
-            find_cell_id("## One more question"): [
+            find_cell_id("## What next?"): [
                 'def any_of(response):\n    return response["DBEngineVersions"][0]["EngineVersion"]',
                 SOLVED["answer-00-6"],
             ],

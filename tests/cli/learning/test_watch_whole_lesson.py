@@ -116,19 +116,20 @@ def test_watch_handles_hints_interrupt_reset_and_all_solutions_of_lesson(learner
 
     learner.save_answer("05.1", 'lab.cluster("library").delete()\n')
     learner.expect("Checking 05.1", "not yet")
-    for exercise in LESSON.exercises.values():
+    in_notebook = [LESSON[name] for name in (*list(LESSON.exercises)[:-2], "05.11", "05.10")]
+    for exercise in in_notebook:
         learner.save_answer(exercise.id, find_solution(load_source("05"), exercise.id))
         learner.expect(f"Checking {exercise.id}", f"{exercise.id} {exercise.title}: passed")
-        if exercise.id != "05.11":
+        if exercise.id != "05.10":
             learner.expect("[n] moves to")
             learner.press("n")
             learner.expect("Now 05.")
     learner.expect("Lesson 05 is done.")
     learner.press("l")
-    learner.expect(*(f"✓ {exercise.id} {exercise.title}" for exercise in LESSON.exercises.values()))
+    learner.expect(*(f"✓ {exercise.id} {exercise.title}" for exercise in in_notebook))
     learner.press("q")
     learner.expect("stay as they are")
     learner.terminal.expect(pexpect.EOF)
     learner.terminal.wait()
     assert learner.terminal.exitstatus == 0
-    assert list(ProgressLog(learner.home).solved_exercises()) == list(LESSON.exercises)
+    assert list(ProgressLog(learner.home).solved_exercises()) == [item.id for item in in_notebook]

@@ -62,7 +62,8 @@ def test_plan_for_notebook_of_earlier_edition_uses_its_names() -> None:
 
 
 def test_plan_skips_sections_that_the_exercise_does_not_need() -> None:
-    assert "create-db-cluster " not in "".join(planned_cells(find_places(), "05.11", Path()))
+    cells = "".join(planned_cells(find_places(), "05.11", Path()))
+    assert ("library-3" in cells, "failover-db-cluster" in cells) == (True, False)
 
 
 def test_cells_run_silently_and_continue_after_error(capsys: pytest.CaptureFixture[str]) -> None:

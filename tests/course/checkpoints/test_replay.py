@@ -10,7 +10,7 @@ from aurora_lab.course.checkpoints.replay import DEFINITIONS, Stop, plan_replay
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.editions import read_solution
-from aurora_lab.course.places import CourseError, find_places
+from aurora_lab.course.places import CourseError, find_places, read_catalog
 
 PLACES = find_places()
 
@@ -53,9 +53,9 @@ def test_replay_ends_at_its_stop(stop, last_cell):
     assert replay.answers == {"16.1": read_solution(PLACES, "16.1")}
 
 
-def test_given_cells_above_the_answer_are_replayed_if_there_is_no_prediction():
-    assert "webshop.create()" in code(plan("05.11", Stop.PREDICTION))
-    assert "webshop.create()" not in code(plan("05.11", Stop.HEADING))
+def test_given_cells_of_the_exercises_own_section_are_replayed_up_to_the_stop():
+    assert "%%drill" in code(plan("05.11", Stop.ANSWER))
+    assert "%%drill" not in code(plan("05.11", Stop.HEADING))
 
 
 def test_given_cell_between_answer_and_check_belongs_to_the_previous_exercise():
@@ -65,11 +65,11 @@ def test_given_cell_between_answer_and_check_belongs_to_the_previous_exercise():
 @pytest.mark.parametrize("number", PLACES.lesson_numbers())
 def test_replay_records_nothing_and_omits_the_exercises_solution(number):
     lesson = load_lesson(PLACES.checks_path(number))
-    last = list(lesson.exercises)[-1]
+    *earlier, last = next(entry.exercises for entry in read_catalog(PLACES.lessons) if entry.number == number)
     replay = plan_replay(PLACES, lesson, last, Stop.ANSWER)
     for text in ("lab.predict(", "lab.reveal(", "lab.check(", "%%real_aws", read_solution(PLACES, last)):
         assert text not in code(replay)
-    assert [*replay.answers, last] == list(lesson.exercises)
+    assert list(replay.answers) == earlier
 
 
 def test_needs_includes_what_the_needed_exercises_need():

@@ -90,7 +90,7 @@ def test_resume_counts_exercise_10_as_later_than_exercise_2(shell: Any, tmp_path
     home = Home(tmp_path)
     for exercise in ("05.2", "05.10"):
         LessonRecord(home, "05").record_pass(exercise)
-    assert "`webshop`" in str(resume.resume_lesson(home, "05", shell))
+    assert "`library`" in str(resume.resume_lesson(home, "05", shell))
 
 
 def test_resume_recomputes_value_from_read_only_function(shell: Any, tmp_path: Path) -> None:

@@ -202,7 +202,7 @@ response = "mine"
 made = rds.create_db_cluster()
 def newest(response):
     return json.dumps(response) + DOT + str(newest)"""
-    added = {"version = ...": ["!echo\nversion = newest(response), math.pi, made"], "## One more": [helpers]}
+    added = {"version = ...": ["!echo\nversion = newest(response), math.pi, made"], "## What next": [helpers]}
     submission, original = lesson_with_added_cells("00", added)
     first = next(item for item in submission.cells if item.cell_type == "code")
     first.source += "\nimport math"
@@ -223,7 +223,7 @@ def newest(response):
 def test_unparsable_answer_is_passed_to_kernel_unchanged(source: str) -> None:
     blocks = blocks_by_exercise(
         *lesson_with_added_cells(
-            "00", {"version = ...": [source, "lacking"], "## One more": [f"z = {source}"]}
+            "00", {"version = ...": [source, "lacking"], "## What next": [f"z = {source}"]}
         )
     )
     assert sources(blocks["00.1"].answer)[1:] == [source, "lacking"]

@@ -47,7 +47,8 @@ def test_earlier_core_is_that_of_the_archived_notebook(lesson):
         (EARLIER_CORES["02", "2"], "core,02.5", (3, 4)),
         (EARLIER_CORES["02", "2"], "02.1,02.4", (1, 2)),
         (EARLIER_CORES["02", "2"], "all", (3, 6)),
-        ((), "", (2, 3)),
+        (EARLIER_CORES["02", "4"], "", (2, 3)),
+        ((), "", (2, 4)),
     ],
 )
 def test_core_means_the_notebooks_own_core(core, count, expected):
@@ -57,7 +58,10 @@ def test_core_means_the_notebooks_own_core(core, count, expected):
     assert (grade.points, grade.attempt.of) == expected
 
 
-@pytest.mark.parametrize(("core", "score"), [(EARLIER_CORES["02", "2"], "3 of 3"), ((), "2 of 3")])
+@pytest.mark.parametrize(
+    ("core", "score"),
+    [(EARLIER_CORES["02", "2"], "3 of 3"), (EARLIER_CORES["02", "4"], "2 of 3"), ((), "2 of 4")],
+)
 def test_stored_grades_keep_their_core(core, score):
     stored = json.loads(json.dumps(solved_up_to_02_3(core).as_dict()))
     assert submission_from_dict(stored).format_score().startswith(score)
