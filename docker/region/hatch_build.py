@@ -1,4 +1,7 @@
-"""A build hook that adds `aurora_lab`, which is next to this file in an sdist and two folders up in a clone."""
+"""A build hook that adds the region's part of `aurora_lab`.
+
+The package is next to this file in an sdist, and two folders up in a clone.
+"""
 
 from __future__ import annotations
 
@@ -6,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
+from pathspec import GitIgnoreSpec
 
 TARGET_PREFIXES = {"sdist": "", "wheel": "aurora_lab_region/"}
 """A wheel has the package in a separate folder, which the .pth file appends to Python's path.
@@ -19,5 +23,13 @@ class IncludePackageHook(BuildHookInterface):
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:  # noqa: ARG002 - hatchling's interface
         project_root = Path(self.root)
         source_root = project_root if (project_root / "aurora_lab").is_dir() else project_root.parents[1]
-        for name in ("aurora_lab", "LICENSE"):
-            build_data["force_include"][str(source_root / name)] = TARGET_PREFIXES[self.target_name] + name
+        package = source_root / "aurora_lab"
+        left_out = GitIgnoreSpec.from_lines(self.config["leave-out"])
+        files = [
+            file
+            for file in sorted(package.rglob("*"))
+            if file.is_file() and not left_out.match_file(file.relative_to(package))
+        ]
+        for file in (*files, source_root / "LICENSE"):
+            target = TARGET_PREFIXES[self.target_name] + file.relative_to(source_root).as_posix()
+            build_data["force_include"][str(file)] = target

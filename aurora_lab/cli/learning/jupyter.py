@@ -12,10 +12,9 @@ import os
 import secrets
 import signal
 import socket
-import sys
 import urllib.error
 import urllib.request
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -25,6 +24,7 @@ from urllib.parse import quote, urlsplit
 import psutil
 
 from aurora_lab.cli import signals
+from aurora_lab.cli.browser import is_browser_sandboxed
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.learning import page_plugins
 from aurora_lab.cli.learning.reverse_proxy import ReverseProxy
@@ -348,15 +348,6 @@ def reserve_port(requested_port: int | None) -> Iterator[int]:
     raise CommandError(f"Port {requested_port} {reason}. Choose another with --port, or leave --port out.")
 
 
-def can_open_browser(environ: Mapping[str, str]) -> bool:
-    """Return whether a graphical browser is available. A text browser would take over the terminal."""
-    if sys.platform in {"darwin", "win32"} or environ.get("BROWSER"):
-        return True
-    if environ.get("DISPLAY") or environ.get("WAYLAND_DISPLAY"):
-        return True
-    return _is_wsl()
-
-
 def _notebook_url_path(notebook: str | None) -> str:
     return f"/lab/tree/{quote(notebook)}" if notebook else "/lab"
 
@@ -379,22 +370,6 @@ def _can_encrypt() -> bool:
     import zmq  # noqa: PLC0415 - slow import
 
     return bool(zmq.has("curve"))
-
-
-def _is_wsl(binfmt_dir: Path = Path("/proc/sys/fs/binfmt_misc")) -> bool:
-    """Return whether Windows programs can run here. WSL registers a binfmt_misc entry for them, called `WSLInterop`, or
-    `WSLInterop-late` under systemd.
-    """
-    return any(binfmt_dir.glob("WSLInterop*"))
-
-
-def is_browser_sandboxed() -> bool:
-    """Return whether the browser may be unable to read hidden files in the user's home folder.
-
-    Jupyter passes the token in such a file, to keep it out of the process list. Snap browsers, and Windows browsers
-    under WSL, can't read it.
-    """
-    return Path("/snap/bin").is_dir() or _is_wsl()
 
 
 def _write_json(path: Path, document: object) -> None:

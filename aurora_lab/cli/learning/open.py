@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 import click
 
 from aurora_lab.cli import context
+from aurora_lab.cli.browser import can_open_browser
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.invocation import print_message
 from aurora_lab.cli.learning import jupyter
@@ -79,7 +80,7 @@ def open_command(
     home = context.get_home()
     session = activate_jupyter_session(home, folder)
     notebook: str | None = selected_lesson.name if lesson and selected_lesson else HOME_PAGE
-    browser = not no_browser and jupyter.can_open_browser(os.environ)
+    browser = not no_browser and can_open_browser(os.environ)
 
     def start_and_prepare() -> tuple[str, str | None, Replay | None]:
         """Start the region. Return its name, the notebook to open, and the cells to replay in its kernel."""

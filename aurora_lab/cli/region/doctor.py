@@ -25,8 +25,8 @@ import psutil
 
 import aurora_lab
 from aurora_lab.cli import context, python_version_error, small_install
+from aurora_lab.cli.browser import can_open_browser
 from aurora_lab.cli.invocation import with_user_invocation
-from aurora_lab.cli.learning import jupyter
 from aurora_lab.cli.learning.workspace import default_workspace
 from aurora_lab.cli.options import home_option
 from aurora_lab.common.environment import PROXY_VARIABLES, Audience, is_variable_dropped
@@ -266,7 +266,7 @@ def check_clock(home: Home, now: datetime) -> Finding:
 def check_browser(environ: Mapping[str, str]) -> Finding:
     """Check that a graphical browser can be opened."""
     advice = "Run `aurora-lab --no-browser` and open the address that it prints."
-    if not jupyter.can_open_browser(environ):
+    if not can_open_browser(environ):
         return _note_finding("no desktop was found here", advice)
     try:
         return _ok_finding(getattr(webbrowser.get(), "name", "found"))

@@ -23,7 +23,6 @@ from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.learning import terminal
 from aurora_lab.cli.learning.jupyter import (
     JupyterSession,
-    can_open_browser,
     reserve_port,
     standalone_server_arguments,
 )
@@ -259,14 +258,6 @@ def test_write_config_removes_runtime_files_of_dead_servers(tmp_path: Path) -> N
     (session.runtime_dir / expected).unlink()
     session.write_config()
     assert list(session.runtime_dir.iterdir()) == []
-
-
-def test_browser_opens_only_with_graphical_display(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sys, "platform", "linux")
-    monkeypatch.setattr("aurora_lab.cli.learning.jupyter._is_wsl", lambda: False)
-    assert not can_open_browser({"TERM": "xterm"})
-    assert can_open_browser({"DISPLAY": ":0"})
-    assert can_open_browser({"WAYLAND_DISPLAY": "wayland-0"})
 
 
 @pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])
