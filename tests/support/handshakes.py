@@ -7,7 +7,12 @@ import ssl
 from collections.abc import Iterator
 from functools import cache
 
-from aurora_lab.emulator.endpoints.handshake import CANCEL_REQUEST_CODE, GSSENC_REQUEST_CODE, SSL_REQUEST_CODE
+from aurora_lab.emulator.endpoints.handshake import (
+    CANCEL_REQUEST_CODE,
+    GSSENC_REQUEST_CODE,
+    SSL_REQUEST_CODE,
+    HandshakeParser,
+)
 
 HOST = "shop.cluster-c7tj4example.us-west-2.rds.amazonaws.com"
 
@@ -40,6 +45,10 @@ def openssl_client_hello(name: str | None = HOST, protocols: tuple[str, ...] = (
 
 def tls_record(message: bytes, kind: int = 22) -> bytes:
     return bytes([kind, 3, 1]) + len(message).to_bytes(2, "big") + message
+
+
+def buffered_bytes(parser: HandshakeParser) -> int:
+    return len(parser._packet) + len(parser._hello_reader.data)
 
 
 def split_into_records(hello: bytes, size: int) -> bytes:

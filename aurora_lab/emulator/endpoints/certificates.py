@@ -28,9 +28,6 @@ from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.emulator.endpoints.names import DSQL_DOMAIN, RDS_DOMAIN, dsql_domain, normalize_host
 from aurora_lab.emulator.endpoints.refusal import create_refusal_context
 
-CA_IDENTIFIER = "rds-ca-rsa2048-g1"
-"""The default certificate authority's name in the API (FACTS 3.23)."""
-
 CA_LIFETIME = datetime.timedelta(days=40 * 365)
 SERVER_LIFETIME = datetime.timedelta(days=3 * 365)
 """The lifetime of a server certificate on AWS, if rotating it requires a restart (FACTS 3.25)."""
@@ -53,17 +50,6 @@ SHARED_CA_FOLDER = "authority"
 
 if TYPE_CHECKING:
     from aurora_lab.emulator.endpoints import signing
-
-
-@dataclass(frozen=True, slots=True)
-class CaCertificate:
-    """The certificate authority's description in the API (DescribeCertificates)."""
-
-    identifier: str
-    thumbprint: str
-    """SHA-1 of the certificate, in hexadecimal, lower case."""
-    valid_from: datetime.datetime
-    valid_till: datetime.datetime
 
 
 @dataclass(frozen=True, slots=True)
@@ -182,14 +168,6 @@ class CertificateAuthority:
         if result.returncode:
             last_line = (result.stderr.strip().splitlines() or ["no reason given"])[-1]
             raise OSError(f"the certificates in {self.folder} could not be created: {last_line}")
-
-    def describe_ca(self) -> CaCertificate:
-        """Describe the CA for the API. `ensure_certificates` must have run."""
-        from aurora_lab.emulator.endpoints import signing  # noqa: PLC0415 - uses 10 MB of memory
-
-        pem = self.ca_file.read_bytes()
-        info = signing.inspect_certificate(signing.CertificatePair(pem, self.ca_key.read_bytes()), pem)
-        return CaCertificate(CA_IDENTIFIER, info.thumbprint, info.valid_from, info.valid_till)
 
     def tls_context(self, server_name: str | None) -> ssl.SSLContext:
         """Return a TLS context for refusing a client, with a certificate that is valid for `server_name`.

@@ -159,11 +159,6 @@ class HandshakeParser:
         self._hello_reader = ClientHelloReader()
         self._at_eof = False
 
-    @property
-    def buffered_bytes(self) -> int:
-        """The number of buffered bytes: at most `client_hello.MAX_BUFFERED_BYTES` plus the size of one `receive`."""
-        return len(self._packet) + len(self._hello_reader.data)
-
     def receive(self, data: bytes) -> None:
         if self.state is not HandshakeState.DONE:
             self._packet += data

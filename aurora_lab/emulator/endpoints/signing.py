@@ -36,8 +36,6 @@ class CertificateInfo:
     """The certificate's DNS names. For a CA, the domains that it may sign for."""
     valid_from: datetime.datetime
     valid_till: datetime.datetime
-    thumbprint: str
-    """SHA-1, in hexadecimal, lower case."""
 
 
 def create_ca_certificate(
@@ -111,10 +109,8 @@ def inspect_certificate(pair: CertificatePair, ca: bytes) -> CertificateInfo:
         raise ValueError(f"the certificate was not issued by this CA: {error}") from error
     if not key_matches:
         raise ValueError("the certificate does not match the private key")
-    names = _dns_names(certificate)
-    thumbprint = certificate.fingerprint(hashes.SHA1()).hex()
     return CertificateInfo(
-        names, certificate.not_valid_before_utc, certificate.not_valid_after_utc, thumbprint
+        _dns_names(certificate), certificate.not_valid_before_utc, certificate.not_valid_after_utc
     )
 
 

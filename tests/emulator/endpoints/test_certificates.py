@@ -243,14 +243,10 @@ def test_region_generates_ca_if_shared_ca_is_missing(tmp_path: Path) -> None:
     verify_handshake(authority, authority.tls_context(None), "localhost")
 
 
-def test_describe_ca_returns_identifier_thumbprint_and_40_year_validity(
-    authority: CertificateAuthority,
-) -> None:
-    description = authority.describe_ca()
-    assert description.identifier == "rds-ca-rsa2048-g1"
-    assert len(bytes.fromhex(description.thumbprint)) == 20
-    assert description.valid_from < datetime.datetime.now(datetime.UTC) < description.valid_till
-    assert description.valid_till.year - description.valid_from.year in (39, 40)
+def test_ca_is_valid_for_40_years(authority: CertificateAuthority) -> None:
+    ca = x509.load_pem_x509_certificate(authority.ca_file.read_bytes())
+    assert ca.not_valid_before_utc < datetime.datetime.now(datetime.UTC)
+    assert ca.not_valid_after_utc.year - ca.not_valid_before_utc.year in (39, 40)
 
 
 def test_ensure_in_subprocess_creates_certificates_once_and_reports_failure(tmp_path: Path) -> None:

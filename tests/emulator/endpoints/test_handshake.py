@@ -27,6 +27,7 @@ from support.handshakes import (
     HOST,
     SSL_REQUEST,
     STARTUP,
+    buffered_bytes,
     build_client_hello,
     openssl_client_hello,
     random_chunks,
@@ -160,15 +161,15 @@ def test_buffer_overflow_is_protocol_violation_and_frees_buffer() -> None:
     for _ in range(MAX_BUFFERED_BYTES):
         parser.receive(tls_record(b"x"))
         event = parser.next_event()
-        peak_bytes = max(peak_bytes, parser.buffered_bytes)
+        peak_bytes = max(peak_bytes, buffered_bytes(parser))
         if event:
             break
     assert isinstance(event, ProtocolViolation)
     assert "too long" in event.message
     assert MAX_BUFFERED_BYTES - 10 < peak_bytes <= MAX_BUFFERED_BYTES + 6
-    assert parser.buffered_bytes == 0
+    assert buffered_bytes(parser) == 0
     parser.receive(bytes(1000))
-    assert parser.buffered_bytes == 0, "a finished parser buffers nothing"
+    assert buffered_bytes(parser) == 0, "a finished parser buffers nothing"
     assert parser.next_event() is None
 
 

@@ -20,6 +20,7 @@ from aurora_lab.emulator.endpoints.handshake import (
 from support.handshakes import (
     SSL_REQUEST,
     VALID_HANDSHAKES,
+    buffered_bytes,
     corrupted_handshake,
     split_into_records,
     tls_record,
@@ -43,7 +44,7 @@ def parse_and_check_invariants(received: list[bytes]) -> list[HandshakeEvent]:
             assert len(events) <= 3, (
                 "there are at most two replies (N to GSSENC, S to SSL) and one final event"
             )
-        assert parser.buffered_bytes <= MAX_BUFFERED_BYTES + len(data or b"")
+        assert buffered_bytes(parser) <= MAX_BUFFERED_BYTES + len(data or b"")
     assert all(isinstance(event, SendReply) and event.data in (b"S", b"N") for event in events[:-1])
     last = events[-1]
     assert isinstance(last, FINAL_EVENTS)
@@ -52,7 +53,7 @@ def parse_and_check_invariants(received: list[bytes]) -> list[HandshakeEvent]:
         assert last.sqlstate in ("08P01", "0A000")
     if isinstance(last, TlsHello) and last.server_name is not None:
         assert last.server_name.isprintable()
-    assert parser.buffered_bytes == 0
+    assert buffered_bytes(parser) == 0
     return events
 
 

@@ -22,10 +22,12 @@ from botocore import xform_name
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
+from aurora_lab.common.home import ACCOUNT, DEFAULT_REGION
 from aurora_lab.emulator.controlplane.api.application import ApiApplication
+from aurora_lab.emulator.controlplane.api.long_polling import LongPollSlots
 from aurora_lab.emulator.controlplane.api.models import service_model
 from aurora_lab.emulator.controlplane.api.server import HttpServer, start_http_server
-from aurora_lab.emulator.controlplane.moto.mount import create_wsgi_app
+from aurora_lab.emulator.controlplane.moto.mount import MotoMount
 from support.api.fuzzing import authorization_header
 from support.api.random_values import random_value
 
@@ -51,9 +53,15 @@ class StubProvider:
         return lambda **_: random_value(shape, random.Random(name)) if shape else {}
 
 
+def stub_application(providers: Mapping[str, object], moto: Any = None, lab: Any = None) -> ApiApplication:
+    slots = LongPollSlots()
+    moto = moto or MotoMount(long_poll_slots=slots)
+    return ApiApplication(providers, moto, lab, region=DEFAULT_REGION, account=ACCOUNT, long_poll_slots=slots)
+
+
 @contextmanager
 def serve_providers(providers: Mapping[str, object], **options: Any) -> Iterator[HttpServer]:
-    server = start_http_server(create_wsgi_app(providers, **options))
+    server = start_http_server(stub_application(providers, **options))
     try:
         yield server
     finally:
@@ -155,7 +163,9 @@ def post_rds(port: int, body: str, agent: str = "test", timeout: float = 30.0) -
 
 
 if __name__ == "__main__":
-    stub = start_http_server(create_wsgi_app({service: StubProvider(service) for service in NATIVE_SERVICES}))
+    stub = start_http_server(
+        stub_application({service: StubProvider(service) for service in NATIVE_SERVICES})
+    )
     print(stub.port, flush=True)
     sys.stdin.read()  # until the parent closes the pipe or exits
     stub.close()

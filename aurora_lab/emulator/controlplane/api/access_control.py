@@ -15,7 +15,7 @@ from __future__ import annotations
 import ipaddress
 import logging
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -71,7 +71,7 @@ class AccessControl:
             _is_ip_address(host) or _is_in_domains(host, ALLOWED_DOMAINS) or self._guests.allows_host(host)
         ):
             return ""
-        if host and _is_in_domains(host, tuple(_loopback_host_names())):
+        if host and _is_in_domains(host, _loopback_host_names()):
             return ""
         return (
             f"The local Aurora region does not answer to the name {header}, because a web page could have pointed "
@@ -128,7 +128,7 @@ def _is_ip_address(host: str) -> bool:
     return False
 
 
-def _is_in_domains(host: str, domains: tuple[str, ...]) -> bool:
+def _is_in_domains(host: str, domains: Iterable[str]) -> bool:
     return any(host == domain or host.endswith(f".{domain}") for domain in domains)
 
 
@@ -162,12 +162,8 @@ class GuestList:
 
     def allows_host(self, name: str) -> bool:
         """Return whether the name or a parent domain is allowed. S3 prepends bucket names."""
-        labels = name.split(".")
-        if self._allow_short_names and len(labels) == 1:
-            return True
-        return not self._read_entries("host").isdisjoint(
-            ".".join(labels[begin:]) for begin in range(len(labels))
-        )
+        is_short = "." not in name
+        return (self._allow_short_names and is_short) or _is_in_domains(name, self._read_entries("host"))
 
     def allows_origin(self, origin: str) -> bool:
         return origin.lower() in self._read_entries("page")

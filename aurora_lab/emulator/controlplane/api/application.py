@@ -107,7 +107,7 @@ class ApiApplication:
         self,
         providers: Mapping[str, object],
         fallback: FallbackServices,
-        lab_api: WSGIApplication | None,
+        lab_api: WSGIApplication,
         *,
         region: str,
         account: str,
@@ -134,7 +134,7 @@ class ApiApplication:
     def __call__(self, environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
         path = environ.get("PATH_INFO", "")
         is_head = environ["REQUEST_METHOD"] == "HEAD"
-        is_lab_request = self._lab_api is not None and f"{path}/".startswith(LAB_API_PREFIX)
+        is_lab_request = f"{path}/".startswith(LAB_API_PREFIX)
         request = read_request_head(environ)
         request_id = str(uuid.uuid4())
         try:
@@ -147,7 +147,7 @@ class ApiApplication:
                 else self._access_denied_response(error, request, request_id)
             )
             return send_response(response, start_response, is_head=is_head)
-        if is_lab_request and self._lab_api is not None:
+        if is_lab_request:
             return self._lab_api(environ, start_response)
         lesson = LESSON_APP_ID.search(request.header("user-agent"))
         with created_by(lesson[1] if lesson else USER):

@@ -15,7 +15,6 @@ from aurora_lab.emulator.controlplane.api.codec.error_responses import truncate_
 from aurora_lab.emulator.controlplane.api.codec.validation import InvalidInputError, validate_params
 from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpRequest, HttpResponse
 from aurora_lab.emulator.controlplane.api.errors import not_implemented_error
-from aurora_lab.emulator.controlplane.api.models import service_model
 from aurora_lab.emulator.controlplane.api.pagination import Paginator, find_paginator
 
 if TYPE_CHECKING:
@@ -144,26 +143,3 @@ def _inspect_keywords(function: ProviderMethod) -> tuple[frozenset[str], bool]:
     signature_params = inspect.signature(function).parameters.values()
     names = frozenset(p.name for p in signature_params if p.kind in (p.KEYWORD_ONLY, p.POSITIONAL_OR_KEYWORD))
     return names, any(p.kind is p.VAR_KEYWORD for p in signature_params)
-
-
-def find_provider_mismatches(service: str, provider: type) -> list[str]:
-    """Return the differences between a provider's methods and the service model. Used by tests."""
-    model = service_model(service)
-    operations = {provider_method_name(name): model.operation_model(name) for name in model.operation_names}
-    mismatches = []
-    for name, function in inspect.getmembers(provider, inspect.isfunction):
-        if name.startswith("_"):
-            continue
-        if name not in operations:
-            mismatches.append(f"{name}: {service} has no such operation")
-            continue
-        shape: Any = operations[name].input_shape
-        known, required = (set(shape.members), set(shape.required_members)) if shape else (set(), set())
-        for parameter in inspect.signature(function).parameters.values():
-            if parameter.kind is not parameter.KEYWORD_ONLY:
-                continue
-            if parameter.name not in known:
-                mismatches.append(f"{name}: {parameter.name} is not a parameter of the operation")
-            elif parameter.default is parameter.empty and parameter.name not in required:
-                mismatches.append(f"{name}: {parameter.name} needs a default, because clients may omit it")
-    return mismatches

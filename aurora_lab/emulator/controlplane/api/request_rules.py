@@ -17,7 +17,6 @@ from collections.abc import Mapping
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.codec.base import UNSET_VALUES
-from aurora_lab.emulator.controlplane.api.dispatch import known_parameters
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 
 
@@ -46,20 +45,3 @@ class RequestRules:
             if params.get(name) not in UNSET_VALUES:
                 code = "InvalidParameterCombination" if self.service == "rds" else "ValidationException"
                 raise AwsError(code, f"{name} is not offered by this local region: {reason}.")
-
-    def find_mismatches(self) -> list[str]:
-        """Return the differences between the table and AWS's model. Used by tests."""
-        # Use the pinned botocore's parameters. Newer ones are refused before any action sees them.
-        members = {name for name in known_parameters(self.service, self.operation) or () if "." not in name}
-        listed = [*self.applied, *self.recorded, *self.refused]
-        return [
-            *(
-                f"{name}: not listed as applied, recorded or refused"
-                for name in sorted(members - set(listed))
-            ),
-            *(f"{name}: the operation has no such member" for name in sorted(set(listed) - members)),
-            *(
-                f"{name}: listed twice"
-                for name in sorted({name for name in listed if listed.count(name) > 1})
-            ),
-        ]

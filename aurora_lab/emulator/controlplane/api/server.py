@@ -6,7 +6,6 @@ import contextlib
 import errno
 import logging
 import socket
-import sys
 import threading
 import uuid
 from typing import TYPE_CHECKING, Any
@@ -24,6 +23,7 @@ from aurora_lab.emulator.controlplane.api.codec.error_responses import build_err
 from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpRequest
 from aurora_lab.emulator.controlplane.api.errors import AwsError, disk_full_error
 from aurora_lab.emulator.endpoints import peers
+from aurora_lab.emulator.endpoints.addresses import create_listener
 
 if TYPE_CHECKING:
     from _typeshed.wsgi import WSGIApplication
@@ -166,7 +166,7 @@ class HttpServer:
     def __init__(self, app: WSGIApplication, host: str, port: int) -> None:
         self._app = app
         # Bind the socket here, because waitress would leak its threads if binding failed.
-        listener = _bind_socket(host, port)
+        listener = create_listener(host, port)
         self._socket_map: dict[int, Any] = {}
         self._closed = False
         self._pool_lock = threading.Lock()
@@ -245,19 +245,6 @@ class HttpServer:
         with contextlib.suppress(OSError):
             self._server.trigger.pull_trigger(run)
         done.wait(CLOSE_TIMEOUT_SECONDS)
-
-
-def _bind_socket(host: str, port: int) -> socket.socket:
-    family = socket.AF_INET6 if ":" in host else socket.AF_INET
-    listener = socket.socket(family, socket.SOCK_STREAM)
-    try:
-        if sys.platform != "win32":  # on Windows it would let two servers share a port
-            listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        listener.bind((host, port))
-    except OSError:
-        listener.close()
-        raise
-    return listener
 
 
 def start_http_server(app: WSGIApplication, host: str = "127.0.0.1", port: int = 0) -> HttpServer:

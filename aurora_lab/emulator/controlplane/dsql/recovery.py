@@ -15,6 +15,7 @@ from pathlib import Path
 from time import sleep
 from typing import Any
 
+from aurora_lab.emulator.controlplane.api.codec.scalars import to_utc_datetime
 from aurora_lab.emulator.controlplane.dsql.documents import (
     DELETED_DSQL_CLUSTER,
     DSQL_CLUSTER,
@@ -91,8 +92,7 @@ def _parse_target_time(target: dict[str, Any]) -> float:
     value = target.get("timestamp")
     if value is None:
         raise validation_error("The target needs a timestamp or a timespec.")
-    target_time: datetime = datetime.fromisoformat(value) if isinstance(value, str) else value
-    return (target_time if target_time.tzinfo else target_time.replace(tzinfo=UTC)).timestamp()
+    return to_utc_datetime(value).timestamp()
 
 
 def _real_recovery_period(region: RegionState, cluster: DsqlCluster) -> timedelta:

@@ -1,4 +1,4 @@
-"""Serves supporting AWS services with moto on the region's port, and builds the region's WSGI application.
+"""Serves supporting AWS services with moto on the region's port.
 
 moto is imported lazily at the first request to one of them, which costs 0.4 s and 20 MB. Its state is in memory.
 `persistence/` restores a service's resources at its first request, and commits each change before it is answered.
@@ -9,15 +9,13 @@ from __future__ import annotations
 import importlib
 import logging
 import threading
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, nullcontext
-from datetime import datetime
 from functools import partial
 from pkgutil import resolve_name
 from typing import TYPE_CHECKING, Any, Final
 
 from aurora_lab.common.home import ACCOUNT, DEFAULT_REGION
-from aurora_lab.emulator.controlplane.api.application import ApiApplication, FallbackServices
 from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpResponse
 from aurora_lab.emulator.controlplane.api.errors import AwsError, not_implemented_error
 from aurora_lab.emulator.controlplane.api.long_polling import LongPollSlots
@@ -155,11 +153,6 @@ class MotoMount:
                 else:
                     region.store.put(Kind(kind), name, record)
 
-    def discard_metrics(self, since: datetime, resources: Collection[str]) -> None:
-        """See `MetricStore.discard`."""
-        if self._persist_in is not None:
-            self._persist_in.metrics.discard(since, resources)
-
     @contextmanager
     def _locked_app(self, service: str) -> Iterator[WSGIApplication]:
         """Yield a service's WSGI application while holding the lock on moto's data, and run the hooks around it."""
@@ -282,28 +275,3 @@ def _call_wsgi_app(app: WSGIApplication, environ: WSGIEnvironment) -> HttpRespon
     dropped = {"connection"} if environ["REQUEST_METHOD"] == "HEAD" else {"connection", "content-length"}
     response_headers = {name: value for name, value in headers if name.lower() not in dropped}
     return HttpResponse(int(status.split(" ", 1)[0]), b"".join(written) + body, response_headers)
-
-
-def create_wsgi_app(
-    providers: Mapping[str, object],
-    fallback: FallbackServices | None = None,
-    lab: WSGIApplication | None = None,
-    *,
-    region: str = DEFAULT_REGION,
-    account: str = ACCOUNT,
-    held_answers: int = 32,
-) -> ApiApplication:
-    """Return the WSGI application for one region.
-
-    `providers` maps botocore's name of each natively implemented service to an object with one method per operation,
-    such as `def describe_db_clusters(self, context, *, DBClusterIdentifier=None, ...)`. A method returns the response
-    as a dict or raises AwsError.
-
-    `fallback` handles the other services and defaults to moto. `lab` handles paths below `/_lab/`. `held_answers`
-    limits how many long polls may wait at once. The HTTP server needs more threads than that.
-    """
-    long_poll_slots = LongPollSlots(held_answers)
-    fallback = fallback or MotoMount(long_poll_slots=long_poll_slots)
-    return ApiApplication(
-        providers, fallback, lab, region=region, account=account, long_poll_slots=long_poll_slots
-    )

@@ -15,9 +15,10 @@ import time
 import uuid
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from datetime import UTC, datetime
+from datetime import datetime
 from typing import Any
 
+from aurora_lab.emulator.controlplane.api.codec.scalars import to_utc_datetime
 from aurora_lab.emulator.controlplane.api.errors import not_implemented_error
 from aurora_lab.emulator.controlplane.state.arns import parse_arn
 
@@ -191,8 +192,4 @@ def _compact_json(value: Any) -> str:
 
 def _format_event_time(when: float | datetime) -> str:
     """Format a time as AWS's events do. moto's naive datetimes are in UTC."""
-    if not isinstance(when, datetime):
-        when = datetime.fromtimestamp(when, UTC)
-    elif when.tzinfo is not None:
-        when = when.astimezone(UTC)
-    return when.strftime("%Y-%m-%dT%H:%M:%SZ")
+    return to_utc_datetime(when).strftime("%Y-%m-%dT%H:%M:%SZ")

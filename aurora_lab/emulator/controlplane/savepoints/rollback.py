@@ -221,7 +221,6 @@ class Rollback:
         region.connection_log.discard(since, identifiers)
         region.metrics.discard(datetime.fromisoformat(since), identifiers)
         region.frontend.resolver.flush_cache()
-        self._find_mount(region).discard_metrics(datetime.fromisoformat(since), identifiers)
 
 
 def _in(region: RegionState, resources: Sequence[Resource]) -> list[Resource]:

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from datetime import UTC, datetime, timedelta
+from datetime import datetime, timedelta
 
+from aurora_lab.emulator.controlplane.api.codec.scalars import to_utc_datetime
 from aurora_lab.emulator.controlplane.state.common import (
     Filters,
     invalid_parameter_combination,
@@ -48,7 +49,7 @@ class EventActions(Actions):
         events = [
             {**{name: event[name] for name in RESPONSE_FIELDS}, "Date": event["at"]}
             for event in self.region.store.events()
-            if start <= _parse_time(event["at"]) <= end
+            if start <= to_utc_datetime(event["at"]) <= end
             and SourceType in (None, event["SourceType"])
             and (SourceIdentifier is None or event["SourceIdentifier"] == SourceIdentifier.lower())
             and (not EventCategories or set(EventCategories) & set(event["EventCategories"]))
@@ -80,18 +81,13 @@ class EventActions(Actions):
             raise invalid_parameter_value(
                 f"Invalid value {minutes} for parameter Duration: it must be at least 1 minute."
             )
-        now = _parse_time(self.region.now())
-        last = _parse_time(end) if end is not None else now
+        now = to_utc_datetime(self.region.now())
+        last = to_utc_datetime(end) if end is not None else now
         # The duration applies only without a start, and counts back from the end.
         duration = (
             min(timedelta(minutes=minutes), EVENT_RETENTION) if minutes is not None else DEFAULT_DURATION
         )
-        first = _parse_time(start) if start is not None else last - duration
+        first = to_utc_datetime(start) if start is not None else last - duration
         if first > last:
             raise invalid_parameter_combination("StartTime must be earlier than EndTime.")
         return max(first, now - EVENT_RETENTION), last
-
-
-def _parse_time(value: datetime | str) -> datetime:
-    parsed = datetime.fromisoformat(value) if isinstance(value, str) else value
-    return parsed if parsed.tzinfo else parsed.replace(tzinfo=UTC)

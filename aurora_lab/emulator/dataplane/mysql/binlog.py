@@ -152,11 +152,6 @@ def read_transactions(file: Path) -> Iterator[Transaction]:
             offset = stream.seek(end)
 
 
-def read_commit_times(file: Path) -> Iterator[tuple[int, float]]:
-    """Yield each transaction's offset and its commit time in seconds since the epoch."""
-    return ((transaction.position, transaction.committed_at) for transaction in read_transactions(file))
-
-
 def _read_event(stream: BinaryIO) -> tuple[int, bytes] | None:
     """Return the type and body of the next event, or None if no complete event is left."""
     if len(header := stream.read(_HEADER.size)) < _HEADER.size:

@@ -12,11 +12,9 @@ import pytest
 from aurora_lab.emulator.controlplane.api.application import ApiApplication
 from aurora_lab.emulator.controlplane.api.codec.select import select_codec
 from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpRequest
-from aurora_lab.emulator.controlplane.api.dispatch import find_provider_mismatches
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
-from aurora_lab.emulator.controlplane.moto.mount import create_wsgi_app
 from support.api.fuzzing import authorization_header
-from support.api.stub_server import StubProvider, call_wsgi, parse_xml_error, rds_error
+from support.api.stub_server import StubProvider, call_wsgi, parse_xml_error, rds_error, stub_application
 
 REQUIRED = "DBClusterIdentifier=c&Engine=aurora-postgresql"
 
@@ -71,7 +69,7 @@ class StubAutoScaling:
 
 @pytest.fixture
 def app() -> ApiApplication:
-    return create_wsgi_app(
+    return stub_application(
         {"rds": StubRds(), "application-autoscaling": StubAutoScaling(), "dsql": StubProvider("dsql")}
     )
 
@@ -271,7 +269,7 @@ def test_only_lab_path_prefix_is_routed_to_lab_api_without_signature() -> None:
         start("200 OK", [])
         return [environ["PATH_INFO"].encode()]
 
-    app = create_wsgi_app({}, lab=lab)
+    app = stub_application({}, lab=lab)
     assert call_wsgi(app, path="/_lab/status", Authorization="")[2] == b"/_lab/status"
     assert call_wsgi(app, path="/_laboratory", Authorization="")[0] == 403
 
@@ -342,19 +340,3 @@ def test_input_echoed_in_error_is_truncated_and_sanitized(app: ApiApplication) -
 def test_forged_pagination_marker_is_rejected(app: ApiApplication) -> None:
     forged = base64.b64encode(b"20:DescribeEvents").decode().replace("=", "%3D")
     assert rds_error(app, "DescribeEvents", f"Marker={forged}")[1] == "InvalidParameterValue"
-
-
-def test_find_provider_mismatches_lists_methods_that_differ_from_api_model() -> None:
-    class MismatchedProvider:
-        def describe_db_clusters(self, *, DBClusterIdentifier: str, Typo: str = "") -> None: ...
-
-        def describe_clusters(self) -> None: ...
-
-        def delete_db_cluster(self, *, DBClusterIdentifier: str, **_: object) -> None: ...
-
-    assert find_provider_mismatches("rds", MismatchedProvider) == [
-        "describe_clusters: rds has no such operation",
-        "describe_db_clusters: DBClusterIdentifier needs a default, because clients may omit it",
-        "describe_db_clusters: Typo is not a parameter of the operation",
-    ]
-    assert find_provider_mismatches("rds", StubRds) == []

@@ -10,11 +10,12 @@ from typing import Any
 import pytest
 
 import aurora_lab
-from aurora_lab.emulator.controlplane.api.dispatch import provider_method_name
+from aurora_lab.emulator.controlplane.api.dispatch import known_parameters, provider_method_name
 from aurora_lab.emulator.controlplane.api.models import service_model
 from aurora_lab.emulator.controlplane.api.pagination import find_paginator
 from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
 from aurora_lab.emulator.controlplane.api_coverage import parameter_support
+from aurora_lab.emulator.controlplane.dsql import request_rules as dsql_rules
 from aurora_lab.emulator.controlplane.rds_api.provider import RdsProvider
 
 PACKAGE = Path(aurora_lab.__file__).parent
@@ -40,12 +41,15 @@ def find_all_rules() -> dict[str, RequestRules]:
     return rules
 
 
-ALL_RULES = find_all_rules()
+ALL_RULES = find_all_rules() | {f"dsql.{rules.operation}": rules for rules in dsql_rules.ALL_RULES}
 
 
 @pytest.mark.parametrize("qualified_name", ALL_RULES)
 def test_rules_match_parameters_of_their_operation(qualified_name: str) -> None:
-    assert ALL_RULES[qualified_name].find_mismatches() == []
+    rules = ALL_RULES[qualified_name]
+    # These are the pinned botocore's. Newer parameters are refused before any action sees them.
+    members = [name for name in known_parameters(rules.service, rules.operation) or () if "." not in name]
+    assert sorted([*rules.applied, *rules.recorded, *rules.refused]) == sorted(members)
 
 
 def unnamed_parameters(operation: str) -> set[str]:

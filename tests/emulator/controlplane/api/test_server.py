@@ -14,11 +14,10 @@ import pytest
 from waitress.channel import HTTPChannel
 
 from aurora_lab.emulator.controlplane.api.server import HttpServer, start_http_server
-from aurora_lab.emulator.controlplane.moto.mount import create_wsgi_app
 from support import TESTS_FOLDER
 from support.api.fuzzing import build_request
 from support.api.raw_http import RawRequest, find_response_problem, parse_response, send_raw
-from support.api.stub_server import StubProvider, boto_client, post_rds, serve_providers
+from support.api.stub_server import StubProvider, boto_client, post_rds, serve_providers, stub_application
 from support.commands import run_command
 
 DESCRIBE_CLUSTERS = b"Action=DescribeDBClusters&Version=2014-10-31"
@@ -103,7 +102,7 @@ def test_100_concurrent_clients_all_get_200(server: HttpServer) -> None:
 
 
 def test_server_picks_other_port_if_requested_port_is_in_use(server: HttpServer) -> None:
-    other = start_http_server(create_wsgi_app({}), "127.0.0.1", server.port)
+    other = start_http_server(stub_application({}), "127.0.0.1", server.port)
     try:
         assert other.port != server.port
         assert post_rds(other.port, DESCRIBE_CLUSTERS.decode())[0] == 501
@@ -113,12 +112,12 @@ def test_server_picks_other_port_if_requested_port_is_in_use(server: HttpServer)
 
 def test_binding_to_non_local_address_raises_os_error() -> None:
     with pytest.raises(OSError, match="assign"):
-        start_http_server(create_wsgi_app({}), "192.0.2.1", 0)
+        start_http_server(stub_application({}), "192.0.2.1", 0)
 
 
 def test_close_releases_port_threads_and_idle_connections() -> None:
     before = set(threading.enumerate())
-    server = start_http_server(create_wsgi_app({"rds": EmptyRds()}))
+    server = start_http_server(stub_application({"rds": EmptyRds()}))
     with socket.create_connection(("127.0.0.1", server.port), timeout=10) as idle:
         assert post_rds(server.port, DESCRIBE_CLUSTERS.decode())[0] == 200
         server.close()
@@ -127,7 +126,7 @@ def test_close_releases_port_threads_and_idle_connections() -> None:
     assert set(threading.enumerate()) <= before
     with pytest.raises(ConnectionRefusedError):
         socket.create_connection(("127.0.0.1", server.port), timeout=5)
-    again = start_http_server(create_wsgi_app({"rds": EmptyRds()}), port=server.port)
+    again = start_http_server(stub_application({"rds": EmptyRds()}), port=server.port)
     assert again.port == server.port
     again.close()
 
@@ -136,13 +135,13 @@ def test_close_releases_port_threads_and_idle_connections() -> None:
 def test_moto_is_imported_only_on_first_request_to_moto_service() -> None:
     program = """
 import sys
-from aurora_lab.emulator.controlplane.moto.mount import create_wsgi_app
+from support.api.stub_server import stub_application
 from aurora_lab.emulator.controlplane.api.server import start_http_server
 from support.api.stub_server import boto_client, post_rds
 class Clusters:
     def describe_db_clusters(self):
         return {}
-server = start_http_server(create_wsgi_app({"rds": Clusters()}))
+server = start_http_server(stub_application({"rds": Clusters()}))
 status, _ = post_rds(server.port, "Action=DescribeDBClusters&Version=2014-10-31")
 assert status == 200, status
 post_rds(server.port, "Action=CreateDBCluster&Version=2014-10-31&DBClusterIdentifier=a&Engine=b")
@@ -162,10 +161,13 @@ server.close()
 def test_server_with_rds_model_uses_under_45_mb() -> None:
     program = """
 import psutil
-from aurora_lab.emulator.controlplane.moto.mount import create_wsgi_app
+from aurora_lab.emulator.controlplane.moto.mount import MotoMount
+from aurora_lab.emulator.controlplane.api.application import ApiApplication
+from aurora_lab.emulator.controlplane.api.long_polling import LongPollSlots
 from aurora_lab.emulator.controlplane.api.server import start_http_server
 from aurora_lab.emulator.controlplane.api.models import service_model
-server = start_http_server(create_wsgi_app({}))
+app = ApiApplication({}, MotoMount(), None, region="us-west-2", account="0", long_poll_slots=LongPollSlots())
+server = start_http_server(app)
 service_model("rds")
 print(psutil.Process().memory_full_info().uss)
 server.close()

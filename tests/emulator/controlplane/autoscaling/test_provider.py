@@ -11,9 +11,7 @@ import pytest
 from botocore import xform_name
 from botocore.exceptions import ClientError
 
-from aurora_lab.emulator.controlplane.api.dispatch import find_provider_mismatches
 from aurora_lab.emulator.controlplane.api.models import service_model
-from aurora_lab.emulator.controlplane.autoscaling.provider import ScalingProvider
 from support.api.random_values import random_value
 from support.api.stub_server import boto_client, expect_client_error, serve_providers
 from support.fakes.autoscaling import (
@@ -37,10 +35,6 @@ def region(tmp_path: Path) -> Iterator[FakeScalingRegion]:
 def client(region: FakeScalingRegion) -> Iterator[Any]:
     with serve_providers({"application-autoscaling": region.provider}) as server:
         yield boto_client(server, "application-autoscaling", parameter_validation=False)
-
-
-def test_provider_methods_match_api_model() -> None:
-    assert find_provider_mismatches("application-autoscaling", ScalingProvider) == []
 
 
 def test_scalable_target_is_registered_updated_and_deregistered(client: Any) -> None:

@@ -125,7 +125,6 @@ def test_limit_enforcement_adds_no_visible_trigger(cluster: DsqlCluster) -> None
 
 
 def test_request_rules_cover_every_action_and_parameter() -> None:
-    assert {table.operation: table.find_mismatches() for table in ALL_RULES if table.find_mismatches()} == {}
     methods = {name for name, _ in inspect.getmembers(DsqlProvider, inspect.isfunction) if name[0] != "_"}
     assert {provider_method_name(table.operation) for table in ALL_RULES} == methods
 

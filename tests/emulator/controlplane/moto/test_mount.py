@@ -17,8 +17,7 @@ from botocore.exceptions import ClientError, ReadTimeoutError
 
 from aurora_lab.emulator.controlplane.api.server import HttpServer
 from aurora_lab.emulator.controlplane.moto import mount as moto_mount
-from aurora_lab.emulator.controlplane.moto.mount import create_wsgi_app
-from support.api.stub_server import boto_client, call_wsgi, serve_providers
+from support.api.stub_server import boto_client, call_wsgi, serve_providers, stub_application
 
 
 @pytest.fixture(scope="module")
@@ -218,7 +217,7 @@ def test_operation_missing_in_moto_returns_not_implemented(server: HttpServer) -
 
 def test_s3_request_without_operation_causes_no_server_error() -> None:
     """The request has S3's legacy signature and no bucket. Some versions of moto treat it as ListBuckets."""
-    app = create_wsgi_app({}, moto_mount.MotoMount())
+    app = stub_application({}, moto_mount.MotoMount())
     status, _, body = call_wsgi(app, "Action=DescribeDBClusters", Authorization="AWS key:signature")
     if status == 200:
         assert b"<ListAllMyBucketsResult" in body
@@ -244,7 +243,7 @@ def test_moto_html_page_or_exception_becomes_aws_error(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     mount = moto_mount.MotoMount()
-    app = create_wsgi_app({}, mount)
+    app = stub_application({}, mount)
     signed = {
         "Authorization": "AWS4-HMAC-SHA256 Credential=a/b/us-west-2/kms/aws4_request, SignedHeaders=h, Signature=0"
     }

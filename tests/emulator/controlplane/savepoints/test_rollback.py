@@ -153,7 +153,6 @@ def test_evidence_of_the_undone_cell_is_discarded(lab):
     since = lab.storage.open(LESSON).read(lab.runs[-1]).at
     names = {"shop", "shop-1", "undone", "undone-1"}
     west.connection_log.discard.assert_called_once_with(since, names)
-    west.moto.discard_metrics.assert_called_once_with(datetime.fromisoformat(since), names)
 
 
 def test_faults_and_listeners_of_removed_resources_are_released(lab, monkeypatch):

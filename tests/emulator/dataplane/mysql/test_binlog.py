@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.emulator.dataplane.mysql.binlog import MAGIC, read_commit_times
+from aurora_lab.emulator.dataplane.mysql.binlog import MAGIC, read_transactions
 
 TAGGED = """02 72 00 00 00 02 b5 02 f1 02 56 d8 f9 03 bd 02 22 c5 03 c5 02 c8 04 f1 03 00 00 00 02 04 04 06 08 73 68 6f
 70 08 08 0a 0c 0c 7f 8c b9 8f 5f 49 63 06 10 29 04 12 93 d0 09 c3 65 3d bf"""
@@ -26,6 +26,6 @@ def test_commit_times_are_read_from_tagged_gtid_events(tmp_path: Path) -> None:
     first, second = (pack_event(42, bytes.fromhex(each)) for each in (TAGGED, REPLICATED))
     file = tmp_path / "binlog.000001"
     file.write_bytes(MAGIC + first + pack_event(2, b"BEGIN") + second + first[:-1])
-    commit_times = dict(read_commit_times(file))
+    commit_times = {item.position: item.committed_at for item in read_transactions(file)}
     assert list(commit_times) == [4, 4 + len(first) + 24], "the half-written event is skipped"
     assert list(commit_times.values()) == pytest.approx([1798016647.281036, 1798016647.327074], abs=1e-6)

@@ -497,11 +497,11 @@ def test_truncated_binlog_is_read_up_to_last_complete_event(
 ) -> None:
     shared_mysql_cluster.query(shared_mysql_cluster.one, INSERT_SQL)
     newest = binlog.list_binlog_files(shared_mysql_cluster.plane.layout.seed)[-1]
-    commits = list(binlog.read_commit_times(newest))
+    commits = [(item.position, item.committed_at) for item in binlog.read_transactions(newest)]
     assert abs(commits[-1][1] - time.time()) < 60
     torn = tmp_path / "binlog.000001"
     torn.write_bytes(newest.read_bytes()[: commits[-1][0] + 30])
-    assert list(binlog.read_commit_times(torn)) == commits[:-1]
+    assert [(item.position, item.committed_at) for item in binlog.read_transactions(torn)] == commits[:-1]
 
 
 def test_new_volume_has_marker_that_suppresses_strict_mode_notice(shared_mysql_cluster: MySqlCluster) -> None:

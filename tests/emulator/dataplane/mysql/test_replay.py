@@ -137,7 +137,7 @@ def image(original_image: Path, shared_mysql_cluster: MySqlCluster) -> Iterator[
 
 
 def drop_last_transaction(file: Path) -> None:
-    os.truncate(file, list(binlog.read_commit_times(file))[-1][0])
+    os.truncate(file, list(binlog.read_transactions(file))[-1].position)
 
 
 @pytest.mark.parametrize(
@@ -145,7 +145,7 @@ def drop_last_transaction(file: Path) -> None:
 )
 def test_missing_binlog_file_fails_only_restores_that_need_it(image: Path, index: int, message: str) -> None:
     files = binlog.list_binlog_files(image / "log")
-    ((_, earlier_commit),) = binlog.read_commit_times(files[-3])
+    (earlier_commit,) = (item.committed_at for item in binlog.read_transactions(files[-3]))
     files[index].unlink()
     for until in (None, time.time()):
         with pytest.raises(BackupError, match=message):
@@ -161,7 +161,8 @@ def test_truncated_last_binlog_file_fails_restore(image: Path) -> None:
 
 def test_half_written_transaction_is_not_replayed(image: Path) -> None:
     last = binlog.list_binlog_files(image / "log")[-1]
-    content, ((position, _),) = last.read_bytes(), binlog.read_commit_times(last)
+    content = last.read_bytes()
+    (position,) = (item.position for item in binlog.read_transactions(last))
     with last.open("ab") as file:
         file.write(content[position:-5])
     assert replay.plan_replay(image, None)[-1].files[last] == len(content)

@@ -53,6 +53,11 @@ def find_operation(service: ServiceModel, name: str) -> OperationModel | None:
     return service.operation_model(name) if name in service.operation_names else None
 
 
+def wire_name(shape: Shape, default: str) -> str:
+    """Return the name that a member or an item has in requests and responses."""
+    return str(shape.serialization.get("name", default))
+
+
 def json_validation_error(violations: Sequence[ParamViolation], operation: OperationModel) -> AwsError:
     """Return the JSON protocols' validation error, which lists the violations in AWS's wording."""
     marker_violation = next((p for p in violations if p.rule == "marker"), None)

@@ -13,6 +13,7 @@ from aurora_lab.emulator.controlplane.api.codec.base import (
     UNSET_VALUES,
     find_operation,
     json_validation_error,
+    wire_name,
 )
 from aurora_lab.emulator.controlplane.api.codec.error_responses import (
     WireProtocol,
@@ -25,11 +26,11 @@ from aurora_lab.emulator.controlplane.api.codec.scalars import (
     TypeMismatchError,
     decode_base64,
     encode_base64,
-    format_timestamp,
     parse_timestamp,
     require_finite,
     require_integer_range,
     require_storable_text,
+    to_epoch_seconds,
 )
 from aurora_lab.emulator.controlplane.api.codec.validation import InvalidInputError, ParamPath, ParamViolation
 from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpRequest, HttpResponse
@@ -47,7 +48,6 @@ MAX_NESTING_DEPTH = 64
 """The maximum depth of a request's document. A limit is needed because some shapes are recursive."""
 
 CBOR_HEADERS = {"Content-Type": "application/cbor", "smithy-protocol": "rpc-v2-cbor"}
-NON_BODY_LOCATIONS = ("uri", "querystring", "header", "headers", "statusCode")
 
 
 def parse_json_body(body: bytes) -> Any:
@@ -92,13 +92,13 @@ def _find_unmodelled(shape: Any, value: Any, prefix: str = "") -> list[str]:
         for item in value.values():
             names += _find_unmodelled(shape.value, item, prefix)
     elif shape.type_name == "structure" and not shape.is_document_type:
-        members = {member.serialization.get("name", name): member for name, member in shape.members.items()}
+        members = {wire_name(member, name): member for name, member in shape.members.items()}
         for name, item in value.items():
             if item in UNSET_VALUES:
                 continue
             if name not in members:
                 names.append(f"{prefix}{name}")
-            elif members[name].serialization.get("location") not in NON_BODY_LOCATIONS:
+            elif "location" not in members[name].serialization:
                 names += _find_unmodelled(members[name], item, f"{prefix}{name}.")
     return names
 
@@ -110,7 +110,7 @@ def _decode_structure(shape: Any, value: Any, path: ParamPath) -> Any:
         raise TypeMismatchError
     parsed = {}
     for name, member in shape.members.items():
-        item = value.get(member.serialization.get("name", name))
+        item = value.get(wire_name(member, name))
         if item is not None:
             parsed[name] = decode_value(member, item, (*path, name))
     return parsed
@@ -156,11 +156,10 @@ def _decode_boolean(_shape: Any, value: Any, _path: ParamPath) -> bool:
     return value
 
 
-def _decode_timestamp(shape: Any, value: Any, _path: ParamPath) -> Any:
+def _decode_timestamp(_shape: Any, value: Any, _path: ParamPath) -> Any:
     if isinstance(value, bool) or not isinstance(value, (str, int, float)):
         raise TypeMismatchError
-    time_format = shape.serialization.get("timestampFormat")
-    return parse_timestamp(value, time_format or ("iso8601" if isinstance(value, str) else "unixtimestamp"))
+    return parse_timestamp(value)
 
 
 def _decode_blob(_shape: Any, value: Any, _path: ParamPath) -> bytes:
@@ -193,7 +192,7 @@ def encode_value(shape: Any, value: Any) -> Any:
         if shape.is_document_type:
             return value
         return {
-            member.serialization.get("name", name): encode_value(member, item)
+            wire_name(member, name): encode_value(member, item)
             for name, member in shape.members.items()
             if (item := value.get(name)) is not None
         }
@@ -204,7 +203,7 @@ def encode_value(shape: Any, value: Any) -> Any:
     if kind == "map":
         return {key: encode_value(shape.value, item) for key, item in value.items()}
     if kind == "timestamp":
-        return format_timestamp(value, shape.serialization.get("timestampFormat", "unixtimestamp"))
+        return to_epoch_seconds(value)
     return encode_base64(value) if kind == "blob" else value
 
 
@@ -259,7 +258,8 @@ class JsonCodec:
         shape = operation.output_shape
         document = {} if shape is None else encode_value(shape, output)
         headers = {"Content-Type": self.content_type, "x-amzn-RequestId": request_id}
-        return HttpResponse(200, json.dumps(document, allow_nan=False).encode(), headers)
+        status = int(operation.http.get("responseCode", 200))
+        return HttpResponse(status, json.dumps(document, allow_nan=False).encode(), headers)
 
     def serialize_error(self, error: AwsError, request_id: str) -> HttpResponse:
         if "awsQueryCompatible" not in self.service.metadata:

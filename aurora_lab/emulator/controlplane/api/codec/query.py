@@ -1,4 +1,4 @@
-"""The query protocol of RDS, STS and IAM: form fields in, XML out."""
+"""The query protocol of RDS and CloudWatch: form fields in, XML out. Neither has flattened lists or maps."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from aurora_lab.emulator.controlplane.api.codec.base import find_operation
+from aurora_lab.emulator.controlplane.api.codec.base import find_operation, wire_name
 from aurora_lab.emulator.controlplane.api.codec.error_responses import (
     XML_CONTENT_TYPE,
     WireProtocol,
@@ -175,11 +175,11 @@ def _build_field_tree(fields: Mapping[str, str]) -> FieldNode:
 
 def _find_unmodelled(shape: Any, node: FieldNode, prefix: str) -> Iterator[str]:
     if shape.type_name == "list":
-        for container in [node] if shape.serialization.get("flattened") else node.children.values():
+        for container in node.children.values():
             for item in container.children.values():
                 yield from _find_unmodelled(shape.member, item, prefix)
     elif shape.type_name == "structure":
-        members = {_wire_name(member, name): member for name, member in shape.members.items()}
+        members = {wire_name(member, name): member for name, member in shape.members.items()}
         for name, child in node.children.items():
             if name in members:
                 yield from _find_unmodelled(members[name], child, f"{prefix}{name}.")
@@ -207,7 +207,7 @@ def _parse_structure(shape: Any, node: FieldNode, path: ParamPath) -> dict[str, 
     _reject_scalar_value(shape, node, path)
     parsed = {}
     for name, member in shape.members.items():
-        child = node.children.get(_wire_name(member, name))
+        child = node.children.get(wire_name(member, name))
         if child is not None:
             parsed[name] = _parse_value(member, child, (*path, name))
     return parsed
@@ -215,10 +215,9 @@ def _parse_structure(shape: Any, node: FieldNode, path: ParamPath) -> dict[str, 
 
 def _parse_list(shape: Any, node: FieldNode, path: ParamPath) -> list[Any]:
     _reject_scalar_value(shape, node, path)
-    flat = shape.serialization.get("flattened")
     # RDS has its own item names (`Tags.Tag.1`), but its documentation mostly uses `Tags.member.1`. Accept both.
-    item_name = shape.member.serialization.get("name", "member")
-    containers = [node] if flat else [node.children[n] for n in {item_name, "member"} if n in node.children]
+    item_name = wire_name(shape.member, "member")
+    containers = [node.children[n] for n in {item_name, "member"} if n in node.children]
     items: dict[int, FieldNode] = {}
     for container in containers:
         for key, child in container.children.items():
@@ -233,9 +232,9 @@ def _parse_list(shape: Any, node: FieldNode, path: ParamPath) -> list[Any]:
 
 def _parse_map(shape: Any, node: FieldNode, path: ParamPath) -> dict[str, Any]:
     _reject_scalar_value(shape, node, path)
-    container = node if shape.serialization.get("flattened") else node.children.get("entry", FieldNode())
-    key_name = _wire_name(shape.key, "key")
-    value_name = _wire_name(shape.value, "value")
+    container = node.children.get("entry", FieldNode())
+    key_name = wire_name(shape.key, "key")
+    value_name = wire_name(shape.value, "value")
     parsed = {}
     for position, entry in container.children.items():
         key = entry.children.get(key_name)
@@ -255,15 +254,11 @@ def _reject_scalar_value(shape: Shape, node: FieldNode, path: ParamPath) -> None
         raise _type_error(shape, node.value, path)
 
 
-def _wire_name(shape: Shape, name: str) -> str:
-    return str(shape.serialization.get("name", name))
-
-
 def _type_error(shape: Any, value: str, path: ParamPath) -> InvalidInputError:
     expected = TYPE_DESCRIPTIONS[shape.type_name]
-    if shape.type_name == "list" and not shape.serialization.get("flattened"):
+    if shape.type_name == "list":
         name = _field_name(path)
-        item = shape.member.serialization.get("name", "member")
+        item = wire_name(shape.member, "member")
         expected = f"a list, written as {name}.{item}.1, {name}.{item}.2"
     return InvalidInputError(ParamViolation(path, "type", value, expected))
 
@@ -311,31 +306,24 @@ def _write_structure(parts: list[str], name: str, shape: Any, value: Mapping[str
     parts.append(f"<{name}>")
     for key, member in shape.members.items():
         if (item := value.get(key)) is not None:
-            _write_value(parts, _wire_name(member, key), member, item)
+            _write_value(parts, wire_name(member, key), member, item)
     parts.append(f"</{name}>")
 
 
 def _write_list(parts: list[str], name: str, shape: Any, value: Sequence[Any]) -> None:
     if isinstance(value, (str, bytes, Mapping)):
         raise TypeError(f"{name} must be a list, not {type(value).__name__}")
-    if shape.serialization.get("flattened"):
-        for item in value:
-            _write_value(parts, shape.member.serialization.get("name", name), shape.member, item)
-        return
     parts.append(f"<{name}>")
     for item in value:
-        _write_value(parts, shape.member.serialization.get("name", "member"), shape.member, item)
+        _write_value(parts, wire_name(shape.member, "member"), shape.member, item)
     parts.append(f"</{name}>")
 
 
 def _write_map(parts: list[str], name: str, shape: Any, value: Mapping[str, Any]) -> None:
-    flat = shape.serialization.get("flattened")
-    if not flat:
-        parts.append(f"<{name}>")
+    parts.append(f"<{name}>")
     for key, item in value.items():
-        parts.append(f"<{name}>" if flat else "<entry>")
-        _write_value(parts, _wire_name(shape.key, "key"), shape.key, key)
-        _write_value(parts, _wire_name(shape.value, "value"), shape.value, item)
-        parts.append(f"</{name}>" if flat else "</entry>")
-    if not flat:
-        parts.append(f"</{name}>")
+        parts.append("<entry>")
+        _write_value(parts, wire_name(shape.key, "key"), shape.key, key)
+        _write_value(parts, wire_name(shape.value, "value"), shape.value, item)
+        parts.append("</entry>")
+    parts.append(f"</{name}>")

@@ -7,7 +7,6 @@ import binascii
 import math
 import re
 from datetime import UTC, datetime, timedelta
-from email.utils import format_datetime, parsedate_to_datetime
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
@@ -39,7 +38,7 @@ class TypeMismatchError(ValueError):
     """A value is not of its shape's type."""
 
 
-def parse_scalar(shape: Shape, text: str, time_format: str = "iso8601") -> Any:
+def parse_scalar(shape: Shape, text: str) -> Any:
     """Parse a form field, header or path segment as its shape's type. Raise TypeMismatchError."""
     kind = shape.type_name
     if kind in INTEGER_BITS:
@@ -55,7 +54,7 @@ def parse_scalar(shape: Shape, text: str, time_format: str = "iso8601") -> Any:
             raise TypeMismatchError
         return text.lower() == "true"
     if kind == "timestamp":
-        return parse_timestamp(text, shape.serialization.get("timestampFormat", time_format))
+        return parse_timestamp(text)
     if kind == "blob":
         return decode_base64(text)
     return require_storable_text(text)
@@ -90,43 +89,37 @@ def decode_base64(text: str) -> bytes:
         raise TypeMismatchError from error
 
 
-def parse_timestamp(value: str | float, time_format: str) -> datetime:
-    """Convert text or seconds since 1970 to a datetime in UTC. Raise TypeMismatchError."""
+def parse_timestamp(value: str | float) -> datetime:
+    """Convert ISO 8601 text or seconds since 1970 to a datetime in UTC. Raise TypeMismatchError."""
     try:
-        if time_format.lower() == "unixtimestamp":
+        if not isinstance(value, str):
             return EPOCH + timedelta(microseconds=round(float(value) * 1_000_000))
-        if not isinstance(value, str) or len(value) > 64:
+        if len(value) > 64:
             raise TypeMismatchError
-        parse = parsedate_to_datetime if time_format.lower() == "rfc822" else datetime.fromisoformat
-        parsed = parse(value)
-    except (ValueError, OverflowError, TypeError) as error:
+        parsed = datetime.fromisoformat(value)
+    except (ValueError, OverflowError) as error:
         raise TypeMismatchError from error
-    return parsed.replace(tzinfo=UTC) if parsed.tzinfo is None else parsed.astimezone(UTC)
+    return to_utc_datetime(parsed)
 
 
 def to_utc_datetime(value: Any) -> datetime:
     """Convert a datetime, ISO 8601 text or seconds since 1970 to a datetime in UTC."""
     if isinstance(value, datetime):
         return value.replace(tzinfo=UTC) if value.tzinfo is None else value.astimezone(UTC)
-    return parse_timestamp(value, "iso8601" if isinstance(value, str) else "unixtimestamp")
+    return parse_timestamp(value)
 
 
-def format_timestamp(value: Any, time_format: str) -> str | float:
-    """Format a time for a protocol, with millisecond precision as on AWS."""
-    utc = to_utc_datetime(value)
-    if time_format.lower() == "rfc822":
-        return format_datetime(utc.replace(microsecond=0), usegmt=True)
-    if time_format.lower() == "unixtimestamp":
-        seconds = (utc - EPOCH) // timedelta(milliseconds=1) / 1000
-        return int(seconds) if seconds == int(seconds) else seconds
-    return f"{utc:%Y-%m-%dT%H:%M:%S}.{utc.microsecond // 1000:03d}Z"
+def to_epoch_seconds(value: Any) -> float:
+    """Format a time for JSON or CBOR, with millisecond precision as on AWS."""
+    seconds = (to_utc_datetime(value) - EPOCH) // timedelta(milliseconds=1) / 1000
+    return int(seconds) if seconds == int(seconds) else seconds
 
 
-def format_scalar(shape: Shape, value: Any, time_format: str = "iso8601") -> str:
-    """Format an output value as text for XML or a header."""
-    kind = shape.type_name
-    if kind == "timestamp":
-        return str(format_timestamp(value, shape.serialization.get("timestampFormat", time_format)))
+def format_scalar(shape: Shape, value: Any) -> str:
+    """Format an output value as text for XML."""
+    if shape.type_name == "timestamp":
+        utc = to_utc_datetime(value)
+        return f"{utc:%Y-%m-%dT%H:%M:%S}.{utc.microsecond // 1000:03d}Z"
     if isinstance(value, (bool, bytes)):
         return encode_base64(value) if isinstance(value, bytes) else ("true" if value else "false")
     if isinstance(value, float) and not math.isfinite(value):

@@ -5,11 +5,11 @@ from __future__ import annotations
 import gzip
 import io
 import zlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any
-from urllib.parse import quote, unquote_to_bytes
+from urllib.parse import parse_qsl, quote
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 
@@ -113,17 +113,6 @@ def sanitize_header_value(value: Any) -> str:
     return "".join(c if " " <= c <= "~" or "\xa0" <= c <= "\xff" else "?" for c in str(value))
 
 
-def unquote_strict(text: str) -> str:
-    """Percent-decode a string. Raise ValueError if the result is not UTF-8."""
-    return unquote_to_bytes(text).decode("utf-8")
-
-
-def parse_query_string(query: str) -> Iterator[tuple[str, str]]:
-    """Yield the name and value of each field of a query string or form, in order.
-
-    Raise ValueError if a decoded field is not UTF-8.
-    """
-    for part in query.split("&"):
-        if part:
-            name, _, value = part.partition("=")
-            yield unquote_strict(name.replace("+", " ")), unquote_strict(value.replace("+", " "))
+def parse_query_string(query: str) -> list[tuple[str, str]]:
+    """Return the fields of a query string or form, in order. Raise ValueError if one is not UTF-8."""
+    return parse_qsl(query, keep_blank_values=True, errors="strict")

@@ -18,6 +18,7 @@ from botocore.serialize import create_serializer
 from aurora_lab.emulator.controlplane.api.codec.select import select_codec
 from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpRequest, HttpResponse
 from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.known_parameters import SERVICES as NATIVE_SERVICES
 from aurora_lab.emulator.controlplane.api.models import error_code, service_model
 from support.api.random_values import random_value
 from support.random_seed import seeded_random
@@ -62,6 +63,19 @@ def parse_with_botocore(response: HttpResponse, operation: OperationModel, shape
 def test_round_trip_cases_include_at_least_168_rds_operations() -> None:
     names = [name for service, name in all_operations() if service == "rds"]
     assert len(names) == len(set(names)) >= 168
+
+
+@pytest.mark.parametrize("service", NATIVE_SERVICES)
+def test_service_model_uses_only_traits_that_the_codecs_implement(service: str) -> None:
+    model = service_model(service)
+    for name in model.shape_names:
+        shape: Any = model.shape_for(name)
+        for item in (shape, *getattr(shape, "members", {}).values()):
+            assert item.serialization.keys() <= {"name", "location"}, name
+            assert (
+                item.serialization.get("location") in (None, "uri", "querystring")
+                or shape.metadata["exception"]
+            )
 
 
 @pytest.mark.parametrize(("service", "name"), all_operations())
