@@ -16,11 +16,16 @@ from collections import Counter
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from datetime import datetime, timedelta
-from typing import Any
+from typing import Any, NamedTuple
 
 from aurora_lab.course.exercises import Evidence, Exercise, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import Document, RegionView, SqlError
 
+ZONE_EVENT = re.compile(r"AZ (?P<zone>\S+) is (?P<state>out|back)\b")
+NODE_EVENT = re.compile(
+    r"Storage node (?P<node>..) has been (?P<change>killed|paused|cut|destroyed|brought back|rebuilt)\b"
+    r"( from (?P<source>\w+))?"
+)
 DRILL_DATABASE = "drill"
 """The database of the latest `%%drill`."""
 IN_FLIGHT_WINDOW = timedelta(seconds=0.5)
@@ -38,6 +43,69 @@ SQL_QUOTES_ADVICE = (
     "After `-c`, put the statement in double quotes, and text inside it in single quotes. If the statement is in "
     "single quotes too, the shell removes the inner ones before psql sees them."
 )
+
+
+class ZoneEvent(NamedTuple):
+    """An AZ went down, or came back."""
+
+    at: datetime
+    zone: str
+    is_down: bool
+
+
+class NodeEvent(NamedTuple):
+    """A storage node went down, or came back."""
+
+    at: datetime
+    node: str
+    change: str
+    """One of the words in NODE_EVENT."""
+    source: str | None
+    """The node from which this one was rebuilt."""
+
+    @property
+    def is_down(self) -> bool:
+        return self.change not in ("brought back", "rebuilt")
+
+
+def parse_fault_event(event: Document) -> ZoneEvent | NodeEvent | None:
+    """Return what an RDS event says about an AZ or a storage node.
+
+    DescribeEvents gives only a sentence, as on AWS, and stored regions have these. Checks read them only here.
+    """
+    if match := ZONE_EVENT.match(event["Message"]):
+        return ZoneEvent(event["Date"], match["zone"], match["state"] == "out")
+    if match := NODE_EVENT.match(event["Message"]):
+        return NodeEvent(event["Date"], match["node"], match["change"], match["source"])
+    return None
+
+
+def zone_events(events: Iterable[Document]) -> list[ZoneEvent]:
+    return [event for event in map(parse_fault_event, events) if isinstance(event, ZoneEvent)]
+
+
+def zone_outages(events: Iterable[Document]) -> list[tuple[datetime, str]]:
+    """Return the start time and the AZ of each outage among RDS events."""
+    return [(event.at, event.zone) for event in zone_events(events) if event.is_down]
+
+
+def zone_recovery_times(events: Iterable[Document], zone: str, since: datetime) -> list[datetime]:
+    """Return when an AZ came back, from `since` on."""
+    recoveries = [event for event in zone_events(events) if event.zone == zone and not event.is_down]
+    return [event.at for event in recoveries if event.at >= since]
+
+
+class StoppedWriting(Mistake):
+    """The drill's program wrote, but not after a failover."""
+
+    def __init__(self, table: str, *, had_failover: bool) -> None:
+        incident = "failover" if had_failover else "first incident"
+        super().__init__(
+            "stopped",
+            f"The program wrote to `{table}`, but not after the {incident}.",
+            "The program keeps writing.",
+        )
+        self.had_failover = had_failover
 
 
 def require_cluster(region: RegionView, name: str, explanation: str = "") -> Document:
@@ -212,12 +280,7 @@ def verify_drill(region: RegionView, first_line: str, table: str, first_number: 
     ]
     writes_after_failover = sum(at > failover_times[0] for at, _, _ in writes) if failover_times else 0
     if not writes_after_failover:
-        raise Mistake(
-            "stopped",
-            f"The program wrote to `{table}`, but not after the "
-            f"{'failover' if failover_times else 'first incident'}.",
-            "The program keeps writing.",
-        )
+        raise StoppedWriting(table, had_failover=bool(failover_times))
     row_counts: Counter[int] = Counter()
     for _, operation, number in writes:
         row_counts[number] += {"INSERT": 1, "DELETE": -1}.get(operation, 0)

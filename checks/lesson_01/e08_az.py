@@ -3,7 +3,7 @@ from datetime import datetime
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import read_number, require_available_writer, require_cluster
+from ..common import read_number, require_available_writer, require_cluster, zone_outages, zone_recovery_times
 from .common import (
     CLUSTER,
     DELETED_EVENT,
@@ -133,12 +133,8 @@ def check_az_outage(region: RegionView, evidence: Evidence) -> Passed:
 
 def _last_outage(region: RegionView, since: datetime) -> tuple[str, datetime, datetime]:
     """Return (AZ, start, end) of the latest AZ outage. Raise Mistake if there was none, or if it hasn't ended."""
-    events = [
-        (event["Date"], event["Message"])
-        for event in region.events(CLUSTER)
-        if event["Message"].startswith("AZ ") and event["Date"] >= since
-    ]
-    outages = [(at, message.split()[1]) for at, message in events if " is out" in message]
+    events = region.events(CLUSTER)
+    outages = [(at, zone) for at, zone in zone_outages(events) if at >= since]
     if not outages:
         raise Mistake(
             "skipped-outage",
@@ -146,7 +142,7 @@ def _last_outage(region: RegionView, since: datetime) -> tuple[str, datetime, da
             "An AZ that fails while orders are coming in.",
         )
     failed_at, zone = outages[-1]
-    recovery_times = [at for at, message in events if message == f"AZ {zone} is back." and at >= failed_at]
+    recovery_times = zone_recovery_times(events, zone, failed_at)
     if not recovery_times:
         raise Mistake("still-out", f"{zone} is still down.", f"{zone} is back up.")
     return zone, failed_at, recovery_times[-1]

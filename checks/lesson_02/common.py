@@ -5,7 +5,7 @@ from datetime import datetime
 from aurora_lab.course.exercises import Mistake
 from aurora_lab.course.region_view import Document, Login, RegionView, SqlError
 
-from ..common import from_epoch
+from ..common import from_epoch, zone_outages
 
 GIVEN_NAMES = ["cluster aurora-shop", "cluster third-shop", "instance aurora-[1-9]"]
 ASKED_NAMES = ["instance rds-shop", "instance rds-copy"]
@@ -95,8 +95,4 @@ def event_times(
 
 def az_outages(region: RegionView) -> list[tuple[datetime, str]]:
     """Return (start time, AZ) for each AZ outage in the event log."""
-    return [
-        (event["Date"], event["Message"].split()[1])
-        for event in region.events(CLUSTER)
-        if event["Message"].startswith("AZ ") and " is out" in event["Message"]
-    ]
+    return zone_outages(region.events(CLUSTER))

@@ -1,7 +1,13 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import count_connections, read_number, require_available_writer, require_cluster
+from ..common import (
+    count_connections,
+    read_number,
+    require_available_writer,
+    require_cluster,
+    zone_recovery_times,
+)
 from .common import (
     AURORA_FAILOVER_COMPLETED,
     CLUSTER,
@@ -92,9 +98,7 @@ def check_data_loss(region: RegionView, evidence: Evidence) -> Passed:
         at for at, zone in az_outages(region) if zone == REPLICA_ZONE and at <= min(aurora_orders.values())
     ]
     recovery_times = (
-        event_times(region, CLUSTER, f"AZ {REPLICA_ZONE} is back", outage_times[-1], "db-cluster")
-        if outage_times
-        else []
+        zone_recovery_times(region.events(CLUSTER), REPLICA_ZONE, outage_times[-1]) if outage_times else []
     )
     expected = f"{REPLICA_ZONE} is down while both shops take orders 301 to 400."
     if not outage_times or (recovery_times and recovery_times[0] < max(aurora_orders.values())):

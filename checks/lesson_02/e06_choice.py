@@ -10,6 +10,7 @@ from ..common import (
     read_number,
     require_available_writer,
     require_cluster,
+    zone_recovery_times,
 )
 from .common import AURORA_FAILOVER_COMPLETED, CLUSTER, az_outages, event_times, require_order_times
 
@@ -157,7 +158,7 @@ def check_two_instance_cluster(region: RegionView, evidence: Evidence) -> Passed
             "The AZ fails halfway through.",
             "Use the `fault` argument of `lab.take_orders`.",
         )
-    if not event_times(region, CLUSTER, f"AZ {zone} is back", failed_at, "db-cluster"):
+    if not zone_recovery_times(region.events(CLUSTER), zone, failed_at):
         raise Mistake("still-out", f"{zone} is still down.", f"{zone} is back.")
     reports = [
         item.instance

@@ -1,6 +1,5 @@
 """Shared by the checks of lesson 04: the storage nodes' history, measurements, and notebook code for wrong answers."""
 
-import re
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -8,13 +7,16 @@ from typing import Any
 
 from aurora_lab.common.timeouts import wait_until
 from aurora_lab.course.exercises import Evidence, Mistake, need
-from aurora_lab.course.region_view import Connection, RegionView
+from aurora_lab.course.region_view import Connection, Document, RegionView
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from aurora_lab.models.quorum import AURORA_QUORUM
 
 from ..common import (
+    NodeEvent,
+    ZoneEvent,
     describe_variable,
     from_epoch,
+    parse_fault_event,
     query_instance,
     read_numbers,
     require_cluster,
@@ -25,8 +27,6 @@ GIVEN_NAMES = ["cluster weather", "instance weather-[1-9]"]
 CLUSTER = "weather"
 DATABASE = "weather"
 CREATED_EVENT = "DB cluster created."
-_NODE_EVENT = re.compile(r"Storage node (..) has been (killed|paused|cut|destroyed|brought back|rebuilt)\b")
-_AZ_EVENT = re.compile(r"AZ \S+(.) is (out|back)\b")
 SLOW_NODE = "b1"
 CASE_COUNT = 3
 """The number of cases on which the lesson runs each of the learner's functions."""
@@ -46,7 +46,7 @@ class StorageState:
 
     at: datetime
     down: frozenset[str]
-    message: str
+    cause: ZoneEvent | NodeEvent | None
 
     @property
     def nodes_up(self) -> int:
@@ -59,29 +59,24 @@ def query_writer(region: RegionView, query: str, *parameters: Any) -> list[tuple
     )
 
 
-def cluster_events(region: RegionView) -> list[tuple[datetime, str]]:
-    """Return (time, message) for the cluster's events since its latest creation, oldest first."""
-    events = [(event["Date"], str(event["Message"])) for event in region.events(CLUSTER)]
-    created_index = max((index for index, (_, text) in enumerate(events) if text == CREATED_EVENT), default=0)
-    return events[created_index:]
+def cluster_events(region: RegionView) -> list[Document]:
+    """Return the cluster's events since its latest creation, oldest first."""
+    events = region.events(CLUSTER)
+    creations = [index for index, event in enumerate(events) if event["Message"] == CREATED_EVENT]
+    return events[max(creations, default=0) :]
 
 
 def storage_history(region: RegionView) -> list[StorageState]:
     """Return the storage states since the cluster was created. The last one is the current state."""
     events = cluster_events(region)
-    history = [StorageState(events[0][0], frozenset(), "")] if events else []
-    for at, message in events:
+    history = [StorageState(events[0]["Date"], frozenset(), None)] if events else []
+    for event in filter(None, map(parse_fault_event, events)):
+        if isinstance(event, ZoneEvent):
+            nodes = {node for node in NODE_NAMES if node[0] == event.zone[-1]}
+        else:
+            nodes = {event.node}
         down = history[-1].down
-        if az_match := _AZ_EVENT.match(message):
-            zone_nodes = {node for node in NODE_NAMES if node[0] == az_match[1]}
-            history.append(
-                StorageState(at, down | zone_nodes if az_match[2] == "out" else down - zone_nodes, message)
-            )
-        elif node_match := _NODE_EVENT.match(message):
-            is_back = node_match[2] in ("brought back", "rebuilt")
-            history.append(
-                StorageState(at, down - {node_match[1]} if is_back else down | {node_match[1]}, message)
-            )
+        history.append(StorageState(event.at, down | nodes if event.is_down else down - nodes, event))
     return history
 
 

@@ -2,7 +2,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.quorum import AURORA_QUORUM
 
-from ..common import format_names, require_available, require_cluster
+from ..common import ZoneEvent, format_names, require_available, require_cluster
 from .common import (
     CLUSTER,
     StorageState,
@@ -125,7 +125,7 @@ def check_lost_write_quorum(region: RegionView, _evidence: Evidence) -> Passed:
             "All three AZs were repaired at once, as `lab.restore_storage` does.",
             "One storage node comes back.",
         )
-    if recovery.message.startswith("AZ") and len(restored_nodes) > 1:
+    if isinstance(recovery.cause, ZoneEvent) and len(restored_nodes) > 1:
         raise Mistake(
             "the-whole-az", f"A whole AZ came back, with {format_names(restored_nodes)}.", "One storage node."
         )
@@ -138,5 +138,10 @@ def check_lost_write_quorum(region: RegionView, _evidence: Evidence) -> Passed:
 
 def _restores_all_zones(states: list[StorageState]) -> bool:
     """Return whether three consecutive states restore the AZs a, b and c in turn, as `restore_storage` does."""
-    zones = "".join(state.message[-10] if state.message.endswith(" is back.") else "-" for state in states)
-    return "abc" in zones
+    return "abc" in "".join(map(_restored_zone_letter, states))
+
+
+def _restored_zone_letter(state: StorageState) -> str:
+    """Return the letter of the AZ whose return began a state, or "-"."""
+    cause = state.cause
+    return cause.zone[-1] if isinstance(cause, ZoneEvent) and not cause.is_down else "-"

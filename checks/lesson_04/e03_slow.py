@@ -4,7 +4,7 @@ from datetime import datetime, timedelta
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import format_names, require_available, require_cluster
+from ..common import NodeEvent, format_names, require_available, require_cluster
 from .common import (
     CLUSTER,
     SLOW_NODE,
@@ -150,12 +150,9 @@ def _was_slow_node_paused(history: list[StorageState], since: datetime, until: d
     if any(SLOW_NODE in state.down for state in states):
         return True
     index = history.index(states[0])
-    messages = [state.message for state in history[index : index + 2]]
-    resume_then_pause = [
-        f"Storage node {SLOW_NODE} has been brought back.",
-        f"Storage node {SLOW_NODE} has been paused.",
-    ]
-    return until - since < MIN_UNBLOCKED_SPAN and messages == resume_then_pause
+    causes = [state.cause for state in history[index : index + 2]]
+    changes = [cause.change for cause in causes if isinstance(cause, NodeEvent) and cause.node == SLOW_NODE]
+    return until - since < MIN_UNBLOCKED_SPAN and changes == ["brought back", "paused"]
 
 
 def _states_between(history: list[StorageState], since: datetime, until: datetime) -> list[StorageState]:

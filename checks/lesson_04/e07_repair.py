@@ -3,8 +3,8 @@ from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.availability import Placement, Rates, lost_within, mean_time_to_loss
 from aurora_lab.models.quorum import AURORA_QUORUM
 
-from ..common import SECONDS_UNIT, read_number, require_available, require_cluster
-from .common import CLUSTER, cluster_events
+from ..common import SECONDS_UNIT, NodeEvent, read_number, require_available, require_cluster
+from .common import CLUSTER, storage_history
 
 SEGMENT_SIZES_GB = [1, 10, 100, 1000, 10000]
 MAX_RISK = 1e-8
@@ -69,22 +69,20 @@ def check_repair(region: RegionView, evidence: Evidence) -> Passed:
     `seconds` must match the event log, and `segment` must be the largest safe size.
     """
     require_available(require_cluster(region, CLUSTER))
-    events = [(at, text) for at, text in cluster_events(region) if text.startswith("Storage node b1 ")]
-    destroy_times = [at for at, text in events if text.endswith("destroyed.")]
+    causes = [state.cause for state in storage_history(region)]
+    events = [cause for cause in causes if isinstance(cause, NodeEvent) and cause.node == "b1"]
+    destroy_times = [event.at for event in events if event.change == "destroyed"]
     if not destroy_times:
-        mistake_name = (
-            "killed-only" if any(text.endswith("killed.") for _, text in events) else "not-destroyed"
-        )
+        mistake_name = "killed-only" if any(event.change == "killed" for event in events) else "not-destroyed"
         raise Mistake(
             mistake_name,
             "The event log doesn't show that `b1` was destroyed.",
             "`b1` has lost its copy.",
             'The fault has three arguments: `"storage-node", "b1", "destroy"`.',
         )
-    rebuild_events = [
-        (at, text) for at, text in events if "has been rebuilt from" in text and at > destroy_times[-1]
-    ]
-    if not rebuild_events:
+    rebuilds = [event for event in events if event.change == "rebuilt"]
+    latest_rebuilds = [event for event in rebuilds if event.at > destroy_times[-1]]
+    if not latest_rebuilds:
         raise Mistake(
             "not-rebuilt",
             "`b1` was destroyed, and hasn't been rebuilt yet.",
@@ -101,7 +99,7 @@ def check_repair(region: RegionView, evidence: Evidence) -> Passed:
     seconds = read_number(evidence, "seconds", SECONDS_UNIT)
     segment = read_number(evidence, "segment")
     # Accept any repair's duration: a second attempt destroys the copy again, and a busy machine may repair it twice.
-    repair_times = [at for at, text in events if "has been rebuilt from" in text and at > destroy_times[0]]
+    repair_times = [event.at for event in rebuilds if event.at > destroy_times[0]]
     durations = [
         (at - max(destroyed_at for destroyed_at in destroy_times if destroyed_at < at)).total_seconds()
         for at in repair_times
@@ -138,7 +136,7 @@ def check_repair(region: RegionView, evidence: Evidence) -> Passed:
             expected,
             f"`storage.risk({segment:g})` is {risk:.1e}, which is more than 1e-8.",
         )
-    source_node = rebuild_events[0][1].removesuffix(".").rpartition(" ")[2]
+    source_node = latest_rebuilds[0].source
     return Passed(
         f"b1 was rebuilt from {source_node} in {repair_seconds:.1f} s. In the model, a segment of {segment:g} "
         f"GB loses its read quorum in one case out of {1 / risks[int(segment)]:,.0f}."

@@ -67,11 +67,11 @@ def check_failover_without_read_quorum(region: RegionView, _evidence: Evidence) 
     require_cluster(region, CLUSTER)
     history = storage_history(region)
     waits = [
-        (at, until)
-        for at, message in cluster_events(region)
-        if message.startswith(NO_READ_QUORUM_EVENT)
+        (event["Date"], until)
+        for event in cluster_events(region)
+        if event["Message"].startswith(NO_READ_QUORUM_EVENT)
         for since, until in list_outages(history)
-        if since < at < until
+        if since < event["Date"] < until
     ]
     if not waits:
         raise Mistake(

@@ -1,10 +1,11 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
+from aurora_lab.course.scenarios.attempts import FAULT_PREFIX
 
 from .common import fetch_gate_payments, fetch_story, require_failover
 
 # Phrases that a measurement records only if the writer was killed, or only if it was shut down.
-KILLED_MARKERS = ("fault: instance",)
+KILLED_MARKERS = (f"{FAULT_PREFIX}instance",)
 PLANNED_MARKERS = ("administrator command", "is shutting down")
 
 _FAIL_OVER = 'rds.failover_db_cluster(DBClusterIdentifier="toll")'

@@ -1,13 +1,11 @@
-import re
 from datetime import datetime
 
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import require_cluster, require_writer
+from ..common import require_cluster, require_writer, zone_outages, zone_recovery_times
 from .common import CLUSTER, GatePayments, fetch_gate_payments
 
-AZ_OUT_EVENT = re.compile(r"AZ (\S+) is out")
 ONLY_INSTANCE = "toll-1"
 
 KEEP_FIRST_LINE = "Keep the answer cell's first line: it leaves only `toll-1`, in `us-west-2a`."
@@ -90,21 +88,9 @@ def check_manual_recovery(region: RegionView, _evidence: Evidence) -> Passed:
     )
 
 
-def _az_outages(region: RegionView) -> list[tuple[datetime, str]]:
-    """Return (start time, AZ) for each AZ outage, oldest first."""
-    return [
-        (event["Date"], match[1])
-        for event in region.events(CLUSTER)
-        if (match := AZ_OUT_EVENT.match(event["Message"]))
-    ]
-
-
 def _was_az_restored(region: RegionView, zone: str, since: datetime, until: datetime | None = None) -> bool:
     """Return whether the AZ came back after `since`, and no later than `until` if given."""
-    return any(
-        event["Message"] == f"AZ {zone} is back." and since < event["Date"] <= (until or event["Date"])
-        for event in region.events(CLUSTER)
-    )
+    return any(since < at <= (until or at) for at in zone_recovery_times(region.events(CLUSTER), zone, since))
 
 
 def _require_writer_az_up(region: RegionView) -> None:
@@ -114,7 +100,7 @@ def _require_writer_az_up(region: RegionView) -> None:
     """
     writer = require_writer(require_cluster(region, CLUSTER))
     zone = region.instances(CLUSTER)[writer]["AvailabilityZone"]
-    outage_times = [failed_at for failed_at, name in _az_outages(region) if name == zone]
+    outage_times = [failed_at for failed_at, name in zone_outages(region.events(CLUSTER)) if name == zone]
     if outage_times and not _was_az_restored(region, zone, outage_times[-1]):
         raise Mistake(
             "nobody-there",
@@ -126,7 +112,7 @@ def _require_writer_az_up(region: RegionView) -> None:
 
 def _first_outage(region: RegionView, gate: GatePayments) -> tuple[datetime, str]:
     """Return (start time, AZ) of the first outage since the gate's first payment, even if no payment followed it."""
-    outages = [outage for outage in _az_outages(region) if outage[0] >= gate.times[0]]
+    outages = [outage for outage in zone_outages(region.events(CLUSTER)) if outage[0] >= gate.times[0]]
     if not outages:
         raise Mistake(
             "no-outage",

@@ -4,7 +4,7 @@ from datetime import UTC
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import DRILL_DATABASE, require_available_writer, require_cluster, verify_drill
+from ..common import DRILL_DATABASE, StoppedWriting, require_available_writer, require_cluster, verify_drill
 from .common import CLUSTER, completed_failovers
 
 DRILL_MAGIC_LINE = "%%drill toll cut crash"
@@ -132,7 +132,7 @@ def check_drill(region: RegionView, _evidence: Evidence) -> Passed:
             raise Mistake(
                 "one-number", f"The only number in `payment` is {numbers[0]}.", "Payments 1, 2, 3, and so on."
             ) from None
-        if mistake.name == "stopped" and "failover" in mistake.seen and _has_rejected_duplicate(region):
+        if isinstance(mistake, StoppedWriting) and mistake.had_failover and _has_rejected_duplicate(region):
             raise Mistake("refused", mistake.seen, mistake.expected) from None
         raise
 

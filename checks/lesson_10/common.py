@@ -8,7 +8,7 @@ from typing import Any
 from aurora_lab.course.exercises import Mistake
 from aurora_lab.course.region_view import Document, RegionGoneError, RegionView
 
-from ..common import query_instance, require_cluster
+from ..common import query_instance, require_cluster, zone_events, zone_outages
 
 GIVEN_NAMES = [
     "cluster oregon",
@@ -30,7 +30,6 @@ PROMOTION_EVENTS = {
     "switchover": re.compile(r"New primary DB cluster (\S+) in Region \S+ was successfully promoted\."),
     "failover": re.compile(r"Global failover to DB cluster (\S+) in Region \S+ completed\."),
 }
-AZ_EVENT = re.compile(r"AZ \S+ is (out|back)")
 END_OUTAGE_COMMAND = '`lab.fault("region", "us-west-2", "undo")`'
 
 CREATE_IRELAND_CODE = (
@@ -110,14 +109,13 @@ def primary_changes(region: RegionView) -> list[PrimaryChange]:
         for name in ("oregon", "ireland")
         if is_region_up(region, name)
     }
-    states = [
-        (event["Date"], match[1])
-        for event in event_logs.get("oregon", ())
-        if (match := AZ_EVENT.match(event["Message"]))
-    ]
+    oregon_events = zone_events(event_logs.get("oregon", ()))
 
     def was_oregon_down(at: datetime) -> bool:
-        return "oregon" not in event_logs or [state for since, state in states if since <= at][-1:] == ["out"]
+        if "oregon" not in event_logs:  # It is still down.
+            return True
+        earlier = [event for event in oregon_events if event.at <= at]
+        return bool(earlier) and earlier[-1].is_down
 
     changes = [
         PrimaryChange(event["Date"], kind, match[1], kind == "failover" and was_oregon_down(event["Date"]))
@@ -149,9 +147,7 @@ def require_outage_failover(region: RegionView) -> None:
 def oregon_outage_times(region: RegionView) -> list[datetime]:
     """Return when Oregon's AZs went down, oldest first. Raise RegionGoneError while Oregon is down."""
     events = cluster_region(region, "oregon").events("oregon")
-    return [
-        event["Date"] for event in events if (match := AZ_EVENT.match(event["Message"])) and match[1] == "out"
-    ]
+    return [at for at, _ in zone_outages(events)]
 
 
 def query_cluster(region: RegionView, cluster: str, query: str, *parameters: Any) -> list[tuple[Any, ...]]:

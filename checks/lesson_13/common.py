@@ -25,7 +25,7 @@ from aurora_lab.models.plan_table import PlanError
 from aurora_lab.models.price_book import PriceBookError, price_book
 from aurora_lab.models.usage import ClusterUsage
 
-from ..common import from_epoch, query_instance, require_cluster, require_writer
+from ..common import from_epoch, query_instance, require_cluster, require_writer, zone_outages
 
 GIVEN_NAMES = ["instance bikes-[1-9]", "instance bikes-before-[1-9]"]
 ASKED_NAMES = ["cluster bikes", "cluster bikes-before"]
@@ -51,7 +51,6 @@ END_OF_RIDES = (sys.maxsize, datetime.max.replace(tzinfo=UTC))
 """A sentinel that ends the last ride: the first report number and start time of an imaginary next ride."""
 CANDIDATES = ("rds", "rds-mysql", "aurora", "aurora-mysql", "global", "global-mysql", "dsql")
 """The lesson's names for the database options that the learner chooses from, simplest first."""
-AZ_OUTAGE_EVENT = re.compile(r"AZ (\S+) is out")
 
 
 def read_priced_plan(evidence: Evidence) -> tuple[ClusterUsage, Fraction]:
@@ -285,6 +284,6 @@ def typos_during(typos: list[tuple[datetime, int]], ride: Ride) -> list[tuple[da
 
 def failed_azs(region: RegionView, ride: Ride) -> list[str]:
     """Return the AZs that failed during a ride."""
-    events = [event for event in region.events(CLUSTER) if ride.started_at <= event["Date"] < ride.ended_at]
-    matches = [AZ_OUTAGE_EVENT.match(event["Message"]) for event in events]
-    return [match[1] for match in matches if match]
+    return [
+        zone for at, zone in zone_outages(region.events(CLUSTER)) if ride.started_at <= at < ride.ended_at
+    ]
