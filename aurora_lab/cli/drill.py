@@ -34,8 +34,8 @@ from aurora_lab.testing.cluster import (
 )
 from aurora_lab.testing.connection_env import VARIABLE_HELP, build_program_environment
 from aurora_lab.testing.drill import report
-from aurora_lab.testing.drill.findings import Limits, Outcome
 from aurora_lab.testing.drill.incidents import INCIDENTS
+from aurora_lab.testing.drill.outcome import Limits, Outcome
 from aurora_lab.testing.drill.program import ProgramUnderTest
 from aurora_lab.testing.drill.run import Drill, DrillError
 from aurora_lab.testing.drill.watchdog import restore_if_killed

@@ -20,8 +20,8 @@ from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.client import client
 from aurora_lab.testing.cluster import ProgramCluster, create_cluster
 from aurora_lab.testing.connection_env import build_program_environment
-from aurora_lab.testing.drill.findings import Limits
 from aurora_lab.testing.drill.incidents import INCIDENTS
+from aurora_lab.testing.drill.outcome import Limits
 from aurora_lab.testing.drill.program import ProgramUnderTest
 from aurora_lab.testing.drill.run import Drill
 from aurora_lab.testing.name_resolution import resolvable_endpoints

@@ -43,7 +43,10 @@ TRANSIENT_ERRORS = (
     "starting up",
     "closed",
 )
-"""Substrings of the errors from an endpoint that resolves to a dead instance or a former writer."""
+"""Substrings of the errors from an endpoint that resolves to a dead instance or a former writer.
+
+libpq reports no SQLSTATE for a failed connection, so the text is all there is.
+"""
 STOPPED_GRACE_SECONDS = 5.0
 """How long to wait in a stopped status, in case a change has just been requested."""
 STATUS_SECONDS = 60.0

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import random
-import re
 import sys
 import tempfile
 import time
@@ -26,8 +25,10 @@ from aurora_lab.emulator.runtime import ownership
 from aurora_lab.testing.cluster import READY_TIMEOUT_SECONDS, ProgramCluster
 from aurora_lab.testing.connection_env import build_program_environment
 from aurora_lab.testing.drill import report
-from aurora_lab.testing.drill.findings import Limits, Outcome, describe_exit
+from aurora_lab.testing.drill.findings import describe_findings
 from aurora_lab.testing.drill.incidents import INCIDENTS
+from aurora_lab.testing.drill.outcome import Limits, Outcome
+from aurora_lab.testing.drill.output import describe_exit
 from aurora_lab.testing.drill.program import ProgramUnderTest
 from aurora_lab.testing.drill.run import Drill, DrillError
 from aurora_lab.testing.name_resolution import resolvable_endpoints
@@ -44,8 +45,6 @@ GRADING_TIMEOUT_FACTOR = 3.0
 """Stretches the time limits during grading, when no user is waiting and the machine may be busy."""
 REPORT_WIDTH = 92
 """The number of columns that JupyterLab shows beside its file list."""
-CLI_ONLY_ADVICE = re.compile(r" If something starts it again in production.*--restart\.")
-"""Matches advice about command-line options, which a notebook doesn't have."""
 FAILOVER_WRITES_SQL = """select extract(epoch from at)::float8, place::text, coalesce(after, before)::text
   from notes_failover order by at"""
 
@@ -174,4 +173,4 @@ def _print_report(outcomes: Sequence[Outcome]) -> None:
 
 def _format_findings(outcome: Outcome, indent: str) -> str:
     """Leave out the example code, because writing the fix is the learner's exercise."""
-    return report.wrap(CLI_ONLY_ADVICE.sub("", outcome.findings), REPORT_WIDTH, indent)
+    return report.wrap(describe_findings(outcome, suggests_options=False), REPORT_WIDTH, indent)

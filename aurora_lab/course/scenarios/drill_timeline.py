@@ -7,7 +7,8 @@ from collections.abc import Iterator, Sequence
 from datetime import datetime
 from textwrap import shorten
 
-from aurora_lab.testing.drill.findings import MAX_QUOTED_CHARACTERS, Outcome
+from aurora_lab.testing.drill.findings import MAX_QUOTED_CHARACTERS
+from aurora_lab.testing.drill.outcome import Outcome
 
 ROWS_AROUND_GAP = 3
 Write = tuple[float, str, str]

@@ -222,8 +222,10 @@ class BinlogRecorder(Recorder):
                 raise RegionError(f"the binary log can't be read: {result.stderr.decode(errors='replace')}")
             for entry in parse_transactions(result.stdout.decode(errors="surrogateescape").split("\n")):
                 self._events += entry.events
-                self._position = entry.end_position or self._position
-                self._last_ddl_time = self._last_ddl_time if entry.end_position else entry.committed_at
+                if entry.end_position:
+                    self._position = entry.end_position
+                else:
+                    self._last_ddl_time = entry.committed_at
         return self._events
 
     def _events_between(self, begin: float, end: float = float("inf")) -> list[RowEvent]:
@@ -255,11 +257,7 @@ class BinlogRecorder(Recorder):
         commit_times: dict[str, set[float]] = {}
         for event in self._events_between(begin, end):
             commit_times.setdefault(self._qualify(event.schema, event.table), set()).add(event.committed_at)
-        return {
-            table
-            for table, times in commit_times.items()
-            if len(times) >= 4 and end - max(times) <= max(3 * (max(times) - min(times)) / len(times), 0.3)
-        }
+        return {table for table, times in commit_times.items() if _is_steady(times, end)}
 
     def active_tables(self, since: float, baseline_start: float) -> set[str]:
         open_sessions = {
@@ -286,13 +284,8 @@ class BinlogRecorder(Recorder):
 
         def to_row_change(event: RowEvent) -> RowChange:
             table_columns = columns[event.schema, event.table]
-            before, after = (
-                {
-                    column.name: parse_column_value(value, unsigned=column.unsigned)
-                    for column, value in zip(table_columns, values, strict=False)
-                }
-                for values in (event.before, event.after)
-            )
+            before = _name_values(table_columns, event.before)
+            after = _name_values(table_columns, event.after)
             return RowChange(
                 event.transaction,
                 event.session,
@@ -303,12 +296,15 @@ class BinlogRecorder(Recorder):
                 after,
             )
 
+        def fits_columns(event: RowEvent) -> bool:
+            table_columns = columns.get((event.schema, event.table), [])
+            return bool(table_columns) and len(event.after or event.before) == len(table_columns)
+
         # After DDL, the values of earlier events can't be matched to columns.
         events = [
             event
             for event in self._read_events()
-            if max(begin, self._last_ddl_time) < event.committed_at <= end
-            and len(event.after or event.before) == len(columns.get((event.schema, event.table), ())) > 0
+            if max(begin, self._last_ddl_time) < event.committed_at <= end and fits_columns(event)
         ]
         return [
             to_row_change(event)
@@ -336,35 +332,34 @@ class BinlogRecorder(Recorder):
         return sorted({column for _, name, _, column in rows if name.lower() == table.lower()})
 
     def find_stored_keys(self, table: str, column: str, keys: list[str]) -> set[str]:
-        tables = {
-            qualified_name: table_columns
+        names_by_table = {
+            qualified_name: [table_column.name for table_column in table_columns]
             for qualified_name, table_columns in self._fetch_columns().items()
             if qualified_name[1].lower() == table.lower()
         }
         stored_keys = set[str]()
-        events = self._read_events()
-        last_ddl_time = self._last_ddl_time
-        for event in events:
+        for event in self._read_events():
             if event.table.lower() == table.lower():
-                names = [table_column.name for table_column in tables.get((event.schema, event.table), [])]
-                for values in filter(None, (event.before, event.after)):
-                    # If a table has changed since, the key may be in any column.
-                    columns_match = (
-                        len(values) == len(names) and column in names and event.committed_at > last_ddl_time
-                    )
-                    for value in [values[names.index(column)]] if columns_match else values:
-                        stored_keys |= {
-                            str(parse_column_value(value)),
-                            str(parse_column_value(value, unsigned=True)),
-                        }
+                names = names_by_table.get((event.schema, event.table), [])
+                for value in self._possible_keys(event, names, column):
+                    stored_keys.add(str(parse_column_value(value)))
+                    stored_keys.add(str(parse_column_value(value, unsigned=True)))
         missing = [key for key in keys if key not in stored_keys]
-        for qualified_name, table_columns in tables.items():  # rows from before the drill have no events
-            if missing and column in (table_column.name for table_column in table_columns):
+        for qualified_name, names in names_by_table.items():  # rows from before the drill have no events
+            if missing and column in names:
                 column_sql = _quote_identifier(column)
                 table_sql = ".".join(map(_quote_identifier, qualified_name))
                 query = f"SELECT CAST({column_sql} AS CHAR) FROM {table_sql} WHERE CAST({column_sql} AS CHAR) IN %s"
                 stored_keys |= {key for (key,) in self._query_writer(query, missing)}
         return stored_keys & set(keys)
+
+    def _possible_keys(self, event: RowEvent, names: list[str], column: str) -> Iterator[str]:
+        """Yield an event's values of a column. If the table has changed since, the key may be in any column."""
+        for values in (event.before, event.after):
+            if len(values) == len(names) and column in names and event.committed_at > self._last_ddl_time:
+                yield values[names.index(column)]
+            else:
+                yield from values
 
     def uncommitted_tables(self) -> list[str]:
         rows = self._query_writer(UNCOMMITTED_TABLES_SQL, self._cluster.login.user)
@@ -383,13 +378,18 @@ class BinlogRecorder(Recorder):
         before = fetch_error_counts()
 
         def count_refusals() -> tuple[int, int]:
-            counts_by_is_login: Counter[bool] = Counter()
-            for key, count in fetch_error_counts().items():
-                # A restarted server counts from 0.
-                counts_by_is_login[key[1] == ER_ACCESS_DENIED_ERROR] += count - (
-                    baseline if (baseline := before.get(key, 0)) <= count else 0
-                )
-            return counts_by_is_login[False], counts_by_is_login[True]
+            writes = 0
+            logins = 0
+            for (instance, error_number), count in fetch_error_counts().items():
+                baseline = before.get((instance, error_number), 0)
+                increase = (
+                    count - baseline if count >= baseline else count
+                )  # a restarted server counts from 0
+                if error_number == ER_ACCESS_DENIED_ERROR:
+                    logins += increase
+                else:
+                    writes += increase
+            return writes, logins
 
         return count_refusals
 
@@ -466,6 +466,19 @@ class BinlogRecorder(Recorder):
         for (session_id,) in self._query_writer(SESSIONS_SQL, self._cluster.login.user, "%"):
             with suppress(RegionError):  # the session has just ended
                 self._query_writer("KILL %s", session_id)
+
+
+def _is_steady(times: set[float], end: float) -> bool:
+    """Return whether there were several commits, and the last one was within three usual intervals of `end`."""
+    usual_interval = (max(times) - min(times)) / len(times)
+    return len(times) >= 4 and end - max(times) <= max(3 * usual_interval, 0.3)
+
+
+def _name_values(columns: list[Column], values: list[str]) -> dict[str, Any]:
+    return {
+        column.name: parse_column_value(value, unsigned=column.unsigned)
+        for column, value in zip(columns, values, strict=False)
+    }
 
 
 def _quote_identifier(name: str) -> str:

@@ -2,22 +2,20 @@
 
 from __future__ import annotations
 
-import re
 import signal
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable
+from dataclasses import dataclass
 
+from aurora_lab.common.wording import pluralize
 from aurora_lab.testing.cluster import MYSQL, POSTGRESQL
 from aurora_lab.testing.drill import examples
-from aurora_lab.testing.drill.output import DUPLICATE_KEY_PATTERN, READ_ONLY_PATTERN, last_error_line
-
-CONNECTION_ERROR_PATTERN = re.compile(
-    r"connect|closed|socket|server|pipe|EOF|time(d ?|-)?out|pool|sql|postgres|\bpg|\bpq\b|\b(08|57P)\w{2,3}\b"
-    rf"|read.only|\bECONN|{DUPLICATE_KEY_PATTERN.pattern}",
-    re.IGNORECASE,
+from aurora_lab.testing.drill.outcome import Limits, Outcome
+from aurora_lab.testing.drill.output import (
+    DUPLICATE_KEY_PATTERN,
+    describe_exit,
 )
+
 MAX_QUOTED_CHARACTERS = 240
-MAX_QUOTED_LINES = 10
 NODE_UNHANDLED_ERROR = "'error' event"
 CRASH_SIGNALS = (signal.SIGSEGV, signal.SIGILL, signal.SIGFPE)
 NOTICEABLE_SECONDS = 0.5
@@ -61,231 +59,6 @@ ENGINE_ADVICE = {
 
 
 @dataclass(frozen=True)
-class Limits:
-    """The thresholds above which a program fails the drill."""
-
-    gap: float = 5.0
-    """The seconds without a write that are allowed on top of the database's downtime."""
-    lost: int = 0
-    twice: int = 0
-    allows_backoff: bool = False
-    """Whether `gap` grows to the length of a longer outage, as the pause of an exponential backoff does."""
-
-    def allowed_delay(self, downtime: float) -> float:
-        return max(self.gap, downtime) if self.allows_backoff else self.gap
-
-
-@dataclass
-class Outcome:
-    """The measurements and mistakes of one incident. Each field is in the JSON report."""
-
-    incident: str
-    what: str
-    downtime: float = 0.0
-    """The longest time in which the database accepted no writes, in seconds."""
-    gap: float = 0.0
-    """The longest time in which the program wrote nothing, in seconds."""
-    wrote_again: bool = True
-    lost: list[str] = field(default_factory=list)
-    """Rows that the program confirmed but that were never stored."""
-    unchecked: list[str] = field(default_factory=list)
-    """Tables in which the confirmed rows couldn't be checked."""
-    twice: int = 0
-    """The number of transactions that the program stored a second time."""
-    refused_writes: int = 0
-    """The number of writes that a reader refused."""
-    refused_logins: int = 0
-    exit_code: int | None = None
-    """The program's exit code, or None if it kept running."""
-    last_line: str = ""
-    transactions: list[int] = field(default_factory=list)
-    """The number of committed transactions in each 0.2-second bucket."""
-    note: str = ""
-    skipped: str = ""
-    """The reason why the incident was skipped. If it is set, the measurements are meaningless."""
-    went_wrong: bool = False
-    """Whether the incident was skipped because the drill itself failed or was interrupted."""
-    mistakes: list[str] = field(default_factory=list)
-    """Keys of MISTAKES."""
-    pace: float = 0.0
-    """The longest interval between the program's writes before the incident, in seconds."""
-    silent: list[str] = field(default_factory=list)
-    """Tables that the program wrote steadily before the incident and no longer writes, though it writes others."""
-    unread: list[str] = field(default_factory=list)
-    """Tables that the program read steadily before the incident and no longer reads, though it writes."""
-    driver: str = ""
-    """The program's driver, or an empty string if it isn't known."""
-    engine: str = POSTGRESQL
-    strikes: int = 1
-    """The number of times that the incident was injected. The measurements are from the worst injection."""
-    hangs_connections: bool = False
-    """Whether the incident left connections open but unresponsive."""
-    errors_go_on: bool = False
-    """Whether the program kept printing errors after the database had recovered."""
-    still_refused: bool = True
-    """Whether some of the `refused_writes` happened after the incident was over."""
-    confirmed: int = 0
-    """The number of rows that the program confirmed. Only those can be `lost`."""
-    unanswered: int = 0
-    """The number of commits that were stored but not acknowledged."""
-    sessions_before: int = 0
-    """The number of sessions that wrote steadily before the incident."""
-    sessions_after: int = 0
-    """The number of sessions that wrote at all after the program had recovered."""
-
-    work_left: float = 1.0
-    """The share of its throughput that the program has left, if some of its workers have stopped."""
-    has_indistinct_transactions: bool = False
-    """Whether a transaction may have been a retry, or new work."""
-    waiting: int = 0
-    """The number of connections that kept waiting for a vanished server while the program wrote on others."""
-    reported_closed_connections: bool = False
-    """Whether the program printed an error when the drill closed its connections to a vanished server."""
-    refusals_go_on: bool = False
-    """Whether a reader still refused writes a while after the rest of the program had recovered."""
-    held_downtime: float = 0.0
-    """The seconds for which the outage was held, or 0 if it lasted only as long as the recovery took."""
-    is_retry_untested: bool = False
-    """Whether the incident can leave a commit unacknowledged, but never did."""
-    unconfirmed: int = 0
-    """The number of unacknowledged commits that the program never confirmed, although it confirms others."""
-    partial: list[str] = field(default_factory=list)
-    """The tables that a transaction left out, although the program otherwise always writes them in it."""
-    out_of_step: list[str] = field(default_factory=list)
-    """Tables that separate transactions wrote equally often before the incident, but not across it."""
-    refuses_connections: bool = True
-    """Whether a connection to an instance that is down ends with a socket error, and not with SQLSTATE 57P03."""
-    drops_packets: bool = True
-    """Whether a vanished host drops packets, so that TCP timeouts and keepalives can detect it."""
-    other_schema: list[str] = field(default_factory=list)
-    """Tables in the default schema that the program began to write, after writing namesakes in another one."""
-    stuck: list[str] = field(default_factory=list)
-    """Rows that stayed halfway through the program's usual sequence of transactions."""
-    untested_steps: list[str] = field(default_factory=list)
-    """Updates in the middle of that sequence of which no commit was left unacknowledged."""
-    has_cached_address: bool = False
-    """Whether the program reached a new writer without resolving a host name."""
-    sees_lookups: bool = True
-    """Whether the drill can tell on this machine if the program resolves a host name."""
-    has_other_writer: bool = False
-    """Whether the database got writes while the program wasn't running."""
-    repeated: list[str] = field(default_factory=list)
-    """For each transaction that was stored twice, a sentence with its table, key and values."""
-    repeated_tables: list[str] = field(default_factory=list)
-    undecided: list[str] = field(default_factory=list)
-    """For each commit that may have been repeated, what the drill saw, and what would settle it."""
-    partial_row: str = ""
-    """What was stored without the writes to the `partial` tables."""
-    uncommitted: list[str] = field(default_factory=list)
-    """Tables that the program wrote in a transaction that it left open."""
-    was_reached: bool = True
-    """False if the drill ended before this incident had a result."""
-
-    @property
-    def not_checked(self) -> dict[str, str]:
-        """The reason for each subject that the drill couldn't check."""
-        reasons = {
-            RECOVERY: OTHER_WRITER_REASON if self.has_other_writer else "",
-            LOST_ROWS: _explain_unchecked_rows(self),
-            DUPLICATES: _explain_unchecked_duplicates(self),
-            UNFINISHED_WORK: _explain_unfinished_work(self),
-            DNS_CACHING: _explain_cached_address(self),
-        }
-        return {} if self.skipped else {subject: reason for subject, reason in reasons.items() if reason}
-
-    @property
-    def is_stuck_on_reader(self) -> bool:
-        """Whether some of the program's workers are alive but keep writing to a reader."""
-        return self.refusals_go_on or (self.errors_go_on and bool(READ_ONLY_PATTERN.search(self.last_line)))
-
-    @property
-    def has_fewer_sessions(self) -> bool:
-        return self.sessions_after < self.sessions_before
-
-    @property
-    def injections_survived(self) -> int:
-        """The number of injections without a mistake. The first mistake ends the repetitions."""
-        return 0 if self.skipped else self.strikes - bool(self.mistakes)
-
-    @property
-    def passed(self) -> bool:
-        return not (self.mistakes or self.went_wrong)
-
-    @property
-    def examples(self) -> list[str]:
-        """Lines of example code that fix the mistakes."""
-        kinds = (MISTAKES[name].example_key(self) or name for name in self.mistakes)
-        return [
-            line.replace(examples.TABLES, ", ".join(self.repeated_tables) or examples.TABLES)
-            for kind in kinds
-            for line in examples.example_fix_lines(kind, self.driver, self.engine)
-        ]
-
-    @property
-    def recovery_delay(self) -> float:
-        """The time by which the program recovered later than the database, in seconds."""
-        return max(0.0, self.gap - self.downtime)
-
-    @property
-    def findings(self) -> str:
-        if self.skipped:
-            return f"Skipped: {self.skipped}."
-        return "\n".join(MISTAKES[name].describe(self) for name in self.mistakes) or self._describe_recovery()
-
-    @property
-    def summary(self) -> str:
-        """The findings, and their limits."""
-        lines = [self.findings]
-        lines += [f"Not checked: {subject}. {reason}" for subject, reason in self.not_checked.items()]
-        if self.held_downtime and self.downtime > self.held_downtime + OUTAGE_SLACK_SECONDS:
-            lines.append(
-                f"The outage was held for {self.held_downtime:g} s, but this machine took {self.downtime:.0f} s."
-            )
-        return "\n".join(lines)
-
-    def _describe_recovery(self) -> str:
-        if self.has_other_writer:
-            return "It kept running, but the drill can't tell whether it wrote."
-        text = "It kept writing."
-        if self.gap >= NOTICEABLE_SECONDS + self.pace:
-            when = (
-                f"{self.recovery_delay:.1f} s after"
-                if self.recovery_delay >= NOTICEABLE_SECONDS
-                else "as soon as"
-            )
-            text = f"It resumed writing {when} the database had recovered."
-        elif self.last_line or self.has_fewer_sessions:
-            text = "It kept writing without a pause."
-        if not self.lost and LOST_ROWS not in self.not_checked:
-            text += " Nothing that it confirmed is missing."
-        if self.twice:
-            text = " ".join(
-                [text, f"It stored {_pluralize(self.twice, 'transaction')} twice.", *self.repeated[:1]]
-            )
-        elif self.unanswered and DUPLICATES not in self.not_checked:
-            text += f" It stored nothing twice after {_pluralize(self.unanswered, 'unacknowledged commit')}."
-        if self.has_fewer_sessions:
-            advice = _advice_for_workers(self, "Did a worker exit, or did the pool just shrink?")
-            text += (
-                f" But only {self.sessions_after} of its connections wrote afterwards, compared with "
-                f"{self.sessions_before} before. {advice}{_quote_last_line(self)}"
-            )
-        elif self.is_stuck_on_reader:
-            text += f" {_advice_for_workers(self, '')}"
-        if self.waiting:
-            text += (
-                f" But {_describe_hung_requests(self)} Was anything still waiting for a response? If so, set a "
-                "timeout."
-            )
-        elif self.reported_closed_connections and not self.last_line:
-            text += (
-                " But it printed its first error only when the drill closed the unresponsive connections. Was a "
-                "request waiting on one of them all that time? If so, set a timeout."
-            )
-        return f"{text} {self.note}".rstrip()
-
-
-@dataclass(frozen=True)
 class MistakeRule:
     """A kind of mistake, with the functions that detect and describe it."""
 
@@ -293,47 +66,94 @@ class MistakeRule:
     describe: Callable[[Outcome], str]
     example_key: Callable[[Outcome], str] = lambda _outcome: ""
     """Returns the key of the example that fixes the mistake, or an empty string to use the mistake's name."""
+    suggest_option: Callable[[Outcome], str] = lambda _outcome: ""
+    """Returns a sentence about a command-line option, to follow the description."""
 
 
-def last_new_error(lines: Sequence[str], baseline: Sequence[str]) -> str:
-    """Return the last connection error that the program didn't also print in `baseline`, or an empty string."""
-    return last_error_line(list(filter(_new_error_filter(baseline), lines)))
+def explain_unchecked(outcome: Outcome) -> dict[str, str]:
+    """Return the reason for each subject that the drill couldn't check."""
+    reasons = {
+        RECOVERY: OTHER_WRITER_REASON if outcome.has_other_writer else "",
+        LOST_ROWS: _explain_unchecked_rows(outcome),
+        DUPLICATES: _explain_unchecked_duplicates(outcome),
+        UNFINISHED_WORK: _explain_unfinished_work(outcome),
+        DNS_CACHING: _explain_cached_address(outcome),
+    }
+    return {} if outcome.skipped else {subject: reason for subject, reason in reasons.items() if reason}
 
 
-def has_recurring_errors(lines: Sequence[tuple[float, str]], baseline: Sequence[str], now: float) -> bool:
-    """Return whether new connection errors keep coming. The lines of a single error all arrive at once."""
-    is_new = _new_error_filter(baseline)
-    timestamps = [at for at, line in lines if is_new(line) and last_error_line([line])]
-    # A program that retries without any pause prints so fast that the lines we keep span less than a second. So the
-    # errors also count as recurring if the last one is very recent.
-    return len(timestamps) > 1 and (
-        timestamps[-1] - timestamps[0] > 1 or now - timestamps[-1] < NOTICEABLE_SECONDS
-    )
+def example_lines(outcome: Outcome) -> list[str]:
+    """Return lines of example code that fix the mistakes."""
+    kinds = (MISTAKES[name].example_key(outcome) or name for name in outcome.mistakes)
+    return [
+        line.replace(examples.TABLES, ", ".join(outcome.repeated_tables) or examples.TABLES)
+        for kind in kinds
+        for line in examples.example_fix_lines(kind, outcome.driver, outcome.engine)
+    ]
 
 
-def _new_error_filter(baseline: Sequence[str]) -> Callable[[str], bool]:
-    baseline_lines = {re.sub(r"\d+", "", line) for line in baseline}
-    return lambda line: (
-        bool(CONNECTION_ERROR_PATTERN.search(line)) and re.sub(r"\d+", "", line) not in baseline_lines
-    )
+def describe_findings(outcome: Outcome, *, suggests_options: bool = True) -> str:
+    """Describe the mistakes, or else the recovery. A notebook has no command-line options to suggest."""
+    if outcome.skipped:
+        return f"Skipped: {outcome.skipped}."
+    rules = [MISTAKES[name] for name in outcome.mistakes]
+    texts = [
+        rule.describe(outcome) + (rule.suggest_option(outcome) if suggests_options else "") for rule in rules
+    ]
+    return "\n".join(texts) or _describe_recovery(outcome)
 
 
-def output_excerpt(lines: Sequence[str]) -> list[str]:
-    """Return the last few lines, preceded by the last error if that is further up, above a long stack trace."""
-    last = list(dict.fromkeys(lines))[-MAX_QUOTED_LINES:]
-    error = last_error_line(lines)
-    return last if not error or error in map(str.strip, last) else [error, "…", *last]
+def summarize(outcome: Outcome) -> str:
+    """Return the findings, and their limits."""
+    lines = [describe_findings(outcome)]
+    lines += [f"Not checked: {subject}. {reason}" for subject, reason in explain_unchecked(outcome).items()]
+    if outcome.held_downtime and outcome.downtime > outcome.held_downtime + OUTAGE_SLACK_SECONDS:
+        lines.append(
+            f"The outage was held for {outcome.held_downtime:g} s, but this machine took {outcome.downtime:.0f} s."
+        )
+    return "\n".join(lines)
 
 
-def describe_exit(code: int) -> str:
-    """Describe a return code. A negative code is the number of the signal that ended the process."""
-    if code < 0:
-        return f"ended with signal {-code} ({signal.strsignal(-code)})"
-    return f"ended with exit code {code}"
-
-
-def _pluralize(count: int, noun: str) -> str:
-    return f"{count} {noun}{'' if count == 1 else 's'}"
+def _describe_recovery(outcome: Outcome) -> str:
+    if outcome.has_other_writer:
+        return "It kept running, but the drill can't tell whether it wrote."
+    text = "It kept writing."
+    if outcome.gap >= NOTICEABLE_SECONDS + outcome.pace:
+        when = (
+            f"{outcome.recovery_delay:.1f} s after"
+            if outcome.recovery_delay >= NOTICEABLE_SECONDS
+            else "as soon as"
+        )
+        text = f"It resumed writing {when} the database had recovered."
+    elif outcome.last_line or outcome.has_fewer_sessions:
+        text = "It kept writing without a pause."
+    if not outcome.lost and LOST_ROWS not in explain_unchecked(outcome):
+        text += " Nothing that it confirmed is missing."
+    if outcome.twice:
+        text = " ".join(
+            [text, f"It stored {pluralize(outcome.twice, 'transaction')} twice.", *outcome.repeated[:1]]
+        )
+    elif outcome.unanswered and DUPLICATES not in explain_unchecked(outcome):
+        text += f" It stored nothing twice after {pluralize(outcome.unanswered, 'unacknowledged commit')}."
+    if outcome.has_fewer_sessions:
+        advice = _advice_for_workers(outcome, "Did a worker exit, or did the pool just shrink?")
+        text += (
+            f" But only {outcome.sessions_after} of its connections wrote afterwards, compared with "
+            f"{outcome.sessions_before} before. {advice}{_quote_last_line(outcome)}"
+        )
+    elif outcome.is_stuck_on_reader:
+        text += f" {_advice_for_workers(outcome, '')}"
+    if outcome.waiting:
+        text += (
+            f" But {_describe_hung_requests(outcome)} Was anything still waiting for a response? If so, set a "
+            "timeout."
+        )
+    elif outcome.reported_closed_connections and not outcome.last_line:
+        text += (
+            " But it printed its first error only when the drill closed the unresponsive connections. Was a "
+            "request waiting on one of them all that time? If so, set a timeout."
+        )
+    return f"{text} {outcome.note}".rstrip()
 
 
 def _explain_unchecked_rows(outcome: Outcome) -> str:
@@ -374,7 +194,7 @@ def _explain_unchecked_duplicates(outcome: Outcome) -> str:
 def _explain_unfinished_work(outcome: Outcome) -> str:
     if outcome.stuck:
         return (
-            f"It left {_pluralize(len(outcome.stuck), 'row')} halfway, while later ones went on, such as "
+            f"It left {pluralize(len(outcome.stuck), 'row')} halfway, while later ones went on, such as "
             f"{outcome.stuck[0]}. Does anything pick up that work later? A retry has to find what an unacknowledged "
             "attempt has claimed."
         )
@@ -399,27 +219,38 @@ def _quote_last_line(outcome: Outcome) -> str:
     return f" It printed: {truncated}" if last else ""
 
 
-def _describe_program_exit(outcome: Outcome) -> str:
-    advice = (
-        "Catch the error, open a new connection, and retry the whole transaction, for a minute or more. If "
-        "something starts it again in production, run the drill with --restart."
-    )
-    if NODE_UNHANDLED_ERROR in outcome.last_line:
-        advice = (
-            "Node.js exits on an unhandled 'error' event, and a connection emits one when it breaks. Add "
-            "listeners: pool.on('error', …) for idle connections, and client.on('error', …) for those in use."
-        )
+def _advice_for_uncatchable_exit(outcome: Outcome) -> str:
+    """Return the advice for an exit that a `try` can't prevent, or an empty string."""
     if -(outcome.exit_code or 0) in CRASH_SIGNALS:
-        advice = (
+        return (
             "That's a crash in native code, which no error handler can catch. Does the program or its driver use "
             "a connection after closing it? A debugger's backtrace shows where it crashed."
         )
+    if NODE_UNHANDLED_ERROR in outcome.last_line:
+        return (
+            "Node.js exits on an unhandled 'error' event, and a connection emits one when it breaks. Add "
+            "listeners: pool.on('error', …) for idle connections, and client.on('error', …) for those in use."
+        )
+    return ""
+
+
+def _describe_program_exit(outcome: Outcome) -> str:
+    advice = (
+        _advice_for_uncatchable_exit(outcome)
+        or "Catch the error, open a new connection, and retry the whole transaction, for a minute or more."
+    )
     return f"It {describe_exit(outcome.exit_code or 0)}.{_quote_last_line(outcome)}\n{advice}"
+
+
+def _suggest_restart(outcome: Outcome) -> str:
+    if _advice_for_uncatchable_exit(outcome):
+        return ""
+    return " If something starts it again in production, run the drill with --restart."
 
 
 def _describe_stale_credentials(outcome: Outcome) -> str:
     return (
-        f"{_pluralize(outcome.refused_logins, 'login')} failed: its password or token was no longer valid.\nFor "
+        f"{pluralize(outcome.refused_logins, 'login')} failed: its password or token was no longer valid.\nFor "
         "each new connection, read the password from Secrets Manager, or generate a new token."
     )
 
@@ -432,7 +263,7 @@ def _reader_advice(outcome: Outcome) -> str:
 
 
 def _format_refused_writes(outcome: Outcome) -> str:
-    return _pluralize(outcome.refused_writes, "write") if outcome.refused_writes else "its writes"
+    return pluralize(outcome.refused_writes, "write") if outcome.refused_writes else "its writes"
 
 
 def _describe_writes_to_reader(outcome: Outcome) -> str:
@@ -492,7 +323,7 @@ def _describe_hang(outcome: Outcome) -> str:
     if not outcome.wrote_again and any(outcome.transactions[-FINAL_BUCKETS:]):
         conclusion = "It had only just resumed writing when the drill stopped waiting."
     if outcome.refused_writes and not outcome.uncommitted:
-        conclusion += f" A reader had refused {_pluralize(outcome.refused_writes, 'write')}."
+        conclusion += f" A reader had refused {pluralize(outcome.refused_writes, 'write')}."
     observation = (
         f"It wrote nothing for {outcome.gap:.0f} s, though the database {database_state}. "
         f"{conclusion}{_quote_last_line(outcome)}"
@@ -532,7 +363,7 @@ def _timeout_advice(outcome: Outcome) -> str:
 
 
 def _describe_hung_requests(outcome: Outcome) -> str:
-    return f"it kept {_pluralize(outcome.waiting, 'connection')} to the old writer open, with an unanswered request."
+    return f"it kept {pluralize(outcome.waiting, 'connection')} to the old writer open, with an unanswered request."
 
 
 def _describe_partial_hang(outcome: Outcome) -> str:
@@ -582,7 +413,7 @@ def _describe_stopped_reads(outcome: Outcome) -> str:
 
 def _describe_lost_writes(outcome: Outcome) -> str:
     return (
-        f"It confirmed {_pluralize(len(outcome.lost), 'row')} that the database didn't store, such as "
+        f"It confirmed {pluralize(len(outcome.lost), 'row')} that the database didn't store, such as "
         f"{outcome.lost[0]}.\n"
         "Confirm a write only once COMMIT has returned without an error."
     )
@@ -590,7 +421,7 @@ def _describe_lost_writes(outcome: Outcome) -> str:
 
 def _describe_duplicates(outcome: Outcome) -> str:
     return (
-        f"It stored {_pluralize(outcome.twice, 'transaction')} twice, in whole or in part. "
+        f"It stored {pluralize(outcome.twice, 'transaction')} twice, in whole or in part. "
         f"{' '.join(outcome.repeated[:1])}\n"
         "Give each transaction a key before the first attempt, and reuse it in every retry. Insert the key first. If "
         f"{ENGINE_ADVICE[outcome.engine].stored_key}, skip the rest of the transaction."
@@ -628,6 +459,7 @@ MISTAKES = {
         lambda outcome, _: outcome.exit_code is not None,
         _describe_program_exit,
         lambda outcome: examples.NO_ERROR_LISTENER if NODE_UNHANDLED_ERROR in outcome.last_line else "",
+        _suggest_restart,
     ),
     "old password": MistakeRule(
         lambda outcome, limits: outcome.refused_logins > 0 and not _has_recovered_in_time(outcome, limits),

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+import signal
+from collections.abc import Callable, Sequence
 
 READ_ONLY_PATTERN = re.compile(r"read.only (transaction|option|mode)|ReadOnlySqlTransaction", re.IGNORECASE)
 """Matches the messages of PostgreSQL's SQLSTATE 25006 and of MySQL's errors 1290 and 1836."""
@@ -14,6 +15,13 @@ ERROR_PATTERN = re.compile(
 )
 CONTINUATION_PREFIXES = (" ", "\t", "(", "HINT:", "DETAIL:", "CONTEXT:", "LINE ")
 """Prefixes of lines that only continue an error message."""
+CONNECTION_ERROR_PATTERN = re.compile(
+    r"connect|closed|socket|server|pipe|EOF|time(d ?|-)?out|pool|sql|postgres|\bpg|\bpq\b|\b(08|57P)\w{2,3}\b"
+    rf"|read.only|\bECONN|{DUPLICATE_KEY_PATTERN.pattern}",
+    re.IGNORECASE,
+)
+MAX_QUOTED_LINES = 10
+RECENT_SECONDS = 0.5
 EXIT_WINDOW_SECONDS = 1.0
 """Lines that are printed within this time before the last line count as part of the exit."""
 
@@ -36,6 +44,43 @@ def last_error_line(lines: Sequence[str]) -> str:
         line for line in lines if ERROR_PATTERN.search(line) and not line.startswith(CONTINUATION_PREFIXES)
     ]
     return errors[-1].strip() if errors else ""
+
+
+def last_new_error(lines: Sequence[str], baseline: Sequence[str]) -> str:
+    """Return the last connection error that the program didn't also print in `baseline`, or an empty string."""
+    return last_error_line(list(filter(_new_error_filter(baseline), lines)))
+
+
+def has_recurring_errors(lines: Sequence[tuple[float, str]], baseline: Sequence[str], now: float) -> bool:
+    """Return whether new connection errors keep coming. The lines of a single error all arrive at once."""
+    is_new = _new_error_filter(baseline)
+    timestamps = [at for at, line in lines if is_new(line) and last_error_line([line])]
+    # A program that retries without any pause prints so fast that the lines we keep span less than a second. So the
+    # errors also count as recurring if the last one is very recent.
+    return len(timestamps) > 1 and (
+        timestamps[-1] - timestamps[0] > 1 or now - timestamps[-1] < RECENT_SECONDS
+    )
+
+
+def _new_error_filter(baseline: Sequence[str]) -> Callable[[str], bool]:
+    baseline_lines = {re.sub(r"\d+", "", line) for line in baseline}
+    return lambda line: (
+        bool(CONNECTION_ERROR_PATTERN.search(line)) and re.sub(r"\d+", "", line) not in baseline_lines
+    )
+
+
+def output_excerpt(lines: Sequence[str]) -> list[str]:
+    """Return the last few lines, preceded by the last error if that is further up, above a long stack trace."""
+    last = list(dict.fromkeys(lines))[-MAX_QUOTED_LINES:]
+    error = last_error_line(lines)
+    return last if not error or error in map(str.strip, last) else [error, "…", *last]
+
+
+def describe_exit(code: int) -> str:
+    """Describe a return code. A negative code is the number of the signal that ended the process."""
+    if code < 0:
+        return f"ended with signal {-code} ({signal.strsignal(-code)})"
+    return f"ended with exit code {code}"
 
 
 def lines_before_exit(lines: Sequence[tuple[float, str]]) -> list[str]:

@@ -12,8 +12,16 @@ from xml.etree import ElementTree
 from rich.console import Console
 from rich.table import Table
 
-from aurora_lab.testing.drill.findings import DNS_CACHING, DUPLICATES, LOST_ROWS, RECOVERY, Outcome
-from aurora_lab.testing.drill.run import BUCKET_SECONDS
+from aurora_lab.testing.drill.findings import (
+    DNS_CACHING,
+    DUPLICATES,
+    LOST_ROWS,
+    RECOVERY,
+    example_lines,
+    explain_unchecked,
+    summarize,
+)
+from aurora_lab.testing.drill.outcome import BUCKET_SECONDS, Outcome
 
 SPARKLINE_LEVELS = " ▁▂▃▄▅▆▇█"
 EMPTY_BUCKET = "·"
@@ -77,7 +85,7 @@ def describe_verdict(outcomes: Sequence[Outcome]) -> str:
     """Return the closing line, which counts each incident once."""
     passed = [outcome for outcome in outcomes if outcome.passed and not outcome.skipped]
     failed = sum(bool(outcome.mistakes) for outcome in outcomes)
-    unchecked = sum(bool(outcome.not_checked) for outcome in passed)
+    unchecked = sum(bool(explain_unchecked(outcome)) for outcome in passed)
     counts = {
         "passed": len(passed) - unchecked,
         "failed": failed,
@@ -96,7 +104,7 @@ def describe_verdict(outcomes: Sequence[Outcome]) -> str:
     elif not passed:
         verdict = "- No incident ran."
     elif unchecked:
-        subjects = dict.fromkeys(subject for outcome in passed for subject in outcome.not_checked)
+        subjects = dict.fromkeys(subject for outcome in passed for subject in explain_unchecked(outcome))
         verdict = f"? Nothing failed, but the drill couldn't check: {', '.join(subjects)}."
     else:
         verdict = "✓ The program passed the drill."
@@ -117,7 +125,7 @@ def print_summary(outcome: Outcome, console: Console, position: str) -> None:
     console.print(wrap(heading, console.width), style="bold", markup=False)
     lines = [
         f"  {line}" if line.startswith(" ") else wrap(line, console.width, "  ")  # code is indented
-        for line in (outcome.summary, *outcome.examples)
+        for line in (summarize(outcome), *example_lines(outcome))
     ]
     console.print(*lines, "", sep="\n", markup=False, emoji=False)
 
@@ -144,19 +152,22 @@ def print_table(outcomes: Sequence[Outcome], console: Console) -> None:
                 f"- {outcome.incident}", state if outcome.was_reached else "not reached", style="dim"
             )
             continue
+        unchecked = explain_unchecked(outcome)
         recovery_time = f"{outcome.gap:.1f} s" if outcome.wrote_again else "ongoing"
         table.add_row(
             f"[{'red' if outcome.mistakes else 'green'}]{_format_mark(outcome)}[/] {outcome.incident}",
             *([f"{outcome.injections_survived} of {outcome.strikes}"] if has_repeats else []),
             f"{outcome.downtime:.1f} s",
-            NOT_CHECKED if RECOVERY in outcome.not_checked else recovery_time,
-            NOT_CHECKED if LOST_ROWS in outcome.not_checked else str(len(outcome.lost)),
-            NOT_CHECKED if DUPLICATES in outcome.not_checked else str(outcome.twice),
+            NOT_CHECKED if RECOVERY in unchecked else recovery_time,
+            NOT_CHECKED if LOST_ROWS in unchecked else str(len(outcome.lost)),
+            NOT_CHECKED if DUPLICATES in unchecked else str(outcome.twice),
             format_sparkline(outcome.transactions),
         )
     console.print(table)
     for outcome in outcomes:
-        if others := [subject for subject in outcome.not_checked if subject not in (LOST_ROWS, DUPLICATES)]:
+        if others := [
+            subject for subject in explain_unchecked(outcome) if subject not in (LOST_ROWS, DUPLICATES)
+        ]:
             console.print(f"Not checked in {outcome.incident}: {', '.join(others)}.", markup=False)
 
 
@@ -169,9 +180,9 @@ def build_json_report(
             "delay": outcome.recovery_delay,
             "held": outcome.injections_survived,
             "passed": outcome.passed,
-            "not_checked": outcome.not_checked,
-            "examples": outcome.examples,
-            "sentence": outcome.summary,
+            "not_checked": explain_unchecked(outcome),
+            "examples": example_lines(outcome),
+            "sentence": summarize(outcome),
         }
         for outcome in outcomes
     ]
@@ -200,10 +211,10 @@ def build_junit_report(outcomes: Sequence[Outcome], seed: int, downtime: float |
         if outcome.skipped:
             add_case(outcome.incident, 0, "error" if outcome.went_wrong else "skipped", outcome.skipped)
         elif outcome.mistakes:
-            add_case(outcome.incident, outcome.gap, "failure", outcome.summary)
+            add_case(outcome.incident, outcome.gap, "failure", summarize(outcome))
         else:
             add_case(outcome.incident, outcome.gap)
-            for subject, reason in outcome.not_checked.items():
+            for subject, reason in explain_unchecked(outcome).items():
                 add_case(f"{outcome.incident}: {subject}", 0, "skipped", f"Not checked: {subject}. {reason}")
     for attribute, path in {
         "tests": "*",

@@ -15,50 +15,43 @@ from aurora_lab.common.timeouts import StallTimeout, wait_until
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.endpoints.packet_loss import can_drop_packets
 from aurora_lab.testing.cluster import READY_TIMEOUT_SECONDS, ProgramCluster
-from aurora_lab.testing.drill import duplicates, lost_writes, sockets
+from aurora_lab.testing.drill import sockets
 from aurora_lab.testing.drill.examples import detect_driver
-from aurora_lab.testing.drill.findings import (
-    Limits,
-    Outcome,
-    describe_exit,
-    has_recurring_errors,
-    last_new_error,
-    output_excerpt,
-    record_mistakes,
-)
+from aurora_lab.testing.drill.findings import record_mistakes
 from aurora_lab.testing.drill.incidents import (
     UNSUPPORTED_INCIDENTS,
     Incident,
     IncidentContext,
     UnsupportedIncidentError,
 )
-from aurora_lab.testing.drill.output import find_exit_message, lines_before_exit
-from aurora_lab.testing.drill.program import ConfirmedWrite, ProgramUnderTest
+from aurora_lab.testing.drill.outcome import BUCKET_SECONDS, STEADY_SECONDS, Limits, Outcome
+from aurora_lab.testing.drill.output import (
+    describe_exit,
+    find_exit_message,
+    has_recurring_errors,
+    last_new_error,
+    lines_before_exit,
+    output_excerpt,
+)
+from aurora_lab.testing.drill.program import ProgramUnderTest
 from aurora_lab.testing.drill.reads import ReadMonitor
 from aurora_lab.testing.drill.recorder_factory import create_recorder
-from aurora_lab.testing.drill.unfinished_work import UnfinishedWorkDetector
+from aurora_lab.testing.drill.repeats import merge_outcomes, needs_another_injection
+from aurora_lab.testing.drill.write_analysis import WriteAnalyzer
 from aurora_lab.testing.write_probe import DrillProbe
 
 FIRST_WRITE_TIMEOUT_SECONDS = 60.0
 """Generous, because even a small Java program needs over 30 seconds on a busy machine."""
-STEADY_SECONDS = 1.0
-"""The time for which the program must write steadily before and after an incident."""
 TOLERATED_PAUSE_SECONDS = 0.5
 """A pause up to this length never counts as an interruption, however fast the program usually writes."""
 QUIET_SECONDS = 2.0
 """The shortest time for which a shared database is watched for other clients' writes."""
-BUCKET_SECONDS = 0.2
-"""The time that one bar of the report's sparkline covers."""
 BASELINE_BUCKETS = round(STEADY_SECONDS / BUCKET_SECONDS)
 POLL_SECONDS = 0.05
 THROUGHPUT_SAMPLE_SECONDS = 3.0
 """The time over which throughput is measured to detect workers that have exited."""
 DEGRADED_THROUGHPUT_RATIO = 0.8
 """Throughput up to this share of the baseline counts as clearly reduced."""
-MIN_ACTIVE_TRANSACTIONS = 3
-"""A session counts as active if it committed this many transactions just before an incident."""
-MAX_EXTRA_INJECTIONS = 20
-"""The limit on additional injections for a program that keeps losing connections."""
 MAX_CONTROL_RUN_SECONDS = 30.0
 """The limit on a run without faults that shows whether a program stops reading by itself."""
 INFRASTRUCTURE_ERRORS = (TimeoutError, RegionError, BotoCoreError, ClientError, psycopg.Error, pymysql.Error)
@@ -69,57 +62,10 @@ class DrillError(Exception):
     """The drill can't continue. The message is meant for the user."""
 
 
-def needs_another_injection(outcomes: Sequence[Outcome], repeats: int) -> bool:
-    """Return whether to inject an incident again, given the outcomes so far.
-
-        An incident is repeated until the program makes a mistake, or has survived `repeats` injections in a row without
-    losing a session. When one worker exits, the others keep writing and hide the problem. So the count of injections
-    restarts whenever the number of writing sessions reaches a new low.
-    """
-    if not outcomes:
-        return True
-    if outcomes[-1].mistakes or repeats == 1 or len(outcomes) >= repeats + MAX_EXTRA_INJECTIONS:
-        return False
-    session_counts = [outcomes[0].sessions_before, *(outcome.sessions_after for outcome in outcomes)]
-    last_loss = session_counts.index(min(session_counts)) if session_counts[-1] < session_counts[0] else 0
-    return len(outcomes) - last_loss < repeats
-
-
 def _wait_for_success(probe: DrillProbe, since: float) -> float:
     """Return the time of the probe's first write after `since`, or `since` if there is none in time."""
     wait_until(lambda: probe.last_success > since, READY_TIMEOUT_SECONDS)
     return next((at for at in probe.success_times if at > since), since)
-
-
-def _merge_outcomes(outcomes: Sequence[Outcome]) -> Outcome:
-    """Return the worst of an incident's outcomes, updated with the totals of all of them."""
-    worst = max(
-        outcomes,
-        key=lambda outcome: (bool(outcome.mistakes), outcome.has_fewer_sessions, outcome.recovery_delay),
-    )
-    worst.strikes = len(outcomes)
-    # Compare the session count before the first injection with the count after the last. A pool may shrink briefly,
-    # but workers that have exited stay missing.
-    worst.sessions_before = outcomes[0].sessions_before
-    worst.sessions_after = outcomes[-1].sessions_after
-    worst.has_indistinct_transactions = any(outcome.has_indistinct_transactions for outcome in outcomes)
-    worst.undecided = [doubt for outcome in outcomes for doubt in outcome.undecided]
-    worst.unanswered = sum(outcome.unanswered for outcome in outcomes)
-    worst.is_retry_untested = all(outcome.is_retry_untested for outcome in outcomes)
-    worst.unchecked = sorted({table for outcome in outcomes for table in outcome.unchecked})
-    worst.out_of_step = sorted({table for outcome in outcomes for table in outcome.out_of_step})
-    worst.other_schema = sorted({table for outcome in outcomes for table in outcome.other_schema})
-    worst.stuck = [row for outcome in outcomes for row in outcome.stuck]
-    worst.has_cached_address = any(outcome.has_cached_address for outcome in outcomes)
-    worst.unconfirmed = sum(outcome.unconfirmed for outcome in outcomes)
-    worst.confirmed = max(outcome.confirmed for outcome in outcomes)
-    # The limits may have tolerated these in another injection.
-    most = max(outcomes, key=lambda outcome: outcome.twice)
-    worst.twice = most.twice
-    worst.repeated = most.repeated
-    worst.repeated_tables = most.repeated_tables
-    worst.lost = max((outcome.lost for outcome in outcomes), key=len)
-    return worst
 
 
 class Drill:
@@ -177,12 +123,8 @@ class Drill:
         """How long a shared database must go without a write before the program starts."""
         self._lost_ack_count = 0
         """The number of injections during a commit. Each aims at another table or step than the one before."""
-        self._examined_start_count = 0
         self._recorder = create_recorder(cluster)
-        self._duplicate_detector = duplicates.DuplicateDetector(self._recorder)
-        self._unfinished_work_detector = UnfinishedWorkDetector(self._recorder)
-        self._lost_write_detector = lost_writes.LostWriteDetector(self._recorder)
-        self._checked_write_count = 0
+        self._analyzer = WriteAnalyzer(self._recorder, program, keeps_history=bool(history_table))
         self._read_monitor = ReadMonitor(cluster, self._recorder) if check_reads else None
         self._recorder.start()
 
@@ -256,7 +198,7 @@ class Drill:
         if reason := self._skip_reasons.get(incident.name):
             return Outcome(incident.name, incident.description, skipped=reason)
         outcomes: list[Outcome] = []
-        self._unfinished_work_detector.begin_incident()
+        self._analyzer.unfinished_work.begin_incident()
         try:
             try:
                 while needs_another_injection(outcomes, 1 if incident.is_permanent else self._repeats):
@@ -264,9 +206,9 @@ class Drill:
             except UnsupportedIncidentError as error:
                 if not outcomes:
                     return Outcome(incident.name, incident.description, skipped=str(error))
-            worst = _merge_outcomes(outcomes)
+            worst = merge_outcomes(outcomes)
             if incident.lost_ack_injections:
-                worst.untested_steps = self._unfinished_work_detector.untested_steps
+                worst.untested_steps = self._analyzer.unfinished_work.untested_steps
             if self._repeats > 1 and worst.has_fewer_sessions and not worst.mistakes:
                 self._detect_lost_workers(
                     worst, sum(outcomes[0].transactions[:BASELINE_BUCKETS]) / STEADY_SECONDS, probe
@@ -347,7 +289,7 @@ class Drill:
         if outcome.exit_code is not None:  # it may have exited long before the database recovered
             end = _wait_for_success(probe, end)
         outcome.downtime = probe.longest_downtime(begin, end)
-        self._analyze_writes(outcome, context, baseline_start, recovered_at, end)
+        self._analyzer.analyze(outcome, context, baseline_start, recovered_at, end)
         if outcome.unread:
             outcome.unread = (
                 []
@@ -431,86 +373,13 @@ class Drill:
         if context.loses_acks:
             # A program spends most of its time between two jobs, so the next commit is nearly always a job's first.
             tables = self._recorder.steadily_written_tables(baseline_start, time.time())
-            count_steps = self._unfinished_work_detector.count_steps
+            count_steps = self._analyzer.unfinished_work.count_steps
             targets = sorted((skip, table) for table in tables for skip in range(count_steps(table)))
             if len(targets) > 1:
                 context.skip, context.table = targets[self._lost_ack_count % len(targets)]
             self._lost_ack_count += 1
         context.mark_start()
         return context
-
-    def _analyze_writes(
-        self,
-        outcome: Outcome,
-        context: IncidentContext,
-        baseline_start: float,
-        recovered_at: float | None,
-        end: float,
-    ) -> None:
-        """Fill in the gaps, sessions, lost writes and duplicates of `outcome` from the recorded writes.
-
-        `recovered_at` is None if the program didn't recover.
-        """
-        program = self._program
-        recorder = self._recorder
-        begin = context.started_at
-        outcome.gap = recorder.longest_write_gap(begin, end)
-        counts = recorder.transactions_per_bucket(begin - STEADY_SECONDS, end, BUCKET_SECONDS)
-        bucket_count = max(1, int((end - begin + STEADY_SECONDS) / BUCKET_SECONDS))
-        outcome.transactions = [counts.get(bucket, 0) for bucket in range(bucket_count)]
-        if recovered_at is not None:
-            outcome.sessions_before = sum(
-                count >= MIN_ACTIVE_TRANSACTIONS
-                for count in recorder.transactions_per_session(baseline_start, begin)
-            )
-            outcome.sessions_after = len(recorder.transactions_per_session(recovered_at, time.time()))
-        confirmed_writes = program.confirmed_writes[self._checked_write_count :]
-        self._checked_write_count += len(confirmed_writes)
-        outcome.confirmed = len(confirmed_writes)
-        outcome.unanswered = len(context.unacknowledged)
-        outcome.lost, outcome.unchecked = self._lost_write_detector.find_lost_rows(confirmed_writes)
-        outcome.lost += context.lost_rows
-        outcome.note = context.note
-        if outcome.silent or not outcome.wrote_again:
-            outcome.uncommitted = recorder.uncommitted_tables()
-        self._find_misplaced_and_stuck_rows(outcome, context, baseline_start)
-        self._find_repeated_work(outcome, context, baseline_start, confirmed_writes)
-        if not self._history_table:
-            self._lost_write_detector.records_pruned = recorder.prune_records()
-
-    def _find_misplaced_and_stuck_rows(
-        self, outcome: Outcome, context: IncidentContext, baseline_start: float
-    ) -> None:
-        before = self._recorder.row_changes(baseline_start, context.started_at, last=True)
-        after = self._recorder.row_changes(context.started_at)
-        outcome.other_schema = lost_writes.find_tables_in_other_schema(
-            {row.table for row in before}, {row.table for row in after}
-        )
-        outcome.stuck = self._unfinished_work_detector.find_stuck_rows(before, after, context.unacknowledged)
-
-    def _find_repeated_work(
-        self,
-        outcome: Outcome,
-        context: IncidentContext,
-        baseline_start: float,
-        confirmed_writes: Sequence[ConfirmedWrite],
-    ) -> None:
-        if self._examined_start_count != self._program.start_count:
-            self._examined_start_count = self._program.start_count
-            self._duplicate_detector.forget_values()
-        work = self._duplicate_detector.examine(
-            baseline_start, context.started_at, context.unacknowledged, confirmed_writes
-        )
-        outcome.twice = max(context.duplicates, len(work.duplicates))
-        outcome.repeated = list(work.duplicates.values()) or context.repeated_rows
-        outcome.repeated_tables = sorted({row.table for item in work.duplicates for row in item.rows})
-        outcome.undecided = work.undecided
-        outcome.has_indistinct_transactions = bool(work.undecided)
-        outcome.unconfirmed = work.unconfirmed
-        outcome.partial = work.partial
-        outcome.partial_row = work.partial_row
-        outcome.out_of_step = work.out_of_step
-        outcome.is_retry_untested &= not context.unacknowledged
 
     def _ensure_steady_writes(self, probe: DrillProbe) -> tuple[float, float]:
         """Wait until the program writes steadily, restarting it if needed. May raise DrillError.

@@ -3,7 +3,7 @@ import re
 import pytest
 
 from aurora_lab.course.scenarios.drill_timeline import format_timeline
-from aurora_lab.testing.drill.findings import Outcome
+from aurora_lab.testing.drill.outcome import Outcome
 
 TIMES = [0.0, 0.1, 0.2, 0.3, 2.8, 2.9, 3.0, 3.1]
 WRITES = [(1e9 + at, "orders", f'{{"number": {number}}}') for number, at in enumerate(TIMES, 1)]

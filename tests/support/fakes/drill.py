@@ -12,7 +12,7 @@ from types import SimpleNamespace
 
 from aurora_lab.common import timeouts
 from aurora_lab.testing.cluster import POSTGRESQL
-from aurora_lab.testing.drill import incidents, lost_writes, reads, run, sockets
+from aurora_lab.testing.drill import incidents, lost_writes, reads, run, sockets, write_analysis
 from aurora_lab.testing.drill.program import ConfirmedWrite
 from aurora_lab.testing.drill.recorder import RowChange
 from aurora_lab.testing.write_probe import DrillProbe
@@ -66,7 +66,7 @@ class World:
         self.other_client = None
         self.injections = []
         self.ids = itertools.count(1)
-        for module in (run, reads, lost_writes, incidents):
+        for module in (run, reads, lost_writes, incidents, write_analysis):
             patch.setattr(module, "time", self)
         patch.setattr(timeouts, "monotonic", self.time)
         patch.setattr(timeouts, "sleep", self.sleep)

@@ -17,8 +17,9 @@ from aurora_lab.testing.cluster import MYSQL, MySqlCluster, temporary_cluster
 from aurora_lab.testing.connection_env import build_program_environment
 from aurora_lab.testing.drill import lost_writes
 from aurora_lab.testing.drill.binlog import BinlogRecorder, parse_column_value
-from aurora_lab.testing.drill.findings import Limits
+from aurora_lab.testing.drill.findings import example_lines, summarize
 from aurora_lab.testing.drill.incidents import INCIDENTS
+from aurora_lab.testing.drill.outcome import Limits
 from aurora_lab.testing.drill.program import ConfirmedWrite, ProgramUnderTest
 from aurora_lab.testing.drill.run import Drill
 from aurora_lab.testing.name_resolution import resolvable_endpoints
@@ -182,5 +183,7 @@ def test_mysql_drill_reports_expected_mistakes_for_each_program(
         )
         drill = Drill(cluster, program, Limits(), 1, repeats=5 if mistakes else 1, check_reads=True)
         (outcome,) = drill.run([each for each in INCIDENTS if each.name == incident])
-    assert (outcome.skipped, outcome.mistakes) == ("", mistakes), outcome.summary + output.getvalue()[-1000:]
-    assert "pg_" not in " ".join([outcome.summary, *outcome.examples])
+    assert (outcome.skipped, outcome.mistakes) == ("", mistakes), (
+        summarize(outcome) + output.getvalue()[-1000:]
+    )
+    assert "pg_" not in " ".join([summarize(outcome), *example_lines(outcome)])

@@ -6,13 +6,14 @@ import pytest
 
 from aurora_lab.testing.drill.findings import (
     MISTAKES,
-    Limits,
-    Outcome,
-    has_recurring_errors,
-    last_new_error,
+    describe_findings,
+    explain_unchecked,
     record_mistakes,
+    summarize,
 )
 from aurora_lab.testing.drill.lost_writes import find_tables_in_other_schema
+from aurora_lab.testing.drill.outcome import Limits, Outcome
+from aurora_lab.testing.drill.output import has_recurring_errors, last_new_error
 
 
 def evaluated_outcome(**observations: object) -> Outcome:
@@ -54,7 +55,7 @@ def test_observations_are_classified_as_expected_mistakes(
 ) -> None:
     outcome = evaluated_outcome(**observations)
     assert outcome.mistakes == mistakes
-    assert len(outcome.summary) > 20
+    assert len(summarize(outcome)) > 20
 
 
 @pytest.mark.parametrize(
@@ -98,8 +99,8 @@ def test_every_mistake_has_description_and_advice() -> None:
 def test_writes_that_move_to_another_schema_get_no_clean_pass(after, silent, mistakes, not_checked) -> None:
     moved = find_tables_in_other_schema(["tenant.orders"], after)
     outcome = evaluated_outcome(confirmed=5, silent=silent, other_schema=moved)
-    assert (outcome.mistakes, list(outcome.not_checked)) == (mistakes, not_checked)
-    assert ("search_path" in outcome.summary) == ("orders" in after)
+    assert (outcome.mistakes, list(explain_unchecked(outcome))) == (mistakes, not_checked)
+    assert ("search_path" in summarize(outcome)) == ("orders" in after)
 
 
 @pytest.mark.parametrize(
@@ -118,12 +119,15 @@ def test_writes_that_move_to_another_schema_get_no_clean_pass(after, silent, mis
 )
 def test_each_doubt_leaves_one_subject_unchecked(observations, subject, evidence) -> None:
     outcome = evaluated_outcome(**{"confirmed": 1, **observations})
-    assert (outcome.passed, list(outcome.not_checked)) == (True, [subject])
-    assert evidence in outcome.summary.splitlines()[1]
+    assert (outcome.passed, list(explain_unchecked(outcome))) == (True, [subject])
+    assert evidence in summarize(outcome).splitlines()[1]
 
 
 def test_subject_with_a_mistake_counts_as_checked() -> None:
-    assert evaluated_outcome(lost=["a 1"], unchecked=["b"], twice=1, is_retry_untested=True).not_checked == {}
+    assert (
+        explain_unchecked(evaluated_outcome(lost=["a 1"], unchecked=["b"], twice=1, is_retry_untested=True))
+        == {}
+    )
 
 
 @pytest.mark.parametrize(
@@ -139,3 +143,9 @@ def test_subject_with_a_mistake_counts_as_checked() -> None:
 def test_errors_recur_if_they_span_over_a_second_or_are_still_coming(times, now, expected) -> None:
     lines = [(0, "connected"), (0, "pool error 17"), *((at, "Error: read ECONNRESET") for at in times)]
     assert has_recurring_errors(lines, ["pool error 4"], now) == expected
+
+
+def test_notebook_gets_no_advice_about_options() -> None:
+    outcome = evaluated_outcome(exit_code=1)
+    assert describe_findings(outcome).endswith("run the drill with --restart.")
+    assert describe_findings(outcome, suggests_options=False).endswith("for a minute or more.")

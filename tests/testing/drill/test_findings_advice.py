@@ -9,15 +9,14 @@ import pytest
 
 from aurora_lab.testing.cluster import MYSQL, POSTGRESQL
 from aurora_lab.testing.drill.examples import NO_TIMEOUT, detect_driver, example_fix_lines
-from aurora_lab.testing.drill.findings import (
-    Limits,
-    Outcome,
+from aurora_lab.testing.drill.findings import example_lines, record_mistakes, summarize
+from aurora_lab.testing.drill.outcome import Limits, Outcome
+from aurora_lab.testing.drill.output import (
+    find_exit_message,
     has_recurring_errors,
     last_new_error,
     output_excerpt,
-    record_mistakes,
 )
-from aurora_lab.testing.drill.output import find_exit_message
 
 NODE_CRASH = """\
 node:events:502
@@ -43,7 +42,7 @@ def report_text(**observations: Any) -> str:
     """Return the summary and code examples for an incident with these observations."""
     outcome = Outcome("failover", "…", **{"downtime": 1.0, "gap": 1.2, "driver": "psycopg", **observations})
     record_mistakes(outcome, Limits())
-    return "\n".join([outcome.summary, *outcome.examples])
+    return "\n".join([summarize(outcome), *example_lines(outcome)])
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,8 @@ import pytest
 from rich.console import Console
 
 from aurora_lab.testing.drill import report
-from aurora_lab.testing.drill.findings import Limits, Outcome, record_mistakes
+from aurora_lab.testing.drill.findings import example_lines, record_mistakes, summarize
+from aurora_lab.testing.drill.outcome import Limits, Outcome
 
 OUTCOMES = [
     Outcome("cut", "…", downtime=1.0, gap=1.25, strikes=3, confirmed=1),
@@ -63,8 +64,8 @@ def test_summary_wraps_at_spaces_and_keeps_code_whole() -> None:
     report.print_summary(outcome, console, "1 of 1")
     prose, code = console.file.getvalue().split("With any driver:")
     assert max(map(len, prose.splitlines())) <= 40
-    assert " ".join(outcome.summary.split()) in " ".join(prose.split())
-    assert all(line in code for line in outcome.examples[1:])
+    assert " ".join(summarize(outcome).split()) in " ".join(prose.split())
+    assert all(line in code for line in example_lines(outcome)[1:])
 
 
 def test_sparkline_shows_dots_for_intervals_without_commits() -> None:
@@ -139,8 +140,8 @@ def test_table_tells_zero_from_not_checked(fields: dict[str, Any], row: str) -> 
 
 def test_summary_json_and_junit_say_what_a_pass_leaves_unchecked() -> None:
     outcome = Outcome("cut", "…", undecided=["why"])
-    assert "Not checked: duplicates." in outcome.summary
-    assert "nothing twice" not in outcome.summary
+    assert "Not checked: duplicates." in summarize(outcome)
+    assert "nothing twice" not in summarize(outcome)
     assert list(report.build_json_report([outcome], 1)["incidents"][0]["not_checked"]) == [
         "lost rows",
         "duplicates",
@@ -175,11 +176,10 @@ def test_reports_say_which_outage_was_tried(
 
 
 def test_summary_says_if_outage_lasted_much_longer_than_it_was_held() -> None:
-    assert (
-        "held for 5 s, but this machine took 20 s"
-        in Outcome("crash", "…", downtime=20, held_downtime=5).summary
+    assert "held for 5 s, but this machine took 20 s" in summarize(
+        Outcome("crash", "…", downtime=20, held_downtime=5)
     )
-    assert "held" not in Outcome("crash", "…", downtime=6, held_downtime=5).summary
+    assert "held" not in summarize(Outcome("crash", "…", downtime=6, held_downtime=5))
 
 
 def test_table_is_followed_by_unchecked_subjects_that_have_no_column() -> None:
@@ -205,8 +205,15 @@ def test_json_and_junit_have_the_fields_that_programs_read() -> None:
     conditions = report.describe_conditions(outcomes, 1)
     assert data.pop("verdict") == report.describe_verdict(outcomes)
     assert data == {"seed": 7, "passed": False, "downtime": 1, "conditions": conditions}
-    expected = {"away": 1, "gap": 9, "delay": 8, "held": 2, "passed": False, "examples": failed.examples}
-    assert incident.items() >= {**expected, "sentence": failed.summary}.items()
+    expected = {
+        "away": 1,
+        "gap": 9,
+        "delay": 8,
+        "held": 2,
+        "passed": False,
+        "examples": example_lines(failed),
+    }
+    assert incident.items() >= {**expected, "sentence": summarize(failed)}.items()
     document = report.build_junit_report(outcomes, 7, 1)
     suite = ElementTree.fromstring(document)
     assert (document[:5], suite.tag, suite.findtext("system-out")) == (b"<?xml", "testsuite", conditions[0])
@@ -214,9 +221,9 @@ def test_json_and_junit_have_the_fields_that_programs_read() -> None:
         (case.get("name"), float(case.get("time")), [(child.tag, child.get("message")) for child in case])
         for case in suite.findall("testcase[@classname='aurora-lab.drill']")
     ] == [
-        ("a", 9, [("failure", failed.summary)]),
+        ("a", 9, [("failure", summarize(failed))]),
         ("b", 0.5, []),
-        ("b: lost rows", 0, [("skipped", unchecked.summary.splitlines()[1])]),
+        ("b: lost rows", 0, [("skipped", summarize(unchecked).splitlines()[1])]),
         ("c", 0, [("skipped", "why")]),
         ("d", 0, [("error", "oh")]),
     ]

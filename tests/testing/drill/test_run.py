@@ -16,7 +16,7 @@ import pytest
 from click.testing import CliRunner
 
 from aurora_lab.cli import drill as command
-from aurora_lab.testing.drill.findings import Limits, Outcome, record_mistakes
+from aurora_lab.testing.drill.findings import record_mistakes
 from aurora_lab.testing.drill.incidents import (
     INCIDENTS,
     FaultInjector,
@@ -24,7 +24,8 @@ from aurora_lab.testing.drill.incidents import (
     IncidentContext,
     UnsupportedIncidentError,
 )
-from aurora_lab.testing.drill.run import MAX_EXTRA_INJECTIONS, needs_another_injection
+from aurora_lab.testing.drill.outcome import Limits, Outcome
+from aurora_lab.testing.drill.repeats import MAX_EXTRA_INJECTIONS, needs_another_injection
 
 DRILL = (sys.executable, "-m", "aurora_lab.cli", "drill")
 RECONNECTS = """

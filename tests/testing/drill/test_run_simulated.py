@@ -6,9 +6,11 @@ from dataclasses import replace
 import pytest
 
 from aurora_lab.testing.cluster import MYSQL, READY_TIMEOUT_SECONDS
-from aurora_lab.testing.drill.findings import Limits, Outcome
+from aurora_lab.testing.drill.findings import explain_unchecked, summarize
 from aurora_lab.testing.drill.incidents import EVERY_INJECTION, Incident, UnsupportedIncidentError
-from aurora_lab.testing.drill.run import Drill, DrillError, _merge_outcomes
+from aurora_lab.testing.drill.outcome import Limits, Outcome
+from aurora_lab.testing.drill.repeats import merge_outcomes
+from aurora_lab.testing.drill.run import Drill, DrillError
 from support.fakes.drill import CONNECTION_ERROR, TICK, Worker, World, reconnect
 
 LIMITS = Limits(gap=3)
@@ -111,7 +113,7 @@ def test_measurements_of_a_program_that_recovers(simulate):
         sessions_after=2,
     )
     assert [bool(count) for count in outcome.transactions] == [True] * 6 + [False] * 14 + [True] * 5
-    assert outcome.not_checked == {}
+    assert explain_unchecked(outcome) == {}
     assert (world.recorder.history_table, world.recorder.prune_count, world.probe.is_up) == ("", 1, False)
 
 
@@ -371,7 +373,7 @@ def test_retry_with_a_new_key_is_reported_with_both_rows(simulate):
     outcome = drill(world, world.incident(lost_ack_injections=EVERY_INJECTION))
     (key,) = world.injections[0].unacknowledged
     assert (outcome.mistakes, outcome.repeated_tables) == (["stores twice"], ["orders"])
-    assert f"orders (id = {key}, number = {key}), and then orders (id = " in outcome.summary
+    assert f"orders (id = {key}, number = {key}), and then orders (id = " in summarize(outcome)
 
 
 def test_open_transaction_reaches_the_outcome_of_a_program_that_stores_nothing(simulate):
@@ -501,9 +503,9 @@ def test_merged_outcome_is_the_worst_one_with_the_doubts_of_all():
     first = Outcome("first", "…", gap=9, sessions_before=4, sessions_after=4, unconfirmed=1, **doubts)
     worst = Outcome("worst", "…", mistakes=["ended"], lost=["b 1"], unconfirmed=2, is_retry_untested=True)
     last = Outcome("last", "…", sessions_before=4, sessions_after=3)
-    assert _merge_outcomes([replace(first), replace(last)]).incident == "last"
-    assert _merge_outcomes([Outcome("quick", "…"), replace(first)]).incident == "first"
-    assert _merge_outcomes([first, worst, last]) == Outcome(
+    assert merge_outcomes([replace(first), replace(last)]).incident == "last"
+    assert merge_outcomes([Outcome("quick", "…"), replace(first)]).incident == "first"
+    assert merge_outcomes([first, worst, last]) == Outcome(
         "worst",
         "…",
         mistakes=["ended"],

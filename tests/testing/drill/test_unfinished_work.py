@@ -8,7 +8,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from aurora_lab.testing.drill.findings import Outcome
+from aurora_lab.testing.drill.findings import explain_unchecked, summarize
+from aurora_lab.testing.drill.outcome import Outcome
 from aurora_lab.testing.drill.recorder import RowChange
 from aurora_lab.testing.drill.unfinished_work import UnfinishedWorkDetector
 
@@ -64,7 +65,7 @@ def test_row_is_stuck_if_later_rows_overtake_it(detector, job, steps, stuck):
     after = [*job(10)[:steps], *jobs(job, range(11, 20)), *job(20)[:2]]
     assert detector.find_stuck_rows(jobs(job, range(10)), after, ()) == stuck
     outcome = Outcome("crash", "…", confirmed=1, stuck=stuck)
-    assert list(outcome.not_checked) == ["unfinished work"] * len(stuck)
+    assert list(explain_unchecked(outcome)) == ["unfinished work"] * len(stuck)
 
 
 def test_step_at_which_rows_stay_without_a_fault_is_not_intermediate(detector):
@@ -110,7 +111,7 @@ def test_claim_is_untested_until_one_is_unacknowledged_in_this_incident(detector
     detector.find_stuck_rows(before, after, {claim.transaction})
     assert detector.untested_steps == []
     detector.begin_incident()
-    assert CLAIM in Outcome("crash", "…", untested_steps=detector.untested_steps).summary
+    assert CLAIM in summarize(Outcome("crash", "…", untested_steps=detector.untested_steps))
 
 
 @pytest.mark.parametrize(("before", "overtaking", "is_stuck"), [(4, 4, True), (3, 4, False), (4, 3, False)])

@@ -1,0 +1,57 @@
+"""Decides how often an incident is injected, and merges the outcomes of its injections."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from aurora_lab.testing.drill.outcome import Outcome
+
+MAX_EXTRA_INJECTIONS = 20
+"""The limit on additional injections for a program that keeps losing connections."""
+
+
+def needs_another_injection(outcomes: Sequence[Outcome], repeats: int) -> bool:
+    """Return whether to inject an incident again, given the outcomes so far.
+
+    An incident is repeated until the program makes a mistake, or has survived `repeats` injections in a row without
+    losing a session. When one worker exits, the others keep writing and hide the problem. So the count of injections
+    restarts whenever the number of writing sessions reaches a new low.
+    """
+    if not outcomes:
+        return True
+    if outcomes[-1].mistakes or repeats == 1 or len(outcomes) >= repeats + MAX_EXTRA_INJECTIONS:
+        return False
+    session_counts = [outcomes[0].sessions_before, *(outcome.sessions_after for outcome in outcomes)]
+    last_loss = session_counts.index(min(session_counts)) if session_counts[-1] < session_counts[0] else 0
+    return len(outcomes) - last_loss < repeats
+
+
+def merge_outcomes(outcomes: Sequence[Outcome]) -> Outcome:
+    """Return the worst of an incident's outcomes, updated with the totals of all of them."""
+    worst = max(
+        outcomes,
+        key=lambda outcome: (bool(outcome.mistakes), outcome.has_fewer_sessions, outcome.recovery_delay),
+    )
+    worst.strikes = len(outcomes)
+    # Compare the session count before the first injection with the count after the last. A pool may shrink briefly,
+    # but workers that have exited stay missing.
+    worst.sessions_before = outcomes[0].sessions_before
+    worst.sessions_after = outcomes[-1].sessions_after
+    worst.has_indistinct_transactions = any(outcome.has_indistinct_transactions for outcome in outcomes)
+    worst.undecided = [doubt for outcome in outcomes for doubt in outcome.undecided]
+    worst.unanswered = sum(outcome.unanswered for outcome in outcomes)
+    worst.is_retry_untested = all(outcome.is_retry_untested for outcome in outcomes)
+    worst.unchecked = sorted({table for outcome in outcomes for table in outcome.unchecked})
+    worst.out_of_step = sorted({table for outcome in outcomes for table in outcome.out_of_step})
+    worst.other_schema = sorted({table for outcome in outcomes for table in outcome.other_schema})
+    worst.stuck = [row for outcome in outcomes for row in outcome.stuck]
+    worst.has_cached_address = any(outcome.has_cached_address for outcome in outcomes)
+    worst.unconfirmed = sum(outcome.unconfirmed for outcome in outcomes)
+    worst.confirmed = max(outcome.confirmed for outcome in outcomes)
+    # The limits may have tolerated these in another injection.
+    most = max(outcomes, key=lambda outcome: outcome.twice)
+    worst.twice = most.twice
+    worst.repeated = most.repeated
+    worst.repeated_tables = most.repeated_tables
+    worst.lost = max((outcome.lost for outcome in outcomes), key=len)
+    return worst

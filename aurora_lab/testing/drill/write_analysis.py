@@ -1,0 +1,103 @@
+"""Examines what the program wrote during an incident."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+
+from aurora_lab.testing.drill import duplicates, lost_writes
+from aurora_lab.testing.drill.incidents import IncidentContext
+from aurora_lab.testing.drill.outcome import BUCKET_SECONDS, STEADY_SECONDS, Outcome
+from aurora_lab.testing.drill.program import ConfirmedWrite, ProgramUnderTest
+from aurora_lab.testing.drill.recorder import Recorder
+from aurora_lab.testing.drill.unfinished_work import UnfinishedWorkDetector
+
+MIN_ACTIVE_TRANSACTIONS = 3
+"""A session counts as active if it committed this many transactions just before an incident."""
+
+
+class WriteAnalyzer:
+    """Runs the detectors on the recorded writes, and keeps what they learn from one incident to the next."""
+
+    def __init__(self, recorder: Recorder, program: ProgramUnderTest, *, keeps_history: bool) -> None:
+        self._recorder = recorder
+        self._program = program
+        self._keeps_history = keeps_history
+        self._duplicate_detector = duplicates.DuplicateDetector(recorder)
+        self._lost_write_detector = lost_writes.LostWriteDetector(recorder)
+        self.unfinished_work = UnfinishedWorkDetector(recorder)
+        self._examined_start_count = 0
+        self._checked_write_count = 0
+
+    def analyze(
+        self,
+        outcome: Outcome,
+        context: IncidentContext,
+        baseline_start: float,
+        recovered_at: float | None,
+        end: float,
+    ) -> None:
+        """Fill in the gaps, sessions, lost writes and duplicates of `outcome` from the recorded writes.
+
+        `recovered_at` is None if the program didn't recover.
+        """
+        program = self._program
+        recorder = self._recorder
+        begin = context.started_at
+        outcome.gap = recorder.longest_write_gap(begin, end)
+        counts = recorder.transactions_per_bucket(begin - STEADY_SECONDS, end, BUCKET_SECONDS)
+        bucket_count = max(1, int((end - begin + STEADY_SECONDS) / BUCKET_SECONDS))
+        outcome.transactions = [counts.get(bucket, 0) for bucket in range(bucket_count)]
+        if recovered_at is not None:
+            outcome.sessions_before = sum(
+                count >= MIN_ACTIVE_TRANSACTIONS
+                for count in recorder.transactions_per_session(baseline_start, begin)
+            )
+            outcome.sessions_after = len(recorder.transactions_per_session(recovered_at, time.time()))
+        confirmed_writes = program.confirmed_writes[self._checked_write_count :]
+        self._checked_write_count += len(confirmed_writes)
+        outcome.confirmed = len(confirmed_writes)
+        outcome.unanswered = len(context.unacknowledged)
+        outcome.lost, outcome.unchecked = self._lost_write_detector.find_lost_rows(confirmed_writes)
+        outcome.lost += context.lost_rows
+        outcome.note = context.note
+        if outcome.silent or not outcome.wrote_again:
+            outcome.uncommitted = recorder.uncommitted_tables()
+        self._find_misplaced_and_stuck_rows(outcome, context, baseline_start)
+        self._find_repeated_work(outcome, context, baseline_start, confirmed_writes)
+        if not self._keeps_history:
+            self._lost_write_detector.records_pruned = recorder.prune_records()
+
+    def _find_misplaced_and_stuck_rows(
+        self, outcome: Outcome, context: IncidentContext, baseline_start: float
+    ) -> None:
+        before = self._recorder.row_changes(baseline_start, context.started_at, last=True)
+        after = self._recorder.row_changes(context.started_at)
+        outcome.other_schema = lost_writes.find_tables_in_other_schema(
+            {row.table for row in before}, {row.table for row in after}
+        )
+        outcome.stuck = self.unfinished_work.find_stuck_rows(before, after, context.unacknowledged)
+
+    def _find_repeated_work(
+        self,
+        outcome: Outcome,
+        context: IncidentContext,
+        baseline_start: float,
+        confirmed_writes: Sequence[ConfirmedWrite],
+    ) -> None:
+        if self._examined_start_count != self._program.start_count:
+            self._examined_start_count = self._program.start_count
+            self._duplicate_detector.forget_values()
+        work = self._duplicate_detector.examine(
+            baseline_start, context.started_at, context.unacknowledged, confirmed_writes
+        )
+        outcome.twice = max(context.duplicates, len(work.duplicates))
+        outcome.repeated = list(work.duplicates.values()) or context.repeated_rows
+        outcome.repeated_tables = sorted({row.table for item in work.duplicates for row in item.rows})
+        outcome.undecided = work.undecided
+        outcome.has_indistinct_transactions = bool(work.undecided)
+        outcome.unconfirmed = work.unconfirmed
+        outcome.partial = work.partial
+        outcome.partial_row = work.partial_row
+        outcome.out_of_step = work.out_of_step
+        outcome.is_retry_untested &= not context.unacknowledged
