@@ -32,8 +32,6 @@ SESSIONS = """pid   program    state                blocked_by  query
 AUDIT_ROW = " {}+00 | Pat | delete from loans"
 LEARNER_DNS_ID, GRADER_DNS_ID = "cr0ygkjdf3lq", "ce3jm9y4eno1"
 
-CI_ONLY = pytest.mark.slow
-
 
 class StubRegion:
     """A region with one cluster, as a check sees it."""
@@ -218,23 +216,26 @@ def answer_with_backtrack_time(printed: str) -> str:
 @pytest.mark.parametrize(
     ("exercise", "answer", "mistake"),
     [
-        pytest.param("05.3", answer_with_host, "", id="a host name"),
-        pytest.param("12.1", answer_with_time(0), "", id="the correct time", marks=CI_ONLY),
-        pytest.param("12.1", answer_with_time(2), "too-late", id="a later time", marks=CI_ONLY),
-        pytest.param("16.2", answer_with_pid("stocktake"), "", id="the correct pid", marks=CI_ONLY),
+        pytest.param("05.3", answer_with_host, "", id="a host name", marks=pytest.mark.slow(ci=True)),
+        pytest.param("12.1", answer_with_time(0), "", id="the correct time", marks=pytest.mark.slow),
+        pytest.param("12.1", answer_with_time(2), "too-late", id="a later time", marks=pytest.mark.slow),
+        pytest.param("16.2", answer_with_pid("stocktake"), "", id="the correct pid", marks=pytest.mark.slow),
         pytest.param(
             "16.2",
             answer_with_pid("stocktake", pid_as_cause=True),
             "",
             id="the pid as the cause",
-            marks=CI_ONLY,
+            marks=pytest.mark.slow,
         ),
-        pytest.param("16.2", answer_with_pid("refunds"), "still-there", id="another pid", marks=CI_ONLY),
-        pytest.param("18.6", answer_with_backtrack_time, "", id="a time in the shell", marks=CI_ONLY),
+        pytest.param(
+            "16.2", answer_with_pid("refunds"), "still-there", id="another pid", marks=pytest.mark.slow
+        ),
+        pytest.param(
+            "18.6", answer_with_backtrack_time, "", id="a time in the shell", marks=pytest.mark.slow
+        ),
     ],
 )
 @pytest.mark.timeout(600)
-@pytest.mark.slow(ci=True)
 def test_answer_with_copied_value_gets_same_verdict_as_in_learner_region(
     exercise: str, answer: Callable[[str], str], mistake: str, tmp_path: Path
 ) -> None:

@@ -12,7 +12,7 @@ import pytest
 
 from aurora_lab.common.home_layout import inspect_home
 from support.live.region import TIMEOUT_SECONDS, LocalRegion, eventually
-from support.releases.commits import home_marks, open_release_home, releases_with
+from support.releases.commits import RELEASES, home_marks, open_release_home, releases_with
 
 pytestmark = home_marks()
 WITHOUT_STORED_SECRETS = ("e6aeac2", "361d4cf6")
@@ -109,7 +109,7 @@ def test_old_dsql_cluster_keeps_tags_and_accepts_auth_token(region: LocalRegion)
 
 
 def test_old_alarm_rule_fifo_topic_and_secret_replica_are_kept(region: LocalRegion, release: str) -> None:
-    if release not in releases_with("monitoring"):
+    if "monitoring" not in RELEASES[release]:
         assert region.boto_client("cloudwatch").describe_alarms(AlarmNames=["busy"])["MetricAlarms"] == []
         return
     (alarm,) = region.boto_client("cloudwatch").describe_alarms(AlarmNames=["busy"])["MetricAlarms"]

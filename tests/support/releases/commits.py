@@ -30,14 +30,24 @@ RELEASES = {
 NEWEST_RELEASE = list(RELEASES)[-1]
 
 
-def releases_with(feature: str) -> list[str]:
-    return [release for release, features in RELEASES.items() if feature in features]
+STORAGE_CODE = (
+    "aurora_lab/emulator/controlplane/state/",
+    "aurora_lab/emulator/controlplane/store.py",
+    "aurora_lab/emulator/controlplane/moto/persistence/",
+)
+
+
+def releases_with(feature: str) -> list[object]:
+    """Return the releases as parameters. Each opens a region, so only the oldest and the newest run in every CI."""
+    oldest, *between, newest = (release for release, features in RELEASES.items() if feature in features)
+    when_changed = pytest.mark.slow(covers=STORAGE_CODE)
+    return [oldest, *(pytest.param(release, marks=when_changed) for release in between), newest]
 
 
 def home_marks() -> list[pytest.MarkDecorator]:
     """Return the marks for tests that open a release's home.
 
-    Building a home takes minutes, so they are slow. Every CI run includes them.
+    Building a home takes minutes, so they are slow.
     """
     return [
         pytest.mark.user,
