@@ -44,8 +44,8 @@ jobs:
         run: |
           uv run aurora-lab grade --need 6 --report grades/00 solutions/00_*.ipynb
           uv run aurora-lab grade --need 8 --report grades/more solutions/01_*.ipynb solutions/05_*.ipynb solutions/08_*.ipynb
-      - name: The suite
-        run: uv run pytest
+      - name: All quick tests
+        run: uv run pytest tests
       - name: Keep the grades
         if: always()
         uses: actions/upload-artifact@v7

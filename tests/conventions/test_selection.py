@@ -14,6 +14,7 @@ from support import ROOT, TESTS_FOLDER
 from support.commands import run_command
 from support.plugins.git_changes import changed_files
 from support.plugins.proximity import Subject, distance
+from support.plugins.selection import QUICK_BUDGET_SECONDS
 
 MODULE, OTHER_MODULE = "aurora_lab/emulator/dataplane/wal_archive.py", "aurora_lab/console/app.py"
 LAST_WEEK, TODAY = "2026-01-01T12:00:00Z", "2026-01-08T12:00:00Z"
@@ -60,7 +61,7 @@ def origin(tmp_path: Path) -> Path:
     shutil.copytree(TESTS_FOLDER / "support/plugins", folder / "tests/support/plugins")
     shutil.copy(TESTS_FOLDER / "support/__init__.py", folder / "tests/support")
     write(folder, "tests/durations.json", json.dumps(DURATIONS))
-    write(folder, "pytest.ini", "[pytest]\npythonpath = tests\nmarkers = slow\n")
+    write(folder, "pytest.ini", "[pytest]\npythonpath = tests\nmarkers =\n slow\n essential\n")
     write(folder, ".gitignore", "__pycache__\n")
     write(folder, MODULE, "")
     git(folder, "init", "--initial-branch=main")
@@ -157,9 +158,26 @@ def test_change_adds_the_nearest_slow_tests_that_fit_the_budget(clone: Path) -> 
 def test_last_lines_say_what_workers_left_out(clone: Path) -> None:
     commit(clone, MODULE)
     assert (
-        "\nLeft out: 1 slow tests of changed code that exceed the time budget; 2 slow tests of unchanged code.\n"
+        "\nLeft out: 1 tests of changed code that exceed the time budget; 2 tests of unchanged code.\n"
         in run_pytest(clone, "-n", "1")
     )
+
+
+@pytest.mark.slow(ci=True)
+def test_quick_tests_over_the_budget_run_in_ci_by_name_and_when_their_code_changes(clone: Path) -> None:
+    source = "import pytest\ndef test_long(): pass\n@pytest.mark.essential\ndef test_essential(): pass\n"
+    write(clone, "tests/models/test_quorum.py", source)
+    write(clone, "tests/grader/test_grade.py", "def test_shorter(): pass\n")
+    durations = {"tests/models/test_quorum.py": 200, "tests/grader/test_grade.py": 199}
+    durations["tests/emulator/dataplane/test_wal_archive.py"] = QUICK_BUDGET_SECONDS - 300
+    write(clone, "tests/durations.json", json.dumps(DURATIONS | durations))
+    commit(clone, "notes.md")
+    git(clone, "update-ref", "refs/remotes/origin/main", "HEAD")
+    assert selected(clone) == {"quick", "shorter", "essential"}
+    assert "long" in selected(clone, "--ci")
+    assert "long" in selected(clone, "tests")
+    write(clone, "aurora_lab/models/quorum.py")
+    assert "long" in selected(clone)
 
 
 def test_named_file_runs_with_its_slow_tests(clone: Path) -> None:
@@ -178,7 +196,9 @@ def test_invalid_shard_is_refused_with_an_example(clone: Path) -> None:
 
 def test_store_durations_updates_only_the_tests_that_ran(clone: Path) -> None:
     run_pytest(clone, "--store-durations", "tests/emulator/dataplane/test_wal_archive.py")
-    assert json.loads((clone / "tests/durations.json").read_text()) == DURATIONS | {next(iter(DURATIONS)): 1}
+    stored = json.loads((clone / "tests/durations.json").read_text())
+    assert 0 < stored.pop("tests/emulator/dataplane/test_wal_archive.py") < 1
+    assert stored == DURATIONS | {next(iter(DURATIONS)): 1}
 
 
 @pytest.mark.parametrize(

@@ -36,6 +36,7 @@ def read_text(path: Path) -> str:
     return (lzma.decompress(content) if path.suffix == ".xz" else content).decode()
 
 
+@pytest.mark.essential
 @pytest.mark.parametrize(
     "command",
     [

@@ -34,7 +34,11 @@ def test_push_does_not_cancel_the_weekly_run() -> None:
 
 
 def test_jobs_that_run_the_suite_fetch_the_history() -> None:
-    jobs = [job for job in JOBS if commands(job)[-1:] == ["uv run pytest"] or ".ci/run" in str(commands(job))]
+    jobs = [
+        job
+        for job in JOBS
+        if commands(job)[-1:] == ["uv run pytest tests"] or ".ci/run" in str(commands(job))
+    ]
     assert [inputs(job, "actions/checkout").get("fetch-depth") for job in jobs] == [0, 0]
 
 

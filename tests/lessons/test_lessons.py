@@ -54,7 +54,9 @@ def assert_full_points(lesson: str, results: list[Result]) -> None:
 @pytest.mark.parametrize(
     "lesson",
     [
-        pytest.param(number, marks=() if number == "00" else pytest.mark.slow(ci=not lesson.needs_terraform))
+        pytest.param(number, marks=pytest.mark.slow(ci=not lesson.needs_terraform))
+        if number != "00"
+        else pytest.param(number, marks=pytest.mark.essential)
         for number, lesson in LESSONS.items()
     ],
 )

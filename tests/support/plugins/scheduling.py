@@ -13,6 +13,7 @@ import sys
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 from functools import cache
+from statistics import fmean
 from typing import Any
 
 import pytest
@@ -21,7 +22,7 @@ from xdist.scheduler import LoadFileScheduling
 from support import ROOT, TESTS_FOLDER
 
 DURATIONS_FILE = TESTS_FOLDER / "durations.json"
-"""Seconds by test id, for the slow tests and for others that take a second or more."""
+"""Seconds by test id, for the slow tests and for others that take a second or more. By file, the mean of the rest."""
 QUICK_TEST_SECONDS = 0.1
 DEFAULT_TIMEOUT_SECONDS = 300
 """The time limit of a test that has no `timeout` mark."""
@@ -59,7 +60,7 @@ def parse_shard(text: str) -> tuple[int, int]:
 
 
 @cache
-def recorded_durations() -> dict[str, int]:
+def recorded_durations() -> dict[str, float]:
     return dict(json.loads(DURATIONS_FILE.read_text(encoding="utf-8")))
 
 
@@ -68,7 +69,7 @@ def expected_seconds(item: pytest.Item) -> float:
     if item.nodeid in recorded_durations():
         return recorded_durations()[item.nodeid]
     if not item.get_closest_marker("slow"):
-        return QUICK_TEST_SECONDS
+        return recorded_durations().get(item.nodeid.partition("::")[0], QUICK_TEST_SECONDS)
     timeout = item.get_closest_marker("timeout")
     return (timeout.args[0] if timeout else DEFAULT_TIMEOUT_SECONDS) // 10
 
@@ -81,10 +82,10 @@ def work_unit(nodeid: str) -> str:
 
 def _units_longest_first(items: Sequence[pytest.Item]) -> list[tuple[str, int]]:
     # Count in integers, so that the sums don't depend on the shuffled order.
-    tenths: Counter[str] = Counter()
+    milliseconds: Counter[str] = Counter()
     for item in items:
-        tenths[work_unit(item.nodeid)] += round(10 * expected_seconds(item))
-    return sorted(tenths.items(), key=lambda unit: (-unit[1], unit[0]))
+        milliseconds[work_unit(item.nodeid)] += round(1000 * expected_seconds(item))
+    return sorted(milliseconds.items(), key=lambda unit: (-unit[1], unit[0]))
 
 
 def longest_first(items: Sequence[pytest.Item]) -> list[pytest.Item]:
@@ -143,18 +144,25 @@ class DurationRecorder:
         files = defaultdict(list)
         for name in self.seconds.keys() - self.not_passed:
             files[name.partition("::")[0]].append(name)
-        for names in files.values():
+        for file, names in files.items():
             # A shared fixture's time is reported for whichever test happens to come first.
             fixture_seconds = sum(self.fixture_seconds[name] for name in names) / len(names)
+            rest = []
             for name in names:
                 durations.pop(name, None)
                 seconds = self.seconds[name] + fixture_seconds
                 if name in self.slow or seconds >= 1:
                     durations[name] = max(1, round(seconds))
+                else:
+                    rest.append(seconds)
+            if rest:
+                durations[file] = max(0.01, round(fmean(rest), 2))
         current = {name: seconds for name, seconds in durations.items() if _is_defined(name)}
         DURATIONS_FILE.write_text(json.dumps(current, indent=0, sort_keys=True) + "\n", encoding="utf-8")
 
 
 def _is_defined(nodeid: str) -> bool:
-    path, *_, function = nodeid.partition("[")[0].split("::")
-    return (ROOT / path).is_file() and f"def {function}(" in (ROOT / path).read_text(encoding="utf-8")
+    path, *names = nodeid.partition("[")[0].split("::")
+    if not (ROOT / path).is_file():
+        return False
+    return not names or f"def {names[-1]}(" in (ROOT / path).read_text(encoding="utf-8")

@@ -1,10 +1,11 @@
-"""Decides which slow tests run: those that cover a change, nearest first, for as long as a time budget lasts.
+"""Decides which tests run, within two time budgets: one for the quickest, and one for those that cover a change.
 
-The budget is spent by recorded durations and not by the clock, so the same tree selects the same tests everywhere.
+A budget is spent by recorded durations and not by the clock, so the same tree selects the same tests everywhere.
 """
 
 from __future__ import annotations
 
+import math
 import os
 from collections import Counter, defaultdict
 from collections.abc import Generator, Sequence
@@ -20,18 +21,21 @@ from support.plugins.proximity import Subject, distance, imported_modules, lesso
 
 WORKERS = 4
 """As on the two processors on which the durations are recorded."""
+QUICK_BUDGET_SECONDS = 100 * WORKERS
 LOCAL_BUDGET_SECONDS = 60 * WORKERS
-CI_BUDGET_SECONDS = 8 * 60 * WORKERS
+CI_BUDGET_SECONDS = 5 * 60 * WORKERS
 
-UNCHANGED = "slow tests of unchanged code"
-OVER_BUDGET = "slow tests of changed code that exceed the time budget"
+UNCHANGED = "tests of unchanged code"
+OVER_BUDGET = "tests of changed code that exceed the time budget"
 OTHER_USER = "tests for another kind of user"
 LEFT_OUT = pytest.StashKey[dict[str, int]]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup("general")
-    group.addoption("--ci", action="store_true", help="add the slow tests that every `.ci/run` runs")
+    group.addoption(
+        "--ci", action="store_true", help="run all quick tests, and the slow ones of every `.ci/run`"
+    )
     group.addoption("--all", action="store_true", help="run all slow tests, which takes hours")
 
 
@@ -47,7 +51,11 @@ def pytest_collection_modifyitems(
     other_users_mark = "not_root" if os.geteuid() == 0 else "root"
     left_out = {item: OTHER_USER for item in items if item.get_closest_marker(other_users_mark)}
     if not config.option.all:
-        left_out |= _leave_out_slow_tests(config, [item for item in items if item not in left_out])
+        optional = optional_tests(config, [item for item in items if item not in left_out])
+        changes = changed_files(config.rootpath, only_own=not config.option.ci) if optional else []
+        left_out |= leave_out(
+            optional, changes, CI_BUDGET_SECONDS if config.option.ci else LOCAL_BUDGET_SECONDS
+        )
     config.stash[LEFT_OUT] = dict(Counter(left_out.values()))
     kept = [item for item in items if item not in left_out]
     kept = scheduling.select_shard(kept, *config.option.shard)
@@ -55,43 +63,73 @@ def pytest_collection_modifyitems(
     items[:] = scheduling.longest_first(kept)
 
 
-def _leave_out_slow_tests(config: pytest.Config, items: Sequence[pytest.Item]) -> dict[pytest.Item, str]:
-    named_files = {(config.invocation_params.dir / name.partition("::")[0]).resolve() for name in config.args}
-    marks = {
-        item: mark
-        for item in items
-        if (mark := item.get_closest_marker("slow"))
-        and not (config.option.ci and mark.kwargs.get("ci"))
-        and item.path not in named_files
-    }
-    changes = changed_files(config.rootpath, only_own=not config.option.ci) if marks else []
+def leave_out(
+    optional: Sequence[pytest.Item], changes: Sequence[frozenset[str]], budget: float
+) -> dict[pytest.Item, str]:
+    """Return the optional tests that don't run, each with the reason."""
 
     @cache
     def priority(subject: Subject) -> tuple[int, int] | None:
         distances = enumerate(distance(subject, files) for files in changes)
         return next(((age, steps) for age, steps in distances if steps is not None), None)
 
-    priorities = {item: priority(_subject(item, mark)) for item, mark in marks.items()}
-    left_out = {item: UNCHANGED for item in marks if priorities[item] is None}
+    left_out = {}
     # A file's tests are taken together, because the first of them pays for the servers that they share.
     units = defaultdict(list)
-    for item in marks.keys() - left_out.keys():
-        units[priorities[item], scheduling.work_unit(item.nodeid)].append(item)
-    seconds = {key: sum(map(scheduling.expected_seconds, unit)) for key, unit in units.items()}
-    budget = CI_BUDGET_SECONDS if config.option.ci else LOCAL_BUDGET_SECONDS
-    for key in sorted(units, key=lambda key: (key[0], seconds[key], key[1])):
-        if seconds[key] <= budget:
-            budget -= seconds[key]
+    for item in optional:
+        if (rank := priority(subject_of(item))) is None:
+            left_out[item] = UNCHANGED
         else:
-            left_out |= dict.fromkeys(units[key], OVER_BUDGET)
-    return left_out
+            units[rank, is_slow(item), scheduling.work_unit(item.nodeid)].append(item)
+    nearest_first = sorted(units, key=lambda key: (key[:2], _seconds(units[key]), key))
+    return left_out | dict.fromkeys(over_budget([units[key] for key in nearest_first], budget), OVER_BUDGET)
 
 
-def _subject(item: pytest.Item, mark: pytest.Mark) -> Subject:
+def optional_tests(config: pytest.Config, items: Sequence[pytest.Item]) -> list[pytest.Item]:
+    """Return the tests that run only if they cover a change."""
+    named_files = {(config.invocation_params.dir / name.partition("::")[0]).resolve() for name in config.args}
+    slow = [
+        item
+        for item in items
+        if (mark := item.get_closest_marker("slow"))
+        and not (config.option.ci and mark.kwargs.get("ci"))
+        and item.path not in named_files
+    ]
+    if config.option.ci or config.args_source is pytest.Config.ArgsSource.ARGS:
+        return slow
+    units = defaultdict(list)
+    for item in items:
+        if not is_slow(item) and not item.get_closest_marker("essential"):
+            units[scheduling.expected_seconds(item), item.path].append(item)
+    return slow + over_budget([units[key] for key in sorted(units)], QUICK_BUDGET_SECONDS)
+
+
+def over_budget(units: Sequence[list[pytest.Item]], budget: float) -> list[pytest.Item]:
+    """Spend the budget on the units in their order, and return the tests of those that don't fit."""
+    rest = []
+    for unit in units:
+        if _seconds(unit) <= budget:
+            budget -= _seconds(unit)
+        else:
+            rest += unit
+    return rest
+
+
+def _seconds(items: Sequence[pytest.Item]) -> float:
+    # Unlike `sum`, this doesn't depend on the shuffled order.
+    return math.fsum(map(scheduling.expected_seconds, items))
+
+
+def is_slow(item: pytest.Item) -> bool:
+    return item.get_closest_marker("slow") is not None
+
+
+def subject_of(item: pytest.Item) -> Subject:
     file = item.nodeid.partition("::")[0]
     params = item.callspec.params if hasattr(item, "callspec") else {}
     lesson = str(params.get("lesson") or params.get("exercise") or lesson_of(file)).partition(".")[0]
-    covers = mark.kwargs.get("covers", ())
+    mark = item.get_closest_marker("slow")
+    covers = mark.kwargs.get("covers", ()) if mark else ()
     return Subject(file, _imports(item.path), lesson, (covers,) if isinstance(covers, str) else tuple(covers))
 
 
@@ -117,4 +155,4 @@ def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> Non
         counts = "; ".join(f"{count} {reason}" for reason, count in sorted(left_out.items()))
         terminalreporter.write_line(f"Left out: {counts}.")
         if set(left_out) != {OTHER_USER}:
-            terminalreporter.write_line("To run slow tests, name their file, or a folder with --all.")
+            terminalreporter.write_line("To run more, name a file, or a folder. --all adds its slow tests.")

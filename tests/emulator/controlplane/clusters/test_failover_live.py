@@ -8,6 +8,7 @@ import pytest
 from support.live.region import LocalRegion, eventually, on_each_runtime
 
 
+@pytest.mark.essential
 @on_each_runtime
 def test_failover_promotes_named_target_and_old_writer_becomes_reader(region: LocalRegion) -> None:
     name = region.create_cluster(instances=3)
