@@ -1,265 +1,161 @@
-"""Runs mutmut on one area of `areas.toml`, in a temporary copy of the tree, and prints the surviving mutants."""
+"""Measures how many of a uniform sample of mutants of the last commit the tests of `.ci/run` kill.
+
+FOLDER keeps clones and results. If you interrupt the command, the same command goes on.
+"""
 
 from __future__ import annotations
 
-import ast
 import json
 import os
-import random
 import re
 import resource
 import shutil
+import subprocess
 import sys
-import tempfile
-import tomllib
 from collections import Counter
-from contextlib import chdir
-from difflib import unified_diff
-from itertools import takewhile
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import asdict
 from pathlib import Path
+from queue import SimpleQueue
 
 import click
-import libcst as cst
-from mutmut.mutation import file_mutation
-from mutmut.mutation.diff_apply import get_diff_for_mutant
-from mutmut.mutation.file_mutation import create_mutations as create_all_mutations
-from mutmut.stats import status_by_exit_code
-from mutmut.utils.format_utils import orig_function_and_class_names_from_key
 
-HERE = Path(__file__).resolve().parent
-ROOT = HERE.parents[2]
-AREAS = tomllib.loads((HERE / "areas.toml").read_text(encoding="utf-8"))
-EQUIVALENT = {
-    line
-    for line in (HERE / "equivalent.txt").read_text(encoding="utf-8").splitlines()
-    if line and not line.startswith("#")
-}
-MAX_MEMORY_BYTES = 2 << 30
+from support import ROOT
+from support.mutation import probe
+from support.mutation.sample import Mutant, draw
+from support.mutation.tracing import plant_probes
+
+MAX_MEMORY_BYTES = 4 << 30
 """A mutant may build a list without end."""
-SETTINGS = {
-    # A change of case only repeats the mutant that changes the same string to XXstringXX.
-    "disable_mutation_types": ["string.lower", "string.upper"],
-    "timeout_constant": ["30"],
-    "timeout_multiplier": ["5"],
-    "use_git_change_detection": ["false"],
-    "pytest_add_cli_args": [
-        # pytest starts once for each mutant, so it loads as little as possible.
-        *("--disable-plugin-autoload", "-pxdist", "-ptimeout", "-n0", "--assert=plain", "--tb=no"),
-        *("-pno:cacheprovider", "-pno:unraisableexception"),
-        # This would undo mutmut's order, in which the fastest test comes first.
-        "-pno:support.plugins.selection",
-        "-mnot (slow or containers or browser or root)",
-    ],
-}
+FIRST_BATCH = 40
+"""Most mutants die within so many tests, and the files of the others need not be imported."""
+STATIC_CHECKS = "tests/conventions/test_source_rules.py"
+"""ruff and mypy reject many mutants, but say nothing about what the tests notice."""
 
 
-class Undecorate(ast.NodeTransformer):
-    """Rewrites `@decorator def f` as `f = decorator(f)`, because mutmut skips decorated functions.
-
-    It drops `@cache`, which would give a mutant the results of the original.
-    """
-
-    def visit_FunctionDef(self, node):
-        decorators = [ast.unparse(decorator) for decorator in reversed(node.decorator_list)]
-        if any(name.endswith(("staticmethod", "classmethod", ".setter")) for name in decorators):
-            return node
-        node.decorator_list = []
-        decorators = [name for name in decorators if name != "cache"]
-        return [node, *(ast.parse(f"{node.name} = {name}({node.name})").body[0] for name in decorators)]
+def make_clone(clone: Path) -> Path:
+    if not clone.exists():
+        subprocess.run(["git", "-c", f"safe.directory={ROOT}/.git", "clone", "-q", ROOT, clone], check=True)
+        subprocess.run(["uv", "sync", "-q", "--group=dev", "--group=mutation"], cwd=clone, check=True)
+    # A mutant stays behind if the command is killed.
+    subprocess.run(["git", "checkout", "-q", "."], cwd=clone, check=True)
+    return clone
 
 
-def prepare_source(path):
-    tree = Undecorate().visit(ast.parse((ROOT / path).read_text(encoding="utf-8")))
-    if path.parts[0] == "checks":
-        # Checks are imported under a generated package name, but mutmut expects the name of their path.
-        name = ".".join(path.with_suffix("").parts)
-        alias = f"import sys; sys.modules[{name!r}] = sys.modules[__name__]; __name__ = {name!r}"
-        last_import = max(index for index, node in enumerate(tree.body) if isinstance(node, ast.ImportFrom))
-        tree.body[last_import + 1 : last_import + 1] = ast.parse(alias).body
-    path.parent.mkdir(parents=True, exist_ok=True)
-    path.write_text(ast.unparse(tree), encoding="utf-8")
-
-
-def wording_nodes(node):
-    """Yield the strings that contain a space and that no comparison uses, and all nodes inside them."""
-    if isinstance(node, cst.SimpleString | cst.FormattedString):
-        inside = list(file_mutation._walk(node))
-        texts = (
-            part.value for part in inside if isinstance(part, cst.SimpleString | cst.FormattedStringText)
-        )
-        if any(" " in text for text in texts):
-            yield from inside
-    elif not isinstance(node, cst.Comparison) and not is_startswith_call(node):
-        for child in node.children:
-            yield from wording_nodes(child)
-
-
-def is_startswith_call(node):
-    return (
-        isinstance(node, cst.Call)
-        and isinstance(node.func, cst.Attribute)
-        and node.func.attr.value == "startswith"
+def run_pytest(clone: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
+    programs = clone / ".venv/bin"
+    environment = {**os.environ, "PATH": f"{programs}{os.pathsep}{os.environ['PATH']}"}
+    environment.pop("PYTHONPATH", None)
+    return subprocess.run(
+        [programs / "pytest", "-q", "--tb=line", *arguments],
+        cwd=clone,
+        env=environment,
+        capture_output=True,
+        text=True,
+        check=False,
     )
 
 
-def changes_only_wording(mutation, wording):
-    removed = set(mutation.original_node.children) - set(mutation.mutated_node.children)
-    values = {node.value if isinstance(node, cst.Arg) else node for node in removed}
-    return mutation.original_node in wording or (bool(values) and values <= wording)
+def trace(folder: Path, clone: Path, mutants: list[Mutant]) -> None:
+    (packages,) = clone.glob(".venv/lib/*/site-packages")
+    shutil.copy(probe.__file__, packages / "mutation_probe.py")
+    log = clone / ".venv/trace.log"
+    log.write_bytes(b"")
+    planted = plant_probes(clone, mutants)
+    try:
+        run_pytest(clone, "--ci", "-pmutation_probe")
+    finally:
+        for file in planted:
+            file.unlink(missing_ok=True)
+    log.replace(folder / "trace.log")
 
 
-def function_name(mutation):
-    """Return the name of the function or method that the mutation is in, or "" if there is none."""
-    function = mutation.contained_by_top_level_function
-    return function.name.value if isinstance(function, cst.FunctionDef) else ""
+def first_failure(clone: Path, tests: list[str]) -> str:
+    """Return the id of the first test that fails, or of a file that can't be imported. Otherwise it is empty."""
+    listing = clone / ".venv/tests.txt"
+    listing.write_text("\n".join(tests), encoding="utf-8")
+    # Without the selection, the tests run in the given order.
+    options = ["-x", "-n0", "-pno:randomly", "-pno:support.plugins.selection", "--timeout=150", "-rfE"]
+    result = run_pytest(clone, *options, f"@{listing}")
+    if result.returncode == 0:
+        return ""
+    failure = re.search(r"^(?:FAILED|ERROR) (tests/.*?)(?: - .*)?$", result.stdout, re.MULTILINE)
+    return failure[1] if failure else tests[0]
 
 
-def list_functions(settings):
-    """Map each file of an area to the names of its functions to mutate. No names means all."""
-    return {
-        path.relative_to(ROOT): names
-        for pattern, *names in map(str.split, settings["code"])
-        for path in sorted(ROOT.glob(pattern))
-    }
+def find_killer(clone: Path, mutant: Mutant, quick: list[str], slow: list[str]) -> str:
+    file = clone / mutant.path
+    source = file.read_text(encoding="utf-8")
+    file.write_text(mutant.apply(source), encoding="utf-8")
+    try:
+        for batch in (quick[:FIRST_BATCH], quick[FIRST_BATCH:], slow):
+            tests = [test for test in batch if not test.startswith(STATIC_CHECKS)]
+            if tests and (killer := first_failure(clone, tests)):
+                return killer
+        return ""
+    finally:
+        file.write_text(source, encoding="utf-8")
 
 
-def filter_mutations(functions, skip, sample, seed):
-    """Make mutmut generate only the chosen mutants. It has no settings for that."""
+def kill(folder: Path, clones: list[Path], mutants: list[Mutant]) -> list[str]:
+    """Return each mutant's killer, which is empty for a survivor."""
+    plans = json.loads((folder / "plan.json").read_text(encoding="utf-8"))
+    (folder / "killers").mkdir(exist_ok=True)
+    idle: SimpleQueue[Path] = SimpleQueue()
+    for clone in clones:
+        idle.put(clone)
 
-    def create_mutations(filename, *args):
-        module, mutations, *rest = create_all_mutations(filename, *args)
-        wording = set(wording_nodes(module))
-        names = functions[Path(filename)]
-        generator = random.Random(f"{seed} {filename}")
-        chosen = [
-            mutation
-            for mutation in mutations
-            if (name := function_name(mutation))
-            and (not names or name in names)
-            and not re.fullmatch(skip, name)
-            and generator.random() < sample
-            and not changes_only_wording(mutation, wording)
-        ]
-        return module, chosen, *rest
+    def killer_of(number: int) -> str:
+        result = folder / "killers" / str(number)
+        if not result.exists():
+            clone = idle.get()
+            try:
+                result.write_text(find_killer(clone, mutants[number], *plans[number]), encoding="utf-8")
+            finally:
+                idle.put(clone)
+        return result.read_text(encoding="utf-8")
 
-    file_mutation.create_mutations = create_mutations
-
-
-def count_equal(old, new):
-    return len(list(takewhile(bool, map(str.__eq__, old, new))))
+    with ThreadPoolExecutor(len(clones)) as pool:
+        return list(pool.map(killer_of, range(len(mutants))))
 
 
-def short_name(path):
-    return f"{path.parent.name}/{path.name}"
-
-
-def describe(path, function, diff):
-    """Return a mutant as one line that doesn't depend on its number, such as `drill/run.py f: if a «< → <=» b:`."""
-    old, new = (" ".join(line[1:] for line in diff[2:] if line[:1] == sign).split() for sign in "-+")
-    start = count_equal(old, new)
-    end = count_equal(old[start:][::-1], new[start:][::-1])
-    change = " → ".join(" ".join(words[start : len(words) - end])[:80] for words in (old, new))
-    line = " ".join([*old[:start][-4:], f"«{change}»", *old[len(old) - end :][:4]])
-    return f"{short_name(path)} {function}: {line}"
-
-
-def describe_mutation(path, mutation):
-    function = mutation.contained_by_top_level_function
-    mutant = function.deep_replace(mutation.original_node, mutation.mutated_node)
-    old, new = (cst.Module([node]).code.splitlines() for node in (function, mutant))
-    return describe(path, function.name.value, list(unified_diff(old, new)))
-
-
-def find_stale_entries(paths):
-    """Return the entries of `equivalent.txt` that no mutant of these files matches, or whose file is in no area."""
-    known_files = {short_name(path) for area in AREAS.values() for path in list_functions(area)}
-    stale = {entry for entry in EQUIVALENT if entry.partition(" ")[0] not in known_files}
-    for path in paths:
-        entries = {entry for entry in EQUIVALENT if entry.startswith(f"{short_name(path)} ")}
-        if not entries:
-            continue
-        names = {entry.split()[1].removesuffix(":") for entry in entries}
-        _, mutations, *_ = create_all_mutations(str(path), path.read_text(encoding="utf-8"))
-        stale |= entries - {
-            describe_mutation(path, mutation) for mutation in mutations if function_name(mutation) in names
-        }
-    return stale
-
-
-def report(paths):
-    counts = Counter()
-    for path in paths:
-        results = json.loads(Path(f"mutants/{path}.meta").read_text(encoding="utf-8"))["exit_code_by_key"]
-        for mutant, exit_code in results.items():
-            # A timeout is no kill, because a busy machine can cause it.
-            status = status_by_exit_code[exit_code]
-            if status != "killed":
-                function, _ = orig_function_and_class_names_from_key(mutant)
-                line = describe(path, function, get_diff_for_mutant(mutant, path=path).splitlines())
-                if line in EQUIVALENT:
-                    status = "equivalent"
-                else:
-                    print(f"{status}: {line}")
-            counts[status] += 1
-    for entry in sorted(find_stale_entries(paths)):
-        print(f"stale in equivalent.txt: {entry}")
-    total = counts.total() - counts["equivalent"]
-    share = f" ({counts['killed'] / total:.0%})" if total else ""
-    print(f"Killed {counts['killed']} of {total}{share}. All mutants: {dict(counts)}")
-
-
-def isolate_environment(scratch):
-    """Leave a mutant no variable that names a folder of the user's."""
-    home = scratch / "home"
-    home.mkdir()
-    (scratch / "tmp").mkdir()
-    path = os.environ["PATH"]
-    os.environ.clear()
-    os.environ.update(PATH=path, LANG="C.UTF-8", HOME=str(home), TMPDIR=str(scratch / "tmp"))
-    os.environ.update(AURORA_LAB_HOME=str(home / "lab"), AWS_EC2_METADATA_DISABLED="true")
-    os.environ.update({f"XDG_{kind}_HOME": str(home / kind) for kind in ("CACHE", "CONFIG", "DATA", "STATE")})
-    tempfile.tempdir = None
+def report(mutants: list[Mutant], killers: list[str]) -> None:
+    survivors = [mutant for mutant, killer in zip(mutants, killers, strict=True) if not killer]
+    for mutant in sorted(survivors, key=lambda mutant: mutant.path):
+        print(f"{mutant.path}:{mutant.line}\n  - {mutant.old.strip()}\n  + {mutant.new.strip()}")
+    print("Survivors by folder:", dict(Counter("/".join(each.path.split("/")[:2]) for each in survivors)))
+    print(f"Killed {len(mutants) - len(survivors)} of {len(mutants)}.")
 
 
 @click.command(help=__doc__)
-@click.argument("area", type=click.Choice(list(AREAS)))
-@click.option("--sample", type=click.FloatRange(0, 1), default=1.0, help="The share of mutants to run.")
-@click.option("--seed", default=1, help="Selects the sample.")
-@click.option("--only", default="", help="Mutate only the files whose path contains this text.")
-@click.option("--workers", default=1)
-def main(area, sample, seed, only, workers):
-    settings = AREAS[area]
-    if os.geteuid() == 0:
-        raise click.ClickException("A mutant may delete the wrong file. Run this as an ordinary user.")
-    if settings.get("destructive") and os.access(ROOT, os.W_OK):
+@click.argument("folder", type=click.Path(file_okay=False, resolve_path=True, path_type=Path))
+@click.option("--seed", type=int, required=True, help="Selects the sample.")
+@click.option("--count", default=220, show_default=True)
+@click.option("--workers", default=3, show_default=True)
+def main(folder: Path, seed: int, count: int, workers: int) -> None:
+    if os.geteuid() == 0 or os.access(ROOT, os.W_OK):
         raise click.ClickException(
-            "These mutants delete files and end processes. Run this as a user that you have created for it, "
-            "and that can read this checkout but not write to it."
+            "A mutant may delete the wrong file or end the wrong process. Run this as a user that you have "
+            "created for it, and that can read this checkout but not write to it."
         )
-    functions = {path: names for path, names in list_functions(settings).items() if only in str(path)}
-    if not functions:
-        raise click.ClickException(f"No file of the area {area} has {only!r} in its path.")
-    with tempfile.TemporaryDirectory(prefix="mut-") as scratch, chdir(scratch):
-        isolate_environment(Path(scratch))
-        for name in ("aurora_lab", "checks", "docker", "docs", "lessons", "solutions", "tests"):
-            shutil.copytree(ROOT / name, f"mutants/{name}")
-        shutil.copy(ROOT / "pyproject.toml", "mutants")
-        for path in functions:
-            prepare_source(path)
-        config = {
-            **SETTINGS,
-            "source_paths": map(str, functions),
-            "pytest_add_cli_args_test_selection": settings["tests"],
-        }
-        lines = [f"{key} = " + "\n  ".join(values) for key, values in config.items()]
-        Path("setup.cfg").write_text("\n".join(["[mutmut]", *lines]), encoding="utf-8")
-        if sys.platform == "linux":
-            resource.setrlimit(resource.RLIMIT_DATA, (MAX_MEMORY_BYTES, MAX_MEMORY_BYTES))
-        filter_mutations(functions, settings.get("skip", ""), sample, seed)
-        from mutmut.__main__ import cli as mutmut  # The import reads the settings.
-
-        mutmut(["run", f"--max-children={workers}"], standalone_mode=False)
-        report(functions)
+    if sys.platform == "linux":
+        resource.setrlimit(resource.RLIMIT_DATA, (MAX_MEMORY_BYTES, MAX_MEMORY_BYTES))
+    clones = [make_clone(folder / f"clone-{number}") for number in range(workers)]
+    sample = folder / f"seed-{seed}-count-{count}"
+    sample.mkdir(exist_ok=True)
+    if not (sample / "mutants.json").exists():
+        drawn = [asdict(mutant) for mutant in draw(clones[0], seed, count)]
+        (sample / "mutants.json").write_text(json.dumps(drawn), encoding="utf-8")
+    mutants = [Mutant(**each) for each in json.loads((sample / "mutants.json").read_text(encoding="utf-8"))]
+    if not (sample / "trace.log").exists():
+        trace(sample, clones[0], mutants)
+    if not (sample / "plan.json").exists():
+        plugin = ["-psupport.mutation.plan", f"--plan-for={sample}"]
+        run_pytest(clones[0], *plugin, "--ci", "--all", "--collect-only", "-n0").check_returncode()
+    killers = kill(sample, clones, mutants)
+    if broken := first_failure(clones[0], sorted(set(filter(None, killers)))):
+        raise click.ClickException(f"{broken} fails without a mutant, too, so its kills don't count.")
+    report(mutants, killers)
 
 
 if __name__ == "__main__":
