@@ -123,22 +123,18 @@ class Connector:
         """
         hello: TlsHello | None = None
         endpoint = endpoint or self.endpoints_by_port.get(client.getsockname()[1])
-        if (mysql_endpoint := find_mysql_endpoint(self.resolver.zone, endpoint, client)) is not None:
-            return await self._connect_mysql_client(client, mysql_endpoint)
+        mysql_endpoint = find_mysql_endpoint(self.resolver.zone, endpoint, client)
         try:
             configure_socket(client)
             denied_uid = peers.unauthorized_peer_uid(client)
-            event = await self._read_handshake(client)
+            # A MySQL client sends nothing until the server has greeted it.
+            event = None if mysql_endpoint else await self._read_handshake(client)
             hello = event if isinstance(event, TlsHello) else None
             if denied_uid is not None:
                 raise _RefusedError(refusal.unauthorized_user_error(denied_uid))
-            if isinstance(event, (TlsHello, PlainStartup)):
+            if event is None or isinstance(event, (TlsHello, PlainStartup)):
                 requested_at = datetime.now(UTC)
-                name = hello.server_name if hello is not None else None
-                # Aurora DSQL identifies its clusters only by the server name.
-                if endpoint is not None and not endpoint.endswith(f".{DSQL_DOMAIN}"):
-                    # Clients also send other names, such as localhost or an alias in a container network.
-                    name = name if name is not None and is_aws_database_host(name) else endpoint
+                name = mysql_endpoint or _requested_name(hello, endpoint)
                 if name is None:
                     raise _missing_endpoint_error(client, event)
                 server, instance = await self._connect_backend(client, name, event)
@@ -149,31 +145,10 @@ class Connector:
                 await self._broadcast_cancel(event.packet)
         except _RefusedError as error:
             self.on_refusal(error.refused)
+            if mysql_endpoint:
+                error.plaintext = mysql_error_packet(error.refused)
             with contextlib.suppress(OSError):  # includes TimeoutError
                 await self._send_refusal(client, hello, error)
-        except _BlackholedError:
-            return True
-        except (_ClientDisconnectedError, OSError):
-            pass
-        return False
-
-    async def _connect_mysql_client(self, client: socket.socket, name: str) -> bool:
-        """Like `connect_client`, for a protocol in which the server speaks first (MySQL)."""
-        try:
-            configure_socket(client)
-            if (denied_uid := peers.unauthorized_peer_uid(client)) is not None:
-                raise _RefusedError(refusal.unauthorized_user_error(denied_uid))
-            requested_at = datetime.now(UTC)
-            server, instance = await self._connect_backend(client, name, None)
-            self.on_connect(name, instance, requested_at)
-            self.forward(client, server, instance)
-            return True
-        except _RefusedError as error:
-            self.on_refusal(error.refused)
-            with contextlib.suppress(OSError):
-                await self._send_refusal(
-                    client, None, _RefusedError(error.refused, mysql_error_packet(error.refused))
-                )
         except _BlackholedError:
             return True
         except (_ClientDisconnectedError, OSError):
@@ -282,7 +257,19 @@ class Connector:
         await asyncio.gather(*(_send_cancel(address, packet) for address in set(self.backends())))
 
 
-def _missing_endpoint_error(client: socket.socket, handshake: TlsHello | PlainStartup) -> _RefusedError:
+def _requested_name(hello: TlsHello | None, endpoint: str | None) -> str | None:
+    """Return the endpoint that a PostgreSQL client wants, given the one whose address it connected to."""
+    name = hello.server_name if hello is not None else None
+    # Aurora DSQL identifies its clusters only by the server name.
+    if endpoint is None or endpoint.endswith(f".{DSQL_DOMAIN}"):
+        return name
+    # Clients also send other names, such as localhost or an alias in a container network.
+    return name if name is not None and is_aws_database_host(name) else endpoint
+
+
+def _missing_endpoint_error(
+    client: socket.socket, handshake: TlsHello | PlainStartup | None
+) -> _RefusedError:
     """Return the error for a client whose handshake names no endpoint."""
     if isinstance(handshake, PlainStartup):
         return _RefusedError(refusal.unroutable_plaintext_error(handshake, client.getpeername()[0]))

@@ -81,7 +81,6 @@ class RouterStatistics:
     """Open connections by instance."""
     handshaking: int
     """Connections whose handshake is in progress."""
-    accepted: int
     refused: Mapping[str, int]
     """Refused connections by reason, see `refusal.RefusalReason`."""
 
@@ -115,17 +114,10 @@ class Router:
         `resolver` and the callbacks are called from the router's thread.
         """
         self._resolver = resolver
-        self._backends = backends
         self._certificate = certificate
         self._key = key
         self._tls_context = tls_context
-        self._is_ready = is_ready
-        self._on_connect = on_connect
-        self._endpoints_by_port = endpoints_by_port or {}
-        self._handshake_timeout = handshake_timeout
-        self._backend_timeout = backend_timeout
         self._lock = threading.Lock()
-        self._accepted = 0
         self._refused: Counter[str] = Counter()
         self._handshakes: set[asyncio.Task[bool]] = set()
         self._paused = False
@@ -140,6 +132,19 @@ class Router:
         self._loop: asyncio.AbstractEventLoop | None = None
         self._thread: threading.Thread | None = None
         self._forwarder: ForwarderThread | ForwarderProcess | None = None
+        self._create_connector = partial(
+            Connector,
+            resolver=resolver,
+            outages=self._outages,
+            backends=backends,
+            is_ready=is_ready,
+            ports=self.ports,
+            endpoints_by_port=endpoints_by_port or {},
+            on_connect=on_connect,
+            on_refusal=self._on_refusal,
+            handshake_timeout=handshake_timeout,
+            backend_timeout=backend_timeout,
+        )
         self._connector: Connector | None = None
 
     def start(self, host: str = "127.0.0.1", port: int = 0) -> int:
@@ -154,19 +159,9 @@ class Router:
         increase_open_files_limit()
         self._host = host
         self._forwarder = create_forwarder()
-        self._connector = Connector(
-            resolver=self._resolver,
-            outages=self._outages,
-            backends=self._backends,
+        self._connector = self._create_connector(
             tls_context=self._tls_context or (lambda _name: default_context),
             forward=self._forwarder.add_connection,
-            is_ready=self._is_ready,
-            ports=self.ports,
-            endpoints_by_port=self._endpoints_by_port,
-            on_connect=self._on_connect,
-            on_refusal=self._on_refusal,
-            handshake_timeout=self._handshake_timeout,
-            backend_timeout=self._backend_timeout,
         )
         # Not the default loop, which on Windows can't hand its sockets to another thread.
         loop = asyncio.SelectorEventLoop()
@@ -235,12 +230,10 @@ class Router:
     def statistics(self) -> RouterStatistics:
         """Return the connection counts. Any thread may call this while the router runs."""
         with self._lock:
-            accepted = self._accepted
             refused = dict(self._refused)
         return RouterStatistics(
             self._forwarder.count_connections() if self._forwarder else {},
             len(self._handshakes),
-            accepted,
             refused,
         )
 
@@ -381,8 +374,6 @@ class Router:
                 self._pause_accepting()
                 loop.call_later(ACCEPT_RETRY_SECONDS, self._resume_accepting)
             return
-        with self._lock:
-            self._accepted += 1
         assert self._connector is not None
         task = loop.create_task(
             self._connector.connect_client(client, self._endpoint_by_listener.get(listener))

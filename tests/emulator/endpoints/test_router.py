@@ -223,7 +223,6 @@ def test_cancel_request_over_tls_cancels_query(endpoint_router: RouterHarness) -
 
 
 def test_statistics_count_open_and_accepted_connections(endpoint_router: RouterHarness) -> None:
-    before = endpoint_router.router.statistics().accepted
     with (
         endpoint_router.connect(ONE_HOST),
         endpoint_router.connect(ONE_HOST),
@@ -232,7 +231,6 @@ def test_statistics_count_open_and_accepted_connections(endpoint_router: RouterH
         assert endpoint_router.router.statistics().open == {"one": 2, "two": 1}
     eventually(lambda: endpoint_router.router.statistics().open == {}, "all connections are closed")
     eventually(lambda: endpoint_router.router.statistics().handshaking == 0, "no handshake is pending")
-    assert endpoint_router.router.statistics().accepted == before + 3
 
 
 def test_listen_adds_port_that_routes_connections(endpoint_router: RouterHarness) -> None:
