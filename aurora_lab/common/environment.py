@@ -192,24 +192,14 @@ def notebook_variables(environ: Mapping[str, str]) -> dict[str, str]:
 
 def jupyter_environment(environ: Mapping[str, str]) -> dict[str, str]:
     """Return the environment for a Jupyter server or kernel, with the settings that are fixed at startup."""
-    dropped = (*JUPYTER_PREFIXES, *LOCALE_PREFIXES)
-    variables = {
-        name: value
-        for name, value in _without_python_options(environ).items()
-        if not name.startswith(dropped)
-    }
+    variables = _without_options(environ, (*JUPYTER_PREFIXES, *LOCALE_PREFIXES))
     return {**variables, "LANG": UTF8_LOCALE}
 
 
 def internal_environment(environ: Mapping[str, str]) -> dict[str, str]:
     """Return the environment for an internal process, which passes its endpoint and credentials explicitly."""
-    variables = {
-        name: value
-        for name, value in _without_python_options(environ).items()
-        if not name.startswith(CLIENT_PREFIXES)
-    }
     return {
-        **variables,
+        **_without_options(environ, CLIENT_PREFIXES),
         **_dotfile_overrides(environ),
         **no_proxy_for_loopback(environ),
         "AWS_CONFIG_FILE": MISSING_FILE,
@@ -254,8 +244,13 @@ def no_proxy_for_loopback(environ: Mapping[str, str]) -> dict[str, str]:
     return {"NO_PROXY": hosts, "no_proxy": hosts}
 
 
-def _without_python_options(environ: Mapping[str, str]) -> dict[str, str]:
-    variables = {name: value for name, value in environ.items() if name not in PYTHON_OPTIONS}
+def _without_options(environ: Mapping[str, str], prefixes: tuple[str, ...]) -> dict[str, str]:
+    """Return the environment without Python's options and without the variables that have one of the prefixes."""
+    variables = {
+        name: value
+        for name, value in environ.items()
+        if name not in PYTHON_OPTIONS and not name.startswith(prefixes)
+    }
     # `PYTHONPATH=$PYTHONPATH:…` can leave an empty entry, which adds the working folder to the path even with `-P`.
     folders = [
         folder for folder in variables.pop("PYTHONPATH", "").split(os.pathsep) if Path(folder).is_absolute()

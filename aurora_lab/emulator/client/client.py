@@ -37,6 +37,8 @@ WATCHDOG_POLL_SECONDS = 1.0
 STOP_TIMEOUT_SECONDS = 90.0
 KILL_TIMEOUT_SECONDS = 10.0
 PROBE_TIMEOUT_SECONDS = 15.0
+
+_NO_RESPONSE_ERRORS = (OSError, HTTPException, ValueError)
 EXIT_ALREADY_RUNNING = 3
 """The exit code of a region whose home is locked by another region."""
 NOT_RUNNING_MESSAGE = "The region is not running. Start it with `aurora-lab start`."
@@ -115,7 +117,7 @@ def _probe_region(home: Home, route: str) -> tuple[RegionInfo, dict[str, Any]] |
         return (info, response) if is_ours else None
     except RegionError:  # an error response still shows that it is running
         return info, {}
-    except (OSError, HTTPException, ValueError) as error:
+    except _NO_RESPONSE_ERRORS as error:
         if not _is_process_alive(home, info):
             return None
         raise _unresponsive_error(info, error) from error
@@ -196,7 +198,7 @@ def begin_stopping_region(home: Home) -> Callable[[], None] | None:
     process = psutil.Process(info.pid)
     try:
         _send_request(info, "stop", {}, seconds=PROBE_TIMEOUT_SECONDS)
-    except (OSError, HTTPException, ValueError):
+    except _NO_RESPONSE_ERRORS:
         # SIGTERM also stops the region cleanly, but a suspended process must be resumed first.
         with contextlib.suppress(psutil.NoSuchProcess):
             process.resume()
@@ -256,7 +258,7 @@ def call_lab_api(home: Home, route: str, body: dict[str, Any] | None = None, sec
         body = {**(body or {}), "lesson": lesson}
     try:
         return _send_request(info, path, body, seconds)
-    except (OSError, HTTPException, ValueError) as error:
+    except _NO_RESPONSE_ERRORS as error:
         raise (
             _unresponsive_error(info, error)
             if _is_process_alive(home, info)
@@ -269,7 +271,7 @@ def read_blocked_instances(info: RegionInfo, region: str) -> dict[str, str]:
     try:
         # A region of an older release doesn't list them.
         return dict(_send_request(info, f"closed?region={region}", None).get("instances", {}))
-    except (OSError, HTTPException, ValueError) as error:
+    except _NO_RESPONSE_ERRORS as error:
         raise RegionError(NOT_RUNNING_MESSAGE) from error
 
 
@@ -277,7 +279,7 @@ def read_clock_scale(info: RegionInfo) -> float:
     """Return the lab seconds that pass in a real one. Raise RegionError."""
     try:
         return float(_send_request(info, "clock", None)["scale"])
-    except (OSError, HTTPException, ValueError) as error:
+    except _NO_RESPONSE_ERRORS as error:
         raise RegionError(NOT_RUNNING_MESSAGE) from error
 
 

@@ -283,11 +283,7 @@ class Store:
 
     def events(self, after: int = 0) -> list[Document]:
         """Return the events after the sequence number `after`, in order. Each has its `sequence` and `at`."""
-        with self._lock:
-            rows = self._db.execute(
-                "SELECT sequence, at, document FROM event WHERE sequence > ? ORDER BY sequence", (after,)
-            ).fetchall()
-        return [{"sequence": number, "at": at, **json.loads(document)} for number, at, document in rows]
+        return self._select_events("WHERE sequence > ? ORDER BY sequence", after)
 
     def delete_events(self, since: str, sources: Collection[str]) -> None:
         """Delete the events of these source identifiers that are later than the ISO 8601 time `since`."""
@@ -300,11 +296,14 @@ class Store:
 
     def last_events(self, count: int) -> list[Document]:
         """Return the newest `count` events, oldest first, in the format of `events`."""
+        return self._select_events("ORDER BY sequence DESC LIMIT ?", count)[::-1]
+
+    def _select_events(self, clauses: str, parameter: int) -> list[Document]:
         with self._lock:
             rows = self._db.execute(
-                "SELECT sequence, at, document FROM event ORDER BY sequence DESC LIMIT ?", (count,)
+                f"SELECT sequence, at, document FROM event {clauses}", (parameter,)
             ).fetchall()
-        return [{"sequence": number, "at": at, **json.loads(document)} for number, at, document in rows[::-1]]
+        return [{"sequence": number, "at": at, **json.loads(document)} for number, at, document in rows]
 
     def close(self) -> None:
         with self._lock:

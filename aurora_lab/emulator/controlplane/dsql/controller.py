@@ -234,14 +234,7 @@ class _DsqlController(Reconciler):
         """The errors of the current reconcile."""
         self._failure_messages: dict[str, list[str]] = {}
         """The messages of each cluster's last two consecutive failures, by identifier."""
-        self.relay: DsqlRelay = DsqlRelay(
-            region.certificate,
-            region.key,
-            region,
-            self._resolve_host,
-            region.clock.to_real_seconds,
-            all_relays=self._all_relays,
-        )
+        self.relay: DsqlRelay = DsqlRelay(region, self._resolve_host, self._all_relays)
 
     def reconcile(self) -> float | None:
         with self.reconcile_lock:

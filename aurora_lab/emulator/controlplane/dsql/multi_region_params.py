@@ -5,9 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from aurora_lab.emulator.controlplane.dsql.documents import DSQL_CLUSTER, DsqlCluster, linked_cluster_arns
+from aurora_lab.emulator.controlplane.dsql.documents import DsqlCluster, linked_cluster_arns
 from aurora_lab.emulator.controlplane.dsql.errors import SERVICE, cluster_not_found_error, validation_error
-from aurora_lab.emulator.controlplane.dsql.multi_region import CLUSTERS_WITH_WITNESS, CLUSTERS_WITHOUT_WITNESS
+from aurora_lab.emulator.controlplane.dsql.multi_region import (
+    CLUSTERS_WITH_WITNESS,
+    CLUSTERS_WITHOUT_WITNESS,
+    find_cluster_by_arn,
+)
 from aurora_lab.emulator.controlplane.schema.shapes import MultiRegionProperties
 from aurora_lab.emulator.controlplane.state.arns import parse_arn
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
@@ -100,8 +104,7 @@ def _validate_peer(region: RegionState, arn: str, witness: str | None) -> str:
         "cluster",
     ):
         raise cluster_not_found_error(arn)
-    peer_region = region.regions.get(parsed.region)
-    peer = peer_region.store.get(DSQL_CLUSTER, parsed.name) if peer_region is not None else None
+    _, peer = find_cluster_by_arn(region, arn)
     if peer is None:
         raise cluster_not_found_error(arn)
     if peer["status"] != "PENDING_SETUP":

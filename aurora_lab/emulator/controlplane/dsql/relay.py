@@ -9,7 +9,6 @@ from collections.abc import Callable, Collection, Iterable
 from contextlib import closing
 from dataclasses import dataclass
 from functools import partial
-from pathlib import Path
 from time import monotonic
 
 from aurora_lab.emulator.controlplane.dsql.auth_tokens import ADMIN_USER, validate_auth_token
@@ -46,28 +45,23 @@ class ClusterServer:
 class DsqlRelay(PostgresListener):
     """The listener for a Region's DSQL endpoints.
 
-    `resolve_host` returns the server for a host name, or raises RefusedError. `to_real_seconds` converts from lab
-    seconds. `all_relays` returns the relays of all Regions.
+    `resolve_host` returns the server for a host name, or raises RefusedError. `all_relays` returns the relays
+    of all Regions.
     """
 
     def __init__(
         self,
-        certificate: Path,
-        key: Path,
         region: RegionState,
         resolve_host: Callable[[str], ClusterServer],
-        to_real_seconds: Callable[[float], float],
-        *,
         all_relays: Callable[[], Iterable[DsqlRelay]],
     ) -> None:
         self._region = region
         self._resolve_host = resolve_host
-        self._to_real_seconds = to_real_seconds
         self._all_relays = all_relays
         self._lock = threading.Lock()
         self._sessions: dict[bytes, tuple[BackendConnection, DsqlSession]] = {}
         self._outcomes: dict[str, deque[TransactionOutcome]] = {}
-        super().__init__("dsql relay", certificate, key)
+        super().__init__("dsql relay", region.certificate, region.key)
 
     def transaction_outcomes(self, host: str) -> list[TransactionOutcome]:
         """Return the outcomes of a cluster's latest transactions, oldest first."""
@@ -112,7 +106,7 @@ class DsqlRelay(PostgresListener):
         with self._lock:
             self._sessions[cancel_key] = backend, session
         try:
-            session.serve(lambda: connected_at + self._to_real_seconds(MAX_CONNECTION_SECONDS))
+            session.serve(lambda: connected_at + self._region.clock.to_real_seconds(MAX_CONNECTION_SECONDS))
         except (ClosedError, OSError):
             raise
         except Exception:
@@ -124,7 +118,7 @@ class DsqlRelay(PostgresListener):
 
     def _max_transaction_seconds(self) -> float:
         """Return the transaction age limit in real seconds."""
-        return self._to_real_seconds(MAX_TRANSACTION_SECONDS)
+        return self._region.clock.to_real_seconds(MAX_TRANSACTION_SECONDS)
 
     def _preempt_sessions(self, address: Address, pids: Collection[int]) -> None:
         for relay in self._all_relays():

@@ -41,6 +41,7 @@ from aurora_lab.emulator.controlplane.global_databases.links import (
 )
 from aurora_lab.emulator.controlplane.iam_authentication.token_validation import expire_tokens
 from aurora_lab.emulator.controlplane.lab_api.live_view import LiveView
+from aurora_lab.emulator.controlplane.lab_api.lookups import LabError, require_instance, unknown_region_error
 from aurora_lab.emulator.controlplane.lab_api.status import (
     DirectMetrics,
     explain_blocked_instances,
@@ -51,7 +52,6 @@ from aurora_lab.emulator.controlplane.proxies.controller import PROXY_PORT
 from aurora_lab.emulator.controlplane.release import recorded_releases
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
-    INSTANCE,
     PROXY,
     PROXY_ENDPOINT,
     Instance,
@@ -71,10 +71,6 @@ from aurora_lab.emulator.runtime.mysql.binaries import default_version, ensure_m
 log = logging.getLogger(__name__)
 
 MAX_BODY_BYTES = 1 << 20
-
-
-class LabError(Exception):
-    """A request can't be carried out. The message is for the user who sent it."""
 
 
 class LabApi:
@@ -106,7 +102,7 @@ class LabApi:
         request = read_request_head(environ)
         try:
             status, payload = self._answer(replace(request, body=read_request_body(environ, MAX_BODY_BYTES)))
-        except LabError as error:
+        except (LabError, ReplicaLagError, GlobalLagError) as error:
             status = 400
             payload = {"error": str(error)}
         except (RuntimeUnavailableError, ServerStartError, ToolError) as error:
@@ -138,7 +134,10 @@ class LabApi:
         query = dict(parse_qsl(request.query, keep_blank_values=True))
         region_name = query.get("region", self._region.name)
         if region_name != self._region.name:
-            return self._require_region_api(region_name)._answer(request)
+            api = self._find_region_api(region_name)
+            if api is None:
+                raise unknown_region_error(self._region, region_name)
+            return api._answer(request)
         region = self._region
         route = path.removeprefix("/_lab/")
         if request.method == "GET":
@@ -153,7 +152,7 @@ class LabApi:
                     "redirects": region.router.port_redirects(),
                 },
                 "live": self._live_view.snapshot,
-                "events": self._region.store.events,
+                "events": region.store.events,
                 "problems": lambda: {"problems": all_failure_causes(region)},
                 "outages": lambda: {
                     "zones": sorted(zone_outages(region)),
@@ -164,8 +163,8 @@ class LabApi:
                     "closed": _blocked_connection_reasons(region),
                     "instances": explain_blocked_instances(region),
                 },
-                "ledger": self._region.ledger.export,
-                "connections": lambda: self.recent_connections(query.get("host")),
+                "ledger": region.ledger.export,
+                "connections": lambda: {"connections": region.connection_log.connections(query.get("host"))},
                 "cloudwatch-requests": lambda: {"times": list(region.metrics.request_times)},
                 "capacity": lambda: self.capacity_history(query.get("cluster", "")),
                 "cooldowns": lambda: scale_out_cooldowns(
@@ -180,7 +179,7 @@ class LabApi:
             if route in get_routes:
                 return 200, get_routes[route]()
             return 404, {"error": f"There is no route {path}."}
-        token = self._region.identity.token
+        token = region.identity.token
         presented_token = request.header(TOKEN_HEADER.lower())
         valid_tokens = [token, derive_fault_key(token)] if route in ("fault", "global-lag") else [token]
         if route in ("fault", "global-lag", "savepoints"):
@@ -217,13 +216,6 @@ class LabApi:
             for other_region in region.regions.all():
                 other_region.component(ControllerRegistry).mark_all_active()
 
-    def _require_region_api(self, region_name: str) -> LabApi:
-        api = self._find_region_api(region_name)
-        if api is None:
-            names = ", ".join(region.name for region in self._region.regions.all())
-            raise LabError(f"The lab has no Region {region_name!r}. Available Regions: {names}.")
-        return api
-
     # GET requests.
 
     def status(self) -> dict[str, Any]:
@@ -251,10 +243,6 @@ class LabApi:
             "databases": summarize_rds_instances(region, DirectMetrics()),
             "dsql": region.component(DsqlComponent).cluster_summaries(),
         }
-
-    def recent_connections(self, host: str | None) -> dict[str, Any]:
-        """Return the router's latest connections to `host`, or to any host, oldest first."""
-        return {"connections": self._region.connection_log.connections(host)}
 
     def capacity_history(self, cluster_id: str) -> dict[str, Any]:
         """Return the capacity over time of each current or former serverless instance of a cluster.
@@ -285,16 +273,10 @@ class LabApi:
         return {"scale": self._region.clock.scale}
 
     def _set_replica_lag(self, body: dict[str, Any]) -> dict[str, Any]:
-        try:
-            return {"milliseconds": set_replica_lag(self._region, body.get("milliseconds"))}
-        except ReplicaLagError as error:
-            raise LabError(str(error)) from error
+        return {"milliseconds": set_replica_lag(self._region, body.get("milliseconds"))}
 
     def _set_global_lag(self, body: dict[str, Any]) -> dict[str, Any]:
-        try:
-            return {"milliseconds": set_global_lag(self._region.regions.first, body.get("milliseconds"))}
-        except GlobalLagError as error:
-            raise LabError(str(error)) from error
+        return {"milliseconds": set_global_lag(self._region.regions.first, body.get("milliseconds"))}
 
     def _expire_tokens(self, _body: dict[str, Any]) -> dict[str, Any]:
         """Invalidate all auth tokens that have been issued so far."""
@@ -313,16 +295,6 @@ class LabApi:
         """Install MySQL on this machine, unless it is already installed. Raises RuntimeUnavailableError."""
         return {"version": ensure_mysql_binaries(default_version()).version}
 
-    def _require_instance(self, body: dict[str, Any]) -> Instance:
-        store = self._region.store
-        instance = store.get(INSTANCE, str(body.get("instance", "")).lower())
-        if instance is None:
-            names = ", ".join(item["DBInstanceIdentifier"] for item in store.all(INSTANCE))
-            raise LabError(
-                f"There is no instance {body.get('instance')!r}. Available instances: {names or 'none'}."
-            )
-        return instance
-
     def _list_active_faults(self) -> list[dict[str, str]]:
         from aurora_lab.emulator.controlplane.lab_api import active_faults  # noqa: PLC0415 - speeds up startup
 
@@ -335,13 +307,13 @@ class LabApi:
         the standby of a Multi-AZ instance if "standby" is true.
         """
         if "kind" in body:
-            from aurora_lab.emulator.controlplane.lab_api.faults import FaultError, apply_fault  # noqa: PLC0415 - speeds up startup
+            from aurora_lab.emulator.controlplane.lab_api.faults import apply_fault  # noqa: PLC0415 - speeds up startup
 
             try:
                 return apply_fault(self._region, body)
-            except (FaultError, ClusterError) as error:
+            except ClusterError as error:
                 raise LabError(str(error)) from error
-        instance = self._require_instance(body)
+        instance = require_instance(self._region, body.get("instance"))
         controller = instance_controller(self._region, instance)
         server = controller.plane.find_server(self._target_server_id(instance, body))
         if server is None:
@@ -366,7 +338,7 @@ class LabApi:
 
     def _run_postgresql_sql(self, body: dict[str, Any]) -> dict[str, Any]:
         """Run one statement on one instance as the administrator. Checks use this to inspect databases."""
-        instance = self._require_instance(body)
+        instance = require_instance(self._region, body.get("instance"))
         plane = instance_controller(self._region, instance).plane
         database = str(body.get("database") or instance.get("DBName") or "postgres")
         try:
@@ -392,7 +364,7 @@ class LabApi:
 
     def _run_mysql_sql(self, body: dict[str, Any]) -> dict[str, Any]:
         """Run one statement on a MySQL instance. No database is selected, so table names must be qualified."""
-        instance = self._require_instance(body)
+        instance = require_instance(self._region, body.get("instance"))
         plane = instance_controller(self._region, instance).plane
         statement = str(body.get("sql", ""))
         try:

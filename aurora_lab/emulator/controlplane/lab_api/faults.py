@@ -31,6 +31,7 @@ from aurora_lab.emulator.controlplane.controllers.registry import instance_contr
 from aurora_lab.emulator.controlplane.dsql.controller import DsqlComponent
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.global_databases.links import get_replication_links
+from aurora_lab.emulator.controlplane.lab_api.lookups import LabError, require_instance, unknown_region_error
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     INSTANCE,
@@ -43,6 +44,7 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     server_zone,
 )
 from aurora_lab.emulator.controlplane.state.authors import refuse_unless_owner
+from aurora_lab.emulator.controlplane.state.common import availability_zones
 from aurora_lab.emulator.controlplane.state.global_databases import secondary_storage_server
 from aurora_lab.emulator.controlplane.state.outages import (
     is_affected,
@@ -68,49 +70,39 @@ VANISH = "vanish"
 HOLD = "hold"
 
 
-class FaultError(Exception):
-    """A fault can't be injected. The message is for the user who requested it."""
-
-
 def apply_fault(region: RegionState, params: dict[str, Any]) -> dict[str, Any]:
-    """Inject or undo a fault. Raises FaultError.
+    """Inject or undo a fault. Raises LabError.
 
     `params` has "kind", "name", "action" (kill, pause, cut, destroy or undo), and optionally "cluster" and "lesson".
     """
-    result = _dispatch_fault(region, params)
-    region.router.refresh_listeners()
-    return result
-
-
-def _dispatch_fault(region: RegionState, params: dict[str, Any]) -> dict[str, Any]:
     kind = str(params.get("kind", ""))
     name = str(params.get("name", "")).lower()
     action = str(params.get("action", ""))
     lesson = str(params.get("lesson", ""))
     if kind not in FAULT_KINDS:
-        raise FaultError(f"The kind of fault must be one of {', '.join(FAULT_KINDS)}.")
-    if kind == "region" or (kind == "network" and region.regions.get(name) is not None):
-        _apply_region_fault(region, name, kind, action, lesson)
-        return {"kind": kind, "name": name, "action": action}
-    if kind == "dns":
-        _apply_dns_fault(region, _require_cluster(region, name, lesson), action)
-        return {"kind": kind, "name": name, "action": action}
-    if kind == "downtime":
-        _hold_outage(region, _require_cluster(region, name, lesson), action, params.get("seconds"))
-        return {"kind": kind, "name": name, "action": action}
-    if kind == "network":
+        raise LabError(f"The kind of fault must be one of {', '.join(FAULT_KINDS)}.")
+    if kind == "network" and region.regions.get(name) is None:
         kind = _network_target_kind(region, name)
         action = action if action == UNDO else "cut"
-    if action not in (*FAULT_STATES, UNDO) and (kind, action) != ("instance", VANISH):
-        raise FaultError(f"The action must be one of {', '.join(FAULT_STATES)} or {UNDO}.")
-    if kind == "storage-node":
+    if kind in ("region", "network"):
+        _apply_region_fault(region, name, kind, action, lesson)
+    elif kind == "dns":
+        _apply_dns_fault(region, _require_cluster(region, name, lesson), action)
+    elif kind == "downtime":
+        _hold_outage(region, _require_cluster(region, name, lesson), action, params.get("seconds"))
+    elif action not in (*FAULT_STATES, UNDO) and (kind, action) != ("instance", VANISH):
+        raise LabError(f"The action must be one of {', '.join(FAULT_STATES)} or {UNDO}.")
+    elif kind == "storage-node":
         cluster = _require_cluster(region, params.get("cluster"), lesson)
         _apply_storage_node_fault(region, cluster, name, action)
     elif kind == "az":
         name = _resolve_zone(region, name)
         _apply_zone_fault(region, name, action, lesson)
     else:
-        _apply_instance_fault(region, _require_instance(region, name, lesson), action)
+        instance = require_instance(region, name)
+        _require_owner(region, lesson, INSTANCE, name, instance)
+        _apply_instance_fault(region, instance, action)
+    region.router.refresh_listeners()
     return {"kind": kind, "name": name, "action": action}
 
 
@@ -118,18 +110,15 @@ def _apply_region_fault(region: RegionState, name: str, kind: str, action: str, 
     """Take down a Region, cut it off, or bring it back."""
     target = region.regions.get(name)
     if target is None:
-        names = ", ".join(other_region.name for other_region in region.regions.all())
-        raise FaultError(f"The lab has no Region {name!r}. Available Regions: {names}.")
+        raise unknown_region_error(region, name)
     is_outage = kind == "region"
     store = region.regions.first.store
     if is_outage and action not in ("kill", UNDO):
-        raise FaultError(
-            "A Region can only be killed or brought back. To cut it off, use the fault `network`."
-        )
+        raise LabError("A Region can only be killed or brought back. To cut it off, use the fault `network`.")
     key = "down" if is_outage else "cut-off"
     affected_before = set((store.get(REGION, key) or {}).get("regions", []))
     affected_after = affected_before - {name} if action == UNDO else affected_before | {name}
-    zones = [f"{name}{letter}" for letter in sorted({node[0] for node in NODE_NAMES})] if is_outage else []
+    zones = availability_zones(name) if is_outage else []
     if action == UNDO:
         for zone in zones:
             _apply_zone_fault(target, zone, action, lesson)
@@ -152,7 +141,7 @@ def _apply_region_fault(region: RegionState, name: str, kind: str, action: str, 
 
 def _apply_dns_fault(region: RegionState, cluster: Cluster, action: str) -> None:
     if action not in (KEEP, UNDO):
-        raise FaultError(f"The action of a DNS fault must be {KEEP} or {UNDO}.")
+        raise LabError(f"The action of a DNS fault must be {KEEP} or {UNDO}.")
     name_parts = (region.dns_id, region.name)
     identifier = cluster["DBClusterIdentifier"]
     hosts = [cluster_endpoint(identifier, *name_parts), reader_endpoint(identifier, *name_parts)]
@@ -164,10 +153,10 @@ def _apply_dns_fault(region: RegionState, cluster: Cluster, action: str) -> None
 
 def _hold_outage(region: RegionState, cluster: Cluster, action: str, seconds: object) -> None:
     if action not in (HOLD, UNDO):
-        raise FaultError(f"The action of a downtime must be {HOLD} or {UNDO}.")
+        raise LabError(f"The action of a downtime must be {HOLD} or {UNDO}.")
     seconds = seconds if action == HOLD else 0
     if not isinstance(seconds, int | float) or not 0 <= seconds <= MAX_HOLD_SECONDS:
-        raise FaultError(f"The downtime must be from 0 to {MAX_HOLD_SECONDS} seconds, not {seconds!r}.")
+        raise LabError(f"The downtime must be from 0 to {MAX_HOLD_SECONDS} seconds, not {seconds!r}.")
     region.router.hold_outage(
         cluster_endpoint(cluster["DBClusterIdentifier"], region.dns_id, region.name), seconds
     )
@@ -175,16 +164,16 @@ def _hold_outage(region: RegionState, cluster: Cluster, action: str, seconds: ob
 
 def _apply_storage_node_fault(region: RegionState, cluster: Cluster, node: str, action: str) -> None:
     if node not in NODE_NAMES:
-        raise FaultError(f"There is no storage node {node!r}. Available nodes: {', '.join(NODE_NAMES)}.")
+        raise LabError(f"There is no storage node {node!r}. Available nodes: {', '.join(NODE_NAMES)}.")
     engine = get_engine(cluster)
     if reason := engine.unsupported_locally.get("storage nodes"):
-        raise FaultError(f"{cluster['DBClusterIdentifier']} is {engine.display_name}, which {reason}.")
+        raise LabError(f"{cluster['DBClusterIdentifier']} is {engine.display_name}, which {reason}.")
     controller = get_cluster_controller(region, cluster)
     if action != UNDO:
         controller.plane.nodes.inject_fault(node, action)
         outcome = FAULT_STATES[action]
     elif is_zone_down_for(region, storage_node_zone(region, node), cluster):
-        raise FaultError(
+        raise LabError(
             f"Storage node {node} is in an AZ that is down: bring back {storage_node_zone(region, node)} instead."
         )
     else:
@@ -196,7 +185,7 @@ def _apply_storage_node_fault(region: RegionState, cluster: Cluster, node: str, 
 
 def _apply_zone_fault(region: RegionState, zone: str, action: str, lesson: str) -> None:
     if action == "destroy":
-        raise FaultError(
+        raise LabError(
             "An AZ can be killed, paused or cut off, but not destroyed. Destroy its storage nodes one by one."
         )
     zones = zone_outages(region)
@@ -252,12 +241,12 @@ def _apply_to_rds_instance(region: RegionState, instance: Instance, zone: str, a
 
 def _apply_instance_fault(region: RegionState, instance: Instance, action: str) -> None:
     if action == "destroy":
-        raise FaultError(
+        raise LabError(
             "An instance can be killed, paused or cut off, but not destroyed: its data is in the volume."
         )
     controller = instance_controller(region, instance)
     if action != UNDO and not controller.plane.is_running(active_server_id(instance)):
-        raise FaultError(f"The server of {instance['DBInstanceIdentifier']} is not running.")
+        raise LabError(f"The server of {instance['DBInstanceIdentifier']} is not running.")
     if action == VANISH:
         region.router.blackhole(instance["DBInstanceIdentifier"])
         action = "kill"
@@ -285,21 +274,12 @@ def _network_target_kind(region: RegionState, name: str) -> str:
 
 
 def _resolve_zone(region: RegionState, name: str) -> str:
-    """Return the full name of an AZ, given its name or letter. Raises FaultError."""
-    zones = [f"{region.name}{letter}" for letter in sorted({node[0] for node in NODE_NAMES})]
+    """Return the full name of an AZ, given its name or letter. Raises LabError."""
+    zones = availability_zones(region.name)
     zone = f"{region.name}{name}" if len(name) == 1 else name
     if zone not in zones:
-        raise FaultError(f"There is no AZ {name!r}. Available AZs: {', '.join(zones)}.")
+        raise LabError(f"There is no AZ {name!r}. Available AZs: {', '.join(zones)}.")
     return zone
-
-
-def _require_instance(region: RegionState, name: str, lesson: str) -> Instance:
-    instance = region.store.get(INSTANCE, name)
-    if instance is None:
-        names = ", ".join(item["DBInstanceIdentifier"] for item in region.store.all(INSTANCE))
-        raise FaultError(f"There is no instance {name!r}. Available instances: {names or 'none'}.")
-    _require_owner(region, lesson, INSTANCE, name, instance)
-    return instance
 
 
 def _require_owner(region: RegionState, lesson: str, kind: str, name: str, database: DocumentView) -> None:
@@ -307,11 +287,11 @@ def _require_owner(region: RegionState, lesson: str, kind: str, name: str, datab
         try:
             refuse_unless_owner(region.store, lesson, kind, name, database)
         except AwsError as error:
-            raise FaultError(error.message) from error
+            raise LabError(error.message) from error
 
 
 def _require_cluster(region: RegionState, name: object, lesson: str) -> Cluster:
-    """Return the named cluster, or the only one if `name` is None. Raises FaultError."""
+    """Return the named cluster, or the only one if `name` is None. Raises LabError."""
     clusters = region.store.all(CLUSTER)
     matches = [
         cluster for cluster in clusters if name is None or cluster["DBClusterIdentifier"] == str(name).lower()
@@ -321,5 +301,5 @@ def _require_cluster(region: RegionState, name: object, lesson: str) -> Cluster:
         return matches[0]
     names = ", ".join(cluster["DBClusterIdentifier"] for cluster in clusters) or "none"
     if name is not None:
-        raise FaultError(f"There is no cluster {name!r}. Available clusters: {names}.")
-    raise FaultError(f"Specify a cluster (--cluster, or cluster=... in Python). Available clusters: {names}.")
+        raise LabError(f"There is no cluster {name!r}. Available clusters: {names}.")
+    raise LabError(f"Specify a cluster (--cluster, or cluster=... in Python). Available clusters: {names}.")

@@ -222,13 +222,7 @@ def _summarize_aurora_instance(
         "endpoint": endpoint,
         "leads_to": region.dns_zone.instances(endpoint) if endpoint else [],
         "server_port": instance["_lab"]["port"],
-        "server": "frozen"
-        if is_frozen
-        else "running"
-        if is_running
-        else "paused"
-        if is_paused(instance)
-        else "stopped",
+        "server": _server_state(is_running, is_frozen, paused=is_paused(instance)),
         **(
             {"serverless": _summarize_serverless(controller, cluster, instance)}
             if is_serverless(instance)
@@ -320,8 +314,14 @@ def _summarize_rds_server(
     )
     return {
         "server_port": port,
-        "server": "frozen" if is_frozen else "running" if is_running else "stopped",
+        "server": _server_state(is_running, is_frozen, paused=False),
         **metrics_source.server_metrics(
             controller, server_id, instance["DBInstanceIdentifier"], is_running, is_frozen
         ),
     }
+
+
+def _server_state(is_running: bool, is_frozen: bool, *, paused: bool) -> str:
+    if is_running:
+        return "frozen" if is_frozen else "running"
+    return "paused" if paused else "stopped"

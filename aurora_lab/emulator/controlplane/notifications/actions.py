@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.notifications.messages import build_confirmation_message
@@ -124,9 +125,7 @@ class SubscriptionActions(Actions):
         changed = pick_fields(requested, requested)
         if "SourceType" in changed:
             changed["SourceType"] = SourceType or None
-        self.region.component(EventPublisher).collect_new_events()
-        with self.region.store.transaction():
-            subscription = self._require_subscription(SubscriptionName)
+        with self._editing(SubscriptionName) as subscription:
             subscription.update(changed)
             # Check this only if the request changes one of the two fields. A subscription that an earlier release
             # stored may have categories but no source type, and its other fields must remain modifiable.
@@ -137,9 +136,7 @@ class SubscriptionActions(Actions):
 
     def delete_event_subscription(self, *, SubscriptionName: str) -> Document:
         region = self.region
-        region.component(EventPublisher).collect_new_events()
-        with region.store.transaction():
-            subscription = self._require_subscription(SubscriptionName)
+        with self._editing(SubscriptionName) as subscription:
             region.store.delete(SUBSCRIPTION, SubscriptionName.lower())
             delete_all_tags(region, subscription["EventSubscriptionArn"].lower())
         return {"EventSubscription": format_subscription(region, subscription, "deleting")}
@@ -147,18 +144,14 @@ class SubscriptionActions(Actions):
     def add_source_identifier_to_subscription(
         self, *, SubscriptionName: str, SourceIdentifier: str
     ) -> Document:
-        self.region.component(EventPublisher).collect_new_events()
-        with self.region.store.transaction():
-            subscription = self._require_subscription(SubscriptionName)
+        with self._editing(SubscriptionName) as subscription:
             self._add_source(subscription, SourceIdentifier)
             return self._save_modified(subscription)
 
     def remove_source_identifier_from_subscription(
         self, *, SubscriptionName: str, SourceIdentifier: str
     ) -> Document:
-        self.region.component(EventPublisher).collect_new_events()
-        with self.region.store.transaction():
-            subscription = self._require_subscription(SubscriptionName)
+        with self._editing(SubscriptionName) as subscription:
             if SourceIdentifier.lower() not in subscription["SourceIdsList"]:
                 raise aws_error(
                     "SourceNotFoundFault",
@@ -166,6 +159,13 @@ class SubscriptionActions(Actions):
                 )
             subscription["SourceIdsList"].remove(SourceIdentifier.lower())
             return self._save_modified(subscription)
+
+    @contextmanager
+    def _editing(self, name: str) -> Iterator[EventSubscription]:
+        """Yield a subscription in a transaction. Earlier events are matched with it as it was."""
+        self.region.component(EventPublisher).collect_new_events()
+        with self.region.store.transaction():
+            yield self._require_subscription(name)
 
     def _require_subscription(self, name: str) -> EventSubscription:
         message = f"Event subscription {name} not found."

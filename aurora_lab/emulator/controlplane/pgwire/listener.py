@@ -16,8 +16,15 @@ from time import sleep
 
 from aurora_lab.emulator.controlplane.pgwire.messages import Channel, ClosedError
 from aurora_lab.emulator.dataplane.connections import Address
+from aurora_lab.emulator.endpoints.client_hello import HANDSHAKE_RECORD
 from aurora_lab.emulator.endpoints.connector import pop_requested_host
-from aurora_lab.emulator.endpoints.handshake import MAX_CANCEL_REQUEST_BYTES, PlainStartup
+from aurora_lab.emulator.endpoints.handshake import (
+    CANCEL_REQUEST_CODE,
+    MAX_CANCEL_REQUEST_BYTES,
+    MAX_STARTUP_PACKET_BYTES,
+    SSL_REQUEST_CODE,
+    PlainStartup,
+)
 from aurora_lab.emulator.endpoints.names import normalize_host
 from aurora_lab.emulator.endpoints.peers import unauthorized_peer_uid
 from aurora_lab.emulator.endpoints.refusal import ALPN_PROTOCOL, tls_required_error
@@ -26,10 +33,7 @@ from aurora_lab.emulator.endpoints.router import ACCEPT_RETRY_SECONDS
 log = logging.getLogger(__name__)
 
 LOGIN_TIMEOUT_SECONDS = 30.0
-SSL_REQUEST_CODE = 80877103
-CANCEL_REQUEST_CODE = 80877102
 PROTOCOL_MAJOR_VERSION = 3
-TLS_HANDSHAKE_RECORD = 0x16
 MIN_CANCEL_REQUEST_BYTES = 4 + 4 + 4 + 1
 """The length, the code, the process id and a key of one byte."""
 
@@ -117,7 +121,7 @@ class PostgresListener(ABC):
 
     def _negotiate_tls(self, sock: socket.socket) -> Channel | None:
         """Return the channel to the client, usually encrypted, or None after a cancel request or a refusal."""
-        is_direct = sock.recv(1, socket.MSG_PEEK) == bytes([TLS_HANDSHAKE_RECORD])
+        is_direct = sock.recv(1, socket.MSG_PEEK) == bytes([HANDSHAKE_RECORD])
         if not is_direct:
             plain_channel = Channel(sock)
             header = plain_channel.read_exactly(8)
@@ -172,7 +176,7 @@ def _store_server_name(client: ssl.SSLObject, name: str | None, _context: ssl.SS
 
 def _read_startup_packet(channel: Channel) -> bytes:
     length = int.from_bytes(channel.read_exactly(4), "big")
-    if not 8 <= length <= 10_000:
+    if not 8 <= length <= MAX_STARTUP_PACKET_BYTES:
         raise ClosedError
     return length.to_bytes(4, "big") + channel.read_exactly(length - 4)
 

@@ -16,6 +16,7 @@ from aurora_lab.emulator.controlplane.pgwire.messages import (
     read_cstring,
 )
 from aurora_lab.emulator.dataplane.connections import Address
+from aurora_lab.emulator.endpoints.handshake import SSL_REQUEST
 from aurora_lab.emulator.runtime.lazy_imports import scramp
 
 SASL_MECHANISM = "SCRAM-SHA-256"
@@ -25,7 +26,6 @@ AUTH_CLEARTEXT_PASSWORD, AUTH_SASL, AUTH_SASL_CONTINUE, AUTH_SASL_FINAL, AUTH_OK
 CONNECT_TIMEOUT_SECONDS = 10.0
 REHASH_HINT = "Set the password again while scram_iterations is at its default, 4096."
 """The hint for a failed SCRAM login. As the standard advises, scramp rejects hashes with under 4096 iterations."""
-SSL_REQUEST = (8).to_bytes(4, "big") + (80877103).to_bytes(4, "big")
 
 
 def verify_scram_password(client: Channel, user: str, password: str) -> None:

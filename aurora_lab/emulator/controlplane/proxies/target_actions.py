@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
@@ -65,8 +65,7 @@ class ProxyTargetActions(Actions):
         identifiers = [*(DBInstanceIdentifiers or ()), *(DBClusterIdentifiers or ())]
         if len(identifiers) != 1:
             raise invalid_parameter_combination("Specify one DB cluster, or one DB instance.")
-        with region.store.transaction():
-            proxy = get_proxy(region, DBProxyName)
+        with self._editing_proxy(DBProxyName) as proxy:
             target = (
                 get_cluster(region, identifiers[0])
                 if DBClusterIdentifiers
@@ -83,8 +82,6 @@ class ProxyTargetActions(Actions):
                     f"DBProxy {proxy['DBProxyName']} already has a target. Deregister that target first.",
                 )
             proxy["_lab"]["target"] = resource_id(target)
-            put_proxy(region, proxy)
-        region.component(ProxyController).notify_changed()
         targets = describe_targets(region, proxy)
         if DBClusterIdentifiers:
             # The cluster comes first, because Terraform identifies the registration by the first target.
@@ -106,8 +103,7 @@ class ProxyTargetActions(Actions):
         """Remove a proxy's target."""
         region = self.region
         validate_target_group_name(TargetGroupName)
-        with region.store.transaction():
-            proxy = get_proxy(region, DBProxyName)
+        with self._editing_proxy(DBProxyName) as proxy:
             for name in (*(DBInstanceIdentifiers or ()), *(DBClusterIdentifiers or ())):
                 target = (
                     get_cluster(region, name) if DBClusterIdentifiers else _require_rds_instance(region, name)
@@ -116,8 +112,6 @@ class ProxyTargetActions(Actions):
                 if proxy["_lab"]["target"] != target_id:
                     raise aws_error("DBProxyTargetNotFoundFault", f"DBProxyTarget {name} not found.")
             proxy["_lab"]["target"] = None
-            put_proxy(region, proxy)
-        region.component(ProxyController).notify_changed()
         return {}
 
     def describe_db_proxy_targets(
@@ -141,13 +135,19 @@ class ProxyTargetActions(Actions):
         """Change how many connections a proxy has, and how long clients wait for one."""
         region = self.region
         validate_target_group_name(TargetGroupName)
-        with region.store.transaction():
-            proxy = get_proxy(region, DBProxyName)
+        with self._editing_proxy(DBProxyName) as proxy:
             lab_fields = proxy["_lab"]
             lab_fields["pool"] = merge_pool_config(lab_fields["pool"], ConnectionPoolConfig or {})
-            put_proxy(region, proxy)
-        region.component(ProxyController).notify_changed()
         return {"DBProxyTargetGroup": describe_target_group(region, proxy)}
+
+    @contextmanager
+    def _editing_proxy(self, name: str) -> Iterator[Proxy]:
+        """Yield a proxy in a transaction, then store it and notify its controller."""
+        with self.region.store.transaction():
+            proxy = get_proxy(self.region, name)
+            yield proxy
+            put_proxy(self.region, proxy)
+        self.region.component(ProxyController).notify_changed()
 
 
 def _require_rds_instance(region: RegionState, name: str) -> Instance:

@@ -9,7 +9,7 @@ from contextlib import suppress
 from typing import Any
 
 from aurora_lab.common.changes import read_changes
-from aurora_lab.emulator.controlplane.lab_api.api import LabError
+from aurora_lab.emulator.controlplane.lab_api.lookups import LabError
 from aurora_lab.emulator.controlplane.savepoints.holdings import LessonOwnership
 from aurora_lab.emulator.controlplane.savepoints.lesson import LessonSavepoints, UndoRequest
 from aurora_lab.emulator.controlplane.savepoints.resources import list_resources, read_authors

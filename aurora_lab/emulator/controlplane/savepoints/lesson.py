@@ -10,10 +10,11 @@ import zlib
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from itertools import pairwise
 
 from aurora_lab.common.changes import Change, Preview, Verb
-from aurora_lab.emulator.controlplane.lab_api.api import LabError
+from aurora_lab.emulator.controlplane.lab_api.lookups import LabError
 from aurora_lab.emulator.controlplane.savepoints import settings
 from aurora_lab.emulator.controlplane.savepoints.capture import (
     StillChangingError,
@@ -32,7 +33,7 @@ from aurora_lab.emulator.controlplane.savepoints.resources import (
     select_for_lesson,
 )
 from aurora_lab.emulator.controlplane.savepoints.rollback import MountFinder, Rollback
-from aurora_lab.emulator.controlplane.savepoints.storage import Copy, Mark, Savepoint, Storage
+from aurora_lab.emulator.controlplane.savepoints.storage import Copy, LessonStorage, Mark, Savepoint, Storage
 from aurora_lab.emulator.controlplane.savepoints.summary import (
     Summary,
     find_writable,
@@ -79,11 +80,11 @@ class LessonSavepoints:
 
     @property
     def bytes_done(self) -> int:
-        return self._storage.open(self._lesson).chunks.bytes_done
+        return self._open_storage().chunks.bytes_done
 
     def begin(self, keep: Sequence[str]) -> tuple[str, str]:
         """Make a savepoint, and delete all others but `keep`. Return its id, and why it has no copy, if so."""
-        stored = self._storage.open(self._lesson)
+        stored = self._open_storage()
         resources = self._select()
         summary = self._summarize(resources)
         start = self._mark(resources)
@@ -102,7 +103,7 @@ class LessonSavepoints:
 
     def finish(self, identifier: str) -> list[Change]:
         """Record that the savepoint's cell has ended. Return what has changed while it ran."""
-        stored = self._storage.open(self._lesson)
+        stored = self._open_storage()
         if (savepoint := stored.read(identifier)) is None:
             raise LabError("Its savepoint is gone.")
         resources = self._select()
@@ -115,16 +116,16 @@ class LessonSavepoints:
 
     def complete_mark(self, identifier: str) -> bool:
         """Add the positions of the databases that had no writer when the cell ended. Return whether that is all."""
-        stored = self._storage.open(self._lesson)
+        stored = self._open_storage()
         if (savepoint := stored.read(identifier)) is None or savepoint.end is None:
             return True
         positions = savepoint.end.positions
         if all(positions.values()):
             return True
         resources = [item for item in self._select() if positions.get(item.id) == ""]
-        if known := {
-            key: value for key, value in read_positions(self._first_region, resources).items() if value
-        }:
+        current = read_positions(self._first_region, resources)
+        known = {key: value for key, value in current.items() if value}
+        if known:
             positions.update(known)
             stored.write(identifier, savepoint)
         return len(known) == len(resources)
@@ -137,7 +138,7 @@ class LessonSavepoints:
 
         With `restart`, the servers restart even if nothing has changed.
         """
-        stored = self._storage.open(self._lesson)
+        stored = self._open_storage()
         target = request.savepoints[0]
         preview, plan, changed_settings = self._inspect(request)
         savepoint = stored.read(target)
@@ -168,8 +169,11 @@ class LessonSavepoints:
         """Drop a run's connections from the log. Otherwise a check would add them to those of the next try."""
         self._first_region.connection_log.discard(since, {item.key for item in self._select()}, until)
 
+    def _open_storage(self) -> LessonStorage:
+        return self._storage.open(self._lesson)
+
     def _inspect(self, request: UndoRequest) -> tuple[Preview, Plan | None, set[str]]:
-        stored = self._storage.open(self._lesson)
+        stored = self._open_storage()
         has_databases = any(item.plane_id for item in self._select())
         target = stored.read(request.savepoints[0])
         copy = stored.read_copy(request.savepoints[0])
@@ -214,8 +218,9 @@ class LessonSavepoints:
         gaps = [(run.end or run.start, following.start) for run, following in pairwise(runs)]
         gaps.append((runs[-1].end or runs[-1].start, now))
         for item in find_writable(resources):
+            write_to = partial(Change, Verb.WRITTEN, item.rules.noun, item.name, item.region)
             if any(_has_appeared(item, run, following) for run, following in pairwise(runs)):
-                yield Change(Verb.WRITTEN, item.rules.noun, item.name, item.region, *ANY_DATA)
+                yield write_to(*ANY_DATA)
                 continue
             periods = [(start.positions.get(item.id), end.positions.get(item.id)) for start, end in gaps]
             known = [(start, end) for start, end in periods if start and end and start != end]
@@ -224,7 +229,7 @@ class LessonSavepoints:
             last_start, last_end = periods[-1]
             if last_start and not last_end and plane.nodes.faults():
                 # An outage since the last cell keeps the writer down, and hides what was written before it.
-                yield Change(Verb.WRITTEN, item.rules.noun, item.name, item.region, *UNREADABLE_DATA)
+                yield write_to(*UNREADABLE_DATA)
                 continue
             if not known:
                 continue
@@ -233,7 +238,7 @@ class LessonSavepoints:
             except (ClusterError, psycopg.Error):
                 written = [UNREADABLE_DATA]
             for what, name in written:
-                yield Change(Verb.WRITTEN, item.rules.noun, item.name, item.region, what, name)
+                yield write_to(what, name)
 
     def _select(self) -> list[Resource]:
         resources = list_resources(self._first_region)
@@ -247,9 +252,8 @@ class LessonSavepoints:
 
     def _export_statistics(self, resources: Sequence[Resource]) -> Iterator[tuple[str, str]]:
         for item in find_writable(resources):
-            if item.document["_lab"].get(
-                "failover"
-            ):  # The old writer's files must look crashed, to be rewound.
+            # The old writer's files must look crashed, to be rewound.
+            if item.document["_lab"].get("failover"):
                 continue
             with suppress(ClusterError, psycopg.Error, OSError):
                 plane = find_plane(self._first_region, item)
@@ -259,7 +263,7 @@ class LessonSavepoints:
 
     def _copy(self, identifier: str, resources: Sequence[Resource]) -> str:
         """Store the savepoint's copy. Return "", or why that wasn't possible."""
-        stored = self._storage.open(self._lesson)
+        stored = self._open_storage()
         size = measure(find_folders(self._first_region, resources))
         room = self._storage.find_room()
         if (
@@ -295,7 +299,7 @@ class LessonSavepoints:
 
     def _reserve(self, size: int) -> None:
         if self._reserved < size:
-            room = self._storage.make_room(self._storage.open(self._lesson), RESERVATION_BYTES)
+            room = self._storage.make_room(self._open_storage(), RESERVATION_BYTES)
             self._reserved = min(room, RESERVATION_BYTES)
         if self._reserved < size:
             raise NoRoomError

@@ -32,6 +32,9 @@ class Digest(NamedTuple):
     """A value that each write transaction changes, or "" if there is no writer to ask."""
     faults: str
 
+    def change(self, verb: Verb) -> Change:
+        return Change(verb, self.noun, self.name, self.region)
+
 
 Summary = dict[str, Digest]
 """By resource id."""
@@ -65,20 +68,20 @@ def summarize(
 def list_changes(before: Summary, after: Summary) -> Iterator[Change]:
     for key, new in after.items():
         if key not in before:
-            yield Change(Verb.CREATED, new.noun, new.name, new.region)
+            yield new.change(Verb.CREATED)
     for key, old in before.items():
         if key not in after:
-            yield Change(Verb.DELETED, old.noun, old.name, old.region)
+            yield old.change(Verb.DELETED)
     for key, new in after.items():
         old = before.get(key, new)
         if old.name != new.name:
             yield Change(Verb.RENAMED, old.noun, old.name, old.region, new.noun, new.name)
         elif old.settings != new.settings:
-            yield Change(Verb.CHANGED, old.noun, old.name, old.region)
+            yield old.change(Verb.CHANGED)
         if old.data and new.data and old.data != new.data:
-            yield Change(Verb.WRITTEN, old.noun, old.name, old.region)
+            yield old.change(Verb.WRITTEN)
         if old.faults != new.faults:
-            yield Change(Verb.STORAGE_FAULT, old.noun, old.name, old.region)
+            yield old.change(Verb.STORAGE_FAULT)
 
 
 def find_writable(resources: Sequence[Resource]) -> list[Resource]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import importlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
@@ -21,7 +21,6 @@ from aurora_lab.emulator.controlplane.simple_resources.subnets import (
     SUBNET,
 )
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.store import Document, Kind
 
 
 def store_network_summaries(region: RegionState, backend: Any) -> None:
@@ -38,15 +37,7 @@ def store_network_summaries(region: RegionState, backend: Any) -> None:
         if subnet.id not in DEFAULT_SUBNETS
     }
     stored = region.store.view(SUBNET)
-    _store_if_changed(region, SUBNET, stored, keep_unrestored(region, SUBNET_RECORD, stored, subnets))
-
-
-def _store_if_changed(
-    region: RegionState, kind: Kind[Document], stored: Mapping[str, Document], current: Mapping[str, Document]
-) -> None:
-    if current != stored:
-        store_document_changes(region.store, kind, stored, current)
-        region.publish_changes()
+    store_document_changes(region, SUBNET, stored, keep_unrestored(region, SUBNET_RECORD, stored, subnets))
 
 
 @contextmanager

@@ -12,7 +12,7 @@ from aurora_lab.emulator.controlplane.simple_resources.subnets import (
     VPC_SUMMARY,
 )
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.store import Document, Kind, Store
+from aurora_lab.emulator.controlplane.store import Document, Kind
 
 T = TypeVar("T")
 
@@ -51,21 +51,23 @@ def store_vpc_summaries(region: RegionState, backend: Any, groups: Iterable[Docu
         blocks = keep_unrestored(region, SUBNET_RECORD, stored_blocks, subnet_blocks.get(vpc.id, {}))
         current[vpc.id] = _summarize(backend, vpc, blocks, default_groups.get(vpc.id))
     current = keep_unrestored(region, VPC_RECORD, stored, current)
-    if current != stored:
-        store_document_changes(region.store, VPC_SUMMARY, stored, current)
-        region.publish_changes()
+    store_document_changes(region, VPC_SUMMARY, stored, current)
 
 
 def store_document_changes(
-    store: Store, kind: Kind[Document], before: Mapping[str, Document], after: Mapping[str, Document]
+    region: RegionState, kind: Kind[Document], before: Mapping[str, Document], after: Mapping[str, Document]
 ) -> None:
     """Apply the difference between `before` and `after`, both by id, to the stored documents of a kind."""
+    if after == before:
+        return
+    store = region.store
     with store.transaction():
         for name in before.keys() - after.keys():
             store.delete(kind, name)
         for name, document in after.items():
             if before.get(name) != document:
                 store.put(kind, name, document)
+    region.publish_changes()
 
 
 def keep_unrestored(

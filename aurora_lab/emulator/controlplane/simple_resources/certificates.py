@@ -28,12 +28,12 @@ DEFAULT_AUTHORITY = "rds-ca-rsa2048-g1"
 """AWS's default CA since 2024-01-26 (FACTS 3.23)."""
 # Each CA's name (FACTS 3.23), and the start and end of its validity. The dates are from the output of
 # describe-certificates in the AWS CLI's documentation.
-AUTHORITIES: Final = (
-    ("rds-ca-ecc384-g1", "2021-05-24T22:06:59Z", "2121-05-24T23:06:59Z"),
-    ("rds-ca-rsa2048-g1", "2021-05-24T21:59:00Z", "2061-05-24T22:59:00Z"),
-    ("rds-ca-rsa4096-g1", "2021-05-24T22:03:20Z", "2121-05-24T23:03:20Z"),
-)
-AUTHORITY_NAMES: Final = tuple(name for name, _, _ in AUTHORITIES)
+AUTHORITIES: Final = {
+    "rds-ca-ecc384-g1": ("2021-05-24T22:06:59Z", "2121-05-24T23:06:59Z"),
+    "rds-ca-rsa2048-g1": ("2021-05-24T21:59:00Z", "2061-05-24T22:59:00Z"),
+    "rds-ca-rsa4096-g1": ("2021-05-24T22:03:20Z", "2121-05-24T23:03:20Z"),
+}
+AUTHORITY_NAMES: Final = tuple(AUTHORITIES)
 # X.509's Validity in DER (RFC 5280, 4.1.2.5): a sequence of two times, with two digits for years before 2050.
 VALIDITY_PATTERN: Final = re.compile(
     rb"\x30.[\x17\x18].\d{12,14}Z(?:\x17\x0d(?P<short>\d{12})|\x18\x0f(?P<long>\d{14}))Z", re.DOTALL
@@ -93,7 +93,7 @@ class CertificateActions(Actions):
         return (override["CertificateIdentifier"], True) if override else (DEFAULT_AUTHORITY, False)
 
     def _format_certificate(self, name: str) -> Document:
-        _, valid_from, valid_until = next(item for item in AUTHORITIES if item[0] == name)
+        valid_from, valid_until = AUTHORITIES[name]
         default, overridden = self._default_authority()
         response: Document = {
             "CertificateIdentifier": name,

@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 
 from aurora_lab.emulator.controlplane.engines.mysql import max_volume_bytes
-from aurora_lab.emulator.controlplane.lab_api.faults import FaultError, apply_fault
+from aurora_lab.emulator.controlplane.lab_api.faults import apply_fault
+from aurora_lab.emulator.controlplane.lab_api.lookups import LabError
 from aurora_lab.emulator.controlplane.lab_api.status import DirectMetrics, summarize_clusters
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
@@ -157,7 +158,7 @@ def test_status_lists_cluster_that_has_no_initial_database(fake_region: FakeRegi
 
 def test_storage_node_fault_is_rejected_for_mysql(fake_region: FakeRegion) -> None:
     create_mysql_cluster(fake_region)
-    with pytest.raises(FaultError, match="has no storage nodes in the lab"):
+    with pytest.raises(LabError, match="has no storage nodes in the lab"):
         apply_fault(fake_region, {"kind": "storage-node", "name": "a1", "action": "kill"})
 
 

@@ -13,13 +13,12 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.emulator.controlplane.pgwire.listener import (
-    CANCEL_REQUEST_CODE,
     LOGIN_TIMEOUT_SECONDS,
     PostgresListener,
 )
 from aurora_lab.emulator.controlplane.pgwire.messages import Channel
 from aurora_lab.emulator.endpoints.certificates import CertificateAuthority
-from aurora_lab.emulator.endpoints.handshake import MAX_CANCEL_REQUEST_BYTES
+from aurora_lab.emulator.endpoints.handshake import CANCEL_REQUEST_CODE, MAX_CANCEL_REQUEST_BYTES
 
 
 class RecordingListener(PostgresListener):

@@ -13,9 +13,10 @@ import psycopg
 import pytest
 
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.pgwire.login import SSL_REQUEST, log_in_to_server
+from aurora_lab.emulator.controlplane.pgwire.login import log_in_to_server
 from aurora_lab.emulator.controlplane.pgwire.messages import Channel, RefusedError, parse_error_fields
 from aurora_lab.emulator.endpoints.addresses import hash_to_loopback_address
+from aurora_lab.emulator.endpoints.handshake import SSL_REQUEST
 from support.live.proxies import PROXY_NETWORK_PARAMS, temporary_proxy
 from support.live.region import (
     MASTER_USERNAME,

@@ -10,8 +10,9 @@ import psycopg
 import pytest
 from psycopg import pq
 
-from aurora_lab.emulator.controlplane.pgwire.login import SSL_REQUEST, log_in_to_server
+from aurora_lab.emulator.controlplane.pgwire.login import log_in_to_server
 from aurora_lab.emulator.controlplane.pgwire.messages import Channel
+from aurora_lab.emulator.endpoints.handshake import SSL_REQUEST
 from support.live.proxies import backend_pid
 from support.live.region import MASTER_USERNAME, PASSWORD, LocalRegion, eventually
 

@@ -9,7 +9,7 @@ import pytest
 
 from aurora_lab.common.changes import Change, Preview, Verb
 from aurora_lab.emulator.controlplane.dsql.controller import DsqlComponent
-from aurora_lab.emulator.controlplane.lab_api.api import LabError
+from aurora_lab.emulator.controlplane.lab_api.lookups import LabError
 from aurora_lab.emulator.controlplane.proxies.controller import ProxyController
 from aurora_lab.emulator.controlplane.savepoints import lesson, rollback, storage
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
