@@ -81,38 +81,6 @@ def lost_within(hours: float, mean_time: float) -> float:
     return 1 - exp(-hours / mean_time) if mean_time else 1.0
 
 
-class _Simulation:
-    """Copies and AZs that fail and recover independently, after exponentially distributed times."""
-
-    def __init__(self, placement: Placement, rates: Rates, rng: random.Random) -> None:
-        self._zones = [zone for zone, copies in enumerate(placement.copies) for _ in range(copies)]
-        self._rates = rates
-        self._random = rng
-        self._copies_up = [True] * len(self._zones)
-        self._zones_up = [True] * len(placement.copies)
-
-    def count_available(self) -> int:
-        return sum(
-            copy and self._zones_up[zone] for copy, zone in zip(self._copies_up, self._zones, strict=True)
-        )
-
-    def step(self) -> float:
-        """Advance to the next failure or repair, and return the elapsed hours."""
-        rates = self._rates
-        components: list[tuple[list[bool], int, float]] = [
-            (self._copies_up, index, 1 / (rates.copy_mttf if is_up else rates.copy_mttr))
-            for index, is_up in enumerate(self._copies_up)
-        ]
-        components += [
-            (self._zones_up, index, 1 / (rates.az_mttf if is_up else rates.az_mttr))
-            for index, is_up in enumerate(self._zones_up)
-        ]
-        weights = [rate for _, _, rate in components]
-        ((states, index, _),) = self._random.choices(components, weights)
-        states[index] = not states[index]
-        return self._random.expovariate(sum(weights))
-
-
 def simulate_times_to_loss(
     needed: int, placement: Placement, rates: Rates, runs: int, seed: int
 ) -> Sequence[float]:
@@ -121,14 +89,24 @@ def simulate_times_to_loss(
     Lesson 04 of the first release imports this function.
     """
     rng = random.Random(seed)
-    times = []
-    for _ in range(runs):
-        simulation = _Simulation(placement, rates, rng)
-        elapsed = 0.0
-        while simulation.count_available() >= needed:
-            elapsed += simulation.step()
-        times.append(elapsed)
-    return times
+    return [_simulate_time_to_loss(needed, placement, rates, rng) for _ in range(runs)]
+
+
+def _simulate_time_to_loss(needed: int, placement: Placement, rates: Rates, rng: random.Random) -> float:
+    # The parts that can fail are numbered: first the copies, and then the AZs.
+    zone_by_copy = [
+        placement.total + zone for zone, copies in enumerate(placement.copies) for _ in range(copies)
+    ]
+    mean_times = [(rates.copy_mttf, rates.copy_mttr)] * placement.total
+    mean_times += [(rates.az_mttf, rates.az_mttr)] * len(placement.copies)
+    is_up = [True] * len(mean_times)
+    elapsed = 0.0
+    while sum(is_up[copy] and is_up[zone] for copy, zone in enumerate(zone_by_copy)) >= needed:
+        weights = [1 / (mttf if is_up[part] else mttr) for part, (mttf, mttr) in enumerate(mean_times)]
+        (changed,) = rng.choices(range(len(weights)), weights)
+        is_up[changed] = not is_up[changed]
+        elapsed += rng.expovariate(sum(weights))
+    return elapsed
 
 
 def _transitions(state: State, copies_per_az: int, rates: Rates) -> list[tuple[State, float]]:

@@ -43,6 +43,16 @@ SECTIONS = (COMPUTE, STORAGE, IO, BACKUP, SUPPORT, GLOBAL, EXTRA)
 """The order of a bill's sections."""
 MILLION: Final = 10**6
 MIN_PROXY_ACUS: Final = 8
+_SURCHARGES: Final = {
+    "support.years-1-2": (SUPPORT, "Extended Support years 1–2"),
+    "support.year-3": (SUPPORT, "Extended Support year 3"),
+    "insights": (EXTRA, "Database Insights Advanced"),
+    "proxy": (EXTRA, "RDS Proxy"),
+}
+"""The section and the label of each surcharge, by its item without `.vcpu` or `.acu`."""
+
+_SectionItems = Iterable[tuple[str, ItemUsage]]
+"""Usages, each with its section of the bill."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -184,10 +194,10 @@ def bill(book: PriceBook, usage: ClusterUsage, start: Number, end: Number) -> Bi
     for period in periods:
         lines += _compute_lines(book, usage, period)
         lines += _serverless_proxy_lines(book, usage, period)
-        lines += _storage_and_io_lines(book, usage, period)
-    lines += _backup_lines(book, usage, first, last)
+        lines += _item_lines(book, usage.name, _storage_and_io_items(usage, period), period.start, period.end)
+    lines += _item_lines(book, usage.name, _backup_items(usage), first, last)
     lines += _replication_lines(book, usage, first, last)
-    lines += [_item_line(book, usage.name, amount, first, last) for amount in usage.amounts]
+    lines += _item_lines(book, usage.name, [(EXTRA, amount) for amount in usage.amounts], first, last)
     result = Bill(
         usage.name,
         book.region,
@@ -205,15 +215,11 @@ def bill_dsql(book: PriceBook, usage: DsqlUsage, start: Number, end: Number) -> 
     """Return a DSQL cluster's bill. Raise PriceBookError if a price is missing."""
     first = to_fraction(start)
     last = to_fraction(end)
-    amounts = (
-        ItemUsage("dsql.dpu", "DPU", usage.dpus_per_hour),
-        ItemUsage("dsql.storage", "storage", usage.storage),
+    items = (
+        (COMPUTE, ItemUsage("dsql.dpu", "DPU", usage.dpus_per_hour)),
+        (STORAGE, ItemUsage("dsql.storage", "storage", usage.storage)),
     )
-    sections = (COMPUTE, STORAGE)
-    lines = [
-        _item_line(book, usage.name, amount, first, last, section=section)
-        for amount, section in zip(amounts, sections, strict=True)
-    ]
+    lines = _item_lines(book, usage.name, items, first, last)
     return _with_price_notes(Bill(usage.name, book.region, first, last, merge_lines(lines)), lines)
 
 
@@ -231,21 +237,14 @@ def bill_rds_instance(book: PriceBook, usage: RdsInstanceUsage, start: Number, e
         price = book.rds_instance_price(span.size, usage.multi_az)
         hours = span.billed_hours(first, last)
         lines.append(LineItem(usage.name, COMPUTE, f"{span.size}{label_suffix}", hours, price, (usage.name,)))
-    amounts = (
-        ItemUsage(
-            f"{family}.{usage.storage_type}", f"{usage.storage_type} storage{label_suffix}", usage.storage
-        ),
-        ItemUsage(
-            f"{family}.{usage.storage_type}-iops", f"{usage.storage_type} IOPS{label_suffix}", usage.iops
-        ),
-        ItemUsage("rds.backup", "backup over the free amount", usage.backups),
+    storage = usage.storage_type
+    items = (
+        (STORAGE, ItemUsage(f"{family}.{storage}", f"{storage} storage{label_suffix}", usage.storage)),
+        (IO, ItemUsage(f"{family}.{storage}-iops", f"{storage} IOPS{label_suffix}", usage.iops)),
+        (BACKUP, ItemUsage("rds.backup", "backup over the free amount", usage.backups)),
     )
-    sections = (STORAGE, IO, BACKUP)
-    lines += [
-        _item_line(book, usage.name, amount, first, last, section=section)
-        for amount, section in zip(amounts, sections, strict=True)
-        if amount.curve.points
-    ]
+    used = [(section, amount) for section, amount in items if amount.curve.points]
+    lines += _item_lines(book, usage.name, used, first, last)
     return _with_price_notes(Bill(usage.name, book.region, first, last, merge_lines(lines)))
 
 
@@ -320,41 +319,28 @@ def _require_vcpus(price: Price) -> int:
 
 
 def _surcharge_line(cluster: str, price: Price, amount: Fraction, instance: str) -> LineItem:
-    names = {"support": "Extended Support", "insights": "Database Insights Advanced", "proxy": "RDS Proxy"}
-    family, _, tier = price.item.partition(".")
-    tier = tier.partition(".")[0].replace("-", " ", 1).replace("-", "–") if family == "support" else ""
-    label = f"{names[family]} {tier}".strip()
-    section = SUPPORT if family == "support" else EXTRA
+    section, label = _SURCHARGES[price.item.rsplit(".", 1)[0]]
     return LineItem(cluster, section, label, amount, price, (instance,))
 
 
-def _storage_and_io_lines(book: PriceBook, usage: ClusterUsage, period: _PricePeriod) -> Iterator[LineItem]:
+def _storage_and_io_items(usage: ClusterUsage, period: _PricePeriod) -> _SectionItems:
     storage_type = "io-optimized" if period.io_optimized else "standard"
     if usage.volume is not None and usage.volume.points:
-        price = book.get(f"storage.{storage_type}")
-        amount = billed_quantity(usage.volume, price, period.start, period.end)
-        yield LineItem(usage.name, STORAGE, f"volume{period.label_suffix}", amount, price)
+        yield STORAGE, ItemUsage(f"storage.{storage_type}", f"volume{period.label_suffix}", usage.volume)
     if period.io_optimized:
         return
     for label, rate in (("page reads", usage.reads), ("log writes", usage.writes)):
         if rate is not None and rate.points:
-            price = book.get("io.standard")
-            yield LineItem(
-                usage.name, IO, label, billed_quantity(rate, price, period.start, period.end), price
-            )
+            yield IO, ItemUsage("io.standard", label, rate)
 
 
-def _backup_lines(book: PriceBook, usage: ClusterUsage, start: Fraction, end: Fraction) -> Iterator[LineItem]:
-    curves = []
+def _backup_items(usage: ClusterUsage) -> _SectionItems:
     if usage.retention_days > 1 and usage.backups is not None and usage.volume is not None:
-        curves.append(("automated backups above the volume's size", usage.backups.excess_over(usage.volume)))
-    if usage.snapshots is not None:
-        curves.append(("snapshots, each in full", usage.snapshots))
-    for label, curve in curves:
-        if not curve.points:
-            continue
-        price = book.get("backup")
-        yield LineItem(usage.name, BACKUP, label, billed_quantity(curve, price, start, end), price)
+        excess = usage.backups.excess_over(usage.volume)
+        if excess.points:
+            yield BACKUP, ItemUsage("backup", "automated backups above the volume's size", excess)
+    if usage.snapshots is not None and usage.snapshots.points:
+        yield BACKUP, ItemUsage("backup", "snapshots, each in full", usage.snapshots)
 
 
 def _replication_lines(
@@ -366,11 +352,15 @@ def _replication_lines(
         yield LineItem(usage.name, GLOBAL, "replicated log writes", amount, price)
 
 
-def _item_line(
-    book: PriceBook, resource: str, amount: ItemUsage, start: Fraction, end: Fraction, *, section: str = EXTRA
-) -> LineItem:
-    price = book.get(amount.item)
-    return LineItem(resource, section, amount.what, billed_quantity(amount.curve, price, start, end), price)
+def _item_lines(
+    book: PriceBook, resource: str, items: _SectionItems, start: Fraction, end: Fraction
+) -> list[LineItem]:
+    lines = []
+    for section, amount in items:
+        price = book.get(amount.item)
+        quantity = billed_quantity(amount.curve, price, start, end)
+        lines.append(LineItem(resource, section, amount.what, quantity, price))
+    return lines
 
 
 def _unmeasured_quantities(usage: ClusterUsage, periods: list[_PricePeriod]) -> Iterator[str]:

@@ -28,6 +28,12 @@ GLOBAL_SCOPE: Final = (
     "Only the primary cluster's storage type is compared. Both totals include the secondaries as they are planned, "
     "and the replicated writes."
 )
+_TERMS: Final = {
+    "provisioned compute": (COMPUTE, "hour"),
+    "serverless compute": (COMPUTE, "ACU-hour"),
+    "storage": (STORAGE, "GB-month"),
+}
+"""The section and the unit of the lines that cost more with I/O-Optimized."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,12 +108,8 @@ def compute_break_even(book: PriceBook, usage: ClusterUsage, start: Number, end:
     optimized = bill(book, replace(usage, io_optimized=Curve.constant(1, start)), start, end)
     # Clusters in other Regions keep their own storage type.
     extra_costs = {
-        "provisioned compute": _section_cost(usage, optimized, COMPUTE, "hour")
-        - _section_cost(usage, standard, COMPUTE, "hour"),
-        "serverless compute": _section_cost(usage, optimized, COMPUTE, "ACU-hour")
-        - _section_cost(usage, standard, COMPUTE, "ACU-hour"),
-        "storage": _section_cost(usage, optimized, STORAGE, "GB-month")
-        - _section_cost(usage, standard, STORAGE, "GB-month"),
+        name: _section_cost(usage, optimized, section, unit) - _section_cost(usage, standard, section, unit)
+        for name, (section, unit) in _TERMS.items()
     }
     terms = {name: cost for name, cost in extra_costs.items() if cost}
     return BreakEven(
@@ -119,22 +121,6 @@ def compute_break_even(book: PriceBook, usage: ClusterUsage, start: Number, end:
         standard_io_cost=_section_cost(usage, standard, IO),
         scope=GLOBAL_SCOPE if usage.secondaries else "",
     )
-
-
-def break_even_io_cost(compute: Number, storage: Number, premium: Number = Fraction("0.30")) -> Fraction:
-    """Return the break-even I/O cost in dollars, from the Standard costs of compute and storage (FACTS 8.37).
-
-    `premium` is the relative surcharge on I/O-Optimized compute: 0.30, or 1/3 for Serverless ($0.16 instead of $0.12
-    per ACU-hour).
-    """
-    return to_fraction(premium) * to_fraction(compute) + Fraction("1.25") * to_fraction(storage)
-
-
-def break_even_io_share(compute: Number, storage: Number, premium: Number = Fraction("0.30")) -> Fraction:
-    """Return the break-even I/O cost as a share of the Standard bill, which AWS puts at 25 % (FACTS 8.37)."""
-    spend = break_even_io_cost(compute, storage, premium)
-    total = to_fraction(compute) + to_fraction(storage) + spend
-    return spend / total if total else Fraction(0)
 
 
 def _section_cost(usage: ClusterUsage, cluster_bill: Bill, section: str, unit: str = "") -> Fraction:

@@ -7,6 +7,7 @@ is exactly the sum of its hourly bills.
 
 from __future__ import annotations
 
+import operator
 from bisect import bisect_right
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
@@ -42,10 +43,9 @@ class Curve:
     @classmethod
     def constant(cls, value: Number, start: Number = 0, end: Number | None = None) -> Curve:
         """Build a curve that is `value` from `start` to `end`, or forever, and 0 otherwise."""
-        steps: list[tuple[Number, Number]] = [(start, value)]
-        if end is not None:
-            steps = [*steps, (end, 0)] if to_fraction(start) < to_fraction(end) else []
-        return cls.steps(steps)
+        if end is None:
+            return cls.steps([(start, value)])
+        return cls.steps([(start, value), (end, 0)] if to_fraction(start) < to_fraction(end) else [])
 
     def integral(self, start: Number, end: Number) -> Fraction:
         """Return the area under the curve from hour `start` to hour `end`."""
@@ -83,7 +83,7 @@ class Curve:
         return Curve(tuple(sorted(points.items())))
 
     def plus(self, other: Curve) -> Curve:
-        return self._combine_with(other, lambda left, right: left + right)
+        return self._combine_with(other, operator.add)
 
     def excess_over(self, other: Curve) -> Curve:
         """Return the difference from `other` where this curve is above it, and 0 elsewhere."""

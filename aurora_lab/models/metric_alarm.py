@@ -26,6 +26,12 @@ COMPARISON_OPERATORS: Final[Mapping[str, Callable[[float, float], bool]]] = {
     "LessThanOrEqualToThreshold": operator.le,
 }
 """For each `ComparisonOperator`, a function of (value, threshold) that is true for a breach."""
+COMPARISON_PHRASES: Final = {
+    "GreaterThanOrEqualToThreshold": "greater than or equal to",
+    "GreaterThanThreshold": "greater than",
+    "LessThanThreshold": "less than",
+    "LessThanOrEqualToThreshold": "less than or equal to",
+}
 MISSING_DATA_TREATMENTS: Final = ("breaching", "notBreaching", "ignore", "missing")
 """The values of `TreatMissingData` in PutMetricAlarm."""
 

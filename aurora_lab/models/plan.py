@@ -29,9 +29,9 @@ from aurora_lab.models.plan_schedule import (
     read_running_hours,
     read_schedule,
 )
-from aurora_lab.models.plan_table import PlanError, PlanTable, format_amount
+from aurora_lab.models.plan_table import PlanError, PlanTable, format_amount, locate_error
 from aurora_lab.models.price_book import INSTANCE_CLASS_PATTERN, Price, item_unit, own_price, price_book
-from aurora_lab.models.toml_errors import KeyPath, describe_syntax_error, locate_key
+from aurora_lab.models.toml_errors import KeyPath, describe_syntax_error
 from aurora_lab.models.usage import (
     ClusterUsage,
     DsqlTransaction,
@@ -87,8 +87,7 @@ def read_plan(text: str, source: str = "The plan") -> Plan:
     except tomllib.TOMLDecodeError as error:
         raise PlanError(describe_syntax_error(text, source, error)) from error
     except PlanError as error:
-        line = locate_key(text, error.path)
-        raise PlanError(f"{source}, {line}: " * bool(line) + str(error), error.path) from error
+        raise locate_error(text, source, str(error), error.path) from error
     if not (plan.cluster or plan.database or plan.dsql):
         raise PlanError(f"{source} has nothing to price: it needs [cluster], [rds] or [dsql].")
     return plan
@@ -188,14 +187,8 @@ def _parse_cluster(
     serverless = table.read_tables("serverless", "{ count = 1, acu = 2.5 }")
     usage = ClusterUsage(
         name=name,
-        instances=tuple(
-            item for index, row in enumerate(instances) for item in _parse_instances(row, period, index)
-        ),
-        serverless=tuple(
-            item
-            for index, row in enumerate(serverless)
-            for item in _parse_serverless(row, period, index, pause_blocker)
-        ),
+        instances=tuple(_parse_instances(instances, period)),
+        serverless=tuple(_parse_serverless(serverless, period, pause_blocker)),
         io_optimized=Curve.constant(1) if io_optimized else ZERO_CURVE,
         volume=_constant_or_zero(volume),
         reads=reads,
@@ -285,31 +278,38 @@ def _parse_class(table: PlanTable) -> str:
     return instance_class
 
 
-def _parse_instances(table: PlanTable, period: _Period, row_index: int) -> list[InstanceUsage]:
-    instance_class = _parse_class(table)
-    count = table.read_int("count", 1, 1, MAX_INSTANCE_COUNT)
-    table.record_default("count", "1")
-    span = InstanceSpan(Fraction(0), read_running_hours(table, period.hours), instance_class)
-    table.reject_unknown_keys()
-    return [InstanceUsage(f"{instance_class} {row_index + 1}.{index + 1}", (span,)) for index in range(count)]
+def _parse_instances(rows: list[PlanTable], period: _Period) -> Iterator[InstanceUsage]:
+    for position, row in enumerate(rows, 1):
+        instance_class = _parse_class(row)
+        names = _parse_instance_names(row, f"{instance_class} {position}")
+        span = InstanceSpan(Fraction(0), read_running_hours(row, period.hours), instance_class)
+        row.reject_unknown_keys()
+        yield from (InstanceUsage(name, (span,)) for name in names)
 
 
 def _parse_serverless(
-    table: PlanTable, period: _Period, row_index: int, pause_blocker: str
-) -> list[ServerlessUsage]:
+    rows: list[PlanTable], period: _Period, pause_blocker: str
+) -> Iterator[ServerlessUsage]:
     """`pause_blocker` names what keeps the instances from pausing, if anything does (FACTS 5.18)."""
-    count = table.read_int("count", 1, 1, MAX_INSTANCE_COUNT)
-    table.record_default("count", "1")
-    curve = read_capacity(table, period.hours)
-    table.reject_unknown_keys()
-    if pause_blocker and any(acus < MIN_RUNNING_ACUS for _, acus in curve.points):
-        table.note(f"is billed for at least 0.5 ACUs, because {pause_blocker} prevents the pause.")
-        curve = curve.at_least(MIN_RUNNING_ACUS)
-    elif any(0 < acus < MIN_RUNNING_ACUS for _, acus in curve.points):
-        table.note(
-            "is below 0.5 ACUs, which is right only as an average with pauses. Awake, it has at least 0.5."
-        )
-    return [ServerlessUsage(f"serverless {row_index + 1}.{index + 1}", curve) for index in range(count)]
+    for position, row in enumerate(rows, 1):
+        names = _parse_instance_names(row, f"serverless {position}")
+        curve = read_capacity(row, period.hours)
+        row.reject_unknown_keys()
+        if pause_blocker and any(acus < MIN_RUNNING_ACUS for _, acus in curve.points):
+            row.note(f"is billed for at least 0.5 ACUs, because {pause_blocker} prevents the pause.")
+            curve = curve.at_least(MIN_RUNNING_ACUS)
+        elif any(0 < acus < MIN_RUNNING_ACUS for _, acus in curve.points):
+            row.note(
+                "is below 0.5 ACUs, which is right only as an average with pauses. Awake, it has at least 0.5."
+            )
+        yield from (ServerlessUsage(name, curve) for name in names)
+
+
+def _parse_instance_names(row: PlanTable, prefix: str) -> list[str]:
+    """Return a name for each of the row's `count` instances."""
+    count = row.read_int("count", 1, 1, MAX_INSTANCE_COUNT)
+    row.record_default("count", "1")
+    return [f"{prefix}.{index + 1}" for index in range(count)]
 
 
 def _parse_snapshots(table: PlanTable, volume: Fraction) -> Curve:
@@ -367,8 +367,11 @@ def _parse_other_items(table: PlanTable, period: _Period) -> tuple[ItemUsage, ..
         "data_api_requests": ("data-api", "Data API"),
         "snapshot_export_gb": ("snapshot-export", "snapshot export"),
     }
-    usages = [ItemUsage(item, label, _parse_rate(table, key, period)) for key, (item, label) in keys.items()]
-    return tuple(usage for usage in usages if usage.curve.points)
+    return tuple(
+        ItemUsage(item, label, Curve.constant(total / period.hours))
+        for key, (item, label) in keys.items()
+        if (total := table.read_number(key))
+    )
 
 
 def _parse_rds_instance(table: PlanTable, period: _Period) -> RdsInstanceUsage:
@@ -390,8 +393,8 @@ def _parse_rds_instance(table: PlanTable, period: _Period) -> RdsInstanceUsage:
         multi_az=multi_az,
         storage_type=storage_type,
         storage=_constant_or_zero(_parse_volume(table, None)),
-        iops=_parse_level(table, "iops"),
-        backups=_parse_level(table, "backup_over_free_gb"),
+        iops=_constant_or_zero(table.read_number("iops")),
+        backups=_constant_or_zero(table.read_number("backup_over_free_gb")),
     )
     table.reject_unknown_keys()
     return usage
@@ -427,14 +430,5 @@ def _parse_dsql(table: PlanTable, period: _Period) -> DsqlUsage:
     return usage
 
 
-def _parse_level(table: PlanTable, key: str) -> Curve:
-    return _constant_or_zero(table.read_number(key))
-
-
 def _constant_or_zero(amount: Fraction) -> Curve:
     return Curve.constant(amount) if amount else ZERO_CURVE
-
-
-def _parse_rate(table: PlanTable, key: str, period: _Period) -> Curve:
-    """Return the hourly rate that spreads a total evenly over the period."""
-    return _parse_level(table, key).scaled_by(1 / period.hours)

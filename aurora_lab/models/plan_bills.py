@@ -10,9 +10,8 @@ from typing import TypeVar
 from aurora_lab.models.billing import Bill, bill, bill_dsql, bill_rds_instance
 from aurora_lab.models.break_even import BreakEven, compute_break_even
 from aurora_lab.models.plan import Plan, read_plan
-from aurora_lab.models.plan_table import PlanError
+from aurora_lab.models.plan_table import locate_error
 from aurora_lab.models.price_book import MissingPriceError, PriceBook, item_unit, own_price
-from aurora_lab.models.toml_errors import locate_key
 
 _Result = TypeVar("_Result")
 
@@ -33,9 +32,10 @@ def bill_plan(text: str, book: PriceBook, source: str = "The plan") -> PlanBills
     own_book = book.with_own_prices(plan.region or book.region, plan.prices)
     bills, missing = _collect_missing_prices(own_book, lambda prices: _compute_bills(plan, prices))
     if missing:
-        paths = [plan.class_paths[item] for item in map(_class_of, missing) if item in plan.class_paths]
-        line = locate_key(text, ("region",) if own_book.region != book.region else next(iter(paths), ()))
-        raise PlanError(f"{source}, {line}: " * bool(line) + _describe_missing(missing, own_book, book))
+        classes = [item.partition(".")[2] for item in missing]
+        paths = [plan.class_paths[name] for name in classes if name in plan.class_paths]
+        path = ("region",) if own_book.region != book.region else next(iter(paths), ())
+        raise locate_error(text, source, _describe_missing(missing, own_book, book), path)
     notes = list(plan.notes)
     comparison = None
     if (cluster := plan.cluster) is not None:
@@ -94,7 +94,3 @@ def _describe_missing(items: list[str], book: PriceBook, base: PriceBook) -> str
 
 def _format_price_lines(items: list[str]) -> str:
     return ", ".join(f'"{item}" = … (dollars per {item_unit(item)})' for item in items)
-
-
-def _class_of(item: str) -> str:
-    return item.partition(".")[2]

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from fractions import Fraction
 
 from aurora_lab.models.curves import Curve
-from aurora_lab.models.plan_table import PlanError, PlanTable, format_amount, parse_number
+from aurora_lab.models.plan_table import PlanTable, format_amount, parse_number
 
 MAX_ACUS = 256
 """The maximum capacity of an instance (FACTS 5.2)."""
@@ -123,7 +123,7 @@ def _scheduled_curve(table: PlanTable, day: Curve, schedule: Schedule, plan_hour
         f"is scheduled for {format_amount(plan_hours * schedule.share)} of the plan's {format_amount(plan_hours)} "
         f"hours, and has {format_amount(idle)} ACUs in the others (idle_acu)."
     )
-    steps = [*((hour, acus) for hour, acus in day.points if hour < schedule.hours_per_day)]
+    steps = [(hour, acus) for hour, acus in day.points if hour < schedule.hours_per_day]
     steps.append((schedule.hours_per_day, idle))
     week = [
         (HOURS_PER_DAY * number + hour, acus)
@@ -145,16 +145,14 @@ def _parse_curve(table: PlanTable) -> Curve:
     ):
         raise table.error("must be a list of [hour, ACU], such as [[0, 0.5], [8, 4]].", "capacity")
     name = table.qualified_key("capacity")
-    try:
-        points = [
-            (
-                parse_number(hour, f"the hour of point {position} in {name}", MAX_HOURS),
-                parse_number(acu, f"the ACU of point {position} in {name}", MAX_ACUS),
-            )
-            for position, (hour, acu) in enumerate(value, 1)
-        ]
-    except PlanError as error:
-        raise PlanError(str(error), (*table.path, "capacity")) from error
+    path = (*table.path, "capacity")
+    points = [
+        (
+            parse_number(hour, f"the hour of point {position} in {name}", MAX_HOURS, path),
+            parse_number(acu, f"the ACU of point {position} in {name}", MAX_ACUS, path),
+        )
+        for position, (hour, acu) in enumerate(value, 1)
+    ]
     if points[0][0] != 0:
         raise table.error("must begin at hour 0: put [0, ACU] before its other points.", "capacity")
     try:

@@ -10,7 +10,7 @@ from difflib import get_close_matches
 from fractions import Fraction
 from typing import Any
 
-from aurora_lab.models.toml_errors import KeyPath, format_value
+from aurora_lab.models.toml_errors import KeyPath, format_value, locate_key
 
 MAX_AMOUNT = 10**15
 """A larger amount is assumed to be a typo."""
@@ -84,20 +84,17 @@ class PlanTable:
         """Return an exact number from 0 to `maximum`."""
         if not self.has_key(key):
             return Fraction(default)
-        try:
-            return parse_number(self._values[key], self.qualified_key(key), maximum)
-        except PlanError as error:
-            raise PlanError(str(error), (*self.path, key)) from error
+        return parse_number(self._values[key], self.qualified_key(key), maximum, (*self.path, key))
 
     def read_int(self, key: str, default: int, minimum: int, maximum: int) -> int:
-        value = self._values[key] if self.has_key(key) else default
+        value = self.read_raw(key, default)
         if not isinstance(value, int) or isinstance(value, bool) or not minimum <= value <= maximum:
             raise self._wrong_value(key, f"a whole number from {minimum} to {maximum}")
         return value
 
     def read_str(self, key: str, default: str = "", choices: Sequence[str] = ()) -> str:
         """Return a string, which must be one of `choices` if any are given."""
-        value = self._values[key] if self.has_key(key) else default
+        value = self.read_raw(key, default)
         if not isinstance(value, str):
             raise self._wrong_value(key, "a quoted string")
         if choices and value not in choices:
@@ -106,7 +103,7 @@ class PlanTable:
 
     def read_bool(self, key: str) -> bool:
         """Return a Boolean. The default is false."""
-        value = self._values[key] if self.has_key(key) else False
+        value = self.read_raw(key, False)
         if not isinstance(value, bool):
             raise self._wrong_value(key, "true or false")
         return value
@@ -118,8 +115,8 @@ class PlanTable:
             raise self._wrong_value(key, "an unquoted date such as 2026-12-01")
         return value
 
-    def read_raw(self, key: str) -> Any:
-        return self._values[key] if self.has_key(key) else None
+    def read_raw(self, key: str, default: object = None) -> Any:
+        return self._values[key] if self.has_key(key) else default
 
     def read_table(self, key: str, example: str) -> PlanTable | None:
         if not self.has_key(key):
@@ -130,9 +127,7 @@ class PlanTable:
 
     def read_tables(self, key: str, example: str) -> list[PlanTable]:
         """Return the elements of an array of tables. Error messages number them from 1."""
-        if not self.has_key(key):
-            return []
-        values = self._values[key]
+        values = self.read_raw(key, [])
         if not isinstance(values, list):
             raise self.error(f"must be a list of tables: write each as {example}, and all inside [ ].", key)
         name = self.qualified_key(key)
@@ -158,13 +153,19 @@ class PlanTable:
         return self.error(f"must be {expected}, not {format_value(self._values[key])}.", key)
 
 
-def parse_number(value: Any, name: str, maximum: int = MAX_AMOUNT) -> Fraction:
+def locate_error(text: str, source: str, message: str, path: KeyPath) -> PlanError:
+    """Return an error whose message begins with the line of the plan `text` that `path` leads to, if there is one."""
+    line = locate_key(text, path)
+    return PlanError(f"{source}, {line}: {message}" if line else message, path)
+
+
+def parse_number(value: Any, name: str, maximum: int = MAX_AMOUNT, path: KeyPath = ()) -> Fraction:
     """Convert a TOML number from 0 to `maximum` to a fraction. Raise PlanError, with `name` in its message."""
     is_finite_number = (
         isinstance(value, int | Decimal) and not isinstance(value, bool) and Decimal(value).is_finite()
     )
     if not is_finite_number or not 0 <= value <= maximum:
-        raise PlanError(f"{name} must be a number from 0 to {maximum:,}, not {format_value(value)}.")
+        raise PlanError(f"{name} must be a number from 0 to {maximum:,}, not {format_value(value)}.", path)
     return Fraction(value)
 
 

@@ -118,25 +118,24 @@ class PriceBook:
 
         Without an I/O-Optimized price for the class, multiply the Standard price by the book's factor (FACTS 8.19).
         """
-        if io_optimized and f"io-optimized.{instance_class}" not in self.prices:
-            return self._derive_price(f"instance.{instance_class}", "io-optimized")
-        return self.get(f"{'io-optimized' if io_optimized else 'instance'}.{instance_class}")
+        item = f"instance.{instance_class}"
+        return self._derive_price(item, "io-optimized") if io_optimized else self.get(item)
 
     def rds_instance_price(self, instance_class: str, multi_az: bool = False) -> Price:
         """Return the hourly price of an RDS for PostgreSQL instance. Raise PriceBookError if there is none.
 
         Without a Multi-AZ price for the class, multiply the Single-AZ price by the book's factor (FACTS 4.17, 8.22).
         """
-        if multi_az and f"rds-multi-az.{instance_class}" not in self.prices:
-            return self._derive_price(f"rds.{instance_class}", "rds-multi-az")
-        return self.get(f"{'rds-multi-az' if multi_az else 'rds'}.{instance_class}")
+        item = f"rds.{instance_class}"
+        return self._derive_price(item, "rds-multi-az") if multi_az else self.get(item)
 
     def _derive_price(self, item: str, family: str) -> Price:
+        """Return the price of an instance item's class in another family: as listed, or else by the factor."""
         name = f"{family}.{item.partition('.')[2]}"
         base = self.prices.get(item)
         factor = self.prices.get(f"{family}.factor")
         # The book's factor is known to hold only for the book's prices.
-        if factor is None or (base and base.is_own and not factor.is_own):
+        if name in self.prices or factor is None or (base and base.is_own and not factor.is_own):
             return self.get(name)
         base = self.get(item)
         note = "; ".join(filter(None, (f"{base.price} × {factor.price}", base.note)))
@@ -173,7 +172,7 @@ def parse_price_book(text: str, source: str = "The price book") -> PriceBook:
         )
     prices: dict[str, Price] = {}
     for number, row in enumerate(rows, 1):
-        price = _parse_row(row, f"Row {number} of {_lowercase_article(source)}")
+        price = _parse_row(row, f"Row {number} of {source}")
         if price.item in prices:
             raise PriceBookError(f"{source} prices {price.item} twice: keep one of the two rows.")
         prices[price.item] = _with_unit_note(price)
@@ -229,10 +228,9 @@ def _with_unit_note(price: Price) -> Price:
     rows = _default_rows()
     if price.item in rows:
         usual = rows[price.item]["price"]
-    elif ".db.t" in price.item:
-        usual = rows["instance.db.t4g.medium"]["price"] * _vcpus_of_size(price.item) / 2
     else:
-        usual = rows["instance.db.r6g.large"]["price"] * _vcpus_of_size(price.item) / 2
+        two_vcpus = "instance.db.t4g.medium" if ".db.t" in price.item else "instance.db.r6g.large"
+        usual = rows[two_vcpus]["price"] * _vcpus_of_size(price.item) / 2
     if usual <= price.price * MAX_PLAUSIBLE_RATIO and price.price <= usual * MAX_PLAUSIBLE_RATIO:
         return price
     note = f"{price.item} = {price.price:f} is far from the usual {usual}: is it in dollars per {price.unit}?"
@@ -286,7 +284,3 @@ def _parse_count(value: Any, label: str) -> int:
     if not isinstance(value, int) or isinstance(value, bool) or value < 0:
         raise PriceBookError(f"{label} must be a whole number, not {format_value(value)}.")
     return value
-
-
-def _lowercase_article(source: str) -> str:
-    return source[0].lower() + source[1:] if source.startswith("The ") else source

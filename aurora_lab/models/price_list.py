@@ -15,13 +15,13 @@ from decimal import Decimal, InvalidOperation
 from types import MappingProxyType
 from typing import Any, Final
 
+from aurora_lab.models.billing import MILLION
 from aurora_lab.models.price_book import INSTANCE_CLASS_PATTERN, Price, PriceBook, PriceBookError, item_unit
 
 AURORA_ENGINE = "Aurora PostgreSQL"
 RDS_ENGINE = "PostgreSQL"
 STORAGE_ENGINES = frozenset({"", "Any", AURORA_ENGINE})
 """The `databaseEngine` values of storage and I/O products, except MySQL's."""
-MILLION: Final = 10**6
 _INSTANCE_FAMILIES: Final[Mapping[tuple[str, str], str]] = MappingProxyType(
     {
         (AURORA_ENGINE, "InstanceUsage"): "instance",

@@ -32,6 +32,7 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import StrEnum
+from operator import itemgetter
 
 DEFAULT_COOLDOWN_SECONDS = 300
 """The default for both cooldowns (FACTS 6.9)."""
@@ -140,12 +141,6 @@ class ScalingDecision:
     not_scaled_reason: NotScaledReason | None = None
 
 
-def average_metric(values: Sequence[DataPoint]) -> DataPoint:
-    """Return the mean of the readers' values for one minute, or None if there are none (rules 1, 2)."""
-    reported = [value for value in values if value is not None]
-    return math.fsum(reported) / len(reported) if reported else None
-
-
 def desired_readers(readers: int, metric: float, target: float) -> int:
     """Return how many readers would bring the metric to the target, if they shared the load evenly (rule 5)."""
     exact_count = readers * metric / target
@@ -161,70 +156,58 @@ def decide_scaling(
     fleet: ReaderFleet, readings: Sequence[PolicyReading], history: ScalingHistory
 ) -> ScalingDecision:
     """Decide whether to scale out, scale in, or do nothing (rules 5 to 12)."""
-    scale_out_requests = [
-        (_bounded_desired_readers(fleet, reading, _count_reporting_readers(fleet, reading)), index)
+    scale_out_requests = {
+        index: _bounded_desired_readers(fleet, reading, _count_reporting_readers(fleet, reading))
         for index, reading in enumerate(readings)
         if reading.high is AlarmState.ALARM and reading.metric is not None
-    ]
+    }
+    may_scale_in = {index: reading for index, reading in enumerate(readings) if reading.policy.can_scale_in}
+    scale_in_requests = {
+        index: _bounded_desired_readers(fleet, reading, fleet.readers)
+        for index, reading in may_scale_in.items()
+        if reading.low is AlarmState.ALARM and reading.metric is not None
+    }
     if scale_out_requests:
-        desired, index = max(scale_out_requests, key=lambda request: request[0])
-        return _decide_scale_out(fleet, desired, index, readings[index].policy, history)
-    scale_in_readings = [
-        (index, reading) for index, reading in enumerate(readings) if reading.policy.can_scale_in
-    ]
-    if scale_in_readings and all(
-        r.low is AlarmState.ALARM and r.metric is not None for _, r in scale_in_readings
-    ):
-        desired, index = max(
-            ((_bounded_desired_readers(fleet, r, fleet.readers), n) for n, r in scale_in_readings),
-            key=lambda request: request[0],
-        )
-        return _decide_scale_in(fleet, desired, index, readings[index].policy, history)
-    return ScalingDecision(not_scaled_reason=NotScaledReason.NO_ALARM)
+        index, desired = max(scale_out_requests.items(), key=itemgetter(1))
+        reason = _reason_not_to_scale_out(fleet, desired, readings[index].policy, history)
+    elif may_scale_in and scale_in_requests.keys() == may_scale_in.keys():
+        index, desired = max(scale_in_requests.items(), key=itemgetter(1))
+        reason = _reason_not_to_scale_in(fleet, desired, readings[index].policy, history)
+        desired = max(desired, fleet.readers - fleet.removable)
+    else:
+        return ScalingDecision(not_scaled_reason=NotScaledReason.NO_ALARM)
+    return ScalingDecision(None if reason else desired, index, reason)
 
 
-def _decide_scale_out(
-    fleet: ReaderFleet, desired: int, index: int, policy: TrackingPolicy, history: ScalingHistory
-) -> ScalingDecision:
+def _reason_not_to_scale_out(
+    fleet: ReaderFleet, desired: int, policy: TrackingPolicy, history: ScalingHistory
+) -> NotScaledReason | None:
     if desired <= fleet.readers:
-        return ScalingDecision(
-            policy_index=index,
-            not_scaled_reason=NotScaledReason.AT_MAXIMUM
-            if fleet.readers >= fleet.maximum
-            else NotScaledReason.AT_DESIRED,
-        )
+        return NotScaledReason.AT_MAXIMUM if fleet.readers >= fleet.maximum else NotScaledReason.AT_DESIRED
     if fleet.out_suspended:
-        return ScalingDecision(policy_index=index, not_scaled_reason=NotScaledReason.SUSPENDED)
+        return NotScaledReason.SUSPENDED
     if not fleet.is_available:
-        return ScalingDecision(policy_index=index, not_scaled_reason=NotScaledReason.NOT_AVAILABLE)
-    if (
-        history.scale_out_age is not None
-        and history.scale_out_age < policy.out_cooldown
-        and desired <= history.last_scale_out_target
-    ):
-        return ScalingDecision(policy_index=index, not_scaled_reason=NotScaledReason.COOLDOWN)
-    return ScalingDecision(desired, index)
+        return NotScaledReason.NOT_AVAILABLE
+    is_cooling_down = history.scale_out_age is not None and history.scale_out_age < policy.out_cooldown
+    if is_cooling_down and desired <= history.last_scale_out_target:
+        return NotScaledReason.COOLDOWN
+    return None
 
 
-def _decide_scale_in(
-    fleet: ReaderFleet, desired: int, index: int, policy: TrackingPolicy, history: ScalingHistory
-) -> ScalingDecision:
+def _reason_not_to_scale_in(
+    fleet: ReaderFleet, desired: int, policy: TrackingPolicy, history: ScalingHistory
+) -> NotScaledReason | None:
     if desired >= fleet.readers:
-        return ScalingDecision(
-            policy_index=index,
-            not_scaled_reason=NotScaledReason.AT_MINIMUM
-            if fleet.readers <= fleet.minimum
-            else NotScaledReason.AT_DESIRED,
-        )
+        return NotScaledReason.AT_MINIMUM if fleet.readers <= fleet.minimum else NotScaledReason.AT_DESIRED
     if fleet.in_suspended:
-        return ScalingDecision(policy_index=index, not_scaled_reason=NotScaledReason.SUSPENDED)
+        return NotScaledReason.SUSPENDED
     if not fleet.is_available:
-        return ScalingDecision(policy_index=index, not_scaled_reason=NotScaledReason.NOT_AVAILABLE)
+        return NotScaledReason.NOT_AVAILABLE
     if history.scale_in_age is not None and history.scale_in_age < policy.in_cooldown:
-        return ScalingDecision(policy_index=index, not_scaled_reason=NotScaledReason.COOLDOWN)
+        return NotScaledReason.COOLDOWN
     if fleet.removable == 0:
-        return ScalingDecision(policy_index=index, not_scaled_reason=NotScaledReason.NO_REMOVABLE_READER)
-    return ScalingDecision(max(desired, fleet.readers - fleet.removable), index)
+        return NotScaledReason.NO_REMOVABLE_READER
+    return None
 
 
 def _count_reporting_readers(fleet: ReaderFleet, reading: PolicyReading) -> int:
@@ -234,6 +217,5 @@ def _count_reporting_readers(fleet: ReaderFleet, reading: PolicyReading) -> int:
 
 
 def _bounded_desired_readers(fleet: ReaderFleet, reading: PolicyReading, readers: int) -> int:
-    metric = 0.0 if reading.metric is None else reading.metric
-    needed = desired_readers(readers, metric, reading.policy.target)
+    needed = desired_readers(readers, reading.metric or 0.0, reading.policy.target)
     return min(max(needed, fleet.minimum), fleet.maximum)

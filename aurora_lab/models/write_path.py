@@ -105,17 +105,12 @@ class PageWrites:
         When c random changes are spread over P pages, they touch a share of 1 - exp(-c/P) of those pages.
         """
         workload = self.workload
-        written = sum(
-            pages
-            * (1 - exp(-changes * self.transactions_per_checkpoint / pages))
-            / self.transactions_per_checkpoint
-            for pages, changes in zip(
-                workload.page_counts, (workload.table_changes, workload.index_changes), strict=True
-            )
+        transactions = self.transactions_per_checkpoint
+        changes_by_kind = (workload.table_changes, workload.index_changes)
+        pages = sum(
+            count * (1 - exp(-changes * transactions / count)) / transactions
+            for count, changes in zip(workload.page_counts, changes_by_kind, strict=True)
         )
-        return self._add_log_flushes(written)
-
-    def _add_log_flushes(self, pages: float) -> IoBreakdown:
         flushes = 1 / self.commits_per_flush
         return IoBreakdown(
             log=flushes, binary_log=flushes, pages=pages, double_write=pages / self.pages_per_io

@@ -21,7 +21,7 @@ from aurora_lab.models.billing import (
     bill_dsql,
     bill_rds_instance,
 )
-from aurora_lab.models.break_even import break_even_io_cost, break_even_io_share, compute_break_even
+from aurora_lab.models.break_even import compute_break_even
 from aurora_lab.models.curves import Curve
 from aurora_lab.models.extended_support import SupportTier, support_tier_on
 from aurora_lab.models.money import format_money, round_dollars
@@ -100,16 +100,7 @@ def test_eight_acus_cost_3_7_times_provisioned_instance_with_same_memory() -> No
 
 
 def test_io_optimized_break_even_share_matches_fact_table() -> None:
-    """FACTS 8.37.
-
-    The cases are provisioned compute without storage and with a little, storage alone, and Serverless at $0.16 per
-    ACU-hour.
-    """
-    assert round(float(break_even_io_share(1, 0)), 3) == 0.231
-    assert float(break_even_io_share(1, Fraction("0.03636"))) == pytest.approx(0.25, abs=1e-5)
-    assert round(float(break_even_io_share(0, 1)), 3) == 0.556
-    assert break_even_io_share(1, 0, Fraction(1, 3)) == Fraction(1, 4)
-    assert break_even_io_cost(100, 10) == Fraction("42.5")
+    """FACTS 8.37, for Serverless at $0.16 per ACU-hour, and for storage alone."""
     break_even = compute_break_even(BOOK, ClusterUsage("shop", serverless=serverless(4)), 0, HOURS_PER_MONTH)
     assert break_even.share == Fraction(1, 4)
     only_storage = compute_break_even(

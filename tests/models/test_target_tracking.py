@@ -20,7 +20,6 @@ from aurora_lab.models.target_tracking import (
     ScalingDecision,
     ScalingHistory,
     TrackingPolicy,
-    average_metric,
     decide_scaling,
     desired_readers,
 )
@@ -72,12 +71,6 @@ def too_high(metric: float, policy: TrackingPolicy = POLICY) -> PolicyReading:
 
 def too_low(metric: float, policy: TrackingPolicy = POLICY) -> PolicyReading:
     return PolicyReading(policy, metric, OK, ALARM)
-
-
-def test_average_metric_ignores_readers_without_data() -> None:
-    assert average_metric([90, 90, 10]) == pytest.approx(63.33, abs=0.01)
-    assert average_metric([None, 30, None]) == 30
-    assert average_metric([None]) is None and average_metric([]) is None
 
 
 def test_new_readers_without_metrics_cause_no_further_scale_out() -> None:

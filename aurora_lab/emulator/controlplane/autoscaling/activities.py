@@ -18,7 +18,6 @@ from typing import TYPE_CHECKING, Any
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.autoscaling.documents import (
-    ALARM_SIDES,
     READER_NAME_PREFIX,
     RESOURCE_TAG,
     TARGET,
@@ -48,12 +47,12 @@ if TYPE_CHECKING:
 
 AUTOSCALED_PROMOTION_TIER = 15
 """Readers that auto scaling creates have the lowest failover priority (FACTS 6.7)."""
-RECORDED_NOT_SCALED_REASONS = (
-    NotScaledReason.AT_MAXIMUM,
-    NotScaledReason.AT_MINIMUM,
-    NotScaledReason.AT_DESIRED,
-)
-"""Reasons not to scale for which AWS records an activity."""
+RECORDED_NOT_SCALED_REASONS = {
+    NotScaledReason.AT_MAXIMUM: "MaxCapacity",
+    NotScaledReason.AT_MINIMUM: "MinCapacity",
+    NotScaledReason.AT_DESIRED: "CurrentCapacity",
+}
+"""Reasons not to scale for which AWS records an activity, and the capacity that it reports with each."""
 
 
 def enforce_capacity_range(region: RegionState, target: Target, cluster: Cluster) -> None:
@@ -119,7 +118,7 @@ def apply_scaling_decision(
     resource_id = policy["ResourceId"]
     readers = len(list_readers(region, cluster))
     is_scale_out = policy["_lab"]["alarms"]["High"]["state"] == "ALARM"
-    alarm = alarm_name(policy, ALARM_SIDES[0] if is_scale_out else ALARM_SIDES[1])
+    alarm = alarm_name(policy, "High" if is_scale_out else "Low")
     cause = f"monitor alarm {alarm} in state ALARM triggered policy {policy['PolicyName']}"
     if decision.desired is not None:
         start_activity(
@@ -257,16 +256,9 @@ def _record_not_scaled(
     code = not_scaled_reason.value
     if newest and [reason["Code"] for reason in newest.get("NotScaledReasons", [])] == [code]:
         return
-    target = region.store.get(TARGET, resource_id)
-    capacity_fields = {
-        NotScaledReason.AT_MAXIMUM: ("MaxCapacity",),
-        NotScaledReason.AT_MINIMUM: ("MinCapacity",),
-    }
-    details: Any = (
-        pick_fields(target or {}, capacity_fields[not_scaled_reason])
-        if not_scaled_reason in capacity_fields
-        else {"CurrentCapacity": readers}
-    )
+    target: Any = region.store.get(TARGET, resource_id) or {}
+    capacities = {**target, "CurrentCapacity": readers}
+    details: Any = pick_fields(capacities, [RECORDED_NOT_SCALED_REASONS[not_scaled_reason]])
     status = "Successful" if not_scaled_reason is NotScaledReason.AT_DESIRED else "Failed"
     activity = build_activity(
         region, resource_id, "Attempting to scale due to alarm triggered", cause, status

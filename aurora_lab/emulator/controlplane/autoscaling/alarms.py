@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime, timedelta
+from statistics import fmean
 
 from aurora_lab.emulator.controlplane.autoscaling.documents import (
     ALARM_SIDES,
@@ -21,10 +22,11 @@ from aurora_lab.emulator.controlplane.autoscaling.documents import (
     parse_tracking_policy,
     tracked_metric,
 )
+from aurora_lab.emulator.controlplane.state.clock import LabClock
 from aurora_lab.emulator.controlplane.state.metrics import NAMESPACE, MetricSample
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document
-from aurora_lab.models.metric_alarm import evaluation_range
+from aurora_lab.models.metric_alarm import COMPARISON_PHRASES, evaluation_range
 from aurora_lab.models.scaling_alarms import evaluate_high_alarm, evaluate_low_alarm
 from aurora_lab.models.target_tracking import (
     HIGH_ALARM_POINTS,
@@ -33,7 +35,6 @@ from aurora_lab.models.target_tracking import (
     DataPoint,
     PolicyReading,
     TrackingPolicy,
-    average_metric,
 )
 
 PERIOD_SECONDS = 60
@@ -42,12 +43,17 @@ MAX_SAMPLE_DELAY_MINUTES = 3.5
 MIN_SAMPLE_INTERVAL_SECONDS = 1.0
 """The shortest time between two samples, in real seconds."""
 STATISTICS: dict[str, Callable[[Sequence[float]], DataPoint]] = {
-    "Average": average_metric,
+    "Average": fmean,
     "Sum": sum,
     "Minimum": min,
     "Maximum": max,
     "SampleCount": len,
 }
+
+
+def lab_minute_duration(clock: LabClock) -> timedelta:
+    """Return the real length of a lab minute, but no less than the time between two samples."""
+    return timedelta(seconds=max(clock.to_real_seconds(PERIOD_SECONDS), MIN_SAMPLE_INTERVAL_SECONDS))
 
 
 def collect_datapoints(region: RegionState, policy: Policy, now: datetime) -> bool:
@@ -61,7 +67,7 @@ def collect_datapoints(region: RegionState, policy: Policy, now: datetime) -> bo
     )
     samples = [sample for sample in samples if unit in (None, sample.unit)]
     datapoints = _aggregate_samples(samples, STATISTICS[statistic], last_seen)
-    minute = timedelta(seconds=max(region.clock.to_real_seconds(PERIOD_SECONDS), MIN_SAMPLE_INTERVAL_SECONDS))
+    minute = lab_minute_duration(region.clock)
     if not datapoints and now - last_seen > minute * MAX_SAMPLE_DELAY_MINUTES:
         datapoints = [(last_seen + minute, None, 0)]
     if not datapoints:
@@ -122,37 +128,41 @@ def _evaluate_alarms(region: RegionState, policy: Policy, tracking_policy: Track
             )
 
 
+def _alarm_condition(side: str, tracking_policy: TrackingPolicy) -> tuple[int, str, float]:
+    """Return an alarm's `EvaluationPeriods`, `ComparisonOperator` and `Threshold`."""
+    if side == "High":
+        return HIGH_ALARM_POINTS, "GreaterThanThreshold", tracking_policy.target
+    return LOW_ALARM_POINTS, "LessThanThreshold", tracking_policy.low_threshold
+
+
 def _format_state_reason(
     side: str, state: AlarmState, points: Sequence[DataPoint], tracking_policy: TrackingPolicy
 ) -> str:
-    count = HIGH_ALARM_POINTS if side == "High" else LOW_ALARM_POINTS
-    datapoints = [f"{point:.6g}" for point in points[-evaluation_range(count) :] if point is not None][
-        -count:
-    ]
+    count, comparison, threshold = _alarm_condition(side, tracking_policy)
+    reported = [point for point in points[-evaluation_range(count) :] if point is not None]
+    datapoints = [f"{point:.6g}" for point in reported[-count:]]
     if state is AlarmState.INSUFFICIENT_DATA:
         return f"Insufficient Data: {count - len(datapoints)} datapoints were unknown."
-    threshold = tracking_policy.target if side == "High" else tracking_policy.low_threshold
-    crossed = f"{'greater' if side == 'High' else 'less'} than the threshold ({threshold})"
+    crossed = f"{COMPARISON_PHRASES[comparison]} the threshold ({threshold})"
     verb = "were" if state is AlarmState.ALARM else "were not all"
     return f"Threshold Crossed: {len(datapoints)} datapoints [{', '.join(datapoints)}] {verb} {crossed}."
 
 
 def _build_cloudwatch_alarm(policy: Policy, side: str, names: Mapping[str, str]) -> Document:
     configuration = policy["TargetTrackingScalingPolicyConfiguration"]
-    tracking_policy = parse_tracking_policy(configuration)
-    (metric, statistic, unit) = tracked_metric(configuration)
+    count, comparison, threshold = _alarm_condition(side, parse_tracking_policy(configuration))
+    metric, statistic, unit = tracked_metric(configuration)
     private = policy["_lab"]["alarms"][side]
-    high = side == "High"
     dimensions = {"DBClusterIdentifier": parse_cluster_name(policy["ResourceId"]), "Role": "READER"}
     return {
         "name": names["AlarmName"],
         "alarm_arn": names["AlarmARN"],
         "namespace": NAMESPACE,
         "metric_name": metric,
-        "comparison_operator": "GreaterThanThreshold" if high else "LessThanThreshold",
-        "evaluation_periods": HIGH_ALARM_POINTS if high else LOW_ALARM_POINTS,
+        "comparison_operator": comparison,
+        "evaluation_periods": count,
         "period": PERIOD_SECONDS,
-        "threshold": tracking_policy.target if high else tracking_policy.low_threshold,
+        "threshold": threshold,
         "statistic": statistic,
         "description": f"DO NOT EDIT OR DELETE. For TargetTrackingScaling policy {policy['PolicyARN']}.",
         "dimensions": [{"Name": key, "Value": value} for key, value in dimensions.items()],

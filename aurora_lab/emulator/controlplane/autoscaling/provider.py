@@ -245,7 +245,10 @@ class ScalingProvider(Actions):
     def _get_target(self, resource_id: str) -> Target:
         target = self.region.store.get(documents.TARGET, resource_id)
         if target is None:
-            raise validation.unregistered_target_error(resource_id)
+            raise validation.not_found_error(
+                f"No scalable target registered for service namespace: {documents.SERVICE_NAMESPACE}, "
+                f"resource ID: {resource_id}, scalable dimension: {documents.SCALABLE_DIMENSION}"
+            )
         return target
 
     def _get_target_by_arn(self, arn: str) -> Target:

@@ -29,13 +29,6 @@ def not_found_error(message: str) -> AwsError:
     return aws_error("ObjectNotFoundException", message, SERVICE)
 
 
-def unregistered_target_error(resource_id: str) -> AwsError:
-    return not_found_error(
-        f"No scalable target registered for service namespace: {SERVICE_NAMESPACE}, resource ID: {resource_id}, "
-        f"scalable dimension: {SCALABLE_DIMENSION}"
-    )
-
-
 def validate_namespace(namespace: str) -> None:
     """Raise the AWS error NotImplemented for any service namespace but `rds`."""
     if namespace != SERVICE_NAMESPACE:

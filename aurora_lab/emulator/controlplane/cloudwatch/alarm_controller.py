@@ -6,7 +6,7 @@ from collections import deque
 from datetime import UTC, datetime
 from functools import partial
 
-from aurora_lab.emulator.controlplane.autoscaling.alarms import list_scaling_alarms
+from aurora_lab.emulator.controlplane.autoscaling.alarms import lab_minute_duration, list_scaling_alarms
 from aurora_lab.emulator.controlplane.cloudwatch.alarm_documents import ACTION_FIELDS, ALARM
 from aurora_lab.emulator.controlplane.notifications.publisher import EventPublisher
 from aurora_lab.emulator.controlplane.notifications.subscriptions import SNS_TOPIC
@@ -64,7 +64,7 @@ class AlarmController(ReconcilingComponent):
                     # A request may have changed the alarm meanwhile.
                     if self.region.store.get(ALARM, alarm["name"]) == alarm:
                         self.set_state(alarm, *change)
-        return min(alarm_evaluation.lab_minute_duration(self.region.clock).total_seconds(), MAX_POLL_SECONDS)
+        return min(lab_minute_duration(self.region.clock).total_seconds(), MAX_POLL_SECONDS)
 
     def _announce_scaling_alarms(self) -> None:
         """Application Auto Scaling evaluates these itself."""

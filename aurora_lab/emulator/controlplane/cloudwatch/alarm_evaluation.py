@@ -11,7 +11,8 @@ from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
 from typing import Final, NamedTuple
 
-from aurora_lab.emulator.controlplane.autoscaling.alarms import MIN_SAMPLE_INTERVAL_SECONDS
+from aurora_lab.common.wording import pluralize
+from aurora_lab.emulator.controlplane.autoscaling.alarms import lab_minute_duration
 from aurora_lab.emulator.controlplane.cloudwatch.alarm_documents import (
     INITIAL_REASON,
     alarm_metric,
@@ -20,19 +21,17 @@ from aurora_lab.emulator.controlplane.cloudwatch.alarm_documents import (
     parse_time,
 )
 from aurora_lab.emulator.controlplane.cloudwatch.statistics import MINUTE, STATISTICS, aggregate_periods
-from aurora_lab.emulator.controlplane.state.clock import LabClock
 from aurora_lab.emulator.controlplane.state.metrics import NAMESPACE, MetricSample
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document
-from aurora_lab.models.metric_alarm import COMPARISON_OPERATORS, evaluate_alarm, evaluation_range
+from aurora_lab.models.metric_alarm import (
+    COMPARISON_OPERATORS,
+    COMPARISON_PHRASES,
+    evaluate_alarm,
+    evaluation_range,
+)
 from aurora_lab.models.target_tracking import AlarmState
 
-COMPARISON_PHRASES: Final = {
-    "GreaterThanOrEqualToThreshold": "greater than or equal to",
-    "GreaterThanThreshold": "greater than",
-    "LessThanThreshold": "less than",
-    "LessThanOrEqualToThreshold": "less than or equal to",
-}
 MAX_QUOTED_DATAPOINTS = 15
 """Keeps a state's reason and its data within the API's limits."""
 UNPUBLISHED_NOTE: Final = (
@@ -58,7 +57,7 @@ def find_state_change(region: RegionState, alarm: Document, started_at: datetime
     if alarm["statistic"] not in STATISTICS:  # Earlier releases accepted any name.
         return None
     now = datetime.now(UTC)
-    minute = alarm_minute(alarm, region.clock)
+    minute = lab_minute_duration(region.clock) if alarm["namespace"] == NAMESPACE else MINUTE
     samples = region.metrics.samples(alarm_metric(alarm), alarm.get("unit"))
     datapoints = alarm_datapoints(alarm, samples, minute, now)
     range_start = now - minute * alarm["period"] / 60 * len(datapoints)
@@ -83,16 +82,6 @@ def _period_note(alarm: Document, minute: timedelta) -> str:
         f"real seconds. A graph's period is in real time, so its {alarm['statistic']} is about "
         f"{MINUTE / minute:.3g} times the alarm's."
     )
-
-
-def lab_minute_duration(clock: LabClock) -> timedelta:
-    """Return the real length of a lab minute, but no less than the minimum sampling interval (1 s)."""
-    return timedelta(seconds=max(clock.to_real_seconds(60), MIN_SAMPLE_INTERVAL_SECONDS))
-
-
-def alarm_minute(alarm: Document, clock: LabClock) -> timedelta:
-    """Return the real length of a minute of the alarm's periods."""
-    return lab_minute_duration(clock) if alarm["namespace"] == NAMESPACE else MINUTE
 
 
 def alarm_datapoints(
@@ -128,7 +117,7 @@ def format_state_reason(alarm: Document, state: AlarmState, datapoints: Sequence
     """Return the `StateReason`, which quotes the datapoints that speak for the state."""
     periods = alarm["evaluation_periods"]
     if state is AlarmState.INSUFFICIENT_DATA:
-        return f"Insufficient Data: {_count_datapoints(periods)} {_was_or_were(periods)} unknown."
+        return f"Insufficient Data: {pluralize(periods, 'datapoint')} {_was_or_were(periods)} unknown."
     is_alarm = state is AlarmState.ALARM
     compare = COMPARISON_OPERATORS[alarm["comparison_operator"]]
     present = _evaluated_datapoints(alarm, datapoints)
@@ -136,14 +125,14 @@ def format_state_reason(alarm: Document, state: AlarmState, datapoints: Sequence
     if not quoted:
         missing = periods - len(present)
         return (
-            f"Threshold Crossed: {_count_datapoints(missing)} {_was_or_were(missing)} missing, and treated as "
-            f"{missing_data_treatment(alarm)}."
+            f"Threshold Crossed: {pluralize(missing, 'datapoint')} {_was_or_were(missing)} missing, "
+            f"and treated as {missing_data_treatment(alarm)}."
         )
     values = ", ".join(
         f"{point.value} ({point.at:%d/%m/%y %H:%M:%S})" for point in quoted[-MAX_QUOTED_DATAPOINTS:]
     )
     count = (
-        _count_datapoints(periods)
+        pluralize(periods, "datapoint")
         if len(quoted) == periods
         else f"{len(quoted)} out of the last {periods} datapoints"
     )
@@ -169,10 +158,6 @@ def format_reason_data(alarm: Document, datapoints: Sequence[Datapoint | None], 
 
 def _evaluated_datapoints(alarm: Document, datapoints: Sequence[Datapoint | None]) -> list[Datapoint]:
     return [point for point in datapoints if point is not None][-alarm["evaluation_periods"] :]
-
-
-def _count_datapoints(number: int) -> str:
-    return f"{number} datapoint{'s' if number > 1 else ''}"
 
 
 def _was_or_were(number: int) -> str:

@@ -81,7 +81,7 @@ def build_state_event(region: RegionState, old: Document, alarm: Document) -> Do
 def build_configuration_event(
     region: RegionState, operation: str, old: Document | None, alarm: Document
 ) -> Document:
-    """`operation` is `create`, `update` or `delete`."""
+    """`operation` is `create`, `update` or `delete`. Only an update has an `old` alarm."""
     detail = {
         "operation": operation,
         "state": {
@@ -90,7 +90,7 @@ def build_configuration_event(
         },
         "configuration": _format_configuration(alarm),
     }
-    if old is not None and operation == "update":
+    if old is not None:
         detail["previousConfiguration"] = _format_configuration(old)
     return _build_event(region, "CloudWatch Alarm Configuration Change", alarm, detail)
 
