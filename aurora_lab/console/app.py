@@ -11,16 +11,17 @@ from flask.typing import ResponseReturnValue
 from jinja2 import StrictUndefined
 from markupsafe import Markup, escape
 from werkzeug.exceptions import HTTPException
-from werkzeug.routing import BaseConverter, ValidationError
+from werkzeug.routing import BaseConverter
 
 from aurora_lab.common.home import DEFAULT_REGION, RegionInfo
 from aurora_lab.console import context
 from aurora_lab.console.aws import aws_regions
 from aurora_lab.console.databases import ENGINE_NAMES
-from aurora_lab.console.errors import ConsoleError, NotFoundError
+from aurora_lab.console.errors import ConsoleError, NotFoundError, RegionUnavailableError
 from aurora_lab.console.host import Host, NavEntry
 from aurora_lab.console.pages import databases, details, forms, lists, logs, query
 from aurora_lab.console.security import install_guards
+from aurora_lab.emulator.client.client import RegionError
 
 MAX_REQUEST_BYTES = 1 << 20
 NAVIGATION = (
@@ -43,10 +44,7 @@ class _KindConverter(BaseConverter):
     regex = f"(?:{'|'.join(KIND_SEGMENTS.values())})"
 
     def to_python(self, value: str) -> str:
-        for kind, segment in KIND_SEGMENTS.items():
-            if segment == value:
-                return kind
-        raise ValidationError
+        return next(kind for kind, segment in KIND_SEGMENTS.items() if segment == value)
 
     def to_url(self, value: str) -> str:
         return KIND_SEGMENTS[value]
@@ -68,6 +66,7 @@ def create_app(find_region: Callable[[], RegionInfo | None], host: Host) -> Flas
         app.register_blueprint(page.blueprint, url_prefix="/<region>")
     app.register_error_handler(ConsoleError, _show_error)
     app.register_error_handler(HTTPException, _show_error)
+    app.register_error_handler(RegionError, lambda error: _show_error(RegionUnavailableError(str(error))))
     return app
 
 

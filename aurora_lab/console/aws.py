@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from functools import cache, partial
-from typing import Any, TypeVar
+from typing import Any
 
 import boto3  # type: ignore[import-untyped]
 import botocore.session
@@ -19,8 +19,6 @@ from botocore.exceptions import BotoCoreError, ClientError, ParamValidationError
 from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, RegionInfo
 from aurora_lab.console.errors import ApiError, ConsoleError, RegionUnavailableError
 from aurora_lab.console.steps import Call, Document, Poll, ResponsePath, Step, Variable, Wait, plain, value_at
-
-T = TypeVar("T")
 
 NOT_RUNNING_MESSAGE = "The region is not running. Start it with `aurora-lab start`."
 WAITER_CONFIG = {"Delay": 1, "MaxAttempts": 120}
@@ -60,7 +58,8 @@ class Connection:
     def __init__(self, info: RegionInfo) -> None:
         self.info = info
         self._clients: dict[tuple[str, str], Any] = {}
-        self._constants: dict[object, Any] = {}
+        self.catalog: dict[object, list[Document]] = {}
+        """The results of `Aws.read_catalog`."""
 
     def client(self, region: str, service: str) -> Any:
         with _session_lock:
@@ -69,13 +68,6 @@ class Connection:
                     service, region_name=region, endpoint_url=self.info.url, config=CLIENT_CONFIG
                 )
             return self._clients[region, service]
-
-    def constant(self, key: object, fetch: Callable[[], T]) -> T:
-        """Return a response that doesn't change while the region runs, and fetch it only once."""
-        if key not in self._constants:
-            self._constants[key] = fetch()
-        value: T = self._constants[key]
-        return value
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,12 +89,20 @@ class Aws:
             response: Document = getattr(client, operation)(**plain(params))
         return response
 
-    def read_all(self, service: str, operation: str, key: str, **params: Any) -> list[Document]:
-        """Return the list `key` from all pages of a response, without recording the calls."""
+    def read_all(self, service: str, operation: str, **params: Any) -> list[Document]:
+        """Return the items from all pages of a response, without recording the calls."""
         client = self.connection.client(self.region, service)
         with _translate_errors(client, operation):
             pages = client.get_paginator(operation).paginate(**plain(params))
+            key = pages.result_keys[0].expression
             return [item for page in pages for item in page.get(key, ())]
+
+    def read_catalog(self, operation: str, **params: Any) -> list[Document]:
+        """Like `read_all`, for one of RDS's lists that don't change while the region runs. Each is fetched once."""
+        key = (self.region, operation, *params.items())
+        if key not in self.connection.catalog:
+            self.connection.catalog[key] = self.read_all("rds", operation, **params)
+        return self.connection.catalog[key]
 
     def call(self, service: str, operation: str, **params: Any) -> Document:
         """Make a call, and record it if it succeeds."""

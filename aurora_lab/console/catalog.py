@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
-from functools import partial
 from itertools import count
 
 from aurora_lab.console.aws import Aws
@@ -32,10 +31,10 @@ class ParameterGroupApi:
         return f"{self.structure}Name"
 
     def read_groups(self, aws: Aws, **params: str) -> list[Document]:
-        return aws.read_all("rds", f"describe_{self.noun}_groups", f"{self.structure}s", **params)
+        return aws.read_all("rds", f"describe_{self.noun}_groups", **params)
 
     def read_parameters(self, aws: Aws, name: str) -> list[Document]:
-        return aws.read_all("rds", f"describe_{self.noun}s", "Parameters", **{self.name_param: name})
+        return aws.read_all("rds", f"describe_{self.noun}s", **{self.name_param: name})
 
 
 PARAMETER_GROUP_APIS = {
@@ -47,15 +46,7 @@ PARAMETER_GROUP_APIS = {
 
 
 def engine_versions(aws: Aws, engine: str, *, only_default: bool = False) -> list[Document]:
-    fetch = partial(
-        aws.read_all,
-        "rds",
-        "describe_db_engine_versions",
-        "DBEngineVersions",
-        Engine=engine,
-        DefaultOnly=only_default,
-    )
-    return aws.connection.constant(("versions", engine, only_default), fetch)
+    return aws.read_catalog("describe_db_engine_versions", Engine=engine, DefaultOnly=only_default)
 
 
 def default_version(aws: Aws, engine: str) -> str:
@@ -68,9 +59,7 @@ def describe_version(aws: Aws, engine: str, version: str) -> Document:
     if version in versions:
         return versions[version]
     # An older minor version is described only by name.
-    named = aws.read_all(
-        "rds", "describe_db_engine_versions", "DBEngineVersions", Engine=engine, EngineVersion=version
-    )
+    named = aws.read_all("rds", "describe_db_engine_versions", Engine=engine, EngineVersion=version)
     return named[0] if named else versions[default_version(aws, engine)]
 
 
@@ -105,13 +94,8 @@ def unused_name(prefix: str, taken: Iterable[str]) -> str:
 
 
 def _orderable_options(aws: Aws, engine: str) -> list[Document]:
-    def fetch() -> list[Document]:
-        params = {"Engine": engine, "EngineVersion": default_version(aws, engine)}
-        return aws.read_all(
-            "rds", "describe_orderable_db_instance_options", "OrderableDBInstanceOptions", **params
-        )
-
-    return aws.connection.constant(("orderable", aws.region, engine), fetch)
+    version = default_version(aws, engine)
+    return aws.read_catalog("describe_orderable_db_instance_options", Engine=engine, EngineVersion=version)
 
 
 def _class_order(name: str) -> tuple[str, str, int]:

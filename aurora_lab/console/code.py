@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 import re
 import shlex
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
@@ -116,34 +116,21 @@ def _shorthand(value: Any) -> str:
 
 def _shell_json(value: Any) -> str:
     """Return one shell word with the value as JSON. Variables are ids and ARNs, which need no escaping in JSON."""
-    word = ""
-    literal = ""
-    for part in _json_parts(value):
-        if isinstance(part, Variable):
-            word = word + shlex.quote(literal) + _shell_scalar(part)
-            literal = ""
-        else:
-            literal += part
-    return word + shlex.quote(literal)
+    # Literal text and the names of variables alternate.
+    parts = _json_text(value).split("\0")
+    return "".join(f'"${part}"' if index % 2 else shlex.quote(part) for index, part in enumerate(parts))
 
 
-def _json_parts(value: Any) -> Iterator[str]:
+def _json_text(value: Any) -> str:
+    """Return the value as JSON, with each variable's name between two NUL characters, which JSON never contains."""
     if isinstance(value, Variable):
-        yield from ('"', value, '"')
-    elif isinstance(value, dict):
-        yield "{"
-        for index, (key, item) in enumerate(value.items()):
-            yield f"{', ' if index else ''}{json.dumps(key)}: "
-            yield from _json_parts(item)
-        yield "}"
-    elif isinstance(value, list):
-        yield "["
-        for index, item in enumerate(value):
-            yield ", " if index else ""
-            yield from _json_parts(item)
-        yield "]"
-    else:
-        yield json.dumps(value, ensure_ascii=not str(value).isprintable())
+        return f'"\0{value.name.upper()}\0"'
+    if isinstance(value, dict):
+        members = (f"{json.dumps(key)}: {_json_text(item)}" for key, item in value.items())
+        return f"{{{', '.join(members)}}}"
+    if isinstance(value, list):
+        return f"[{', '.join(map(_json_text, value))}]"
+    return json.dumps(value, ensure_ascii=not str(value).isprintable())
 
 
 def _jmespath(path: ResponsePath) -> str:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from flask import current_app, g, url_for
+from flask import current_app, g, request, url_for
 
 from aurora_lab.common.home import RegionInfo
 from aurora_lab.console.aws import NOT_RUNNING_MESSAGE, Aws, Connection
@@ -27,6 +27,12 @@ def current_connection() -> Connection:
 def current_aws() -> Aws:
     """Return the API of the Region in the request's URL, with an empty record."""
     return Aws(current_connection(), g.region)
+
+
+def matches_filter(*values: str) -> bool:
+    """Return whether one of the values contains the text of the page's filter."""
+    text = request.args.get("q", "").strip().lower()
+    return any(text in value.lower() for value in values)
 
 
 def database_url(database: Database, tab: str | None = None) -> str:

@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
+from enum import StrEnum
 from typing import Literal
 
+from aurora_lab.common.wording import pluralize
 from aurora_lab.console.aws import Aws
 from aurora_lab.console.errors import ConsoleError, NotFoundError
 from aurora_lab.console.steps import Document
@@ -26,6 +28,21 @@ ENGINE_NAMES = {
 SERVERLESS_CLASS = "db.serverless"
 
 
+class Role(StrEnum):
+    """A database's place in its tree. The values are the labels of the column Role."""
+
+    GLOBAL = "Global database"
+    PRIMARY_CLUSTER = "Primary cluster"
+    SECONDARY_CLUSTER = "Secondary cluster"
+    REGIONAL_CLUSTER = "Regional cluster"
+    REPLICA_CLUSTER = "Replica cluster"
+    WRITER = "Writer instance"
+    READER = "Reader instance"
+    PRIMARY = "Primary"
+    REPLICA = "Replica"
+    INSTANCE = "Instance"
+
+
 @dataclass(slots=True, eq=False)
 class Database:
     """A row of the page Databases."""
@@ -35,7 +52,7 @@ class Database:
     identifier: str
     arn: str
     status: str
-    role: str
+    role: Role
     document: Document
     parent: Database | None = None
     children: list[Database] = field(default_factory=list)
@@ -69,14 +86,23 @@ class Database:
 
     @property
     def is_writer(self) -> bool:
-        members = self.parent.document.get("DBClusterMembers", ()) if self.parent else ()
-        name = self.document.get("DBInstanceIdentifier")
-        return any(member["IsClusterWriter"] and member["DBInstanceIdentifier"] == name for member in members)
+        return self.role is Role.WRITER
+
+    @property
+    def owner_document(self) -> Document:
+        """Where the settings are that an Aurora instance shares with its cluster."""
+        return (self.cluster or self).document
+
+    @property
+    def port(self) -> int | None:
+        """None for an instance that has no endpoint yet."""
+        port: int | None = self.document.get("Port") or self.document.get("Endpoint", {}).get("Port")
+        return port
 
     @property
     def has_gateway(self) -> bool:
         """Whether it is reached through an internet access gateway, as with express configuration."""
-        return bool((self.cluster or self).document.get("InternetAccessGatewayEnabled"))
+        return bool(self.owner_document.get("InternetAccessGatewayEnabled"))
 
     @property
     def root(self) -> Database:
@@ -89,14 +115,14 @@ class Database:
     @property
     def location(self) -> str:
         if self.kind == "global":
-            return _count(len(self.children), "Region")
+            return pluralize(len(self.children), "Region")
         return str(self.document.get("AvailabilityZone") or self.region)
 
     @property
     def size(self) -> str:
         if self.kind != "instance":
-            return _count(len(self.children), "cluster" if self.kind == "global" else "instance")
-        capacity = (self.cluster or self).document.get("ServerlessV2ScalingConfiguration")
+            return pluralize(len(self.children), "cluster" if self.kind == "global" else "instance")
+        capacity = self.owner_document.get("ServerlessV2ScalingConfiguration")
         if self.document["DBInstanceClass"] == SERVERLESS_CLASS and capacity:
             return f"Serverless v2 ({capacity['MinCapacity']:g}–{capacity['MaxCapacity']:g} ACUs)"
         return str(self.document["DBInstanceClass"])
@@ -115,7 +141,7 @@ def walk(roots: Iterable[Database]) -> Iterator[Database]:
 
 def load_databases(aws: Aws) -> list[Database]:
     """Return the roots of the Region's tree. A global database brings its clusters in other Regions."""
-    global_documents = aws.read_all("rds", "describe_global_clusters", "GlobalClusters")
+    global_documents = aws.read_all("rds", "describe_global_clusters")
     regional = {aws.region: _load_region(aws)}
     roots = []
     for document in global_documents:
@@ -124,9 +150,7 @@ def load_databases(aws: Aws) -> list[Database]:
             continue
         identifier = document["GlobalClusterIdentifier"]
         arn = document["GlobalClusterArn"]
-        root = Database(
-            "global", aws.region, identifier, arn, document["Status"], "Global database", document
-        )
+        root = Database("global", aws.region, identifier, arn, document["Status"], Role.GLOBAL, document)
         for member in members:
             region = arn_region(member["DBClusterArn"])
             if region not in regional:
@@ -153,27 +177,27 @@ def arn_region(arn: str) -> str:
 
 def _load_region(aws: Aws) -> list[Database]:
     """Return the clusters with their instances, and the RDS instances with their read replicas."""
-    cluster_documents = aws.read_all("rds", "describe_db_clusters", "DBClusters")
+    cluster_documents = aws.read_all("rds", "describe_db_clusters")
     instances = {
         document["DBInstanceIdentifier"]: _instance(aws.region, document)
-        for document in aws.read_all("rds", "describe_db_instances", "DBInstances")
+        for document in aws.read_all("rds", "describe_db_instances")
     }
     clusters = []
     for document in cluster_documents:
         identifier = document["DBClusterIdentifier"]
         arn = document["DBClusterArn"]
-        role = "Replica cluster" if document.get("ReplicationSourceIdentifier") else "Regional cluster"
+        role = Role.REPLICA_CLUSTER if document.get("ReplicationSourceIdentifier") else Role.REGIONAL_CLUSTER
         cluster = Database("cluster", aws.region, identifier, arn, document["Status"], role, document)
         # By name and not by role, so that in a failover the roles change while the rows stay in place.
         for member in sorted(document["DBClusterMembers"], key=lambda item: item["DBInstanceIdentifier"]):
             if (instance := instances.get(member["DBInstanceIdentifier"])) is not None:
-                instance.role = "Writer instance" if member["IsClusterWriter"] else "Reader instance"
+                instance.role = Role.WRITER if member["IsClusterWriter"] else Role.READER
                 cluster.adopt(instance)
         clusters.append(cluster)
     rds_instances = [instance for instance in instances.values() if instance.is_rds_instance]
     for instance in rds_instances:
         if source := instances.get(instance.document.get("ReadReplicaSourceDBInstanceIdentifier")):
-            instance.role = "Replica"
+            instance.role = Role.REPLICA
             source.adopt(instance)
     return clusters + rds_instances
 
@@ -182,7 +206,7 @@ def _instance(region: str, document: Document) -> Database:
     replicas = document.get("ReadReplicaDBInstanceIdentifiers") or document.get(
         "ReadReplicaDBClusterIdentifiers"
     )
-    role = "Primary" if replicas else "Instance"
+    role = Role.PRIMARY if replicas else Role.INSTANCE
     identifier = document["DBInstanceIdentifier"]
     arn = document["DBInstanceArn"]
     return Database("instance", region, identifier, arn, document["DBInstanceStatus"], role, document)
@@ -196,12 +220,8 @@ def _find_member(candidates: list[Database], member: Document, global_document: 
         arn.rpartition(":")[2],
         arn,
         "unreachable",
-        "",
+        Role.REGIONAL_CLUSTER,
         {"Engine": global_document["Engine"]},
     )
-    cluster.role = "Primary cluster" if member["IsWriter"] else "Secondary cluster"
+    cluster.role = Role.PRIMARY_CLUSTER if member["IsWriter"] else Role.SECONDARY_CLUSTER
     return cluster
-
-
-def _count(number: int, noun: str) -> str:
-    return f"{number} {noun}{'' if number == 1 else 's'}"

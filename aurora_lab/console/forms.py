@@ -86,6 +86,10 @@ class Form:
         self.submit_label = submit_label
         self.description = description
 
+    def deletion_heading(self, subject: str, consequence: str) -> None:
+        self.heading(f"Delete {subject}?", "Delete", consequence)
+        self.is_destructive = True
+
     def section(self, title: str = "", *, is_folded: bool = False, columns: int = 1) -> None:
         self.sections.append(Section(title, is_folded, columns, is_in_summary=self.summary is not None))
 

@@ -21,10 +21,10 @@ from aurora_lab.console.forms import Form
 from aurora_lab.console.steps import Document
 
 SNAPSHOT_APIS = {
-    "cluster": ("db_cluster_snapshot", "DBClusterSnapshot"),
-    "instance": ("db_snapshot", "DBSnapshot"),
+    "cluster": ("db_cluster_snapshot", "DBClusterSnapshotIdentifier"),
+    "instance": ("db_snapshot", "DBSnapshotIdentifier"),
 }
-"""For each kind of source: the noun in operations' names, and the name of the structure."""
+"""For each kind of source: the noun in operations' names, and the field with a snapshot's name."""
 DERIVED_NAME_HINT = "This names the writer. The cluster will be named NAME-cluster."
 
 RestoreCluster = Callable[..., Outcome]
@@ -37,16 +37,14 @@ def take_snapshot(form: Form, aws: Aws, target: Target) -> Submit:
         source = target.database("cluster", "instance")
     else:
         source = _add_source(form, aws)
-    noun, structure = SNAPSHOT_APIS[source.kind]
-    taken = (
-        item[f"{structure}Identifier"] for item in aws.read_all("rds", f"describe_{noun}s", f"{structure}s")
-    )
+    noun, name_param = SNAPSHOT_APIS[source.kind]
+    taken = (item[name_param] for item in aws.read_all("rds", f"describe_{noun}s"))
     name = form.add(
         Text("name", "Snapshot name", catalog.unused_name(f"{source.identifier}-snapshot", taken))
     )
 
     def submit() -> Outcome:
-        snapshot = {f"{structure}Identifier": name}
+        snapshot = {name_param: name}
         aws.call("rds", f"create_{noun}", **identifier_param(source), **snapshot)
         aws.record_wait(f"{noun}_available", **snapshot)
         aws.record_wait(f"db_{source.kind}_available", **identifier_param(source))
@@ -57,16 +55,13 @@ def take_snapshot(form: Form, aws: Aws, target: Target) -> Submit:
 
 def delete_snapshot(form: Form, aws: Aws, target: Target) -> Submit:
     kind, snapshot = _find_snapshot(aws, target)
-    noun, structure = SNAPSHOT_APIS[kind]
-    name = snapshot[f"{structure}Identifier"]
-    form.heading(
-        f"Delete {name}?", "Delete", "Databases that were restored from this snapshot are not affected."
-    )
-    form.is_destructive = True
+    noun, name_param = SNAPSHOT_APIS[kind]
+    name = snapshot[name_param]
+    form.deletion_heading(name, "Databases that were restored from this snapshot are not affected.")
 
     def submit() -> Outcome:
-        aws.call("rds", f"delete_{noun}", **{f"{structure}Identifier": name})
-        aws.record_wait(f"{noun}_deleted", **{f"{structure}Identifier": name})
+        aws.call("rds", f"delete_{noun}", **{name_param: name})
+        aws.record_wait(f"{noun}_deleted", **{name_param: name})
         return Outcome(f"Deleting the snapshot {name}.", url_for("lists.snapshots"))
 
     return submit
@@ -74,7 +69,7 @@ def delete_snapshot(form: Form, aws: Aws, target: Target) -> Submit:
 
 def restore_snapshot(form: Form, aws: Aws, target: Target) -> Submit:
     kind, snapshot = _find_snapshot(aws, target)
-    snapshot_name = snapshot[f"{SNAPSHOT_APIS[kind][1]}Identifier"]
+    snapshot_name = snapshot[SNAPSHOT_APIS[kind][1]]
     description = f"This creates a new database from {snapshot_name}. The original is not changed."
     form.heading(
         "Restore snapshot", "Restore DB cluster" if kind == "cluster" else "Restore DB instance", description
@@ -151,10 +146,7 @@ def restore_to_point_in_time(form: Form, aws: Aws, target: Target) -> Submit:
 def delete_retained_backup(form: Form, aws: Aws, target: Target) -> Submit:
     backup = _find_retained_backup(aws, target.name("backup"))
     name = backup["DBClusterIdentifier"]
-    form.heading(
-        f"Delete the backup of {name}?", "Delete", "You can then no longer restore it to a point in time."
-    )
-    form.is_destructive = True
+    form.deletion_heading(f"the backup of {name}", "You can then no longer restore it to a point in time.")
 
     def submit() -> Outcome:
         aws.call(
@@ -183,17 +175,17 @@ def _add_source(form: Form, aws: Aws) -> Database:
 
 def _find_snapshot(aws: Aws, target: Target) -> tuple[str, Document]:
     kind = "instance" if target.args.get("kind") == "instance" else "cluster"
-    noun, structure = SNAPSHOT_APIS[kind]
-    params = {f"{structure}Identifier": target.name("snapshot")}
-    for snapshot in aws.read_all("rds", f"describe_{noun}s", f"{structure}s", **params):
+    noun, name_param = SNAPSHOT_APIS[kind]
+    params = {name_param: target.name("snapshot")}
+    for snapshot in aws.read_all("rds", f"describe_{noun}s", **params):
         return kind, snapshot
     raise NotFoundError(f"There is no snapshot {target.name('snapshot')}.")
 
 
 def _find_retained_backup(aws: Aws, resource_id: str) -> Document:
-    operation = "describe_db_cluster_automated_backups"
-    key = "DBClusterAutomatedBackups"
-    for backup in aws.read_all("rds", operation, key, DbClusterResourceId=resource_id):
+    for backup in aws.read_all(
+        "rds", "describe_db_cluster_automated_backups", DbClusterResourceId=resource_id
+    ):
         window = backup.get("RestoreWindow", {})
         return backup | {
             "EarliestRestorableTime": window.get("EarliestTime"),
@@ -205,10 +197,9 @@ def _find_retained_backup(aws: Aws, resource_id: str) -> Document:
 def _capture_resource_id(aws: Aws, backup: Document) -> str:
     """Look up a deleted cluster's resource id in the shown code. Several backups may have the same name."""
     operation = "describe_db_cluster_automated_backups"
-    key = "DBClusterAutomatedBackups"
     params = {"DBClusterIdentifier": backup["DBClusterIdentifier"]}
-    ids = [item["DbClusterResourceId"] for item in aws.read_all("rds", operation, key, **params)]
-    path = (key, ids.index(backup["DbClusterResourceId"]), "DbClusterResourceId")
+    ids = [item["DbClusterResourceId"] for item in aws.read_all("rds", operation, **params)]
+    path = ("DBClusterAutomatedBackups", ids.index(backup["DbClusterResourceId"]), "DbClusterResourceId")
     return aws.capture("resource_id", path, "rds", operation, **params)
 
 

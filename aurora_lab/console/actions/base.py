@@ -54,7 +54,6 @@ Action = Callable[[Form, Aws, Target], Submit]
 
 
 def add_delete_confirmation(form: Form) -> None:
-    form.is_destructive = True
     if form.add(Text("confirmation", f"To confirm, type {DELETE_CONFIRMATION}")) != DELETE_CONFIRMATION:
         form.reject("confirmation", f"Type the words {DELETE_CONFIRMATION}.")
 

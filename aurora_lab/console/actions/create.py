@@ -75,6 +75,10 @@ class _Plan:
         return "instance" if self.engine == POSTGRESQL else "cluster"
 
     @property
+    def identifier_param(self) -> str:
+        return f"DB{self.scope.title()}Identifier"
+
+    @property
     def is_aurora(self) -> bool:
         return self.engine != POSTGRESQL
 
@@ -101,11 +105,8 @@ def create_database(form: Form, aws: Aws, target: Target) -> Submit:
         instance_class = _add_size(form, aws, plan)
         form.section("Settings")
         version = _add_version(form, aws, plan)
-    noun, param = (
-        ("cluster", "DBClusterIdentifier") if plan.is_aurora else ("instance", "DBInstanceIdentifier")
-    )
     hint = "Letters, digits and hyphens, with a letter first."
-    form.add(Text(f"{plan.scope}.{param}", f"DB {noun} identifier", name, help=hint))
+    form.add(Text(f"{plan.scope}.{plan.identifier_param}", f"DB {plan.scope} identifier", name, help=hint))
     password = _add_credentials(form, plan)
     with form.preset(is_easy):
         _add_storage_and_availability(form, plan)
@@ -295,7 +296,7 @@ def _create(
     create_network: CreateNetwork,
 ) -> Outcome:
     params = _database_params(form, plan, password) | ({"Tags": tags} if tags else {})
-    identifier = params.get("DBClusterIdentifier") or params.get("DBInstanceIdentifier", "")
+    identifier = params.get(plan.identifier_param, "")
     # Without a Port, the region uses its own default, which differs if 5432 is taken on this machine.
     port = params.get("Port") or (plan.port if plan.engine == AURORA_MYSQL else aws.connection.info.port)
     with aws.rollback_on_error() as undo:
@@ -330,10 +331,10 @@ def _create(
 
 def _database_params(form: Form, plan: _Plan, password: Password | None) -> Document:
     """Return the parameters of CreateDBCluster, or of CreateDBInstance for an RDS instance."""
-    fields = form.params(plan.scope)
-    first = [name for name in ("DBClusterIdentifier", "DBInstanceIdentifier") if name in fields]
-    params: Document = {name: fields[name] for name in first} | {"Engine": plan.engine}
-    params |= {name: fields[name] for name in ("EngineVersion", "MasterUsername") if name in fields}
+    fields = form.params(plan.scope) | {"Engine": plan.engine}
+    # These come first in the shown code.
+    first = (plan.identifier_param, "Engine", "EngineVersion", "MasterUsername")
+    params = {name: fields[name] for name in first if name in fields}
     params |= {"ManageMasterUserPassword": True} if password is None else {"MasterUserPassword": password}
     params |= fields
     params["EngineLifecycleSupport"] = EXTENDED_SUPPORT + (

@@ -17,6 +17,7 @@ from aurora_lab.console.errors import NotFoundError
 from aurora_lab.console.fields import Checkbox, Checkboxes, Choice, Number, Radio, Select, Text, choices
 from aurora_lab.console.forms import Form
 from aurora_lab.console.steps import Document
+from aurora_lab.models.target_tracking import DEFAULT_COOLDOWN_SECONDS
 
 AUTO_SCALING = "application-autoscaling"
 SCALING_METRICS = (
@@ -25,7 +26,6 @@ SCALING_METRICS = (
         "RDSReaderAverageDatabaseConnections", "Average connections of Aurora Replicas", "For each reader."
     ),
 )
-DEFAULT_COOLDOWN_SECONDS = 300
 OPT_IN_LABELS = {"immediate": "Apply now", "next-maintenance": "Apply at next maintenance window"}
 
 
@@ -58,10 +58,7 @@ def create_custom_endpoint(form: Form, aws: Aws, target: Target) -> Submit:
 def delete_custom_endpoint(form: Form, aws: Aws, target: Target) -> Submit:
     cluster = target.database("cluster")
     name = target.name("endpoint_name")
-    form.heading(
-        f"Delete the endpoint {name}?", "Delete", "Its host name stops resolving. The instances remain."
-    )
-    form.is_destructive = True
+    form.deletion_heading(f"the endpoint {name}", "Its host name stops resolving. The instances remain.")
 
     def submit() -> Outcome:
         aws.call("rds", "delete_db_cluster_endpoint", DBClusterEndpointIdentifier=name)
@@ -82,9 +79,9 @@ def scalable_resource(cluster: Database) -> dict[str, str]:
 def read_scaling(aws: Aws, cluster: Database) -> tuple[Document, list[Document]]:
     """Return the cluster's scalable target, which is empty if it has none, and its policies."""
     resource = scalable_resource(cluster)
-    policies = aws.read_all(AUTO_SCALING, "describe_scaling_policies", "ScalingPolicies", **resource)
+    policies = aws.read_all(AUTO_SCALING, "describe_scaling_policies", **resource)
     params = {"ServiceNamespace": "rds", "ResourceIds": [resource["ResourceId"]]}
-    targets = aws.read_all(AUTO_SCALING, "describe_scalable_targets", "ScalableTargets", **params)
+    targets = aws.read_all(AUTO_SCALING, "describe_scalable_targets", **params)
     return targets[0] if targets else {}, policies
 
 
@@ -153,8 +150,7 @@ def put_scaling_policy(form: Form, aws: Aws, target: Target) -> Submit:
 def delete_scaling_policy(form: Form, aws: Aws, target: Target) -> Submit:
     cluster = target.database("cluster")
     name = target.name("policy")
-    form.heading(f"Delete the policy {name}?", "Delete", "The readers that it has added remain.")
-    form.is_destructive = True
+    form.deletion_heading(f"the policy {name}", "The readers that it has added remain.")
 
     def submit() -> Outcome:
         aws.call(AUTO_SCALING, "delete_scaling_policy", PolicyName=name, **scalable_resource(cluster))

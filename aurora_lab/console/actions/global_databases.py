@@ -11,7 +11,7 @@ from aurora_lab.console.actions.base import (
     record_wait_until_available,
 )
 from aurora_lab.console.aws import Aws, aws_regions
-from aurora_lab.console.databases import Database
+from aurora_lab.console.databases import Database, Role
 from aurora_lab.console.errors import ConsoleError
 from aurora_lab.console.fields import Choice, Radio, Select, Text, choices
 from aurora_lab.console.forms import Form
@@ -82,7 +82,7 @@ def add_region(form: Form, aws: Aws, target: Target) -> Submit:
 
 def change_primary(form: Form, aws: Aws, target: Target) -> Submit:
     database = target.database("global")
-    secondaries = [cluster for cluster in database.children if cluster.role == "Secondary cluster"]
+    secondaries = [cluster for cluster in database.children if cluster.role is Role.SECONDARY_CLUSTER]
     if not secondaries:
         raise ConsoleError(f"{database.identifier} has no secondary cluster. Add a Region first.")
     description = f"A secondary cluster of {database.identifier} becomes the primary, and accepts writes."

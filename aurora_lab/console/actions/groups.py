@@ -45,8 +45,7 @@ def create_parameter_group(form: Form, aws: Aws, _target: Target) -> Submit:
 def delete_parameter_group(form: Form, aws: Aws, target: Target) -> Submit:
     api = _find_api(target)
     name = target.name("group")
-    form.heading(f"Delete {name}?", "Delete", "A parameter group can be deleted if no database uses it.")
-    form.is_destructive = True
+    form.deletion_heading(name, "A parameter group can be deleted if no database uses it.")
 
     def submit() -> Outcome:
         aws.call("rds", f"delete_{api.noun}_group", **{api.name_param: name})
@@ -94,8 +93,7 @@ def edit_parameter(form: Form, aws: Aws, target: Target) -> Submit:
 
 def delete_subnet_group(form: Form, aws: Aws, target: Target) -> Submit:
     name = target.name("group")
-    form.heading(f"Delete {name}?", "Delete", "A subnet group can be deleted if no database uses it.")
-    form.is_destructive = True
+    form.deletion_heading(name, "A subnet group can be deleted if no database uses it.")
 
     def submit() -> Outcome:
         aws.call("rds", "delete_db_subnet_group", DBSubnetGroupName=name)

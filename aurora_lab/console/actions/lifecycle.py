@@ -15,7 +15,7 @@ from aurora_lab.console.actions.base import (
     record_wait_until_available,
 )
 from aurora_lab.console.aws import Aws
-from aurora_lab.console.databases import SERVERLESS_CLASS, Database
+from aurora_lab.console.databases import SERVERLESS_CLASS, Database, Role
 from aurora_lab.console.errors import ConsoleError
 from aurora_lab.console.fields import Checkbox, Text
 from aurora_lab.console.forms import Form
@@ -159,9 +159,8 @@ def create_read_replica(form: Form, aws: Aws, target: Target) -> Submit:
 
     def submit() -> Outcome:
         params = form.params("instance") | {"SourceDBInstanceIdentifier": source.identifier}
-        name = aws.call("rds", "create_db_instance_read_replica", **params)["DBInstance"][
-            "DBInstanceIdentifier"
-        ]
+        replica = aws.call("rds", "create_db_instance_read_replica", **params)["DBInstance"]
+        name = replica["DBInstanceIdentifier"]
         aws.record_wait("db_instance_available", DBInstanceIdentifier=name)
         record_wait_until_available(aws, source)
         return Outcome(f"Creating the read replica {name}.")
@@ -185,7 +184,7 @@ def promote(form: Form, aws: Aws, target: Target) -> Submit:
 
 def delete(form: Form, aws: Aws, target: Target) -> Submit:
     database = target.database("global", "cluster", "instance")
-    form.heading(f"Delete {database.identifier}?", "Delete", _deletion_consequence(database))
+    form.deletion_heading(database.identifier, _deletion_consequence(database))
     params: Document = dict(identifier_param(database))
     if database.kind == "cluster" or database.is_rds_instance:
         params |= _add_backup_choices(form, database)
@@ -216,7 +215,9 @@ def _deletion_consequence(database: Database) -> str:
 
 def _add_backup_choices(form: Form, database: Database) -> Document:
     params: Document = {"SkipFinalSnapshot": True}
-    if database.role != "Replica" and form.add(Checkbox("final_snapshot", "Create final snapshot?", True)):
+    if database.role is not Role.REPLICA and form.add(
+        Checkbox("final_snapshot", "Create final snapshot?", True)
+    ):
         name = form.add(
             Text("final_snapshot_name", "Final snapshot name", f"{database.identifier}-final-snapshot")
         )

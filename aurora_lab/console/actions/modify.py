@@ -8,7 +8,7 @@ from aurora_lab.console import catalog
 from aurora_lab.console.actions import network, settings
 from aurora_lab.console.actions.base import Outcome, Submit, Target, identifier_param
 from aurora_lab.console.aws import Aws
-from aurora_lab.console.databases import SERVERLESS_CLASS, Database
+from aurora_lab.console.databases import SERVERLESS_CLASS, Database, Role
 from aurora_lab.console.errors import ConsoleError
 from aurora_lab.console.fields import Checkbox, Checkboxes, Choice, Number, Radio, Select, Text, choices
 from aurora_lab.console.forms import Form
@@ -95,7 +95,7 @@ def _add_database_settings(form: Form, aws: Aws, database: Database) -> list[Ext
     scope = database.kind
     version, upgrade = _add_version(form, aws, database)
     extras = [upgrade]
-    if not database.has_gateway and "MasterUserSecret" not in document and database.role != "Replica":
+    if not database.has_gateway and "MasterUserSecret" not in document and database.role is not Role.REPLICA:
         password = settings.add_password(form, database.engine, "New master password")
         extras.append(lambda: {"MasterUserPassword": password} if password else {})
     if scope == "cluster":
@@ -107,13 +107,12 @@ def _add_database_settings(form: Form, aws: Aws, database: Database) -> list[Ext
     if not database.has_gateway:
         extras.append(_add_security_groups(form, aws, database))
         port_param = "Port" if scope == "cluster" else "DBPortNumber"
-        if port := document.get("Port") or document.get("Endpoint", {}).get("Port"):
+        if port := database.port:
             form.add(Number(f"{scope}.{port_param}", "Database port", port))
         is_on = document["IAMDatabaseAuthenticationEnabled"]
         form.add(Checkbox(f"{scope}.EnableIAMDatabaseAuthentication", "IAM database authentication", is_on))
     if scope == "cluster":
         form.add(Checkbox("data_api", "Enable the RDS Data API", document.get("HttpEndpointEnabled", False)))
-    if scope == "cluster":
         extras.append(_add_monitoring(form, aws, database))
     form.section("Additional configuration")
     if scope == "cluster":
@@ -163,7 +162,7 @@ def _add_monitoring(form: Form, aws: Aws, database: Database) -> ExtraParams:
     """An Aurora instance gets only the settings that its cluster doesn't impose."""
     document = database.document
     scope = database.kind
-    owner = (database.cluster or database).document
+    owner = database.owner_document
     form.section("Monitoring")
     mode = owner.get("DatabaseInsightsMode", "standard")
     if owner is document:

@@ -11,7 +11,7 @@ from aurora_lab.console.actions.settings import Undo
 from aurora_lab.console.aws import Aws
 from aurora_lab.console.context import database_url
 from aurora_lab.console.databases import Database
-from aurora_lab.console.errors import NotFoundError, RegionUnavailableError
+from aurora_lab.console.errors import NotFoundError
 from aurora_lab.console.fields import Checkboxes, Choice, Number, Radio, Select, Text, choices
 from aurora_lab.console.forms import Form
 from aurora_lab.console.steps import Document, Variable
@@ -47,8 +47,7 @@ CreateNetwork = Callable[[Undo, str, int], Network]
 
 def add_network(form: Form, aws: Aws, engine: str) -> CreateNetwork:
     subnet_groups = {
-        group["DBSubnetGroupName"]: group
-        for group in aws.read_all("rds", "describe_db_subnet_groups", "DBSubnetGroups")
+        group["DBSubnetGroupName"]: group for group in aws.read_all("rds", "describe_db_subnet_groups")
     }
     default_vpc = subnet_groups[DEFAULT_GROUP]["VpcId"]
     other_vpcs = sorted({group["VpcId"] for group in subnet_groups.values()} - {default_vpc})
@@ -99,7 +98,7 @@ def add_network(form: Form, aws: Aws, engine: str) -> CreateNetwork:
 def read_security_groups(aws: Aws, vpc_id: str) -> dict[str, Document]:
     """Return a VPC's security groups by name."""
     filters = [{"Name": "vpc-id", "Values": [vpc_id]}]
-    groups = aws.read_all("ec2", "describe_security_groups", "SecurityGroups", Filters=filters)
+    groups = aws.read_all("ec2", "describe_security_groups", Filters=filters)
     return {group["GroupName"]: group for group in groups}
 
 
@@ -122,19 +121,15 @@ def read_subnet_group(aws: Aws, document: Document) -> Document:
     group = document.get("DBSubnetGroup") or DEFAULT_GROUP
     if isinstance(group, dict):
         return group
-    return aws.read_all("rds", "describe_db_subnet_groups", "DBSubnetGroups", DBSubnetGroupName=group)[0]
+    return aws.read_all("rds", "describe_db_subnet_groups", DBSubnetGroupName=group)[0]
 
 
 def blocked_reasons(aws: Aws, database: Database) -> list[str]:
     """Return the region's explanations of which inbound rule a database lacks. AWS has no API for this."""
-    try:
-        reasons = client.read_blocked_instances(aws.connection.info, aws.region)
-    except client.RegionError as error:
-        raise RegionUnavailableError(str(error)) from error
+    reasons = client.read_blocked_instances(aws.connection.info, aws.region)
     instances = database.document.get("DBClusterMembers", [database.document])
-    return list(
-        dict.fromkeys(filter(None, (reasons.get(item.get("DBInstanceIdentifier")) for item in instances)))
-    )
+    own_reasons = [reasons.get(item.get("DBInstanceIdentifier")) for item in instances]
+    return list(dict.fromkeys(filter(None, own_reasons)))
 
 
 def vpc_reference(aws: Aws, subnet_group: Document) -> str:
@@ -147,9 +142,8 @@ def add_inbound_rule(form: Form, aws: Aws, target: Target) -> Submit:
     database = target.database("cluster", "instance")
     subnet_group = read_subnet_group(aws, database.document)
     name = target.name("group")
-    port = database.document.get("Port") or database.document.get("Endpoint", {}).get("Port", 5432)
     form.heading("Add inbound rule", "Add rule", f"Let TCP connections in through the security group {name}.")
-    port = form.add(Number("port", "Port", port))
+    port = form.add(Number("port", "Port", database.port or 5432))
     source = form.add(
         Text("source", "Source", CLIENT_CIDR, help=f"A CIDR block. This machine is {CLIENT_CIDR}.")
     )

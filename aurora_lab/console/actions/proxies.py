@@ -6,7 +6,12 @@ from flask import url_for
 
 from aurora_lab.console.actions.base import Outcome, Submit, Target, add_delete_confirmation
 from aurora_lab.console.actions.network import Network
-from aurora_lab.console.actions.settings import create_role, policy_document
+from aurora_lab.console.actions.settings import (
+    capture_managed_secret,
+    create_login_secret,
+    create_role,
+    policy_document,
+)
 from aurora_lab.console.aws import Aws
 from aurora_lab.console.catalog import unused_name
 from aurora_lab.console.forms import Form
@@ -23,14 +28,9 @@ def create_proxy(aws: Aws, database: Document, login: LoginSecret | None, networ
     name = _unused_proxy_name(aws, f"{identifier[:MAX_NAME_LENGTH].rstrip('-')}-proxy")
     with aws.rollback_on_error() as undo:
         if login is None:
-            path = ("DBClusters", 0, "MasterUserSecret", "SecretArn")
-            secret_arn = aws.capture(
-                "secret_arn", path, "rds", "describe_db_clusters", DBClusterIdentifier=identifier
-            )
+            secret_arn = capture_managed_secret(aws, identifier)
         else:
-            secret = {"Name": f"{name}-login", "SecretString": login}
-            secret_arn = aws.capture("secret_arn", ("ARN",), "secretsmanager", "create_secret", **secret)
-            undo("secretsmanager", "delete_secret", SecretId=secret_arn, ForceDeleteWithoutRecovery=True)
+            secret_arn = create_login_secret(aws, undo, f"{name}-login", login)
         role = f"{name}-role"
         role_arn = create_role(aws, undo, role, "rds.amazonaws.com")
         policy = policy_document(Action="secretsmanager:GetSecretValue", Resource="*")
@@ -63,9 +63,7 @@ def create_proxy(aws: Aws, database: Document, login: LoginSecret | None, networ
 
 def delete_proxy(form: Form, aws: Aws, target: Target) -> Submit:
     name = target.name("proxy")
-    form.heading(
-        f"Delete {name}?", "Delete", "Its clients lose their connections. Its secret and its role remain."
-    )
+    form.deletion_heading(name, "Its clients lose their connections. Its secret and its role remain.")
     add_delete_confirmation(form)
 
     def submit() -> Outcome:
@@ -77,8 +75,8 @@ def delete_proxy(form: Form, aws: Aws, target: Target) -> Submit:
 
 def _unused_proxy_name(aws: Aws, base: str) -> str:
     """Return a name for which there is no proxy, and no role or secret that an earlier proxy has left."""
-    taken = {proxy["DBProxyName"] for proxy in aws.read_all("rds", "describe_db_proxies", "DBProxies")}
-    taken |= {role["RoleName"].removesuffix("-role") for role in aws.read_all("iam", "list_roles", "Roles")}
-    secrets = aws.read_all("secretsmanager", "list_secrets", "SecretList", IncludePlannedDeletion=True)
+    taken = {proxy["DBProxyName"] for proxy in aws.read_all("rds", "describe_db_proxies")}
+    taken |= {role["RoleName"].removesuffix("-role") for role in aws.read_all("iam", "list_roles")}
+    secrets = aws.read_all("secretsmanager", "list_secrets", IncludePlannedDeletion=True)
     taken |= {secret["Name"].removesuffix("-login") for secret in secrets}
     return unused_name(base, taken) if base in taken else base

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from flask import url_for
 
-from aurora_lab.console.actions.base import Outcome, Submit, Target, identifier_param
-from aurora_lab.console.actions.settings import password_variable
+from aurora_lab.console.actions.base import Outcome, Submit, Target
+from aurora_lab.console.actions.settings import capture_managed_secret, create_login_secret, password_variable
 from aurora_lab.console.aws import Aws
 from aurora_lab.console.databases import AURORA_MYSQL, Database, load_databases, walk
 from aurora_lab.console.errors import ConsoleError
@@ -60,11 +60,7 @@ def connect(form: Form, aws: Aws, target: Target) -> Submit:
                     )
                     undo("secretsmanager", "put_secret_value", SecretId=name, SecretString=previous)
                 else:
-                    params = {"Name": name, "SecretString": login}
-                    secret_arn = aws.capture(
-                        "secret_arn", ("ARN",), "secretsmanager", "create_secret", **params
-                    )
-                    undo("secretsmanager", "delete_secret", SecretId=name, ForceDeleteWithoutRecovery=True)
+                    secret_arn = create_login_secret(aws, undo, name, login)
             aws.call(
                 "rds-data",
                 "execute_statement",
@@ -83,8 +79,7 @@ def connect(form: Form, aws: Aws, target: Target) -> Submit:
 
 def capture_secret_arn(aws: Aws, cluster: Database, username: str) -> Variable:
     if _is_managed(cluster, username):
-        path = ("DBClusters", 0, "MasterUserSecret", "SecretArn")
-        return aws.capture("secret_arn", path, "rds", "describe_db_clusters", **identifier_param(cluster))
+        return capture_managed_secret(aws, cluster.identifier)
     name = _secret_name(cluster, username)
     return aws.capture("secret_arn", ("ARN",), "secretsmanager", "describe_secret", SecretId=name)
 
@@ -105,7 +100,7 @@ def _is_managed(cluster: Database, username: str) -> bool:
 
 def _stored_logins(aws: Aws, cluster: Database) -> list[str]:
     prefix = _secret_name(cluster, "")
-    names = [secret["Name"] for secret in aws.read_all("secretsmanager", "list_secrets", "SecretList")]
+    names = [secret["Name"] for secret in aws.read_all("secretsmanager", "list_secrets")]
     usernames = [name.removeprefix(prefix) for name in names if name.startswith(prefix)]
     managed = [cluster.document["MasterUsername"]] if "MasterUserSecret" in cluster.document else []
     return list(dict.fromkeys(managed + usernames))

@@ -17,7 +17,7 @@ from aurora_lab.console.actions import (
     query,
 )
 from aurora_lab.console.actions.base import Action
-from aurora_lab.console.databases import AURORA_POSTGRESQL, Database
+from aurora_lab.console.databases import AURORA_POSTGRESQL, Database, Role
 
 ACTIONS: dict[str, Action] = {
     "create-database": create.create_database,
@@ -85,7 +85,7 @@ def build_menu(database: Database) -> list[MenuItem]:
         no_reader = "" if len(database.cluster.children) > 1 else "Needs a reader"
         items = [MenuItem("failover", "Failover", busy or no_reader), MenuItem("reboot", "Reboot", busy)]
     else:
-        is_replica = database.role == "Replica"
+        is_replica = database.role is Role.REPLICA
         items = [
             MenuItem("reboot", "Reboot", busy),
             MenuItem("promote", "Promote", busy) if is_replica else None,
@@ -107,7 +107,7 @@ def _cluster_items(cluster: Database, busy: str) -> list[MenuItem | None]:
     no_backup = "" if cluster.status == "stopped" else busy
     can_be_global = cluster.engine == AURORA_POSTGRESQL
     return [
-        MenuItem("promote", "Promote", busy) if cluster.role == "Replica cluster" else None,
+        MenuItem("promote", "Promote", busy) if cluster.role is Role.REPLICA_CLUSTER else None,
         MenuItem("add-reader", "Add reader", busy or no_instance),
         MenuItem("create-clone", "Create clone", no_backup),
         MenuItem("take-snapshot", "Take snapshot", busy),

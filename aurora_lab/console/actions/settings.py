@@ -17,7 +17,7 @@ from aurora_lab.console.databases import AURORA_MYSQL, SERVERLESS_CLASS
 from aurora_lab.console.errors import ApiError
 from aurora_lab.console.fields import Checkbox, Choice, Number, Radio, Secret, Select, Text, choices
 from aurora_lab.console.forms import Form
-from aurora_lab.console.steps import Document, Password
+from aurora_lab.console.steps import Document, LoginSecret, Password, Variable
 
 Undo = Callable[..., None]
 """What `Aws.rollback_on_error` yields."""
@@ -92,12 +92,10 @@ def add_capacity(form: Form, current: Document | None = None) -> None:
     form.add(Number(f"{prefix}.MaxCapacity", "Maximum capacity (ACUs)", capacity["MaxCapacity"], 0.5))
 
 
-def add_class_or_capacity(form: Form, aws: Aws, engine: str, default: str, capacity: Document | None) -> str:
+def add_class_or_capacity(form: Form, aws: Aws, engine: str, default: str, capacity: Document | None) -> None:
     """Add the size of a new cluster's instance."""
-    instance_class = add_instance_class(form, aws, engine, default)
-    if instance_class == SERVERLESS_CLASS:
+    if add_instance_class(form, aws, engine, default) == SERVERLESS_CLASS:
         add_capacity(form, capacity)
-    return instance_class
 
 
 def add_storage_type(form: Form, default: str) -> None:
@@ -178,6 +176,21 @@ def create_role(aws: Aws, undo: Undo, name: str, principal: str) -> str:
     role = aws.call("iam", "create_role", RoleName=name, AssumeRolePolicyDocument=trust)["Role"]
     undo("iam", "delete_role", RoleName=name)
     return str(role["Arn"])
+
+
+def create_login_secret(aws: Aws, undo: Undo, name: str, login: LoginSecret) -> Variable:
+    """Store a login in Secrets Manager. Return the secret's ARN."""
+    arn = aws.capture(
+        "secret_arn", ("ARN",), "secretsmanager", "create_secret", Name=name, SecretString=login
+    )
+    undo("secretsmanager", "delete_secret", SecretId=arn, ForceDeleteWithoutRecovery=True)
+    return arn
+
+
+def capture_managed_secret(aws: Aws, cluster: str) -> Variable:
+    """Return the ARN of the secret in which RDS keeps a cluster's master password."""
+    path = ("DBClusters", 0, "MasterUserSecret", "SecretArn")
+    return aws.capture("secret_arn", path, "rds", "describe_db_clusters", DBClusterIdentifier=cluster)
 
 
 def policy_document(**statement: object) -> str:

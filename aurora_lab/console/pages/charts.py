@@ -8,8 +8,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 
 from aurora_lab.console.aws import Aws
-from aurora_lab.console.databases import SERVERLESS_CLASS, Database
-from aurora_lab.console.errors import RegionUnavailableError
+from aurora_lab.console.databases import SERVERLESS_CLASS, Database, Role
 from aurora_lab.emulator.client import client
 
 RANGE_MINUTES = 10
@@ -93,7 +92,7 @@ def load_charts(aws: Aws, database: Database) -> list[Chart]:
         ]
     if database.kind == "cluster":
         sources |= {metric: [database] for metric in VOLUME_METRICS}
-        sources[GLOBAL_LAG] = [database] if database.role == "Secondary cluster" else []
+        sources[GLOBAL_LAG] = [database] if database.role is Role.SECONDARY_CLUSTER else []
         sources[VOLUME_LEFT] = [database] if database.engine == "aurora-mysql" else []
     sources |= dict.fromkeys((MEMORY, *ENGINE_METRICS.get(database.engine, ())), instances)
     sources[LOAD] = [item for item in instances if item.document.get("PerformanceInsightsEnabled")]
@@ -105,7 +104,7 @@ def load_charts(aws: Aws, database: Database) -> list[Chart]:
         math.ceil(datetime.now(UTC).timestamp() / PERIOD_SECONDS) * PERIOD_SECONDS, UTC
     )
     colors = {instance.key: index for index, instance in enumerate(instances)}
-    clock_scale = _read_clock_scale(aws)
+    clock_scale = client.read_clock_scale(aws.connection.info)
     return [
         build_chart(
             metric,
@@ -142,13 +141,6 @@ def _format_path(points: Sequence[Point], end: datetime, top: float, max_gap: ti
         commands.append(f"M{position} L{position}" if at - previous > max_gap else position)
         previous = at
     return " ".join(commands)
-
-
-def _read_clock_scale(aws: Aws) -> float:
-    try:
-        return client.read_clock_scale(aws.connection.info)
-    except client.RegionError as error:
-        raise RegionUnavailableError(str(error)) from error
 
 
 def _read(aws: Aws, metric: Metric, database: Database, end: datetime) -> list[Point]:

@@ -6,7 +6,7 @@ from flask import Blueprint, render_template, request
 
 from aurora_lab.console.actions.registry import build_menu
 from aurora_lab.console.aws import Aws
-from aurora_lab.console.context import current_aws
+from aurora_lab.console.context import current_aws, matches_filter
 from aurora_lab.console.databases import Database, load_databases, walk
 from aurora_lab.console.steps import Document
 
@@ -16,10 +16,9 @@ blueprint = Blueprint("databases", __name__)
 @blueprint.get("/databases")
 def index() -> str:
     aws = current_aws()
-    text = request.args.get("q", "").strip().lower()
     roots = load_databases(aws)
     # A match is shown with its relatives, because a role means little without them.
-    rows = list(walk(root for root in roots if any(_matches(database, text) for database in walk([root]))))
+    rows = list(walk(filter(_has_match, roots)))
     key = request.args.get("selected")
     selected = next((row for row in rows if key and row.key in (key, f"{key}:{aws.region}")), None)
     return render_template(
@@ -35,7 +34,7 @@ def index() -> str:
 
 def read_maintenance(aws: Aws) -> dict[str, list[Document]]:
     """Return the pending maintenance actions by the ARN of their resource."""
-    pending = aws.read_all("rds", "describe_pending_maintenance_actions", "PendingMaintenanceActions")
+    pending = aws.read_all("rds", "describe_pending_maintenance_actions")
     return {item["ResourceIdentifier"]: item["PendingMaintenanceActionDetails"] for item in pending}
 
 
@@ -50,8 +49,5 @@ def maintenance_label(action: Document) -> str:
     )
 
 
-def _matches(database: Database, text: str) -> bool:
-    return any(
-        text in value.lower()
-        for value in (database.identifier, database.status, database.role, database.engine)
-    )
+def _has_match(root: Database) -> bool:
+    return any(matches_filter(row.identifier, row.status, row.role, row.engine) for row in walk([root]))

@@ -39,6 +39,7 @@ def action(action: str) -> ResponseReturnValue:
     aws = current_aws()
     form = Form(request.form, is_refresh=step == "refresh")
     submit = ACTIONS[action](form, aws, Target(aws, request.args))
+    section = SECTIONS.get(action, "databases.index")
     page = {
         "title": form.title,
         "action": action,
@@ -46,10 +47,9 @@ def action(action: str) -> ResponseReturnValue:
         "is_review": False,
         "error": None,
         "code": None,
+        "section_endpoint": section,
+        "cancel_url": url_for("databases.index" if action == "query" else section),
     }
-    section = SECTIONS.get(action, "databases.index")
-    cancel_url = url_for("databases.index" if action == "query" else section)
-    page |= {"section_endpoint": section, "cancel_url": cancel_url}
     if step == "refresh":
         return render_template("form.html", **page)
     try:

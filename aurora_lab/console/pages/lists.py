@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from flask import Blueprint, render_template, request, url_for
+from flask import Blueprint, render_template, url_for
 
 from aurora_lab.console.actions.backups import SNAPSHOT_APIS
 from aurora_lab.console.actions.network import DEFAULT_GROUP
 from aurora_lab.console.aws import Aws
 from aurora_lab.console.catalog import PARAMETER_GROUP_APIS
-from aurora_lab.console.context import action_url, current_aws
+from aurora_lab.console.context import action_url, current_aws, matches_filter
 from aurora_lab.console.databases import ENGINE_NAMES
 from aurora_lab.console.pages.panels import Buttons, Copyable, Link, Panel, Status, events_panel
 from aurora_lab.console.steps import Document
@@ -31,10 +31,10 @@ class Snapshot:
 
 
 def read_snapshots(aws: Aws, kind: str) -> list[Snapshot]:
-    noun, structure = SNAPSHOT_APIS[kind]
+    noun, name_param = SNAPSHOT_APIS[kind]
     source_key = "DBClusterIdentifier" if kind == "cluster" else "DBInstanceIdentifier"
-    documents = aws.read_all("rds", f"describe_{noun}s", f"{structure}s")
-    return [Snapshot(kind, item[f"{structure}Identifier"], item[source_key], item) for item in documents]
+    documents = aws.read_all("rds", f"describe_{noun}s")
+    return [Snapshot(kind, item[name_param], item[source_key], item) for item in documents]
 
 
 def snapshots_panel(
@@ -64,7 +64,7 @@ def snapshots() -> str:
         item
         for kind in SNAPSHOT_APIS
         for item in read_snapshots(aws, kind)
-        if _matches(item.name, item.source)
+        if matches_filter(item.name, item.source)
     ]
     manual = [item for item in items if item.document["SnapshotType"] == "manual"]
     return _render(
@@ -83,8 +83,8 @@ def automated_backups() -> str:
     current: list[Sequence[object]] = []
     retained: list[Sequence[object]] = []
     for backup in (
-        *aws.read_all("rds", "describe_db_cluster_automated_backups", "DBClusterAutomatedBackups"),
-        *aws.read_all("rds", "describe_db_instance_automated_backups", "DBInstanceAutomatedBackups"),
+        *aws.read_all("rds", "describe_db_cluster_automated_backups"),
+        *aws.read_all("rds", "describe_db_instance_automated_backups"),
     ):
         kind = "cluster" if "DBClusterIdentifier" in backup else "instance"
         name = backup[f"DB{kind.capitalize()}Identifier"]
@@ -93,7 +93,7 @@ def automated_backups() -> str:
         args = {"backup": backup["DbClusterResourceId"]} if is_retained else {kind: name}
         links = [Link("Restore to point in time", action_url("restore-to-point-in-time", None, **args), name)]
         links += [Link("Delete", action_url("delete-backup", None, **args), name)] if is_retained else []
-        if _matches(name):
+        if matches_filter(name):
             row = (name, window.get("EarliestTime"), window.get("LatestTime"), Buttons(links))
             (retained if is_retained else current).append(row)
     columns = ("Database", "Earliest restorable time", "Latest restorable time", "")
@@ -121,8 +121,8 @@ def proxies() -> str:
             Copyable(proxy["Endpoint"]),
             Buttons([Link("Delete", action_url("delete-proxy", proxy=name), name)]),
         )
-        for proxy in current_aws().read_all("rds", "describe_db_proxies", "DBProxies")
-        if _matches(name := proxy["DBProxyName"])
+        for proxy in current_aws().read_all("rds", "describe_db_proxies")
+        if matches_filter(name := proxy["DBProxyName"])
     ]
     empty = "No proxies. To get one, select Create an RDS Proxy when you create a database."
     return _render("Proxies", Panel("proxies", "", ("Name", "Status", "Endpoint", ""), rows, empty=empty))
@@ -141,8 +141,8 @@ def subnet_groups() -> str:
                 else [Link("Delete", action_url("delete-subnet-group", group=name), name)]
             ),
         )
-        for group in current_aws().read_all("rds", "describe_db_subnet_groups", "DBSubnetGroups")
-        if _matches(name := group["DBSubnetGroupName"])
+        for group in current_aws().read_all("rds", "describe_db_subnet_groups")
+        if matches_filter(name := group["DBSubnetGroupName"])
     ]
     return _render(
         "Subnet groups", Panel("subnet-groups", "", ("Name", "VPC", "Availability Zones", ""), rows)
@@ -158,7 +158,7 @@ def parameter_groups() -> str:
             name = group[api.name_param]
             delete = Link("Delete", action_url("delete-parameter-group", kind=kind, group=name), name)
             link = Link(name, url_for(".parameters", kind=kind, name=name))
-            if _matches(name):
+            if matches_filter(name):
                 buttons = Buttons([] if _is_default_group(name) else [delete])
                 rows.append((link, api.label, group["DBParameterGroupFamily"], group["Description"], buttons))
     columns = ("Name", "Type", "Family", "Description", "")
@@ -172,7 +172,9 @@ def parameter_groups() -> str:
 @blueprint.get("/parameter-groups/<any(cluster, instance):kind>/<name>")
 def parameters(kind: str, name: str) -> str:
     api = PARAMETER_GROUP_APIS[kind]
-    matches = [item for item in api.read_parameters(current_aws(), name) if _matches(item["ParameterName"])]
+    matches = [
+        item for item in api.read_parameters(current_aws(), name) if matches_filter(item["ParameterName"])
+    ]
     matches.sort(key=lambda item: (item.get("Source") != "user", item["ParameterName"]))
     rows = []
     for item in matches[:MAX_PARAMETERS]:
@@ -197,8 +199,8 @@ def parameters(kind: str, name: str) -> str:
 
 @blueprint.get("/events")
 def events() -> str:
-    recent = current_aws().read_all("rds", "describe_events", "Events", Duration=EVENT_MINUTES)
-    matches = [event for event in recent if _matches(event["SourceIdentifier"], event["Message"])]
+    recent = current_aws().read_all("rds", "describe_events", Duration=EVENT_MINUTES)
+    matches = [event for event in recent if matches_filter(event["SourceIdentifier"], event["Message"])]
     return _render("Events", events_panel("Last 24 hours", matches, with_source=True))
 
 
@@ -217,12 +219,6 @@ def _render(
     return render_template(
         "list.html", title=title, panels=panels, action=action, parent=parent, interval=interval_ms
     )
-
-
-def _matches(*values: str) -> bool:
-    """Return whether one of the values contains the text of the page's filter."""
-    text = request.args.get("q", "").strip().lower()
-    return any(text in value.lower() for value in values)
 
 
 def _is_default_group(name: str) -> bool:

@@ -34,7 +34,10 @@ def _connectivity(aws: Aws, database: Database) -> list[Panel]:
     if database.kind == "cluster":
         host = document["Endpoint"]
         port = document["Port"]
-        rows = [_endpoint_row(database, item) for item in _read_endpoints(aws, database)]
+        endpoints = aws.read_all(
+            "rds", "describe_db_cluster_endpoints", DBClusterIdentifier=database.identifier
+        )
+        rows = [_endpoint_row(database, item) for item in endpoints]
         actions = [Link("Create custom endpoint", action_url("create-endpoint", database))]
     elif "Endpoint" in document:
         host = document["Endpoint"]["Address"]
@@ -44,16 +47,11 @@ def _connectivity(aws: Aws, database: Database) -> list[Panel]:
     else:
         return [Panel("endpoints", "Endpoints", ["Endpoint name"], empty="The instance has no endpoint yet.")]
     columns = ("Endpoint name", "Status", "Type", "Port", "")
-    panels = [
+    return [
         Panel("endpoints", "Endpoints", columns, rows, actions=actions),
         _connect_panel(database, host, port),
+        Panel("network", "Networking", facts=_network_facts(aws, database)),
     ]
-    return [*panels, Panel("network", "Networking", facts=_network_facts(aws, database))]
-
-
-def _read_endpoints(aws: Aws, cluster: Database) -> list[Document]:
-    params = {"DBClusterIdentifier": cluster.identifier}
-    return aws.read_all("rds", "describe_db_cluster_endpoints", "DBClusterEndpoints", **params)
 
 
 def _endpoint_row(cluster: Database, endpoint: Document) -> tuple[object, ...]:
@@ -72,7 +70,7 @@ def _endpoint_row(cluster: Database, endpoint: Document) -> tuple[object, ...]:
 
 
 def _connect_panel(database: Database, host: str, port: int) -> Panel:
-    owner = (database.cluster or database).document
+    owner = database.owner_document
     user = owner["MasterUsername"]
     name = owner.get("DatabaseName") or owner.get("DBName")
     if database.engine == AURORA_MYSQL:
@@ -82,29 +80,17 @@ def _connect_panel(database: Database, host: str, port: int) -> Panel:
     else:
         command = shlex.join(["psql", "-h", host, "-p", str(port), "-U", user, "-d", name or "postgres"])
     if database.has_gateway:
-        token = [
-            "aws",
-            "rds",
-            "generate-db-auth-token",
-            "--hostname",
-            host,
-            "--port",
-            str(port),
-            "--username",
-            user,
-        ]
-        command = f'PGPASSWORD="$({shlex.join([*token, "--region", database.region])})" {command}'
+        token = (
+            f"aws rds generate-db-auth-token --hostname {shlex.quote(host)} --port {port} "
+            f"--username {shlex.quote(user)} --region {shlex.quote(database.region)}"
+        )
+        command = f'PGPASSWORD="$({token})" {command}'
     facts: dict[str, object] = {"Command": Copyable(command, "connect-command")}
     if "MasterUserSecret" in owner:
-        secret = [
-            "--secret-id",
-            owner["MasterUserSecret"]["SecretArn"],
-            "--query",
-            "SecretString",
-            "--output",
-            "text",
-        ]
-        facts["Password"] = Copyable(shlex.join(["aws", "secretsmanager", "get-secret-value", *secret]))
+        secret = shlex.quote(owner["MasterUserSecret"]["SecretArn"])
+        facts["Password"] = Copyable(
+            f"aws secretsmanager get-secret-value --secret-id {secret} --query SecretString --output text"
+        )
     has_tokens = owner.get("IAMDatabaseAuthenticationEnabled")
     return Panel(
         "connect",
@@ -130,9 +116,7 @@ def _network_facts(aws: Aws, database: Database) -> dict[str, object]:
 
 
 def security_group_panels(aws: Aws, database: Database) -> list[Panel]:
-    groups = {
-        group["GroupId"]: group for group in aws.read_all("ec2", "describe_security_groups", "SecurityGroups")
-    }
+    groups = {group["GroupId"]: group for group in aws.read_all("ec2", "describe_security_groups")}
     panels = []
     for membership in database.document.get("VpcSecurityGroups", ()):
         group_id = membership["VpcSecurityGroupId"]
@@ -142,23 +126,13 @@ def security_group_panels(aws: Aws, database: Database) -> list[Panel]:
             )
             continue
         name = groups[group_id]["GroupName"]
-        rows = [
-            (
-                rule.protocol,
-                rule.ports,
-                f"Members of {groups[rule.source]['GroupName']}" if rule.source in groups else rule.source,
-                Buttons(
-                    [
-                        Link(
-                            "Remove",
-                            action_url("remove-inbound-rule", database, group=name, rule=rule.key),
-                            rule.key,
-                        )
-                    ]
-                ),
+        rows = []
+        for rule in inbound_rules(groups[group_id]):
+            source = (
+                f"Members of {groups[rule.source]['GroupName']}" if rule.source in groups else rule.source
             )
-            for rule in inbound_rules(groups[group_id])
-        ]
+            url = action_url("remove-inbound-rule", database, group=name, rule=rule.key)
+            rows.append((rule.protocol, rule.ports, source, Buttons([Link("Remove", url, rule.key)])))
         panels.append(
             Panel(
                 group_id,
@@ -175,7 +149,7 @@ def security_group_panels(aws: Aws, database: Database) -> list[Panel]:
 
 def _logs_and_events(aws: Aws, database: Database) -> list[Panel]:
     source = {"SourceType": f"db-{database.kind}", "SourceIdentifier": database.identifier}
-    events = aws.read_all("rds", "describe_events", "Events", **source, Duration=RECENT_EVENT_MINUTES)
+    events = aws.read_all("rds", "describe_events", **source, Duration=RECENT_EVENT_MINUTES)
     recent = events_panel("Recent events", events, with_source=False)
     if database.kind == "cluster":
         return [_scaling_panel(aws, database), recent]
@@ -188,9 +162,7 @@ def _logs_and_events(aws: Aws, database: Database) -> list[Panel]:
             datetime.fromtimestamp(file["LastWritten"] / 1000, UTC),
             f"{file['Size'] / 1000:,.1f} kB",
         )
-        for file in aws.read_all(
-            "rds", "describe_db_log_files", "DescribeDBLogFiles", DBInstanceIdentifier=database.identifier
-        )
+        for file in aws.read_all("rds", "describe_db_log_files", DBInstanceIdentifier=database.identifier)
     ]
     return [Panel("logs", "Logs", ("Name", "Last written", "Size"), rows[::-1], empty="No logs yet."), recent]
 
@@ -231,7 +203,7 @@ def _scaling_panel(aws: Aws, cluster: Database) -> Panel:
 
 def _configuration(_aws: Aws, database: Database) -> list[Panel]:
     document = database.document
-    owner = (database.cluster or database).document
+    owner = database.owner_document
     storage = owner.get("StorageType") or "aurora"
     common = {
         "Engine": ENGINE_NAMES.get(database.engine, database.engine),
@@ -306,22 +278,15 @@ def _instance_facts(instance: Database) -> dict[str, object]:
 
 def _maintenance(aws: Aws, database: Database) -> list[Panel]:
     document = database.document
-    rows = [
-        (
-            action.get("Description") or action["Action"],
-            maintenance_label(action),
-            Buttons(
-                [
-                    Link(
-                        label,
-                        action_url("apply-maintenance", database, maintenance=action["Action"], when=when),
-                    )
-                    for when, label in OPT_IN_LABELS.items()
-                ]
-            ),
+    rows = []
+    for action in read_maintenance(aws).get(database.arn, ()):
+        links = [
+            Link(label, action_url("apply-maintenance", database, maintenance=action["Action"], when=when))
+            for when, label in OPT_IN_LABELS.items()
+        ]
+        rows.append(
+            (action.get("Description") or action["Action"], maintenance_label(action), Buttons(links))
         )
-        for action in read_maintenance(aws).get(database.arn, ())
-    ]
     facts = {
         "Auto minor version upgrade": document.get("AutoMinorVersionUpgrade", False),
         "Maintenance window (UTC)": document["PreferredMaintenanceWindow"],
