@@ -55,7 +55,8 @@ def add_cost_estimate(
 
 
 def _label(line: LineItem) -> str:
-    label = line.what if line.what.startswith("db.") else line.what[0].upper() + line.what[1:]
+    is_instance_class = line.price.unit == "hour"
+    label = line.what if is_instance_class else line.what[0].upper() + line.what[1:]
     return f"{label} ({len(line.instances)} instances)" if len(line.instances) > 1 else label
 
 

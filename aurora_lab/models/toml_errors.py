@@ -73,4 +73,6 @@ def format_value(value: object) -> str:
 
 def _quote_line(text: str, number: int) -> str:
     line = " ".join(text.split("\n")[number - 1].split())
-    return f"line {number}: `{line[:MAX_LINE_CHARS]}{'…' * (len(line) > MAX_LINE_CHARS)}`"
+    if len(line) > MAX_LINE_CHARS:
+        line = f"{line[:MAX_LINE_CHARS]}…"
+    return f"line {number}: `{line}`"
