@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import platform
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +12,7 @@ import docker.errors  # type: ignore[import-not-found]
 import requests.exceptions
 from docker.types import Mount  # type: ignore[import-not-found]
 from testcontainers.core.config import testcontainers_config
+from testcontainers.core.container import DockerContainer
 from testcontainers.core.docker_client import DockerClient, get_docker_host
 
 from aurora_lab.emulator.runtime import probe
@@ -100,16 +101,45 @@ def clone_client(client: Any, seconds: float) -> Any:
         return DockerClient(**client_options(seconds), version=client.api.api_version).client
 
 
-def isolation_options(root: Path, user: str) -> dict[str, Any]:
-    """Return the options that mount the cluster's folder under the same path and drop all privileges."""
-    return {
+def configure_container(
+    image: str, name: str, script: str, root: Path, labels: Mapping[str, object], **options: Any
+) -> DockerContainer:
+    """Return a container that runs a shell script without privileges, and is removed when that ends.
+
+    The cluster's folder `root` is mounted under the same path, and becomes a label. `options` are Docker's.
+    """
+    container = DockerContainer(image, docker_client_kw=client_options())
+    container.with_name(name).with_command(["-c", script])
+    return container.with_kwargs(
+        entrypoint=["/bin/sh"],
+        labels={LABEL_PREFIX + key: str(value) for key, value in {**labels, "root": root}.items()},
+        auto_remove=True,
         # A bind mount fails if the folder is missing, whereas a volume would create an empty one.
-        "mounts": [Mount(str(root), str(root), type="bind")],
-        "user": user,
-        "cap_drop": ["ALL"],
+        mounts=[Mount(str(root), str(root), type="bind")],
+        cap_drop=["ALL"],
         # SELinux would deny a container files that aren't labeled for it.
-        "security_opt": ["no-new-privileges", "label=disable"],
-    }
+        security_opt=["no-new-privileges", "label=disable"],
+        **options,
+    )
+
+
+def start_container(container: DockerContainer) -> str:
+    """Start a container and return its id. Raises RequestRejectedError, RuntimeUnavailableError."""
+    # This closes only the container object's client. The container keeps running.
+    with contextlib.closing(container.get_docker_client().client), translate_errors():
+        return container.start().get_container_id()
+
+
+def remove_failed_container(client: Any, container: DockerContainer) -> None:
+    """Remove a container that could not be started, if it was created at all."""
+    with contextlib.suppress(Exception):
+        client.api.remove_container(container.get_container_id(), force=True)
+
+
+def list_containers(client: Any, **filters: str) -> list[dict[str, Any]]:
+    """Return the engine's entries for the matching containers, running or not."""
+    with translate_errors():
+        return list(client.api.containers(all=True, filters=filters))
 
 
 def matches_local_platform(client: Any) -> bool:

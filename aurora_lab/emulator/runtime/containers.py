@@ -129,7 +129,9 @@ class ContainerRuntime(files.ServerFiles):
 
     def find(self, spec: ServerSpec) -> ContainerServer | None:
         spec = processes.resolve_spec_paths(spec)
-        for container in self._list_containers(f"{LABEL_PREFIX}data={spec.data}"):
+        for container in container_engine.list_containers(
+            self._client, label=f"{LABEL_PREFIX}data={spec.data}"
+        ):
             server = self._server_from_container(container)
             if server.is_running():
                 return server
@@ -149,7 +151,7 @@ class ContainerRuntime(files.ServerFiles):
         """
         below = below.resolve()
         servers: list[Server] = []
-        for container in self._list_containers(f"{LABEL_PREFIX}role=server"):
+        for container in container_engine.list_containers(self._client, label=f"{LABEL_PREFIX}role=server"):
             data = Path(container["Labels"][f"{LABEL_PREFIX}data"])
             if not data.is_relative_to(below):
                 continue
@@ -205,55 +207,48 @@ class ContainerRuntime(files.ServerFiles):
         while True:
             container = self._configure_container(spec)
             try:
-                with container_engine.translate_errors():
-                    container.start()
-                return self._server_handle(spec, container.get_container_id())
+                return self._server_handle(spec, container_engine.start_container(container))
             except container_engine.RequestRejectedError as error:
                 message = error.engine_message
                 if container_engine.is_name_conflict(message) and not timeout.expired():
                     self._free_container_name(spec)
                     continue
-                self._remove_failed_container(container)
+                container_engine.remove_failed_container(self._client, container)
                 if "address already in use" in message or "port is already allocated" in message:
                     raise ServerStartError(startup_failure_message(spec)) from error
                 raise ServerStartError(
                     f"The container for PostgreSQL {spec.name} could not start: {files.add_disk_full_advice(message)}."
                 ) from error
-            finally:
-                # This closes only the container object's client. The server keeps running.
-                container.get_docker_client().client.close()
 
     def _configure_container(self, spec: ServerSpec) -> DockerContainer:
         # The server's output goes to the log next to its data directory, as in the embedded runtime.
         shell = f"exec postgres {shlex.join(spec.postgres_arguments('*'))} >>{shlex.quote(str(spec.log_file))} 2>&1"
-        container = DockerContainer(self.image.identifier, docker_client_kw=container_engine.client_options())
-        container.with_name(spec.name).with_command(["-c", shell])
+        container = container_engine.configure_container(
+            self.image.identifier,
+            spec.name,
+            shell,
+            spec.root,
+            labels={
+                "role": "server",
+                "home": self.home,
+                "name": spec.name,
+                "data": spec.data,
+                "port": spec.port,
+            },
+            user=self.user.uid_and_gid,
+            network=self._network,
+            stop_signal="SIGINT",
+            shm_size=_SHM_SIZE,
+        )
         container.with_envs(HOME=str(spec.root), LC_ALL="C")
         # testcontainers' `with_bind_ports` can't bind to loopback.
         ports: dict[str, Any] = container.ports
         ports[f"{spec.port}/tcp"] = (HOST, spec.port)
-        return container.with_kwargs(
-            entrypoint=["/bin/sh"],
-            network=self._network,
-            labels={
-                f"{LABEL_PREFIX}role": "server",
-                f"{LABEL_PREFIX}home": str(self.home),
-                f"{LABEL_PREFIX}name": spec.name,
-                f"{LABEL_PREFIX}root": str(spec.root),
-                f"{LABEL_PREFIX}data": str(spec.data),
-                f"{LABEL_PREFIX}port": str(spec.port),
-            },
-            stop_signal="SIGINT",
-            shm_size=_SHM_SIZE,
-            auto_remove=True,
-            **container_engine.isolation_options(spec.root, f"{self.user.uid}:{self.user.gid}"),
-        )
+        return container
 
     def _free_container_name(self, spec: ServerSpec) -> None:
         """Kill this server's previous container, and wait until its name is free."""
-        with container_engine.translate_errors():
-            containers = self._client.api.containers(all=True, filters={"name": f"^/{spec.name}$"})
-        for container in containers:
+        for container in container_engine.list_containers(self._client, name=f"^/{spec.name}$"):
             if container["Labels"].get(f"{LABEL_PREFIX}data") != str(spec.data):
                 raise ServerStartError(
                     f"Another container is using the name {spec.name}, which this server needs. "
@@ -262,15 +257,6 @@ class ContainerRuntime(files.ServerFiles):
             server = self._server_handle(spec, container["Id"])
             server.kill()
             server.wait_removed()
-
-    def _remove_failed_container(self, container: DockerContainer) -> None:
-        """Remove a container that could not be started."""
-        with contextlib.suppress(Exception):
-            self._client.api.remove_container(container.get_container_id(), force=True)
-
-    def _list_containers(self, label: str) -> list[dict[str, Any]]:
-        with container_engine.translate_errors():
-            return list(self._client.api.containers(all=True, filters={"label": label}))
 
     def _remove_orphans(self) -> None:
         """Remove the tool containers of dead processes and the networks of deleted homes, across all homes."""
@@ -289,7 +275,9 @@ class ContainerRuntime(files.ServerFiles):
         home = str(self.home)
         servers = [
             self._server_from_container(container)
-            for container in self._list_containers(f"{LABEL_PREFIX}role=server")
+            for container in container_engine.list_containers(
+                self._client, label=f"{LABEL_PREFIX}role=server"
+            )
             if container["Labels"][f"{LABEL_PREFIX}home"] == home
         ]
         if self._zones.has_containers() or any(server.is_running() for server in servers):

@@ -80,6 +80,11 @@ class ServerUser:
             return cls(NOBODY, NOBODY, drop_privileges=True)
         return cls(os.geteuid(), os.getegid(), drop_privileges=False)
 
+    @property
+    def uid_and_gid(self) -> str:
+        """The user in the form that container engines take."""
+        return f"{self.uid}:{self.gid}"
+
     def wrap_command(self, command: list[str]) -> list[str]:
         """Return a command that runs as this user when `subprocess` also gets `popen_options`."""
         return [*_setpriv_prefix(self.uid, self.gid), *command] if self.drop_privileges else command

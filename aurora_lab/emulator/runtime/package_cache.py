@@ -28,7 +28,7 @@ from time import time
 from typing import NamedTuple
 
 import platformdirs
-from filelock import FileLock
+from filelock import BaseFileLock, FileLock
 
 from aurora_lab.emulator.runtime import downloads, ownership
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
@@ -114,18 +114,18 @@ def _fallback_cache_folder() -> Path:
     return folder
 
 
-def _postgres_path(folder: Path, version: str) -> Path:
-    """Return the path of a version in the cache `folder`.
+def install_path(folder: Path, package: str) -> Path:
+    """Return the path of a package, such as `postgresql-17.10`, in the cache `folder`.
 
-    The name depends on `folder`, because PostgreSQL finds its time zones only at the original path. After the cache
-    is moved, the version is downloaded again.
+    The name depends on `folder`, because conda's packages have their installation path written into them. After the
+    cache is moved, the package is downloaded again.
     """
-    return folder / "packages" / f"postgresql-{version}-{hashlib.sha256(os.fsencode(folder)).hexdigest()[:6]}"
+    return folder / "packages" / f"{package}-{hashlib.sha256(os.fsencode(folder)).hexdigest()[:6]}"
 
 
 def find_cached_postgres(version: str) -> Path | None:
     """Return the folder with the `bin` and `lib` of a version, if it has been downloaded."""
-    paths = (_postgres_path(folder, version) for folder in (cache_folder(), SHARED_CACHE))
+    paths = (install_path(folder, f"postgresql-{version}") for folder in (cache_folder(), SHARED_CACHE))
     return next((path for path in paths if path.is_dir()), None)
 
 
@@ -140,10 +140,9 @@ def _find_legacy_postgres(version: str) -> Path | None:
 
 def ensure_postgres(version: str) -> Path:
     """Return the folder of a version, downloading it if needed. Raises RuntimeUnavailableError."""
-    target = _postgres_path(cache_folder(), version)
+    target = install_path(cache_folder(), f"postgresql-{version}")
     try:
-        create_parent_folders(target)
-        with FileLock(target.with_name(f".{target.name}.lock")):  # another process may be downloading it
+        with install_lock(target):
             legacy = _find_legacy_postgres(version)
             if cached := find_cached_postgres(version) or (legacy if has_recent_download_failure() else None):
                 return cached
@@ -167,17 +166,20 @@ def create_parent_folders(target: Path) -> None:
         folder.chmod(0o755)
 
 
+def install_lock(target: Path) -> BaseFileLock:
+    """Return the lock that keeps two processes from downloading `target` at once. Creates the folders above it."""
+    create_parent_folders(target)
+    return FileLock(target.with_name(f".{target.name}.lock"))
+
+
 def record_download_failure() -> None:
     with suppress(OSError):
-        (cache_folder() / "packages" / _FAILURE_MARKER).touch()
+        (packages_folder() / _FAILURE_MARKER).touch()
 
 
 def has_recent_download_failure() -> bool:
     with suppress(OSError):
-        return (
-            time() - (cache_folder() / "packages" / _FAILURE_MARKER).stat().st_mtime
-            < DOWNLOAD_BACKOFF_SECONDS
-        )
+        return time() - (packages_folder() / _FAILURE_MARKER).stat().st_mtime < DOWNLOAD_BACKOFF_SECONDS
     return False
 
 
@@ -299,16 +301,22 @@ def _overlay_pypi_postgres(packages: Sequence[str], staging: Path, target: Path)
 
 def _remove_unused_files(tree: Path) -> None:
     """Remove unused files, and programs that aren't PostgreSQL's."""
-    for path in [path for pattern in _UNUSED_FILES for path in tree.glob(pattern)]:
-        if path.is_dir():
-            shutil.rmtree(path)
-        else:
-            path.unlink()
+    remove_matching(tree, _UNUSED_FILES)
     for record in tree.glob("conda-meta/*.json"):
         if not _POSTGRES_PACKAGE.fullmatch(record.name):
             for name in json.loads(record.read_text(encoding="utf-8"))["files"]:
                 if name.startswith("bin/"):
                     (tree / name).unlink()
+
+
+def remove_matching(tree: Path, patterns: Iterable[str]) -> None:
+    """Remove the files and folders of a tree that match the glob patterns."""
+    for pattern in patterns:
+        for path in list(tree.glob(pattern)):
+            if path.is_dir() and not path.is_symlink():
+                shutil.rmtree(path)
+            else:
+                path.unlink()
 
 
 def deduplicate_libraries(tree: Path, packages: Path) -> None:

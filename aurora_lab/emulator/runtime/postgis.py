@@ -21,8 +21,6 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
-from filelock import FileLock
-
 from aurora_lab.emulator.runtime import package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.downloads import NoBuildError
@@ -135,8 +133,7 @@ def ensure_postgis(major: int) -> Path:
         for folder in (package_cache.cache_folder(), package_cache.SHARED_CACHE)
     )
     try:
-        package_cache.create_parent_folders(target)
-        with FileLock(target.with_name(f".{target.name}.lock")):  # another region may be downloading it
+        with package_cache.install_lock(target):
             if not target.is_dir():
                 target.unlink(missing_ok=True)  # a dangling link into root's cache
                 if os.access(shared, os.R_OK | os.X_OK):

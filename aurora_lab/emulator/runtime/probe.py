@@ -21,15 +21,20 @@ def accepts_connections(host: str, port: int, seconds: float = 1.0) -> bool:
     """
     packet = struct.pack("!ii", len(_STARTUP_PARAMETERS) + 8, _PROTOCOL_3) + _STARTUP_PARAMETERS
     try:
-        with socket.create_connection((host, port), timeout=seconds) as connection:
-            connection.settimeout(seconds)
+        with (
+            socket.create_connection((host, port), timeout=seconds) as connection,
+            connection.makefile("rb") as response,
+        ):
             connection.sendall(packet)
-            kind, body = _read_message(connection)
-    except (OSError, EOFError):
+            kind, length = struct.unpack("!ci", response.read(5))
+            body = response.read(max(0, length - 4))
+    except (OSError, struct.error):
+        return False
+    if len(body) < length - 4:
         return False
     if kind == b"E":
         return parse_sqlstate(body) != _CANNOT_CONNECT_NOW
-    return kind == b"R"
+    return bool(kind == b"R")
 
 
 def is_server_ready(spec: ServerSpec, pid: int | None = None) -> bool:
@@ -62,18 +67,3 @@ def parse_sqlstate(body: bytes) -> str:
         if field.startswith(b"C"):
             return field[1:].decode("ascii", "replace")
     return ""
-
-
-def _read_message(connection: socket.socket) -> tuple[bytes, bytes]:
-    header = _read_exactly(connection, 5)
-    return header[:1], _read_exactly(connection, max(0, struct.unpack("!i", header[1:])[0] - 4))
-
-
-def _read_exactly(connection: socket.socket, size: int) -> bytes:
-    received = b""
-    while len(received) < size:
-        chunk = connection.recv(size - len(received))
-        if not chunk:
-            raise EOFError
-        received += chunk
-    return received

@@ -51,17 +51,12 @@ def build_all_libraries(folder: Path) -> dict[Path, bytes]:
         files = rdsutils_build.compile_libraries(zig, major, _download_headers(major, folder), output)
         built |= {rdsutils.FOLDER / file.name: file for file in files}
     for system, triple in mysql_build.TARGETS.items():
-        file = built[relay.FOLDER / f"{system}.so"] = output / f"{system}.so"
-        zig(
-            ["cc", f"--target={triple}", *mysql_build.COMPILER_FLAGS, "-o", str(file), "relay.c"],
-            relay.FOLDER,
-        )
-        for name in shims.LIBRARY_NAMES:
-            file = built[shims.FOLDER / f"{name}-{system}.so"] = output / f"{name}-{system}.so"
-            zig(
-                ["cc", f"--target={triple}", *mysql_build.COMPILER_FLAGS, "-o", str(file), f"{name}.c"],
-                shims.FOLDER,
-            )
+        libraries = {relay.FOLDER / f"{system}.so": "relay.c"}
+        libraries |= {shims.FOLDER / f"{name}-{system}.so": f"{name}.c" for name in shims.LIBRARY_NAMES}
+        for target, source in libraries.items():
+            built[target] = output / target.name
+            options = [f"--target={triple}", *mysql_build.COMPILER_FLAGS, "-o", str(built[target])]
+            zig(["cc", *options, source], target.parent)
     return {target: file.read_bytes() for target, file in built.items()}
 
 

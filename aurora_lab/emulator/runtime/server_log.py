@@ -34,13 +34,17 @@ class ServerLog:
         os.close(self.descriptor)
 
 
+def read_last_bytes(log: Path, count: int) -> str:
+    """Return the end of a log as text. Raises OSError."""
+    with log.open("rb") as file:
+        file.seek(max(0, file.seek(0, os.SEEK_END) - count))
+        return file.read().decode("utf-8", "replace")
+
+
 def read_log_end(log: Path) -> str:
     """Return the last 4 kB of a log."""
     try:
-        with log.open("rb") as file:
-            file.seek(0, os.SEEK_END)
-            file.seek(max(0, file.tell() - 4096))
-            return file.read().decode("utf-8", "replace")
+        return read_last_bytes(log, 4096)
     except OSError:
         return "(no log)"
 

@@ -5,7 +5,6 @@ Starting a container for each call would take 1/3 s, whereas an exec in a runnin
 
 from __future__ import annotations
 
-import contextlib
 import hashlib
 import secrets
 import threading
@@ -13,8 +12,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
-
-from testcontainers.core.container import DockerContainer
 
 from aurora_lab.emulator.runtime import container_engine, files, processes
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ToolError
@@ -56,7 +53,7 @@ class ToolContainers:
                     execution = self._client.api.exec_create(
                         container.identifier,
                         timed_command,
-                        user=f"{self._user.uid}:{self._user.gid}",
+                        user=self._user.uid_and_gid,
                         environment=environment,
                         workdir=str(root),
                     )
@@ -83,9 +80,7 @@ class ToolContainers:
 
     def remove_orphans(self, below: Path) -> None:
         """Remove the tool containers under the folder `below` whose owning process has died."""
-        with container_engine.translate_errors():
-            containers = self._client.api.containers(all=True, filters={"label": f"{LABEL_PREFIX}role=tools"})
-        for container in containers:
+        for container in container_engine.list_containers(self._client, label=f"{LABEL_PREFIX}role=tools"):
             labels = container["Labels"]
             if Path(labels[f"{LABEL_PREFIX}root"]).is_relative_to(below) and not processes.is_owner_alive(
                 labels[f"{LABEL_PREFIX}owner"]
@@ -121,45 +116,32 @@ class ToolContainers:
     def _create_container(self, root: Path) -> str:
         digest = hashlib.sha256(str(root).encode()).hexdigest()[:12]
         # initdb and the single-user server need the user's name, but the image only knows `nobody`.
-        entry = f"servers:x:{self._user.uid}:{self._user.gid}::/:/bin/sh"
+        entry = f"servers:x:{self._user.uid_and_gid}::/:/bin/sh"
         startup_script = (
             f"id -un {self._user.uid} >/dev/null 2>&1 || echo '{entry}' >>/etc/passwd; exec sleep infinity"
         )
-        container = DockerContainer(
-            self._image.identifier, docker_client_kw=container_engine.client_options()
-        )
-        container.with_name(f"aurora-lab-tools-{digest}-{secrets.token_hex(3)}").with_command(
-            ["-c", startup_script]
-        )
-        container.with_kwargs(
-            entrypoint=["/bin/sh"],
+        container = container_engine.configure_container(
+            self._image.identifier,
+            f"aurora-lab-tools-{digest}-{secrets.token_hex(3)}",
+            startup_script,
+            root,
+            labels={"role": "tools", "owner": processes.current_owner_id()},
+            user="0:0",
             network=self._network,
-            labels={
-                f"{LABEL_PREFIX}role": "tools",
-                f"{LABEL_PREFIX}root": str(root),
-                f"{LABEL_PREFIX}owner": processes.current_owner_id(),
-            },
-            auto_remove=True,
             stop_signal="SIGKILL",
             init=False,
-            **container_engine.isolation_options(root, "0:0"),
         )
         try:
-            with container_engine.translate_errors():
-                container.start()
-                return container.get_container_id()
+            return container_engine.start_container(container)
         except container_engine.RequestRejectedError as error:
             message = error.engine_message
-            with contextlib.suppress(Exception):
-                self._client.api.remove_container(container.get_container_id(), force=True)
+            container_engine.remove_failed_container(self._client, container)
             if "bind source path does not exist" in message:
                 raise RuntimeUnavailableError(
                     f"The container engine can't see the folder {root}, because the engine is on another machine or in "
                     "a different container from the region. Use the embedded runtime (`--runtime embedded`)."
                 ) from error
             raise RuntimeUnavailableError(f"The container for tools could not start: {message}.") from error
-        finally:
-            container.get_docker_client().client.close()
 
 
 def _decode_output(output: bytes | None) -> str:

@@ -193,10 +193,7 @@ class Downloader:
 
 def _sha256(file: BinaryIO) -> str:
     file.seek(0)
-    digest = hashlib.sha256()
-    while chunk := file.read(CHUNK_BYTES):
-        digest.update(chunk)
-    return digest.hexdigest()
+    return hashlib.file_digest(file, "sha256").hexdigest()
 
 
 def urllib_transport(url: str, headers: dict[str, str], writer: ResponseWriter) -> None:

@@ -11,12 +11,10 @@ import hashlib
 import shlex
 import threading
 import time
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import psutil
-from testcontainers.core.container import DockerContainer
 
 from aurora_lab.common.timeouts import StallTimeout, wait_until
 from aurora_lab.emulator.runtime import background_tools, container_engine, files
@@ -46,16 +44,6 @@ for process in /proc/[0-9]*; do
     tr '\\0' '\\t' <$process/cmdline 2>/dev/null && echo
 done
 """
-
-
-@dataclass(frozen=True, slots=True)
-class _ContainerSettings:
-    """The settings that all zone containers of a runtime share."""
-
-    home: Path
-    image: NodeImage
-    user: files.ServerUser
-    network: str
 
 
 class RemoteBackgroundTool:
@@ -99,7 +87,10 @@ class ZoneContainers:
         self, client: Any, home: Path, image: NodeImage, user: files.ServerUser, network: str
     ) -> None:
         self._client = client
-        self._settings = _ContainerSettings(home, image, user, network)
+        self._home = home
+        self._image = image
+        self._user = user
+        self._network = network
         self._processes_visible = container_engine.are_processes_visible(client)
         self._container_ids: dict[tuple[Path, str], str] = {}
         self._lock = threading.Lock()
@@ -122,7 +113,7 @@ class ZoneContainers:
         if self._processes_visible:
             with contextlib.suppress(psutil.Error):
                 return background_tools.LocalBackgroundTool(spec.folder, psutil.Process(pid))
-        return RemoteBackgroundTool(self._client, container, self._settings.user, spec.folder)
+        return RemoteBackgroundTool(self._client, container, self._user, spec.folder)
 
     def find_tools(self, below: Path) -> dict[Path, BackgroundTool]:
         """Return the running background tools under `below`, by folder. Raises RuntimeUnavailableError."""
@@ -132,13 +123,13 @@ class ZoneContainers:
         for container in self._list_containers():
             if Path(container["Labels"][f"{LABEL_PREFIX}root"]).is_relative_to(below):
                 output = _exec_in_container(
-                    self._client, container["Id"], self._settings.user, ["sh", "-c", _LIST_PROCESSES_SCRIPT]
+                    self._client, container["Id"], self._user, ["sh", "-c", _LIST_PROCESSES_SCRIPT]
                 )
                 for line in output.splitlines():
                     folder = background_tools.parse_tool_folder(line.split("\t"))
                     if folder is not None and folder.is_relative_to(below):
                         tools[folder] = RemoteBackgroundTool(
-                            self._client, container["Id"], self._settings.user, folder
+                            self._client, container["Id"], self._user, folder
                         )
         return tools
 
@@ -153,22 +144,20 @@ class ZoneContainers:
 
     def has_containers(self) -> bool:
         """Whether this home has any zone containers. Raises RuntimeUnavailableError."""
-        home = str(self._settings.home)
+        home = str(self._home)
         return any(
             container["Labels"].get(f"{LABEL_PREFIX}home") == home for container in self._list_containers()
         )
 
     def _list_containers(self) -> list[dict[str, Any]]:
-        with container_engine.translate_errors():
-            return list(self._client.api.containers(all=True, filters={"label": f"{LABEL_PREFIX}role=place"}))
+        return container_engine.list_containers(self._client, label=f"{LABEL_PREFIX}role=place")
 
     def _exec_detached(self, container: str, spec: BackgroundToolSpec, command: list[str]) -> int:
-        user = self._settings.user
         with container_engine.translate_errors():
             execution = self._client.api.exec_create(
                 container,
                 command,
-                user=f"{user.uid}:{user.gid}",
+                user=self._user.uid_and_gid,
                 environment={"HOME": str(spec.root), "LC_ALL": "C"},
                 workdir=str(spec.root),
             )
@@ -196,44 +185,30 @@ class ZoneContainers:
 
     def _create_container(self, root: Path, zone: str) -> str:
         name = f"aurora-lab-{hashlib.sha256(str(root).encode()).hexdigest()[:12]}-{zone}"
-        settings = self._settings
         for attempt in (1, 2):
-            container = DockerContainer(
-                settings.image.identifier, docker_client_kw=container_engine.client_options()
-            )
-            container.with_name(name).with_command(["-c", "exec sleep infinity"])
-            container.with_kwargs(
-                entrypoint=["/bin/sh"],
-                network=settings.network,
-                labels={
-                    f"{LABEL_PREFIX}role": "place",
-                    f"{LABEL_PREFIX}home": str(settings.home),
-                    f"{LABEL_PREFIX}root": str(root),
-                    f"{LABEL_PREFIX}place": zone,
-                },
-                auto_remove=True,
+            container = container_engine.configure_container(
+                self._image.identifier,
+                name,
+                "exec sleep infinity",
+                root,
+                labels={"role": "place", "home": self._home, "place": zone},
+                user=self._user.uid_and_gid,
+                network=self._network,
                 stop_signal="SIGKILL",
-                **container_engine.isolation_options(root, f"{settings.user.uid}:{settings.user.gid}"),
             )
             try:
-                with container_engine.translate_errors():
-                    container.start()
-                    return str(container.get_container_id())
+                return container_engine.start_container(container)
             except container_engine.RequestRejectedError as error:
                 if not container_engine.is_name_conflict(error.engine_message) or attempt == 2:
                     raise
                 # Reuse a container that a dead region left running.
                 if container_id := self._find_reusable_container(name, root):
                     return container_id
-            finally:
-                container.get_docker_client().client.close()
         raise AssertionError("not reached")
 
     def _find_reusable_container(self, name: str, root: Path) -> str | None:
         """Return the id of this cluster's running container with that name. Remove one that isn't running."""
-        with container_engine.translate_errors():
-            containers = self._client.api.containers(all=True, filters={"name": f"^/{name}$"})
-        for container in containers:
+        for container in container_engine.list_containers(self._client, name=f"^/{name}$"):
             if container["Labels"].get(f"{LABEL_PREFIX}root") != str(root):
                 raise RuntimeUnavailableError(
                     f"Another container is using the name {name}, which this cluster needs. "
@@ -248,6 +223,6 @@ class ZoneContainers:
 def _exec_in_container(client: Any, container: str, user: files.ServerUser, command: list[str]) -> str:
     """Run a short command in a container and return its output. Raises RuntimeUnavailableError."""
     with container_engine.translate_errors():
-        execution = client.api.exec_create(container, command, user=f"{user.uid}:{user.gid}")
+        execution = client.api.exec_create(container, command, user=user.uid_and_gid)
         output: bytes = client.api.exec_start(execution["Id"])
     return output.decode("utf-8", "replace")

@@ -147,7 +147,9 @@ def test_concurrent_requests_install_postgres_once(installs: Installs) -> None:
 
 @pytest.mark.usefixtures("installs")
 def test_staging_folder_of_killed_install_is_removed(empty_cache: Path) -> None:
-    stale = empty_cache / f".{package_cache._postgres_path(empty_cache.parent, '17.10').name}.new-0123"
+    stale = (
+        empty_cache / f".{package_cache.install_path(empty_cache.parent, 'postgresql-17.10').name}.new-0123"
+    )
     stale.mkdir(parents=True)
     tree = package_cache.ensure_postgres("17.10")
     assert cached_folders(empty_cache) == [tree.name]

@@ -34,13 +34,18 @@ ls "${LOCPATH:-/usr/lib/locale}"
 test -x /usr/bin/locale && exec /usr/bin/locale -a
 """
 _CATEGORIES = {
-    **dict(enumerate(("LC_CTYPE", "LC_NUMERIC", "LC_TIME", "LC_COLLATE", "LC_MONETARY"))),
+    0: "LC_CTYPE",
+    1: "LC_NUMERIC",
+    2: "LC_TIME",
+    3: "LC_COLLATE",
+    4: "LC_MONETARY",
     5: "LC_MESSAGES/SYS_LC_MESSAGES",
-    **dict(
-        enumerate(
-            ("LC_PAPER", "LC_NAME", "LC_ADDRESS", "LC_TELEPHONE", "LC_MEASUREMENT", "LC_IDENTIFICATION"), 7
-        )
-    ),
+    7: "LC_PAPER",
+    8: "LC_NAME",
+    9: "LC_ADDRESS",
+    10: "LC_TELEPHONE",
+    11: "LC_MEASUREMENT",
+    12: "LC_IDENTIFICATION",
 }
 """The file of each category, by its number in glibc. 6 is LC_ALL, which has no file."""
 _COLLATE_AND_CTYPE_MASK = 1 << 3 | 1 << 0

@@ -18,8 +18,6 @@ from functools import cache
 from hashlib import sha256
 from pathlib import Path
 
-from filelock import FileLock
-
 from aurora_lab.emulator.runtime import ownership, package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.binaries import Binaries
@@ -141,7 +139,7 @@ def ensure_plugin_folder(binaries: Binaries) -> Path:
     """
     from aurora_lab.emulator.runtime.mysql.local_build import ensure_local_plugin  # noqa: PLC0415 - keeps startup fast
 
-    aurora = find_compiled_library("aurora") or ensure_local_plugin(package_cache.cache_folder() / "packages")
+    aurora = find_compiled_library("aurora") or ensure_local_plugin(package_cache.packages_folder())
     libraries = [library for library in (aurora, find_compiled_library("neighbours")) if library is not None]
     clone = next(
         (
@@ -155,7 +153,7 @@ def ensure_plugin_folder(binaries: Binaries) -> Path:
         raise RuntimeUnavailableError(f"the MySQL in {binaries.folder} is missing the plugin mysql_clone.so")
     inputs = [str(clone.resolve()).encode(), *(library.read_bytes() for library in libraries)]
     digest = sha256(b"\0".join(inputs)).hexdigest()[:12]
-    target = package_cache.cache_folder() / "packages" / f"mysql-plugins-{digest}"
+    target = package_cache.packages_folder() / f"mysql-plugins-{digest}"
     if not target.is_dir():
         staging = ownership.staging_path(target)
         staging.mkdir(parents=True)
@@ -177,16 +175,10 @@ def is_installed(version: str) -> bool:
 def _install_path(version: str) -> Path:
     """Return where a version is, or will be, installed. Root's downloads are shared, as in a container image."""
     private, shared = (
-        _install_path_in(folder, version)
+        package_cache.install_path(folder, f"mysql-{server_version(version)}")
         for folder in (package_cache.cache_folder(), package_cache.SHARED_CACHE)
     )
     return shared if not private.is_dir() and os.access(shared, os.R_OK | os.X_OK) else private
-
-
-def _install_path_in(folder: Path, version: str) -> Path:
-    # conda's packages have their installation path written into them.
-    digest = sha256(os.fsencode(folder)).hexdigest()[:6]
-    return folder / "packages" / f"mysql-{server_version(version)}-{digest}"
 
 
 def _ensure_downloaded(version: str) -> Path:
@@ -196,8 +188,7 @@ def _ensure_downloaded(version: str) -> Path:
     if target.is_dir():
         return target
     try:
-        package_cache.create_parent_folders(target)
-        with FileLock(target.with_name(f".{target.name}.lock")):  # another process may be downloading it
+        with package_cache.install_lock(target):
             if target.is_dir():
                 return target
             with package_cache.staging_folder(target) as staging:
@@ -215,11 +206,7 @@ def _ensure_downloaded(version: str) -> Path:
 
 
 def _remove_unused_files(tree: Path) -> None:
-    for path in [path for pattern in _UNUSED_FILES for path in tree.glob(pattern)]:
-        if path.is_dir() and not path.is_symlink():
-            shutil.rmtree(path)
-        else:
-            path.unlink()
+    package_cache.remove_matching(tree, _UNUSED_FILES)
     for program in (tree / "bin").iterdir():
         if program.name not in PROGRAMS:
             program.unlink()

@@ -7,7 +7,6 @@ its command line, and its process id in `mysqld.pid`. It is a single process wit
 from __future__ import annotations
 
 import contextlib
-import os
 import re
 import signal
 import socket
@@ -31,7 +30,7 @@ from aurora_lab.emulator.runtime.mysql.binaries import (
     ensure_mysql_binaries,
     ensure_plugin_folder,
 )
-from aurora_lab.emulator.runtime.server_log import HOST, output_tail
+from aurora_lab.emulator.runtime.server_log import HOST, output_tail, read_last_bytes
 
 POLL_SECONDS = 0.01
 PID_FILE = "mysqld.pid"
@@ -255,9 +254,8 @@ def _first_logged_error(log: Path) -> str:
 
 
 def _read_log_since_start(log: Path) -> str:
-    with contextlib.suppress(OSError), log.open("rb") as file:
-        file.seek(max(0, os.fstat(file.fileno()).st_size - 65536))
-        text = file.read().decode("utf-8", "replace")
+    with contextlib.suppress(OSError):
+        text = read_last_bytes(log, 65536)
         # MySQL 8.4 logs the first wording, and 8.0 the second.
         start_marker = "Server - start." if "Server - start." in text else "starting as process"
         return text.rpartition(start_marker)[2]

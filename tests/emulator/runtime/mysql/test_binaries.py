@@ -95,6 +95,7 @@ def test_mysql_in_shared_cache_counts_as_installed(monkeypatch: pytest.MonkeyPat
     monkeypatch.setattr(binaries.package_cache, "SHARED_CACHE", tmp_path / "root")
     version = binaries.default_version()
     assert binaries._install_path(version).is_relative_to(tmp_path / "own")
-    binaries._install_path_in(tmp_path / "root", version).mkdir(parents=True)
+    package = f"mysql-{binaries.server_version(version)}"
+    binaries.package_cache.install_path(tmp_path / "root", package).mkdir(parents=True)
     assert binaries.is_installed(version)
     assert binaries._install_path(version).is_relative_to(tmp_path / "root")
