@@ -145,6 +145,11 @@ class ClusterServers(ABC):
             folder.rename(trash)
             self.runtime.remove_tree(trash)
 
+    def kill_and_remove_data(self, name: str) -> None:
+        """Kill an instance's server, then remove its data directory."""
+        self.kill(name)
+        self.remove_data_dir(self.layout.data_dir(name))
+
     def remove_stale_files(self, *paths: Path) -> None:
         """Remove the data directories and server logs that interrupted attempts have left."""
         for path in paths:

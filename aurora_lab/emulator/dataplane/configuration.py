@@ -240,6 +240,11 @@ def parse_bool(value: str) -> bool:
     return value.strip().lower() in {"1", "on", "true", "yes", "t", "y"}
 
 
+def max_limits(first: Mapping[str, int], second: Mapping[str, int]) -> dict[str, int]:
+    """Return the higher value of each limit in `first`."""
+    return {name: max(value, second[name]) for name, value in first.items()}
+
+
 def format_json(value: object) -> str:
     """Serialize a value in the format of the data plane's state files."""
     return json.dumps(value, indent=1, sort_keys=True) + "\n"

@@ -12,7 +12,7 @@ from functools import cache
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
-from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError
+from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError, not_responding_error
 from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
 RV = TypeVar("RV")
@@ -159,9 +159,7 @@ class PostgreSqlSessions(SessionCache[AdminConnection]):
         try:
             return connect(address, options.pop("password", None) or self._password, **options)
         except psycopg.Error as error:
-            raise NotReachableError(
-                f"The server for {name} is not responding ({first_error_line(error)})."
-            ) from error
+            raise not_responding_error(name, first_error_line(error)) from error
 
     @contextmanager
     def cached_connection(
@@ -181,8 +179,7 @@ class PostgreSqlSessions(SessionCache[AdminConnection]):
             except psycopg.Error as error:
                 is_lost = connection is None or connection.broken or connection.closed
                 if is_lost:
-                    message = f"The server for {name} is not responding ({first_error_line(error)})."
-                    raise NotReachableError(message) from error
+                    raise not_responding_error(name, first_error_line(error)) from error
                 raise ClusterError(f"{name}: {first_error_line(error)}") from error
             finally:
                 if connection is not None and not connection.closed:

@@ -15,7 +15,6 @@ stream from the storage server.
 from __future__ import annotations
 
 import logging
-import os
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
@@ -34,6 +33,7 @@ from aurora_lab.emulator.dataplane.postgresql_plane import PostgreSqlPlane
 from aurora_lab.emulator.dataplane.readers import UNRECOVERABLE_REPLICATION_ERROR
 from aurora_lab.emulator.dataplane.template import parse_controldata_field
 from aurora_lab.emulator.dataplane.types import ClusterError, InstanceSpec, NotReachableError
+from aurora_lab.emulator.runtime.server_log import read_last_bytes
 
 log = logging.getLogger(__name__)
 
@@ -183,14 +183,12 @@ class GlobalPlane(PostgreSqlPlane):
     def needs_storage_rebuild(self, storage_server: str) -> bool:
         """Return whether the storage server has logged an error after which it can never stream again."""
         try:
-            with self.layout.server_log(storage_server.lower()).open("rb") as file:
-                file.seek(max(0, file.seek(0, os.SEEK_END) - SERVER_LOG_TAIL_BYTES))
-                lines = file.read().decode("utf-8", "replace").splitlines()
+            text = read_last_bytes(self.layout.server_log(storage_server.lower()), SERVER_LOG_TAIL_BYTES)
         except FileNotFoundError:
             return False
         errors = [
             line
-            for line in lines
+            for line in text.splitlines()
             if _NO_CLIENT_PREFIX in line and UNRECOVERABLE_REPLICATION_ERROR.search(line)
         ]
         if errors:
@@ -205,8 +203,7 @@ class GlobalPlane(PostgreSqlPlane):
         """Kill the storage server and remove its files. It is recreated when it next replicates."""
         with self._lock:
             name = storage_server.lower()
-            self.servers.kill(name)
-            self.servers.remove_data_dir(self.layout.data_dir(name))
+            self.servers.kill_and_remove_data(name)
             self.layout.server_log(name).unlink(missing_ok=True)
 
     def stop_writer(self, writer: str, seconds: float) -> int:

@@ -33,7 +33,7 @@ from dataclasses import astuple, dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.emulator.dataplane.configuration import DEFAULT_LIMITS, format_json
+from aurora_lab.emulator.dataplane.configuration import DEFAULT_LIMITS, format_json, max_limits
 from aurora_lab.emulator.dataplane.types import InstanceSpec, MasterUser
 from aurora_lab.emulator.runtime.base import Runtime
 
@@ -99,7 +99,7 @@ class InstanceRecord:
 
 def read_writer_id(folder: Path) -> str | None:
     """Return the resource id of the writer of the cluster in `folder`."""
-    writer: str | None = _read_json(folder / "volume" / "writer.json").get("writer")
+    writer: str | None = read_json(folder / "volume" / "writer.json").get("writer")
     return writer
 
 
@@ -179,7 +179,7 @@ class ClusterLayout:
     # State files.
 
     def writer_state(self) -> WriterState:
-        stored = _read_json(self.volume / "writer.json")
+        stored = read_json(self.volume / "writer.json")
         return WriterState(stored.get("writer"), stored.get("successor"))
 
     def set_writer_state(self, state: WriterState) -> None:
@@ -187,7 +187,7 @@ class ClusterLayout:
         self._runtime.write(self.volume / "writer.json", text, flush=True)
 
     def bootstrap_record(self) -> BootstrapRecord | None:
-        stored = _read_json(self.volume / "birth.json")
+        stored = read_json(self.volume / "birth.json")
         if not stored:
             return None
         master = MasterUser(*stored["master"]) if stored["master"] is not None else None
@@ -210,13 +210,13 @@ class ClusterLayout:
 
     def clone_fingerprint(self) -> dict[str, str] | None:
         """Return the page fingerprints from when the volume was cloned, or None if it isn't a clone."""
-        return _read_json(self.volume / "fork.json") or None
+        return read_json(self.volume / "fork.json") or None
 
     def set_clone_fingerprint(self, fingerprint: Mapping[str, str]) -> None:
         self._runtime.write(self.volume / "fork.json", format_json(dict(fingerprint)), flush=True)
 
     def writer_limits(self) -> WriterLimits:
-        stored = _read_json(self.volume / "limits.json")
+        stored = read_json(self.volume / "limits.json")
         return WriterLimits(
             {**DEFAULT_LIMITS, **stored.get("now", {})}, {**DEFAULT_LIMITS, **stored.get("ever", {})}
         )
@@ -228,16 +228,16 @@ class ClusterLayout:
         new limits. PostgreSQL pauses a standby at limits above its own, even if later WAL lowers them.
         """
         bootstrap = self.bootstrap_record()
-        previous = _read_json(self.volume / "limits.json").get("now", current)
+        previous = read_json(self.volume / "limits.json").get("now", current)
         if bootstrap is not None and dict(previous) != dict(current):
             self.set_bootstrap_record(replace(bootstrap, first_segment=""))
-        highest = {name: max(value, current[name]) for name, value in self.writer_limits().highest.items()}
+        highest = max_limits(self.writer_limits().highest, current)
         text = format_json({"now": dict(current), "ever": highest})
         self._runtime.write(self.volume / "limits.json", text, flush=True)
 
     def restarting_readers(self) -> list[str]:
         """Return the readers that are being restarted. Any of them that is stopped must be started again."""
-        return [str(name) for name in _read_json(self.volume / "restarting.json").get("readers", [])]
+        return [str(name) for name in read_json(self.volume / "restarting.json").get("readers", [])]
 
     def set_restarting_readers(self, names: Sequence[str]) -> None:
         """Record the readers that are about to be restarted. Pass an empty list when all are done."""
@@ -245,7 +245,7 @@ class ClusterLayout:
         self._runtime.write(self.volume / "restarting.json", text, flush=True)
 
     def instance_record(self, name: str) -> InstanceRecord | None:
-        stored = _read_json(self.state_dir(name) / "record.json")
+        stored = read_json(self.state_dir(name) / "record.json")
         if not stored:
             return None
         spec = InstanceSpec(
@@ -275,7 +275,7 @@ class ClusterLayout:
         return sorted(path.parent.name[:-2] for path in self.instances.glob("*.d/record.json"))
 
 
-def _read_json(path: Path) -> dict[str, Any]:
+def read_json(path: Path) -> dict[str, Any]:
     """Return the object in a JSON file, or an empty one if the file is missing."""
     try:
         stored: dict[str, Any] = json.loads(path.read_text(encoding="utf-8"))

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import json
 from pathlib import Path
 from time import time
 from typing import Any
 
 from aurora_lab.emulator.dataplane.configuration import format_json
+from aurora_lab.emulator.dataplane.layout import read_json
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from aurora_lab.emulator.runtime.base import Runtime
 
@@ -129,11 +129,7 @@ class NodeRecords:
         return time() - fault["since"] if fault else 0.0
 
     def _read(self, name: str) -> dict[str, Any]:
-        try:
-            stored: dict[str, Any] = json.loads((self.folder / f"{name}.json").read_text(encoding="utf-8"))
-        except FileNotFoundError:
-            return {}
-        return stored
+        return read_json(self.folder / f"{name}.json")
 
     def _write(self, name: str, value: dict[str, Any]) -> None:
         self._runtime.make_folder(self.folder)

@@ -12,13 +12,12 @@ writer is rebuilt from those, and the readers are copied from that writer.
 
 from __future__ import annotations
 
-import json
 import logging
 from pathlib import Path
 from secrets import token_hex
 
 from aurora_lab.emulator.dataplane.configuration import format_json
-from aurora_lab.emulator.dataplane.layout import WriterState
+from aurora_lab.emulator.dataplane.layout import WriterState, read_json
 from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
 from aurora_lab.emulator.dataplane.storage_nodes import StorageNodes
 from aurora_lab.emulator.dataplane.wal_archiver import WalArchiver
@@ -39,7 +38,7 @@ def has_rebooted(servers: PostgreSqlServers) -> bool:
     Return False if the boot id is unknown. Earlier releases didn't record it, so their volumes are trusted on first
     use.
     """
-    recorded = _read_boot_file(servers).get("boot")
+    recorded = read_json(servers.layout.boot_file).get("boot")
     current = processes.boot_id()
     return bool(recorded and current and recorded != current)
 
@@ -53,7 +52,7 @@ def invalidate_after_reboot(servers: PostgreSqlServers, nodes: StorageNodes, bac
     if not nodes.synchronous_standby_names or not layout.volume.is_dir():
         return False  # An RDS instance has no storage nodes, and flushes its own files.
     if not has_rebooted(servers):
-        needs_rebuild = bool(_read_boot_file(servers).get("gone"))
+        needs_rebuild = bool(read_json(servers.layout.boot_file).get("gone"))
         if not layout.boot_file.exists():
             record_boot_id(servers)
         return needs_rebuild
@@ -86,7 +85,7 @@ def remove_invalidated_data(servers: PostgreSqlServers) -> None:
 
     Call this while `writer.json` still records the promotion, so that the removal is retried after a crash.
     """
-    if not _read_boot_file(servers).get("gone"):
+    if not read_json(servers.layout.boot_file).get("gone"):
         return
     record_boot_id(servers)
     for parent in (servers.layout.volume, servers.layout.instances):
@@ -98,8 +97,7 @@ def reset_secondary_after_reboot(servers: PostgreSqlServers) -> None:
     """After a reboot, remove the data of a secondary cluster's instances, so that they are copied again."""
     if has_rebooted(servers):
         for name in servers.layout.instance_names():
-            servers.kill(name)
-            servers.remove_data_dir(servers.layout.data_dir(name))
+            servers.kill_and_remove_data(name)
     elif servers.layout.boot_file.exists():
         return
     record_boot_id(servers)
@@ -118,11 +116,3 @@ def _recreate_seed(servers: PostgreSqlServers) -> None:
     servers.runtime.copy_tree(bootstrap.template, temp_dir)
     servers.remove_data_dir(layout.seed)
     temp_dir.rename(layout.seed)
-
-
-def _read_boot_file(servers: PostgreSqlServers) -> dict[str, object]:
-    try:
-        stored: dict[str, object] = json.loads(servers.layout.boot_file.read_text(encoding="utf-8"))
-    except FileNotFoundError:
-        return {}
-    return stored

@@ -132,9 +132,7 @@ class RdsInstancePlane(PostgreSqlPlane):
             servers.kill(primary.name)
             messages = self._promote_with_slots(standby, primary.name)
             self._promote_standby(standby)
-            record = layout.instance_record(name)
-            if record is not None and record.limits:
-                layout.set_writer_limits(record.limits)
+            self._record_writer_limits(name)
             layout.set_writer_state(WriterState(name))
             return messages
 

@@ -71,8 +71,7 @@ def start_reader(servers: PostgreSqlServers, spec: InstanceSpec, writer: str) ->
     layout = servers.layout
     _validate_writer_role(servers, name, writer)
     if not servers.is_compatible_data_dir(layout.data_dir(name)):
-        servers.kill(name)  # Its data is from before an upgrade.
-        servers.remove_data_dir(layout.data_dir(name))
+        servers.kill_and_remove_data(name)  # Its data is from before an upgrade.
     servers.save_spec(spec)
     servers.remove_stale_files(*layout.stale_files(layout.data_dir(name)))
     if servers.find(name) is not None:

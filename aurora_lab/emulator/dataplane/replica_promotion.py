@@ -359,8 +359,7 @@ def rebuild_standby_from_volume(servers: PostgreSqlServers, backup: WalArchiver,
         for leftover in (RECOVERY_SIGNAL, "postmaster.pid"):
             (data / leftover).unlink(missing_ok=True)
         runtime.write(data / STANDBY_SIGNAL, "")
-        servers.kill(name)
-        servers.remove_data_dir(layout.data_dir(name))
+        servers.kill_and_remove_data(name)
         data.rename(layout.data_dir(name))
     except OSError as error:
         raise ToolError(f"{name} could not be rebuilt from the volume: {error}") from error

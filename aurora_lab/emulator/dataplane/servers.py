@@ -13,6 +13,7 @@ from aurora_lab.emulator.dataplane.cluster_servers import ClusterServers, EventM
 from aurora_lab.emulator.dataplane.configuration import (
     PostgresqlConf,
     format_conninfo,
+    max_limits,
     password_auth_method,
     render_parameters_conf,
     render_pg_hba_conf,
@@ -182,7 +183,7 @@ class PostgreSqlServers(ClusterServers):
     def startup_limits(self, parameters: Mapping[str, str], *, reader: bool) -> dict[str, int]:
         """Return the limits for an instance with these parameters. A reader gets at least the writer's."""
         limits = effective_limits(parameters)
-        return _max_limits(limits, self.layout.writer_limits().current) if reader else limits
+        return max_limits(limits, self.layout.writer_limits().current) if reader else limits
 
     def primary_conninfo(self, reader: str, writer: str | Address) -> str:
         """Return a reader's connection string to its writer. It names a password file instead of the password, so that
@@ -284,7 +285,7 @@ class PostgreSqlServers(ClusterServers):
         """
         name = spec.name
         candidates = [self.startup_limits(parameters, reader=reader)]
-        highest = _max_limits(candidates[0], self.layout.writer_limits().highest)
+        highest = max_limits(candidates[0], self.layout.writer_limits().highest)
         if reader:
             candidates = [*candidates, highest] if primary or restore_command else [highest]
         else:
@@ -310,10 +311,6 @@ class PostgreSqlServers(ClusterServers):
     def _server_spec(self, spec: InstanceSpec) -> ServerSpec:
         layout = self.layout
         return ServerSpec(name=spec.name, root=layout.folder, data=layout.data_dir(spec.name), port=spec.port)
-
-
-def _max_limits(first: Mapping[str, int], second: Mapping[str, int]) -> dict[str, int]:
-    return {name: max(value, second[name]) for name, value in first.items()}
 
 
 def restrict_to_owner(*paths: Path) -> None:

@@ -217,7 +217,7 @@ class PostgreSqlTemplate(BaseTemplate):
             read_sql_file("roles.sql"),
             read_sql_file("functions.sql"),
             PostgresqlConf().render(),
-            *initdb_options(parse_major_version(version)),
+            *initdb_options(),
         ]
         digest = hashlib.sha256("\0".join(inputs).encode()).hexdigest()
         return f"{version}-{digest[:12]}"
@@ -229,7 +229,7 @@ class PostgreSqlTemplate(BaseTemplate):
         data = temp_dir / "data"
         password = secrets.token_urlsafe(24)
         runtime.write(temp_dir / "password", password + "\n")
-        options = initdb_options(parse_major_version(runtime.version()))
+        options = initdb_options()
         runtime.run_tool(
             self.folder, "initdb", "-D", str(data), f"--pwfile={temp_dir / 'password'}", *options
         )
@@ -316,8 +316,8 @@ def parse_controldata_field(output: str, name: str) -> str:
     raise ClusterError(f"The output of pg_controldata has no {name!r}.")
 
 
-def initdb_options(_major: int) -> list[str]:
-    """Return options for a small data directory with the locale of Aurora's databases, for any major version.
+def initdb_options() -> list[str]:
+    """Return options for a small data directory with the locale of Aurora's databases.
 
     Text is sorted by that locale. Numbers, dates and messages use the C locale.
     """

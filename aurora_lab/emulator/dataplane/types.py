@@ -19,6 +19,10 @@ class NotReachableError(ClusterError):
     """An instance does not answer: it is stopped, dead, frozen or still starting."""
 
 
+def not_responding_error(name: str, cause: str) -> NotReachableError:
+    return NotReachableError(f"The server for {name} is not responding ({cause}).")
+
+
 class NotTheWriterError(ClusterError):
     """The instance can't start as the writer, because another instance is the writer and commits would be lost."""
 

@@ -115,7 +115,7 @@ def _init_target(servers: PostgreSqlServers, runtime: Runtime, temp_dir: Path) -
     data = temp_dir / "data"
     password_file = temp_dir / "password"
     runtime.write(password_file, servers.password + "\n")
-    options = initdb_options(parse_major_version(runtime.version()))
+    options = initdb_options()
     old_data = layout.data_dir(layout.writer_state().writer or "")
     control = servers.runtime.run_tool(
         layout.folder, "pg_controldata", "-D", str(old_data), env={"LC_ALL": "C"}

@@ -35,9 +35,9 @@ from aurora_lab.emulator.dataplane.servers import (
 from aurora_lab.emulator.dataplane.types import (
     ClusterError,
     MasterUser,
-    NotReachableError,
     NotTheWriterError,
     RestoreSource,
+    not_responding_error,
 )
 from aurora_lab.emulator.dataplane.volume_size import fingerprint_volume
 from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
@@ -303,8 +303,7 @@ def _try_password(servers: PostgreSqlServers, writer: str, password: str) -> Adm
             if WRONG_PASSWORD_ERROR in str(error):
                 return None
             if timeout.expired() or not any(text in str(error) for text in STARTUP_ERRORS):
-                message = f"The server for {writer} is not responding ({first_error_line(error)})."
-                raise NotReachableError(message) from error
+                raise not_responding_error(writer, first_error_line(error)) from error
         sleep(POLL_SECONDS)
 
 

@@ -42,7 +42,7 @@ def bootstrap_volume(servers: MySqlServers, writer: str) -> None:
     record = servers.layout.bootstrap_record()
     if record is None or record.master is None:
         return
-    with servers.sessions.cached_connection(writer) as connection, connection.cursor() as cursor:
+    with servers.sessions.cached_cursor(writer) as cursor:
         # If a backtracked volume has the master user but no initial database, that database was dropped on purpose.
         backtracked = record.template.parent == servers.layout.volume
         dropped = backtracked and cursor.execute(_USER_EXISTS_QUERY, (record.master.username,))
@@ -76,7 +76,7 @@ def update_system_schema(servers: MySqlServers, writer: str) -> None:
     """
     mysql_version = servers.runtime.version()
     try:
-        with servers.sessions.cached_connection(writer) as connection, connection.cursor() as cursor:
+        with servers.sessions.cached_cursor(writer) as cursor:
             if not system_schema.is_schema_current(cursor, mysql_version):
                 system_schema.install_schema(cursor, mysql_version)
     except NotReachableError:

@@ -114,8 +114,7 @@ def activate_upgraded_copy(servers: MySqlServers, backup: MySqlBackup) -> None:
         return
     with backup.resetting():
         for name in layout.instance_names():
-            servers.kill(name)
-            servers.remove_data_dir(layout.data_dir(name))
+            servers.kill_and_remove_data(name)
         servers.kill_volume_server()
         servers.remove_data_dir(layout.seed)
         (layout.volume / "log.json").unlink(missing_ok=True)

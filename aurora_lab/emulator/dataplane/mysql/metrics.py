@@ -6,6 +6,7 @@ A server's replication position is the number of transactions that it has execut
 from __future__ import annotations
 
 from contextlib import suppress
+from functools import partial
 from time import time
 
 from aurora_lab.emulator.dataplane.health_check import HEALTH_CHECK_TIMEOUT_SECONDS, LagTracker
@@ -28,11 +29,9 @@ def measure_instance(servers: MySqlServers, lag_tracker: LagTracker, name: str, 
     Raise NotReachableError if the server doesn't respond.
     """
     server = servers.require_running(name)
-    query = servers.sessions.query
+    query = partial(servers.sessions.query, name, seconds=HEALTH_CHECK_TIMEOUT_SECONDS)
     sampled_at = time()
-    ((is_reader, executed_gtids),) = query(
-        name, "SELECT @@global.super_read_only, @@global.gtid_executed", seconds=HEALTH_CHECK_TIMEOUT_SECONDS
-    )
+    ((is_reader, executed_gtids),) = query("SELECT @@global.super_read_only, @@global.gtid_executed")
     position = gtid_position(executed_gtids)
     if not is_reader:
         if lag_tracker.last_sample is not None and position < lag_tracker.last_sample.lsn:
@@ -45,23 +44,19 @@ def measure_instance(servers: MySqlServers, lag_tracker: LagTracker, name: str, 
     memory = server.memory_bytes()
     cpu = server.cpu_seconds()
     ((connections,),) = query(
-        name,
         "SELECT COUNT(*) FROM information_schema.processlist WHERE user NOT IN (%s, %s, %s, %s)",
         *_NON_CLIENT_USERS,
-        seconds=HEALTH_CHECK_TIMEOUT_SECONDS,
     )
     counters: dict[str, str] = dict(
         query(
-            name,
             "SHOW GLOBAL STATUS WHERE Variable_name IN (%s, %s, %s, %s, %s, %s)",
             *_COUNTERS,
             *_HEALTH_COUNTERS,
-            seconds=HEALTH_CHECK_TIMEOUT_SECONDS,
         )
     )
     pages, writes, bytes_written = (int(counters.get(counter, 0)) for counter in _COUNTERS)
     uptime, page_requests, blocked = (int(counters.get(counter, 0)) for counter in _HEALTH_COUNTERS)
-    ((history_length,),) = query(name, _HISTORY_LENGTH_SQL, seconds=HEALTH_CHECK_TIMEOUT_SECONDS)
+    ((history_length,),) = query(_HISTORY_LENGTH_SQL)
     health = HealthReadings(
         time() - uptime,
         page_requests - pages,
@@ -115,6 +110,3 @@ class MySqlVolumeMonitor(VolumeMonitor):
             with suppress(OSError):  # the table is being dropped
                 used += file.stat().st_blocks * 512
         self._used_bytes = used
-
-    def status(self, with_memory: bool = True) -> None:
-        """Return None, because a MySQL volume has no storage nodes."""

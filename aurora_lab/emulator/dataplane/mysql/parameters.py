@@ -35,7 +35,7 @@ def apply_parameters(servers: MySqlServers, spec: InstanceSpec) -> frozenset[str
     states = [dict(record.last_good_parameters), dict(record.spec.parameters), dict(spec.parameters)]
     pending_restart = set()
     default_values = default_options(servers.template.version)
-    with servers.sessions.cached_connection(spec.name) as connection, connection.cursor() as cursor:
+    with servers.sessions.cached_cursor(spec.name) as cursor:
         for name in sorted(set().union(*states) - {LOWER_CASE_TABLE_NAMES}):
             at_startup, applied, desired = (state.get(name, default_values.get(name)) for state in states)
             if at_startup == applied == desired:

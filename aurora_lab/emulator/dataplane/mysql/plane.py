@@ -190,10 +190,7 @@ class MySqlPlane(ClusterPlane):
         """Do nothing, because MySQL can delay its readers only by whole seconds."""
 
     def set_password(self, writer_resource_id: str, username: str, password: str) -> None:
-        with (
-            self.servers.sessions.cached_connection(writer_resource_id.lower()) as connection,
-            connection.cursor() as cursor,
-        ):
+        with self.servers.sessions.cached_cursor(writer_resource_id.lower()) as cursor:
             set_master_password(cursor, self.servers, MasterUser(username, password))
 
     # Measurements and queries.
@@ -261,8 +258,7 @@ class MySqlPlane(ClusterPlane):
         """Discard the readers' data so that they are cloned again, and take a new base backup."""
         for name in self.layout.instance_names():
             if name != writer:
-                self.servers.kill(name)
-                self.servers.remove_data_dir(self.layout.data_dir(name))
+                self.servers.kill_and_remove_data(name)
         self.backup.create_base_backup(writer)
 
 

@@ -43,8 +43,7 @@ def start_reader(servers: MySqlServers, spec: InstanceSpec, writer: str) -> Even
         data = servers.layout.data_dir(name)
         if reclone:
             log.info("cloning %s from the writer again", name)
-            servers.kill(name)
-            servers.remove_data_dir(data)
+            servers.kill_and_remove_data(name)
         if not data.exists():
             clone_reader_data(servers, writer, name)
         try:
@@ -163,7 +162,7 @@ def _has_applied_previous_generation(
 
 def read_replica_status(servers: MySqlServers, name: str) -> ReplicaStatus:
     """Return the row of SHOW REPLICA STATUS by column. It is empty if the server isn't a replica."""
-    with servers.sessions.cached_connection(name) as connection, connection.cursor() as cursor:
+    with servers.sessions.cached_cursor(name) as cursor:
         cursor.execute("SHOW REPLICA STATUS")
         row = cursor.fetchone()
         return dict(zip((column[0] for column in cursor.description or ()), row or (), strict=False))

@@ -10,6 +10,7 @@ from typing import Any
 
 import pymysql
 from pymysql.connections import Connection
+from pymysql.cursors import Cursor
 
 from aurora_lab.emulator.dataplane.connections import (
     ADMIN_USER,
@@ -17,7 +18,7 @@ from aurora_lab.emulator.dataplane.connections import (
     Address,
     SessionCache,
 )
-from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError
+from aurora_lab.emulator.dataplane.types import ClusterError, not_responding_error
 
 CONNECT_TIMEOUT_SECONDS = 5
 Row = tuple[Any, ...]
@@ -79,15 +80,11 @@ class MySqlSessions(SessionCache["tuple[Address, Connection[Any]]"]):
         try:
             return connect(address, self._password, self._certificate, seconds=seconds)
         except (pymysql.Error, OSError) as error:
-            raise NotReachableError(
-                f"The server for {name} is not responding ({error_message(error)})."
-            ) from error
+            raise not_responding_error(name, error_message(error)) from error
 
     @contextmanager
-    def cached_connection(
-        self, name: str, seconds: float = STATEMENT_TIMEOUT_SECONDS
-    ) -> Iterator[Connection[Any]]:
-        """Lock and yield the cached connection for a few statements, each with a timeout of `seconds`.
+    def cached_cursor(self, name: str, seconds: float = STATEMENT_TIMEOUT_SECONDS) -> Iterator[Cursor]:
+        """Lock the cached connection and yield a cursor for a few statements, each with a timeout of `seconds`.
 
         Raise NotReachableError if the server doesn't respond, and ClusterError if it rejects a statement.
         """
@@ -101,14 +98,13 @@ class MySqlSessions(SessionCache["tuple[Address, Connection[Any]]"]):
                 connection = self.open(name)
             vars(connection).update(_read_timeout=seconds, _write_timeout=seconds)  # no public API
             try:
-                yield connection
+                with connection.cursor() as cursor:
+                    yield cursor
             except (pymysql.err.OperationalError, pymysql.err.InterfaceError, OSError) as error:
                 if connection.open and _error_code(error) < _CR_MIN_ERROR:
                     raise ClusterError(f"{name}: {error_message(error)}") from error
                 _close_quietly(connection)
-                raise NotReachableError(
-                    f"The server for {name} is not responding ({error_message(error)})."
-                ) from error
+                raise not_responding_error(name, error_message(error)) from error
             except pymysql.Error as error:
                 raise ClusterError(f"{name}: {error_message(error)}") from error
             finally:
@@ -118,7 +114,7 @@ class MySqlSessions(SessionCache["tuple[Address, Connection[Any]]"]):
     def query(
         self, name: str, sql: str, *parameters: Any, seconds: float = STATEMENT_TIMEOUT_SECONDS
     ) -> Sequence[Row]:
-        with self.cached_connection(name, seconds) as connection, connection.cursor() as cursor:
+        with self.cached_cursor(name, seconds) as cursor:
             cursor.execute(sql, parameters or None)
             return list(cursor.fetchall())
 
