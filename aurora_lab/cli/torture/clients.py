@@ -9,12 +9,12 @@ from __future__ import annotations
 
 from contextlib import closing, nullcontext
 from functools import partial
-from typing import Any
+from typing import Any, ClassVar
 
 from psycopg import sql
 
 from aurora_lab.cli.torture.history import History, VisibleRows
-from aurora_lab.cli.torture.target import TortureTarget
+from aurora_lab.cli.torture.target import TortureTarget, fetch_all
 from aurora_lab.testing.write_probe import ProbeSession, WriteProbe
 
 WRITER_SESSIONS = 3
@@ -39,21 +39,20 @@ class Workload:
     instance_name_query = "SELECT aurora_db_instance_identifier()"
     writer_name_expression = "aurora_db_instance_identifier()"
     """SQL for the name of the server that acknowledges a write."""
+    connect_options: ClassVar[dict[str, str]] = {"options": "-c statement_timeout=10s"}
 
     def __init__(self, target: TortureTarget, table: str) -> None:
         self.history = History()
         self._target = target
         self._table = table
         status = target.status()
-        sessions = [
-            *[(self._write_session, status["endpoint"], WRITE_INTERVAL_SECONDS)] * WRITER_SESSIONS,
-            *[
-                (self._instance_read_session, instance["endpoint"], READ_INTERVAL_SECONDS)
-                for instance in status["instances"]
-            ],
-            *[(self._reader_endpoint_session, status["reader_endpoint"], READ_INTERVAL_SECONDS)]
-            * (READER_ENDPOINT_SESSIONS if status["reader_endpoint"] else 0),
-        ]
+        sessions = [(self._write_session, status["endpoint"], WRITE_INTERVAL_SECONDS)] * WRITER_SESSIONS
+        for instance in status["instances"]:
+            sessions.append((self._instance_read_session, instance["endpoint"], READ_INTERVAL_SECONDS))
+        if host := status["reader_endpoint"]:
+            sessions += [
+                (self._reader_endpoint_session, host, READ_INTERVAL_SECONDS)
+            ] * READER_ENDPOINT_SESSIONS
         self._probes = [
             WriteProbe(partial(session, host), interval, errors=target.client_errors)
             for session, host, interval in sessions
@@ -69,11 +68,7 @@ class Workload:
     def _connect(self, host: str) -> Any:
         """Return a context manager for a new connection."""
         self.history.advance_clock()
-        return closing(self._target.connect(host, options="-c statement_timeout=10s"))
-
-    def _fetch_all(self, connection: Any, query: str) -> list[tuple[Any, ...]]:
-        rows: list[tuple[Any, ...]] = connection.execute(query).fetchall()
-        return rows
+        return closing(self._target.connect(host, **self.connect_options))
 
     def _write_session(self, host: str) -> ProbeSession:
         insert = sql.SQL("""
@@ -96,7 +91,7 @@ class Workload:
 
     def _instance_read_session(self, host: str) -> ProbeSession:
         with self._connect(host) as connection:
-            ((server,),) = self._fetch_all(connection, self.instance_name_query)
+            ((server,),) = fetch_all(connection, self.instance_name_query)
             visible = VisibleRows()
             while True:
                 visible, _staleness, _missing = self._read_and_record(connection, server, visible)
@@ -104,7 +99,7 @@ class Workload:
 
     def _reader_endpoint_session(self, host: str) -> ProbeSession:
         with self._connect(host) as connection:
-            ((server,),) = self._fetch_all(connection, self.instance_name_query)
+            ((server,),) = fetch_all(connection, self.instance_name_query)
             visible, staleness, _ = self._read_and_record(connection, server, VisibleRows())
             # An instance is allowed to lag while it is unavailable or has only just recovered. So report it as stale
             # only if it is available now and a second read is stale, too.
@@ -120,6 +115,6 @@ class Workload:
         """Read the table. Return the visible rows, their staleness in seconds and the number of missing writes."""
         started_at = self.history.advance_clock()
         visible = VisibleRows.from_boundaries(
-            self._fetch_all(connection, _BOUNDARIES_SQL.format(table=self._table))
+            fetch_all(connection, _BOUNDARIES_SQL.format(table=self._table))
         )
         return visible, *self.history.record_read(server, started_at, visible, previous)

@@ -106,6 +106,11 @@ class TortureReport:
         self.longest_downtime = self.longest_downtime.fieldwise_max(history.longest_downtime)
         self.reads += history.read_counts
 
+    def add_restore(self, check: RestoreCheck) -> None:
+        """Wait for a check, and add its findings."""
+        self.violations += check.finish()
+        self.restores.append(check.title)
+
     def format_summary(self, seed: int) -> str:
         kinds = ", ".join(f"{count} {kind}" for kind, count in self.faults.most_common())
         reads = ", ".join(f"{name} {count} times" for name, count in sorted(self.reads.items()))
@@ -149,6 +154,7 @@ class TortureRun:
         self._faults_per_round = faults_per_round
         self._check_restores = check_restores
         self._upgrades = upgrades
+        self._check_class = RESTORE_CHECK_CLASSES.get(target.engine, RestoreCheck)
         self._nemesis = Nemesis(target, seed, upgrades)
         self._upgrade_counts: Counter[str] = Counter()
 
@@ -177,23 +183,16 @@ class TortureRun:
         report = self.report
         table = f"told_{round_number}"
         endpoint = str(target.status()["endpoint"])
-        retry_on_client_errors(target, partial(target.create_table, table), "a table can be created")
-        workload = WORKLOAD_CLASSES[target.engine](target, table)
-        check_class = RESTORE_CHECK_CLASSES.get(target.engine, RestoreCheck)
+        workload = self._start_workload(table)
         start_check = partial(
-            check_class, target, workload.history, table, f"restore {self._seed} {round_number}"
+            self._check_class, target, workload.history, table, f"restore {self._seed} {round_number}"
         )
-        kind = (
-            restore_kind_for_round(round_number, check_class.supports_snapshots)
-            if self._check_restores
-            else None
-        )
-        concurrent_check = start_check(kind) if kind else None
-        new_base_check = (
-            start_check(BEFORE_NEW_BASE_BACKUP)
-            if self._check_restores and isinstance(target, SinglePrimaryTarget)
-            else None
-        )
+        concurrent_check = new_base_check = None
+        if self._check_restores:
+            if kind := restore_kind_for_round(round_number, self._check_class.supports_snapshots):
+                concurrent_check = start_check(kind)
+            if isinstance(target, SinglePrimaryTarget):
+                new_base_check = start_check(BEFORE_NEW_BASE_BACKUP)
         try:
             with target.bulk_load():
                 self._inject_faults(concurrent_check)
@@ -203,10 +202,10 @@ class TortureRun:
         history = workload.stop()
         report.add_round(history)
         for check in filter(None, (concurrent_check, new_base_check)):
-            report.violations += check.finish()
-            report.restores.append(check.title)
-        rows = read_final_rows(target, endpoint, table)
-        if rows is None:
+            report.add_restore(check)
+        try:
+            rows = read_rows_with_retries(target, endpoint, table, "the cluster")
+        except TimeoutError:
             report.violations.append("the cluster does not answer")
             return
         report.vanished_rows += history.count_vanished_rows(rows)
@@ -226,14 +225,18 @@ class TortureRun:
         except TRANSIENT_ERRORS as error:
             self.report.violations.append(str(error))
 
+    def _start_workload(self, table: str) -> Workload:
+        """Start a workload on a new table. May raise TimeoutError."""
+        target = self._target
+        retry_on_client_errors(target, partial(target.create_table, table), "a table can be created")
+        return WORKLOAD_CLASSES[target.engine](target, table)
+
     @contextmanager
     def _running_workload(self, table: str) -> Iterator[History]:
         """Run a workload on a new table and yield its history. May raise TimeoutError."""
-        target = self._target
-        retry_on_client_errors(target, partial(target.create_table, table), "a table can be created")
-        workload = WORKLOAD_CLASSES[target.engine](target, table)
+        workload = self._start_workload(table)
         try:
-            target.wait_for(
+            self._target.wait_for(
                 lambda: len(workload.history.acknowledged) > MIN_WRITES, "the cluster takes writes"
             )
             yield workload.history
@@ -245,11 +248,9 @@ class TortureRun:
         target = self._target
         with self._running_workload(table) as history:
             target.stop_source()
-        restore = RESTORE_CHECK_CLASSES.get(target.engine, RestoreCheck)(
-            target, history, table, f"{self._seed} {table}", STOPPED_SOURCE
+        self.report.add_restore(
+            self._check_class(target, history, table, f"{self._seed} {table}", STOPPED_SOURCE)
         )
-        self.report.violations += restore.finish()
-        self.report.restores.append(restore.title)
         target.start_source()
 
     def _check_deletion(self, table: str) -> None:
@@ -259,8 +260,7 @@ class TortureRun:
         """
         target = self._target
         report = self.report
-        check_class = RESTORE_CHECK_CLASSES.get(target.engine, RestoreCheck)
-        if not check_class.supports_snapshots:
+        if not self._check_class.supports_snapshots:
             return
         with target.replicas() as replicas:
             with self._running_workload(table) as history:
@@ -269,13 +269,11 @@ class TortureRun:
                 target.kill_region()
                 target.start_region()
                 target.wait_for(target.is_deleted, f"{CLUSTER_NAME} is deleted")
-            restore = check_class(target, history, table, f"{self._seed} {table}", FINAL_SNAPSHOT)
-            report.violations += restore.finish()
-            report.restores.append(restore.title)
+            report.add_restore(
+                self._check_class(target, history, table, f"{self._seed} {table}", FINAL_SNAPSHOT)
+            )
             for kind, endpoint in replicas.items():
-                rows = retry_on_client_errors(
-                    target, partial(target.read_rows, endpoint, table), f"the {kind} answers"
-                )
+                rows = read_rows_with_retries(target, endpoint, table, f"the {kind}")
                 end = history.current_point()
                 report.violations += [
                     f"promoted {kind}: {violation}"
@@ -303,11 +301,7 @@ class TortureRun:
             # The API drops the microseconds.
             since = history.point_at(point.at - timedelta(milliseconds=1))
             for instance in target.status()["instances"]:
-                rows = retry_on_client_errors(
-                    target,
-                    partial(target.read_rows, instance["endpoint"], table),
-                    f"{instance['id']} answers",
-                )
+                rows = read_rows_with_retries(target, instance["endpoint"], table, instance["id"])
                 violations = history.find_restore_violations(rows, since, point)
                 self.report.violations += [
                     f"restored {title}, on {instance['id']}: {violation}" for violation in violations
@@ -373,14 +367,9 @@ def retry_on_client_errors(target: TortureTarget, action: Callable[[], T], descr
     return results[0]
 
 
-def read_final_rows(target: TortureTarget, endpoint: str, table: str) -> list[int] | None:
-    """Return the table's rows, or None if the cluster doesn't respond."""
-    try:
-        return retry_on_client_errors(
-            target, partial(target.read_rows, endpoint, table), "the cluster answers"
-        )
-    except TimeoutError:
-        return None
+def read_rows_with_retries(target: TortureTarget, endpoint: str, table: str, server: str) -> list[int]:
+    """Return the table's rows. May raise TimeoutError, whose message names `server`."""
+    return retry_on_client_errors(target, partial(target.read_rows, endpoint, table), f"{server} answers")
 
 
 @click.command("torture")

@@ -8,7 +8,7 @@ from __future__ import annotations
 import contextlib
 from datetime import datetime
 from pathlib import Path
-from typing import Any
+from typing import Any, ClassVar
 
 from aurora_lab.cli.torture.clients import Workload
 from aurora_lab.cli.torture.restores import NOT_FOUND, RestoreCheck, ignore_error_code
@@ -105,10 +105,7 @@ class DsqlWorkload(Workload):
     """Sessions through the relay, which offers neither PostgreSQL's settings nor its WAL functions."""
 
     instance_name_query = f"SELECT '{CLUSTER_NAME}'"
-
-    def _connect(self, host: str) -> Any:
-        self.history.advance_clock()
-        return contextlib.closing(self._target.connect(host))
+    connect_options: ClassVar[dict[str, str]] = {}
 
     def _write_session(self, host: str) -> ProbeSession:
         with self._connect(host) as connection:

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from contextlib import closing
-from typing import Any
+from typing import Any, ClassVar
 
 import pymysql
 
 from aurora_lab.cli.torture.clients import LARGE_WRITE_BYTES, LARGE_WRITE_EVERY, Workload
 from aurora_lab.cli.torture.nemesis import SLOW_REBOOT
-from aurora_lab.cli.torture.target import TortureTarget
+from aurora_lab.cli.torture.target import TortureTarget, fetch_all
 from aurora_lab.emulator.client import client
 from aurora_lab.testing.cluster import MySqlCluster
 from aurora_lab.testing.write_probe import ProbeSession
@@ -38,22 +37,13 @@ class MySqlTarget(TortureTarget, MySqlCluster):
             cursor.execute(f"CREATE TABLE {DATABASE}.{table} (n bigint, ballast longtext)")
 
     def read_rows(self, endpoint: str, table: str) -> list[int]:
-        with self.connect(endpoint) as connection, connection.cursor() as cursor:
-            cursor.execute(f"SELECT n FROM {DATABASE}.{table}")
-            return [n for (n,) in cursor.fetchall()]
+        with self.connect(endpoint) as connection:
+            return [n for (n,) in fetch_all(connection, f"SELECT n FROM {DATABASE}.{table}")]
 
 
 class MySqlWorkload(Workload):
     instance_name_query = "SELECT @@aurora_server_id"
-
-    def _connect(self, host: str) -> Any:
-        self.history.advance_clock()
-        return closing(self._target.connect(host, database=DATABASE))
-
-    def _fetch_all(self, connection: Any, query: str) -> list[tuple[Any, ...]]:
-        with connection.cursor() as cursor:
-            cursor.execute(query)
-            return list(cursor.fetchall())
+    connect_options: ClassVar[dict[str, str]] = {"database": DATABASE}
 
     def _write_session(self, host: str) -> ProbeSession:
         with self._connect(host) as connection, connection.cursor() as cursor:

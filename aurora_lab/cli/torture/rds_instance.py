@@ -16,7 +16,6 @@ from aurora_lab.cli.torture.target import CLUSTER_NAME, INSTANCE_CLASS, PASSWORD
 from aurora_lab.emulator.client import client
 from aurora_lab.testing.cluster import POSTGRESQL
 
-DAY_MINUTES = 24 * 60
 READ_REPLICA = "read-replica"
 AURORA_REPLICA = "aurora-replica"
 
@@ -150,13 +149,8 @@ class RdsInstanceTarget(SinglePrimaryTarget):
     def has_window_shrink_event(self) -> bool:
         with contextlib.suppress(*TRANSIENT_ERRORS):
             if (earliest := self.earliest_restorable_time()) is not None:
-                paginator = self.rds.get_paginator("describe_events")
-                responses = paginator.paginate(
-                    SourceType="db-instance", SourceIdentifier=CLUSTER_NAME, Duration=DAY_MINUTES
-                )
-                return any(
-                    f"{earliest:%Y-%m-%dT%H:%M:%S}" in text for text in responses.search("Events[].Message")
-                )
+                time = f"{earliest:%Y-%m-%dT%H:%M:%S}"
+                return any(time in message for message in self.event_messages("db-instance"))
         return False
 
 

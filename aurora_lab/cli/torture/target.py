@@ -41,6 +41,7 @@ INSTANCE_COUNT = 3
 INSTANCE_CLASS = "db.t4g.medium"
 CLOCK_SCALE = 30.0
 POLL_SECONDS = 0.1
+DAY_MINUTES = 24 * 60
 SERVER_PROGRAMS = frozenset({"postgres", "mysqld", "pg_receivewal"})
 """The executables of instances and storage nodes."""
 TRANSIENT_ERRORS: tuple[type[Exception], ...] = (
@@ -116,6 +117,13 @@ class TortureTarget(ProgramCluster):
         with self.connect(endpoint) as connection:
             cursor = connection.execute(sql.SQL("SELECT n FROM {}").format(sql.Identifier(table)))
             return [n for (n,) in cursor]
+
+    def event_messages(self, source_type: str) -> Iterator[str]:
+        """Yield the messages of the last day's events. May raise one of `TRANSIENT_ERRORS`."""
+        responses = self.rds.get_paginator("describe_events").paginate(
+            SourceType=source_type, SourceIdentifier=CLUSTER_NAME, Duration=DAY_MINUTES
+        )
+        yield from responses.search("Events[].Message")
 
     # Backups
 
@@ -268,6 +276,13 @@ class TortureTarget(ProgramCluster):
                 if any(folder in argument for folder in folders for argument in (*command, process.cwd())):
                     matches.append(process)
         return matches
+
+
+def fetch_all(connection: Any, query: str) -> list[tuple[Any, ...]]:
+    """Return a query's rows, with either engine's driver."""
+    with connection.cursor() as cursor:
+        cursor.execute(query)
+        return list(cursor.fetchall())
 
 
 def is_dead_or_frozen(process: psutil.Process) -> bool:

@@ -23,7 +23,6 @@ FAILURE_PROBABILITY = 2 / 3
 OUTCOME_BY_EVENT_TEXT = {"major version has been upgraded": "upgrade", "was not upgraded": "failed upgrade"}
 """Maps text in an event's message to the outcome of an upgrade."""
 REQUEST_TIMEOUT_SECONDS = 10.0
-DAY_MINUTES = 24 * 60
 _CREATE_BLOCKING_VIEW_SQL = "CREATE OR REPLACE VIEW doom AS SELECT wal_write FROM pg_stat_wal"
 _DROP_BLOCKING_VIEW_SQL = "DROP VIEW IF EXISTS doom"
 
@@ -48,16 +47,12 @@ class UpgradeInjector:
 
     def count_finished_upgrades(self) -> Counter[str]:
         """Return the number of finished upgrades, by outcome. May raise one of `TRANSIENT_ERRORS`."""
-        paginator = self._target.rds.get_paginator("describe_events")
-        responses = paginator.paginate(
-            SourceType="db-cluster", SourceIdentifier=CLUSTER_NAME, Duration=DAY_MINUTES
-        )
+        # DescribeEvents has no event ids, so a client has only the messages to go by.
         return Counter(
-            kind
-            for page in responses
-            for event in page["Events"]
-            for text, kind in OUTCOME_BY_EVENT_TEXT.items()
-            if text in event["Message"]
+            outcome
+            for message in self._target.event_messages("db-cluster")
+            for text, outcome in OUTCOME_BY_EVENT_TEXT.items()
+            if text in message
         )
 
     def _request_upgrade(self, should_fail: bool) -> None:

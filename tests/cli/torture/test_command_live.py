@@ -13,7 +13,7 @@ from click.testing import CliRunner
 from aurora_lab.cli.torture import command as torture
 from aurora_lab.cli.torture import upgrades
 from aurora_lab.cli.torture.clients import Workload
-from aurora_lab.cli.torture.command import TortureReport, TortureRun, read_final_rows
+from aurora_lab.cli.torture.command import TortureReport, TortureRun, read_rows_with_retries
 from aurora_lab.cli.torture.target import TortureTarget, running_target
 from support.scripts.mutants import MUTANTS, mutant_target_factory
 
@@ -95,9 +95,8 @@ def test_killing_all_processes_under_load_loses_no_acknowledged_write(target: To
         )
         target.wait_until_healthy()
         history = clients.stop()
-        rows = read_final_rows(target, endpoint, f"everything_{number}")
+        rows = read_rows_with_retries(target, endpoint, f"everything_{number}", "the cluster")
         print(f"round {number + 1}: {killed} processes killed, {len(history.acknowledged)} acknowledged")
-        assert rows is not None
         assert not history.find_violations(rows)
 
 
