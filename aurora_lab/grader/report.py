@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import unicodedata
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -272,17 +272,14 @@ def submission_from_dict(stored: dict[str, Any]) -> Submission:
     ]
     # Earlier releases stored the platform only as the start of the feedback's path.
     stored = {"platform": stored.get("feedback", "").partition("/")[0], **stored}
+    names = ("student", "student_id", "handed_in", "digest", *OPTIONAL_FIELDS)
     submission = Submission(
         stored["notebook"],
         stored["sandbox"],
         results,
         stored["trouble"],
-        student=stored.get("student", ""),
-        student_id=stored.get("student_id", ""),
-        handed_in=stored.get("handed_in", ""),
-        digest=stored.get("digest", ""),
         earlier=[Attempt(**{"core": core, **attempt}) for attempt in stored.get("earlier", ())],
-        **{name: stored[name] for name in OPTIONAL_FIELDS if name in stored},
+        **{name: stored[name] for name in names if name in stored},
     )
     return submission.as_ungraded() if any(result.error for result in results) else submission
 
@@ -305,22 +302,16 @@ def _upgrade_result_fields(stored: dict[str, Any]) -> dict[str, Any]:
     return fields
 
 
-def write_reports(folder: Path, submissions: Sequence[Submission]) -> list[Path]:
-    """Write `grades.json`, `grades.xml` (JUnit) and `grades.md`, and return their paths."""
+def write_reports(folder: Path, submissions: Sequence[Submission]) -> None:
+    """Write `grades.json`, `grades.xml` (JUnit) and `grades.md`."""
     folder.mkdir(parents=True, exist_ok=True)
     reported = [item.as_reported() for item in submissions]
-    texts = {
-        "grades.json": json.dumps([item.as_dict() for item in submissions], indent=1) + "\n",
-        "grades.xml": format_junit(reported),
-        "grades.md": format_markdown(reported),
-    }
-    paths = []
-    for name, text in texts.items():
-        path = folder / name
-        # Replace the file atomically, so that the old grades survive if the process is killed.
-        write_atomically(path, text)
-        paths.append(path)
-    return paths
+    # Replace the files atomically, so that the old grades survive if the process is killed.
+    write_atomically(
+        folder / "grades.json", json.dumps([item.as_dict() for item in submissions], indent=1) + "\n"
+    )
+    write_atomically(folder / "grades.xml", format_junit(reported))
+    write_atomically(folder / "grades.md", format_markdown(reported))
 
 
 def format_junit(submissions: Sequence[Submission]) -> str:
@@ -367,45 +358,35 @@ def format_markdown(
     `changes` has a row for each adjustment by the teacher: learner, exercise, points and reason.
     """
     entries = _label_submissions(submissions, name_owner)
-    lines = ["# Grades", "", *summary, "## Files", "", "| learner | file | points |", "|---|---|---|"]
-    for owner, file, submission in entries:
-        points = "not graded" if submission.trouble else submission.format_score(unit="")
-        lines.append(format_table_row(owner, file, points))
+    rows = [
+        (owner, file, "not graded" if submission.trouble else submission.format_score(unit=""))
+        for owner, file, submission in entries
+    ]
+    lines = ["# Grades", "", *summary, *format_table("Files", ("learner", "file", "points"), rows)]
     sandboxes = Counter(submission.sandbox for submission in submissions if submission.sandbox)
     for sandbox, count in sandboxes.most_common():
         share = f" ({count} of the files)" if len(sandboxes) > 1 else ""
         lines += ["", f"Graded {escape_markdown(sandbox)}{share}."]
     if changes:
-        lines += [
-            "",
-            "## Changed by hand",
-            "",
-            "| learner | exercise | points | reason |",
-            "|---|---|---|---|",
-        ]
-        lines += [format_table_row(*line) for line in changes]
+        lines += ["", *format_table("Changed by hand", ("learner", "exercise", "points", "reason"), changes)]
     for owner, file, submission in entries:
         heading = " ".join((f"{owner}: {file}" if owner else file).split())
-        lines += ["", f"## {escape_markdown(heading)}", ""]
-        lines += [escape_markdown(submission.trouble)] if submission.trouble else []
-        lines += (
-            [f"A newer file could not be graded: {escape_markdown(submission.newer)}"]
-            if submission.newer
-            else []
-        )
-        lines += (
-            [f"Is this the right file? {submission.mismatch_warning}", ""]
-            if submission.mismatch_warning and submission.results
-            else []
-        )
-        for result in submission.results:
-            lines.append(
-                f"- [{'x' if result.passed else ' '}] {escape_markdown(exercise_title(result))}: "
-                f"{escape_markdown(result.seen)}"
-            )
-            if not result.passed and result.explanation:
-                lines.append(f"  {escape_markdown(result.explanation)}")
+        lines += ["", f"## {escape_markdown(heading)}", "", *_format_results(submission)]
     return "\n".join(lines) + "\n"
+
+
+def _format_results(submission: Submission) -> Iterator[str]:
+    if submission.trouble:
+        yield escape_markdown(submission.trouble)
+    if submission.newer:
+        yield f"A newer file could not be graded: {escape_markdown(submission.newer)}"
+    if submission.mismatch_warning and submission.results:
+        yield f"Is this the right file? {submission.mismatch_warning}\n"
+    for result in submission.results:
+        text = escape_markdown(f"{exercise_title(result)}: {result.seen}")
+        yield f"- [{'x' if result.passed else ' '}] {text}"
+        if not result.passed and result.explanation:
+            yield f"  {escape_markdown(result.explanation)}"
 
 
 def _label_submissions(
@@ -445,7 +426,12 @@ def join_names(names: Iterable[str]) -> str:
     return ("; " if any("," in name for name in ordered) else ", ").join(ordered)
 
 
-def format_table_row(*cells: str) -> str:
+def format_table(title: str, header: Sequence[str], rows: Iterable[Sequence[str]]) -> list[str]:
+    """Return the lines of a Markdown table, below its heading."""
+    return [f"## {title}", "", _format_row(header), "|---" * len(header) + "|", *map(_format_row, rows)]
+
+
+def _format_row(cells: Sequence[str]) -> str:
     return f"| {' | '.join(escape_markdown(' '.join(cell.split())) for cell in cells)} |"
 
 

@@ -287,7 +287,7 @@ def grade_command(
                     options,
                     jobs or default_job_count(),
                     on_result=_print_grade,
-                    notify=lambda message: click.echo(message, err=True),
+                    notify=_print_notes,
                     scheduler_address=scheduler_address,
                 )
             finally:

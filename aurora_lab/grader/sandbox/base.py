@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import os
 import signal
 import sys
 import sysconfig
+from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -13,6 +15,7 @@ from typing import Any, Protocol
 import aurora_lab
 from aurora_lab.course.kernel.kernel_connection import find_psql_folder
 from aurora_lab.grader.sandbox import supervisor
+from aurora_lab.grader.sandbox.users import UidLease
 
 MEBIBYTE = 1 << 20
 
@@ -94,6 +97,19 @@ class SandboxJob:
     visible: Sequence[Path] = ()
     """Folders that it may read, besides `visible_paths`."""
 
+    def as_spec(self, uid: int | None) -> dict[str, Any]:
+        """Return the entries that the supervisor's spec has in both modes. With `uid`, it changes to that user."""
+        return {
+            "command": list(self.command),
+            "environment": dict(self.environment),
+            "folder": str(self.folder),
+            "uid": uid,
+            "listen_addresses": list(self.listen_addresses),
+            "bridge": str(self.bridge),
+            "writable": [str(path) for path in self.writable],
+            "limits": self.limits.as_dict(has_dedicated_user=uid is not None),
+        }
+
 
 class SandboxedProcess(Protocol):
     """A kernel that was started in a sandbox."""
@@ -111,7 +127,7 @@ class SandboxedProcess(Protocol):
         """Kill the kernel and all its descendants. May be called twice."""
 
 
-class Sandbox(Protocol):
+class Sandbox(ABC):
     """Starts the kernels of one submission, isolated from the grader."""
 
     level: str
@@ -121,15 +137,22 @@ class Sandbox(Protocol):
     """Whether the region is reachable only through a bridge."""
     guest_uid: int | None
     """The kernel's uid, if it differs from ours and the kernel connects to the region directly."""
+    _user: UidLease | None
+    """The kernel's user, or None if it is ours."""
 
-    def chown_to_user(self, path: Path) -> None:
-        """Make the kernel's user the owner of a file or folder."""
-
+    @abstractmethod
     def start(self, job: SandboxJob) -> SandboxedProcess:
         """Start a kernel. Raise SandboxError if that fails."""
 
+    def chown_to_user(self, path: Path) -> None:
+        """Make the kernel's user the owner of a file or folder."""
+        if self._user:
+            os.chown(path, self._user.uid, self._user.uid, follow_symlinks=False)
+
     def close(self) -> None:
         """Release the sandbox's own resources."""
+        if self._user:
+            self._user.release()
 
 
 def describe_exit_code(code: int | None, limits: ResourceLimits) -> str:

@@ -18,6 +18,7 @@ from aurora_lab.emulator.runtime.processes import current_owner_id, is_owner_ali
 from aurora_lab.grader.sandbox import supervisor
 from aurora_lab.grader.sandbox.base import (
     ResourceLimits,
+    Sandbox,
     SandboxedProcess,
     SandboxError,
     SandboxJob,
@@ -25,12 +26,12 @@ from aurora_lab.grader.sandbox.base import (
     hidden_folders,
     visible_paths,
 )
-from aurora_lab.grader.sandbox.users import UidLease, lease_unused_uid
+from aurora_lab.grader.sandbox.users import lease_unused_uid
 
 OWNER_LABEL = "aurora-lab.grading"
 
 
-class ContainerSandbox:
+class ContainerSandbox(Sandbox):
     """Runs kernels in containers without a network.
 
     To let a kernel reach its region, the container's init process opens listeners and passes them to the grader,
@@ -39,7 +40,7 @@ class ContainerSandbox:
 
     level = "container"
     has_private_network = True
-    guest_uid: int | None = None
+    guest_uid = None
     description = "in a container of its own, with network access only to its region"
 
     def __init__(self) -> None:
@@ -53,25 +54,11 @@ class ContainerSandbox:
         except BaseException:
             self._client.close()
             raise
-        self._user: UidLease | None = lease_unused_uid() if os.geteuid() == 0 else None
-
-    def chown_to_user(self, path: Path) -> None:
-        if self._user:
-            os.chown(path, self._user.uid, self._user.uid, follow_symlinks=False)
+        self._user = lease_unused_uid() if os.geteuid() == 0 else None
 
     def start(self, job: SandboxJob) -> SandboxedProcess:
-        spec = {
-            "command": list(job.command),
-            "environment": dict(job.environment),
-            "folder": str(job.folder),
-            "uid": None,
-            "listen_addresses": [list(address) for address in job.listen_addresses],
-            "bridge": str(job.bridge),
-            "writable": [str(path) for path in job.writable],
-            "limits": job.limits.as_dict(has_dedicated_user=False),
-        }
         spec_file = job.private / "inside.json"
-        spec_file.write_text(json.dumps(spec))
+        spec_file.write_text(json.dumps(job.as_spec(uid=None)))
         spec_file.chmod(0o644)
         program = Path(supervisor.__file__).resolve()
         visible = (*visible_paths(), *job.visible)
@@ -110,8 +97,7 @@ class ContainerSandbox:
 
     def close(self) -> None:
         self._client.close()
-        if self._user:
-            self._user.release()
+        super().close()
 
 
 class _ContainerKernel:

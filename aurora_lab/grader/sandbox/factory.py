@@ -47,8 +47,6 @@ def create_sandbox(requested_level: str = "auto", shared: SharedResources = NOTH
 
 
 def _create_sandbox_of_level(level: str, shared: SharedResources) -> Sandbox:
-    if os.name != "posix":
-        raise SandboxError("Grading needs Linux or macOS. On Windows, use WSL.")
     if level == "limits":
         return ProcessSandbox(None, namespaces=False, shared=shared)
     if level == "user":

@@ -17,6 +17,7 @@ from aurora_lab.grader.forked import NOTHING_SHARED, SharedResources
 from aurora_lab.grader.sandbox import supervisor
 from aurora_lab.grader.sandbox.base import (
     ResourceLimits,
+    Sandbox,
     SandboxedProcess,
     SandboxJob,
     describe_exit_code,
@@ -93,7 +94,7 @@ class _SupervisedKernel:
             self._supervisor.wait()
 
 
-class ProcessSandbox:
+class ProcessSandbox(Sandbox):
     """Runs kernels with resource limits and, given a leased uid, as that user and optionally in namespaces."""
 
     def __init__(
@@ -123,36 +124,20 @@ class ProcessSandbox:
                 f"solutions (isolating it needs a container engine, or {requirement})"
             )
 
-    def chown_to_user(self, path: Path) -> None:
-        if self._user:
-            os.chown(path, self._user.uid, self._user.uid, follow_symlinks=False)
-
     def start(self, job: SandboxJob) -> SandboxedProcess:
         root = job.private / "root"
         root.mkdir(exist_ok=True)
         uid = self._user.uid if self._user else None
-        spec = {
-            "command": list(job.command),
-            "environment": dict(job.environment),
-            "folder": str(job.folder),
+        spec = job.as_spec(uid) | {
             "namespaces": self._namespaces,
             "root": str(root),
             "visible": [str(path) for path in (*visible_paths(), *job.visible)],
             "hidden": [str(path) for path in hidden_folders()],
-            "writable": [str(path) for path in job.writable],
-            "uid": uid,
             "gid": uid,
-            "listen_addresses": [list(address) for address in job.listen_addresses]
-            if self._namespaces
-            else [],
-            "bridge": str(job.bridge),
-            "limits": job.limits.as_dict(has_dedicated_user=self._user is not None),
         }
+        if not self._namespaces:
+            spec["listen_addresses"] = []
         return _SupervisedKernel(_start_supervisor(spec, job.private, self._shared), job.limits)
-
-    def close(self) -> None:
-        if self._user:
-            self._user.release()
 
 
 def _start_supervisor(

@@ -109,14 +109,10 @@ def format_row(roster: Roster, row: int, assignment: Assignment, points: str) ->
 def _name_assignment(assignment: Assignment, roster: Roster | None) -> str:
     """Return the column's name if that is sure to tell the assignment from all others, or else its lessons."""
     name = visible_name(assignment.column)
-    is_clear = roster and roster.assignment_column is None and name != assignment.column
-    if (
-        is_clear
-        and roster
-        and [*map(visible_name, roster.header)].count(name) == 1
-        and re.search(r"[^\W\d]", name)
-    ):
-        return name
+    if roster and roster.assignment_column is None and name != assignment.column:
+        is_unique = [*map(visible_name, roster.header)].count(name) == 1
+        if is_unique and re.search(r"[^\W\d]", name):  # without a letter, it would be read as a lesson
+            return name
     return "+".join(assignment.lessons)
 
 
@@ -292,9 +288,8 @@ def _with_points(adjustment: Adjustment, text: str) -> Adjustment:
     """Return the adjustment with what its cell for points says. Raise ValueError."""
     if match := NUMBER_PATTERN.fullmatch(text):
         value = float(match["value"].replace(",", "."))
-        if match["percent"] or not (
-            value or adjustment.lesson
-        ):  # 0 without a lesson means 0% of every lesson
+        # 0 without a lesson means 0% of every lesson.
+        if match["percent"] or not (value or adjustment.lesson):
             return replace(adjustment, fraction=value / 100)
         return replace(adjustment, points=value)
     if mark := MARK_PATTERN.fullmatch(text):

@@ -35,7 +35,7 @@ from aurora_lab.grader.submissions.discovery import (
     SubmittedFile,
 )
 from aurora_lab.grader.submissions.folder_layout import assign_learner_folders
-from aurora_lab.grader.submissions.github_classroom import identify_repository_owners
+from aurora_lab.grader.submissions.github_classroom import identify_repository_owners, split_at_each
 from aurora_lab.grader.submissions.gradescope import GradescopeSubmission
 from aurora_lab.grader.submissions.roster import (
     BLACKBOARD,
@@ -159,19 +159,15 @@ def _strip_assignment_names(submitters: Sequence[Submitter], roster: Roster | No
 
     The assignment's name is the prefix that leaves most of the roster's user names.
     """
-
-    def splits(text: str) -> list[tuple[str, str]]:
-        return [(text[: match.start()], text[match.end() :]) for match in re.finditer("_", text)]
-
     # Until it is stripped, the name comes without an id.
     texts = {item.name for item in submitters if item.platform == BLACKBOARD and not item.id}
     prefixes = Counter(
         prefix
         for text in texts
-        for prefix, user in splits(text)
+        for prefix, user in split_at_each(text, "_")
         if roster and roster.find_row(Submitter(user, user)) is not None
     )
-    users = {text: max(splits(text), key=lambda split: prefixes[split[0]])[1] for text in texts}
+    users = {text: max(split_at_each(text, "_"), key=lambda split: prefixes[split[0]])[1] for text in texts}
     return [
         replace(item, name=users[item.name], id=users[item.name]) if item.name in users else item
         for item in submitters
@@ -195,9 +191,10 @@ def _strip_group_prefixes(submitters: Sequence[Submitter], roster: Roster) -> li
 
 def _strip_group_prefix(submitter: Submitter, roster: Roster) -> Submitter:
     """Try each hyphen as the end of the group name, and return the first remainder that is in the roster."""
-    ends = [match.end() for match in re.finditer("-", submitter.name)]
-    candidates = [submitter, *(replace(submitter, name=submitter.name[end:]) for end in ends)]
-    return next((item for item in candidates if roster.matching_rows(Submitter(item.name))), submitter)
+    for name in (submitter.name, *(rest for _, rest in split_at_each(submitter.name, "-"))):
+        if roster.matching_rows(Submitter(name)):
+            return replace(submitter, name=name)
+    return submitter
 
 
 def moodle_feedback_path(name: str, number: str) -> str:
@@ -219,9 +216,8 @@ def find_canvas_file_id(file: SubmittedFile) -> int:
 
 def find_canvas_upload_suffix(file_name: str) -> str:
     """Return the suffix of the Canvas upload that a file is, or was in."""
-    *folders, name = (
-        re.sub(r" \([^()]*\)$", "", file_name).replace("\\", "/").split("/")
-    )  # without a team's name
+    without_team = re.sub(r" \([^()]*\)$", "", file_name)
+    *folders, name = without_team.replace("\\", "/").split("/")
     in_upload = any(map(_match_canvas_name, folders)) and not _match_canvas_name(name)
     return ".zip" if in_upload else PurePosixPath(name).suffix.lower()
 

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from aurora_lab.grader.counting import format_points
 from aurora_lab.grader.grade import Result
-from aurora_lab.grader.report import exercise_title, format_table_row, name_sort_key
+from aurora_lab.grader.report import exercise_title, format_table, name_sort_key
 from aurora_lab.grader.submissions.assignments import Assignment, Assignments
 from aurora_lab.grader.submissions.grade_store import is_same_file
 from aurora_lab.grader.submissions.gradebook_columns import find_column
@@ -26,8 +26,11 @@ class MissedExercise:
     wrong: int
     unanswered: int
     common_mistake: str
-    """The explanation of the most frequent mistake, or ""."""
-    common_mistake_count: int
+    """The count and the explanation of the most frequent mistake, or ""."""
+
+    @property
+    def share(self) -> str:
+        return f"{self.wrong + self.unanswered} of {self.learners}"
 
 
 def find_missed_exercises(learners: LearnerIndex, grades: Sequence[FinalGrade]) -> list[MissedExercise]:
@@ -57,24 +60,17 @@ def find_missed_exercises(learners: LearnerIndex, grades: Sequence[FinalGrade]) 
 
 def format_most_missed(missed: Sequence[MissedExercise]) -> list[str]:
     """Return a line for the terminal, unless there is only one learner or nobody missed anything."""
-    top = [
-        f"{item.title} ({item.wrong + item.unanswered} of {item.learners})"
-        for item in missed[:MAX_PRINTED_EXERCISES]
-        if item.learners > 1
-    ]
+    top = [f"{item.title} ({item.share})" for item in missed[:MAX_PRINTED_EXERCISES] if item.learners > 1]
     return [f"Most missed: {'; '.join(top)}. grades.md has the common mistakes."] if top else []
 
 
-def format_missed_exercises(missed: Sequence[MissedExercise]) -> Iterator[str]:
-    if missed:
-        yield from ("## What most learners missed", "")
-        yield "| exercise | missed by | wrong | not answered | most common mistake |"
-        yield "|---|---|---|---|---|"
-        for item in missed:
-            mistake = item.common_mistake and f"{item.common_mistake_count}×: {item.common_mistake}"
-            count = f"{item.wrong + item.unanswered} of {item.learners}"
-            yield format_table_row(item.title, count, str(item.wrong), str(item.unanswered), mistake)
-        yield ""
+def format_missed_exercises(missed: Sequence[MissedExercise]) -> list[str]:
+    header = ("exercise", "missed by", "wrong", "not answered", "most common mistake")
+    rows = [
+        (item.title, item.share, str(item.wrong), str(item.unanswered), item.common_mistake)
+        for item in missed
+    ]
+    return [*format_table("What most learners missed", header, rows), ""] if rows else []
 
 
 def format_learners(
@@ -82,8 +78,8 @@ def format_learners(
     grades: Sequence[FinalGrade],
     assignments: Assignments,
     shorten: Callable[[str], str],
-) -> Iterator[str]:
-    """Yield a table of everyone who is in the roster or submitted a file.
+) -> list[str]:
+    """Return a table of everyone who is in the roster or submitted a file.
 
     `shorten` abbreviates a path that stands in for a name.
     """
@@ -103,28 +99,19 @@ def format_learners(
         for learner in learners.without_submission(lesson):
             is_excused = roster and roster.is_excused(learner.row, column)
             rows.setdefault((learner, lesson), "excused" if is_excused else "no submission")
-    if not rows:
-        return
     width = 4 if learners.roster else 3
-    yield from ("## Learners", "", format_table_row(*("learner", "lesson", "points", "gradebook")[:width]))
-    yield "|---" * width + "|"
-    table = [
-        (
-            shorten(learner.name) if learner.key[0] == "file" else learner.name,
-            lesson,
-            points,
-            "not in the roster"
-            if learner.row is None
-            else _format_mark(learner, assignments.first_part(lesson)),
-        )
-        for (learner, lesson), points in rows.items()
-    ]
-    for cells in sorted(table, key=lambda cells: (name_sort_key(cells[0]), cells[1])):
-        yield format_table_row(*cells[:width])
-    yield ""
+    table = []
+    for (learner, lesson), points in rows.items():
+        name = shorten(learner.name) if learner.key[0] == "file" else learner.name
+        table.append((name, lesson, points, _format_mark(learner, assignments.first_part(lesson)))[:width])
+    table.sort(key=lambda cells: (name_sort_key(cells[0]), cells[1]))
+    header = ("learner", "lesson", "points", "gradebook")[:width]
+    return [*format_table("Learners", header, table), ""] if table else []
 
 
 def _format_mark(learner: Learner, assignment: Assignment) -> str:
+    if learner.row is None:
+        return "not in the roster"
     if (mark := assignment.marks.get(learner.name)) is None:
         return ""
     joint = f", for {assignment.label}" if assignment.joint_lessons else ""
@@ -137,5 +124,9 @@ def _summarize(results: Sequence[Result]) -> MissedExercise:
     name, count = next(iter(Counter(result.name for result in wrong).most_common(1)), ("", 0))
     mistake = next((result.explanation or result.seen for result in wrong if result.name == name), "")
     return MissedExercise(
-        exercise_title(results[0]), len(results), len(wrong), len(failed) - len(wrong), mistake, count
+        exercise_title(results[0]),
+        len(results),
+        len(wrong),
+        len(failed) - len(wrong),
+        mistake and f"{count}×: {mistake}",
     )

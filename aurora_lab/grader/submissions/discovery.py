@@ -81,11 +81,6 @@ class CollectedFiles:
     """Any of these may be someone's work."""
     companions: list[SubmittedFile] = field(default_factory=list)
 
-    @property
-    def skipped(self) -> dict[str, str]:
-        """The reason for each skipped file, by name."""
-        return {file.name: file.skip_reason for file in self.skipped_files}
-
 
 class TooManyFilesError(Exception):
     """There are more files than a class could plausibly submit. The message says what to do."""
@@ -177,7 +172,7 @@ class _Collector:
         self._collected.skipped_files.append(replace(file, skip_reason=reason))
 
     def _skip_other_file(self, file: SubmittedFile) -> None:
-        suffix = file.path.suffix.lower().removeprefix(".")
+        suffix = _suffix(file.path)
         if suffix in IGNORED_SUFFIXES or file.path.name == "LICENSE":
             self._collected.companions.append(replace(file, skip_reason="no notebook came with it"))
         else:
@@ -188,7 +183,7 @@ class _Collector:
         self._count_file()
         path = file.path
         if path.is_symlink():
-            if path.suffix.lower().removeprefix(".") not in IGNORED_SUFFIXES:
+            if _suffix(path) not in IGNORED_SUFFIXES:
                 self._skip(file, LINK_REASON)
         elif not path.is_file():
             self._skip(file, "it is not a regular file")
@@ -202,7 +197,7 @@ class _Collector:
             self._skip_other_file(file)
 
     def _add(self, file: SubmittedFile, kind: str) -> None:
-        if kind == TEXT and file.path.suffix.lower() != ".py":  # the reader chooses the format by the suffix
+        if kind == TEXT and _suffix(file.path) != TEXT:  # the reader chooses the format by the suffix
             self._count_file()
             file = replace(
                 file, path=Path(shutil.copy2(file.path, self._scratch / f"text-{self._file_count}.py"))
@@ -237,7 +232,7 @@ class _Collector:
         self, archive: ZipFile, member: ZipInfo, file: SubmittedFile, *, nested: bool
     ) -> None:
         name = file.name
-        suffix = file.path.suffix.lower().removeprefix(".")
+        suffix = _suffix(file.path)
         if member.flag_bits & 1:
             if (
                 NOTEBOOK_NAME_PATTERN.search(name)
@@ -273,6 +268,10 @@ class _Collector:
             self._collected.files.append(replace(file, path=path))
 
 
+def _suffix(path: Path) -> str:
+    return path.suffix.lower().removeprefix(".")
+
+
 def _is_junk(name: str) -> bool:
     """Return whether a file or folder is hidden, or was created by the system or by Jupyter."""
     return name.startswith((".", "~$")) or name.lower() in JUNK_NAMES
@@ -284,7 +283,7 @@ def _detect_file_kind(path: Path) -> str:
 
 def _detect_kind(name: Path, open_file: Callable[[], IO[bytes]]) -> str:
     """Return IPYNB, TEXT or ZIP, based on the file's name or else its content, or "" for any other file."""
-    suffix = name.suffix.lower().removeprefix(".")
+    suffix = _suffix(name)
     if suffix == ZIP or NOTEBOOK_NAME_PATTERN.search(name.name):
         return ZIP if suffix == ZIP else IPYNB
     try:

@@ -7,7 +7,7 @@ which gives the assignment's name. Elsewhere, it is the prefix that leaves most 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from itertools import pairwise
 
 from aurora_lab.grader.submissions.roster import GITHUB, Roster, Submitter
@@ -50,6 +50,10 @@ def identify_repository_owners(
     ]
 
 
-def _splits(folder: str) -> Iterator[tuple[str, str]]:
-    if not folder.endswith(CLONE_FOLDER_SUFFIX):
-        yield from ((folder[:at], folder[at + 1 :]) for at, letter in enumerate(folder) if letter == "-")
+def split_at_each(text: str, separator: str) -> list[tuple[str, str]]:
+    """Return what comes before and after each occurrence of a character."""
+    return [(text[:at], text[at + 1 :]) for at, letter in enumerate(text) if letter == separator]
+
+
+def _splits(folder: str) -> list[tuple[str, str]]:
+    return [] if folder.endswith(CLONE_FOLDER_SUFFIX) else split_at_each(folder, "-")

@@ -146,9 +146,8 @@ class GradeStore:
             if previous is not None and previous.results and submission.trouble:
                 is_newer = submission.content != previous.content
                 stored = replace(previous, newer=submission.trouble) if is_newer else previous
-                if (
-                    submission.is_stray and not is_newer
-                ):  # its results may be reused when its lesson is assigned
+                if submission.is_stray and not is_newer:
+                    # Its results may be reused when its lesson is assigned.
                     stored = replace(previous, assignment=submission.assignment, contains=submission.contains)
             elif previous is not None:
                 earlier = _attempts_with_other_files(previous.attempts, stored)

@@ -12,6 +12,7 @@ import json
 import re
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from enum import StrEnum
 from itertools import compress
 from pathlib import Path
 
@@ -35,24 +36,33 @@ ENTERED_POINTS_FILE = "entered.json"
 
 In the platform's next export, this distinguishes the grader's own marks from those that someone else entered.
 """
-CHANGED_NOTE = "These marks change"
-KEPT_NOTE = "These existing grades were kept"
-ZERO_NOTE = "These learners keep a 0, which the platform may have entered for missing work"
-DEDUCTED_NOTE = (
-    "Canvas has less than was entered for this late work, as its Late policy would cause. That stays"
-)
-INCOMPLETE_NOTE = (
-    f"These learners get no mark until each of their notebooks is graded, or has points in {ADJUSTMENTS_FILE}"
-)
-LOCKED_NOTE = "Moodle won't import these marks, because they are locked or overridden there"
+
+
+class Note(StrEnum):
+    """The start of a message that lists learners."""
+
+    CHANGED = "These marks change"
+    KEPT = "These existing grades were kept"
+    ZERO = "These learners keep a 0, which the platform may have entered for missing work"
+    DEDUCTED = (
+        "Canvas has less than was entered for this late work, as its Late policy would cause. That stays"
+    )
+    INCOMPLETE = (
+        "These learners get no mark until each of their notebooks is graded, or has points in "
+        f"{ADJUSTMENTS_FILE}"
+    )
+    LOCKED = "Moodle won't import these marks, because they are locked or overridden there"
+
+
 EnteredMarks = dict[str, dict[str, list[str]]]
-Notes = defaultdict[str, dict[int, str]]
+Notes = defaultdict[Note, dict[int, str]]
 """What to say about each learner, by note and row."""
 
 
 def write_grades_csv(path: Path, grades: Sequence[FinalGrade]) -> None:
     """Write a row for each learner and exercise, with the reasons for adjustments. Raise OSError."""
     rows = [["student", "lesson", "exercise", "points", "tries", "reason", "extra", "counted"]]
+    has_extras = has_uncounted = False
     for grade in grades:
         lesson = grade.attempt.lesson
         earned = grade.exercise_points
@@ -63,15 +73,12 @@ def write_grades_csv(path: Path, grades: Sequence[FinalGrade]) -> None:
         ]
         for target, points, reason in entries:
             row = [grade.student, lesson, target, format_points(points), str(grade.attempt_count), reason]
-            extra = "yes" if target in extra_exercise_ids(lesson) else ""
-            counted = "yes" if target == lesson or is_counted(target, grade.counted) else "no"
-            rows.append([*map(escape_formula, row), extra, counted])
-    included_columns = [
-        *[True] * 5,
-        any(grade.changes for grade in grades),
-        any(row[-2] == "yes" for row in rows),
-        any(row[-1] == "no" for row in rows),
-    ]
+            is_extra = target in extra_exercise_ids(lesson)
+            counts = target == lesson or is_counted(target, grade.counted)
+            has_extras |= is_extra
+            has_uncounted |= not counts
+            rows.append([*map(escape_formula, row), "yes" if is_extra else "", "yes" if counts else "no"])
+    included_columns = [*[True] * 5, any(grade.changes for grade in grades), has_extras, has_uncounted]
     write_csv(path, [list(compress(row, included_columns)) for row in rows])
 
 
@@ -133,16 +140,16 @@ class _Gradebook:
         notes: Notes = defaultdict(dict)
         for row, grade in grades.items():
             if not grade.is_complete:
-                notes[INCOMPLETE_NOTE][row] = grade.student
+                notes[Note.INCOMPLETE][row] = grade.student
             elif self._is_locked(row, column) and parse_points(self._roster.cell(row, column)) != grade.mark:
-                notes[LOCKED_NOTE][row] = f"{grade.student} earned {format_points(grade.mark)}"
+                notes[Note.LOCKED][row] = f"{grade.student} earned {format_points(grade.mark)}"
             else:
                 assignment.marks[grade.student] = self._enter_mark(
                     grade, row, (column, target), notes, is_unrecorded=is_unrecorded
                 )
         for note, items in notes.items():
             yield f"{note}: {'; '.join(items.values())}."
-            if note in (ZERO_NOTE, KEPT_NOTE):
+            if note in (Note.ZERO, Note.KEPT):
                 lines = "".join(
                     f"\n  {format_row(self._roster, row, assignment, EARNED_WORD)}" for row in items
                 )
@@ -182,10 +189,10 @@ class _Gradebook:
             if is_ours and value != grade.mark:
                 self._set_cell(row, target, grade.mark)
                 if not is_ungraded:
-                    notes[CHANGED_NOTE][first_row] = f"{grade.student} from {cell} to {text}"
+                    notes[Note.CHANGED][first_row] = f"{grade.student} from {cell} to {text}"
             elif value != grade.mark:
                 mark = self._kept_mark(grade, row, cell, history)
-                note = DEDUCTED_NOTE if mark.before_deduction else ZERO_NOTE if value == 0 else KEPT_NOTE
+                note = Note.DEDUCTED if mark.before_deduction else Note.ZERO if value == 0 else Note.KEPT
                 notes[note][first_row] = f"{grade.student} has {cell} in the gradebook but earned {text}"
         return mark
 

@@ -303,19 +303,12 @@ def _score_by_title(name: str, title: str) -> int:
     """Score how well a column's name matches a lesson's title. 0 means no match."""
     words = _column_words(name)
     title_words = _column_words(title)
-    offsets = range(len(words) - len(title_words) + 1)
-    start = next(
-        (
-            offset
-            for offset in offsets
-            if title_words and words[offset : offset + len(title_words)] == title_words
-        ),
-        None,
-    )
-    if start is None:
-        return 0
-    rest = [*words[:start], *words[start + len(title_words) :]]
-    return 0 if _has_keyword(rest, "other") else 100 - len(rest)
+    for start in range(len(words)):
+        end = start + len(title_words)
+        if title_words and words[start:end] == title_words:
+            rest = words[:start] + words[end:]
+            return 0 if _has_keyword(rest, "other") else 100 - len(rest)
+    return 0
 
 
 def _score_by_number(name: str, lesson: str) -> int:

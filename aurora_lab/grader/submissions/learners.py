@@ -110,7 +110,10 @@ class LearnerIndex:
 
 
 def submitter_of(submission: Submission) -> Submitter:
-    return Submitter(submission.student, submission.student_id, platform=submission.platform)
+    partners = tuple((name, student_id) for name, student_id in submission.partners)
+    return Submitter(
+        submission.student, submission.student_id, submission.feedback, partners, submission.platform
+    )
 
 
 def with_lasting_ids(submissions: Iterable[Submission], lessons: Collection[str]) -> list[Submission]:

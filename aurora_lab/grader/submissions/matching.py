@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 
+from aurora_lab.common.wording import pluralize
 from aurora_lab.grader.report import Submission, join_names
 from aurora_lab.grader.submissions.assignments import Assignment
 from aurora_lab.grader.submissions.attribution import ANONYMOUS
@@ -39,10 +40,12 @@ def describe_matches(
     people = {learners.learner_for(item) for item in copies if item.student}
     if len(current) > (0 if roster else 1):
         count = sum(not (roster and roster.is_test_student(learner.row)) for learner in people)
-        owners = f" of {_count(count, 'learner')}" if count else ""
+        owners = f" of {pluralize(count, 'learner')}" if count else ""
         owners += f" {'and' if count else 'of'} the Test Student" if count < len(people) else ""
-        found = f"Found {_count(len(current), 'file')}{owners}."
-        yield f"{found} The roster has {_count(len(roster.learner_rows()), 'learner')}." if roster else found
+        found = f"Found {pluralize(len(current), 'file')}{owners}."
+        yield (
+            f"{found} The roster has {pluralize(len(roster.learner_rows()), 'learner')}." if roster else found
+        )
     yield from _describe_strays(current, learners, teams)
     if untimed := [item.name for item in current if item.platform == BRIGHTSPACE and not item.submitted]:
         yield f"The time in these names can't be read, so attempts may be out of order: {join_names(untimed)}."
@@ -122,7 +125,3 @@ def _describe_near_matches(unmatched: Collection[Learner], roster: Roster) -> It
         # A partial name isn't enough to award points, so only suggest the match.
         if len(rows := names_by_word[normalize_text(learner.name)]) == 1:
             yield f"If {learner.name} is {roster.display_name(min(rows))}, rename the folder to match the roster."
-
-
-def _count(number: int, noun: str) -> str:
-    return f"{number} {noun}{'' if number == 1 else 's'}"

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Hashable, Sequence, Set
 from dataclasses import dataclass
 
+from aurora_lab.common.wording import pluralize
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.submissions.adjustments import ADJUSTMENTS_FILE
 from aurora_lab.grader.submissions.assignments import AssignmentError, AssignmentOptions, Assignments
@@ -154,7 +155,7 @@ def _propose_lessons(
 
 def _describe_lessons(files: Sequence[_Notebook]) -> str:
     parts = [
-        f"lesson {lesson} from {count} learner{'' if count == 1 else 's'}"
+        f"lesson {lesson} from {pluralize(count, 'learner')}"
         for lesson, count in sorted(_count_learners(files).items())
     ]
     return f"These files hold {', '.join(parts)}."

@@ -229,7 +229,7 @@ class Roster:
         """Return whether a row is the account behind Canvas's Student View."""
         if row is None or not self.is_canvas_gradebook:
             return False
-        ids = self._cells_with_role(row, ColumnRole.ID)
+        ids = self._ids(row)
         has_name = "teststudent" in name_variants(self.display_name(row))
         return has_name or (row == len(self.rows) - 1 and any(map(TEST_STUDENT_LOGIN_PATTERN.fullmatch, ids)))
 
@@ -241,9 +241,7 @@ class Roster:
 
     def person_rows(self) -> list[int]:
         """Return the first row of each person. If some rows have an id, those without one aren't people."""
-        rows_with_id = [
-            number for number in self._rows_by_first_row if self._cells_with_role(number, ColumnRole.ID)
-        ]
+        rows_with_id = [number for number in self._rows_by_first_row if self._ids(number)]
         return rows_with_id or list(self._rows_by_first_row)
 
     def display_name(self, row: int) -> str:
@@ -252,18 +250,18 @@ class Roster:
             for role in (ColumnRole.FIRST, ColumnRole.LAST, ColumnRole.WHOLE)
         )
         if not (full or first or last):
-            return next(iter(self._cells_with_role(row, ColumnRole.ID)), self.rows[row][0])
+            return next(iter(self._ids(row)), self.rows[row][0])
         return f"{first} {last}".strip() if first and last else full or first or last
 
     def stable_id(self, row: int) -> str:
         """Return an id that distinguishes the person in a row from all others, also in later exports."""
-        return _normalize_id(next(iter(self._cells_with_role(row, ColumnRole.ID)), self.display_name(row)))
+        return _normalize_id(next(iter(self._ids(row)), self.display_name(row)))
 
     def lasting_id(self, row: int) -> str:
         """Like `stable_id`, but also valid for other assignments, for which Moodle has other participant numbers."""
         if not self.is_moodle_worksheet:
             return self.stable_id(row)
-        ids = self._cells_with_role(row, ColumnRole.ID)
+        ids = self._ids(row)
         participant = self.cell(row, self._participant_column)
         return next((cell for cell in ids if cell != participant), self.stable_id(row))
 
@@ -326,8 +324,11 @@ class Roster:
             if is_keyword(cell, "maximum")
             or (cell.startswith("    ") and cell.strip() and "ID" in self.header)
         }
-        ids = set(self._cells_with_role(row, ColumnRole.ID))
+        ids = set(self._ids(row))
         return len(labels) == 1 and ids <= labels
+
+    def _ids(self, row: int) -> list[str]:
+        return self._cells_with_role(row, ColumnRole.ID)
 
     def _cells_with_role(self, row: int, role: ColumnRole) -> list[str]:
         cells = zip(self.roles, self.rows[row], strict=False)
@@ -344,9 +345,7 @@ class Roster:
         return bool(comparisons) and all(comparisons)
 
     def _row_id_variants(self, row: int) -> set[str]:
-        return {
-            variant for cell in self._cells_with_role(row, ColumnRole.ID) for variant in _id_variants(cell)
-        }
+        return {variant for cell in self._ids(row) for variant in _id_variants(cell)}
 
 
 def read_roster(path: Path) -> Roster:
@@ -359,13 +358,6 @@ def read_roster(path: Path) -> Roster:
             table = read_csv_table(
                 path, lambda lines: sum(role is not None for role in _infer_roles_from_cells(lines))
             )
-            roles = (
-                _infer_roles_from_cells([table.header, *(cells for _, cells in table.rows)])
-                if table
-                else None
-            )
-        else:
-            roles = detect_column_roles(table.header)
     except TableError as error:
         raise RosterError(str(error)) from error
     if table is None:
@@ -376,7 +368,11 @@ def read_roster(path: Path) -> Roster:
         raise RosterError(
             f"{path} lists no learners. It needs a header line, followed by a line for each learner."
         )
-    return Roster(table.header, [cells for _, cells in table.rows], roles, table.dialect, table.head)
+    rows = [cells for _, cells in table.rows]
+    roles = detect_column_roles(table.header)
+    if not any(roles):
+        roles = _infer_roles_from_cells([table.header, *rows])
+    return Roster(table.header, rows, roles, table.dialect, table.head)
 
 
 def _infer_roles_from_cells(lines: Sequence[Sequence[str]]) -> list[ColumnRole | None]:

@@ -121,13 +121,13 @@ def prepare_run(
             max_points_by_exercise(stored.lesson)
         submitters = identify_submitters(collected.files, roster)
         if roster is not None:
-            roster.detect_platform_ids([*submitters, *map(_stored_submitter, store.all_submissions())])
+            roster.detect_platform_ids([*submitters, *map(submitter_of, store.all_submissions())])
         for number, (file, submitter) in enumerate(zip(collected.files, submitters, strict=True)):
             previous = None if submitter.name else store.find_previous(file.name)
             # Grades of earlier releases may have a folder such as `late/` as their learner.
             if previous and CATEGORY_FOLDER_PATTERN.fullmatch(previous.student):
                 previous = None
-            person = _stored_submitter(previous) if previous else submitter
+            person = submitter_of(previous) if previous else submitter
             is_cached, submission, copy = _prepare_submission(
                 file,
                 person,
@@ -297,13 +297,6 @@ def grade_submissions(
         grade_notebooks([Path(path) for path in to_grade], options, jobs, on_graded, on_retry)
     failed = [item.file.name for item in to_grade.values() if submissions[item.file.name].trouble]
     return GradingSummary(list(submissions.values()), failed)
-
-
-def _stored_submitter(submission: Submission) -> Submitter:
-    partners = tuple((name, student_id) for name, student_id in submission.partners)
-    return Submitter(
-        submission.student, submission.student_id, submission.feedback, partners, submission.platform
-    )
 
 
 def _new_submission(file: SubmittedFile, submitter: Submitter) -> Submission:

@@ -198,24 +198,24 @@ def _select_grade(
         # One submission may hold several files, such as a backup. Of those, the best counts.
         last = attempts[-1]
         attempts = [item for item in attempts if item is last or (last.upload and item.upload == last.upload)]
-    grades = [
-        FinalGrade(
-            learner.name,
-            attempt,
-            attempt_count,
-            learner.row,
-            _compute_changes(attempt, adjustments, assignment.counted_in(attempt.core)),
-            learner.key,
-            attempt_points,
-            assignment.counted_in(attempt.core),
-            max(
-                (_find_override(item, assignment.counted_in(attempt.core)) for item in adjustments),
-                default=Override.NONE,
-            ),
-            has_late_attempt,
+    grades = []
+    for attempt in attempts:
+        counted = assignment.counted_in(attempt.core)
+        override = max((_find_override(item, counted) for item in adjustments), default=Override.NONE)
+        grades.append(
+            FinalGrade(
+                learner.name,
+                attempt,
+                attempt_count,
+                learner.row,
+                _compute_changes(attempt, adjustments, counted),
+                learner.key,
+                attempt_points,
+                counted,
+                override,
+                has_late_attempt,
+            )
         )
-        for attempt in attempts
-    ]
     return max(grades, key=lambda grade: (grade.points / (grade.attempt.of or 1), grade.attempt.points))
 
 

@@ -15,7 +15,6 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
 from itertools import combinations
 from pathlib import Path
 
@@ -41,15 +40,8 @@ FINGERPRINT_PATTERNS = (
 )
 
 Pair = tuple[str, str]
-
-
-@dataclass(slots=True)
-class _Features:
-    """The features of everything that a learner or team submitted for a lesson."""
-
-    trigrams: set[tuple[str, str]] = field(default_factory=set)
-    """Pairs of an exercise id and a trigram."""
-    fingerprints: set[bytes] = field(default_factory=set)
+Trigrams = set[tuple[str, str]]
+"""Pairs of an exercise id and a trigram."""
 
 
 def extract_fingerprints(content: bytes) -> set[bytes]:
@@ -64,39 +56,29 @@ def find_similar_submissions(
     `submissions` pairs each submission with its owner's name. `fingerprints` is keyed by the files' content hashes.
     """
     course_trigrams, course_fingerprints = _course_features(lesson)
-    features: defaultdict[str, _Features] = defaultdict(_Features)
+    trigrams_by_owner: defaultdict[str, Trigrams] = defaultdict(set)
+    fingerprints_by_owner: defaultdict[str, set[bytes]] = defaultdict(set)
     for owner, submission in submissions:
-        features[owner].fingerprints |= set(fingerprints.get(submission.content, ())) - course_fingerprints
-        for result in submission.results:
-            features[owner].trigrams |= {
-                (result.exercise, trigram) for trigram in _extract_trigrams(result.answer) - course_trigrams
-            }
-    shared_fingerprints = _count_shared_features(
-        {owner: owner_features.fingerprints for owner, owner_features in features.items()}
-    )
+        fingerprints_by_owner[owner] |= set(fingerprints.get(submission.content, ())) - course_fingerprints
+        trigrams_by_owner[owner] |= {
+            (result.exercise, trigram)
+            for result in submission.results
+            for trigram in _extract_trigrams(result.answer) - course_trigrams
+        }
     findings = [
         (
             f"{_join_names(group)} come from the same file: they share cell ids, or timestamps down to the "
             "microsecond."
         )
-        for group in _connected_groups(
-            pair for pair, count in shared_fingerprints.items() if count >= MIN_SHARED_FINGERPRINTS
-        )
+        for group in _connected_groups(_find_pairs(fingerprints_by_owner, MIN_SHARED_FINGERPRINTS))
     ]
-    shared_trigrams = _count_shared_features(
-        {owner: owner_features.trigrams for owner, owner_features in features.items()}
-    )
-    exercises = {
-        pair: _shared_exercises(features[pair[0]], features[pair[1]])
-        for pair in shared_trigrams
-        if shared_trigrams[pair] >= MIN_SHARED_TRIGRAMS
-    }
-    pairs = [
-        pair for pair, shared_exercises in exercises.items() if len(shared_exercises) >= MIN_SHARED_EXERCISES
-    ]
+    pairs = []
     exercises_by_owner: defaultdict[str, set[str]] = defaultdict(set)
-    for pair in pairs:
-        exercises_by_owner[pair[0]] |= exercises[pair]
+    for first, second in _find_pairs(trigrams_by_owner, MIN_SHARED_TRIGRAMS):
+        exercises = _shared_exercises(trigrams_by_owner[first], trigrams_by_owner[second])
+        if len(exercises) >= MIN_SHARED_EXERCISES:
+            pairs.append((first, second))
+            exercises_by_owner[first] |= exercises
     for group in _connected_groups(pairs):
         shared_exercises = sorted(
             {name for owner in group for name in exercises_by_owner[owner]},
@@ -129,22 +111,23 @@ def _extract_trigrams(text: str) -> set[str]:
     return {" ".join(words[start : start + 3]) for start in range(len(words) - 2)}
 
 
-def _count_shared_features(features: Mapping[str, Collection[Hashable]]) -> Counter[Pair]:
-    """Count the rare features that each pair of owners has in common."""
+def _find_pairs(features: Mapping[str, Collection[Hashable]], min_shared: int) -> list[Pair]:
+    """Return the pairs of owners who have at least `min_shared` rare features in common."""
     owners = defaultdict(list)
     for owner in sorted(features):
         for feature in features[owner]:
             owners[feature].append(owner)
     rarity_limit = min(MAX_RARITY_LIMIT, max(MIN_RARITY_LIMIT, len(features) // 4))
-    return Counter(
+    counts = Counter(
         pair for group in owners.values() if len(group) <= rarity_limit for pair in combinations(group, 2)
     )
+    return [pair for pair, count in counts.items() if count >= min_shared]
 
 
-def _shared_exercises(first: _Features, second: _Features) -> set[str]:
+def _shared_exercises(first: Trigrams, second: Trigrams) -> set[str]:
     """Return the exercises in which both have the same trigrams, or none if they differ too much overall."""
-    shared = first.trigrams & second.trigrams
-    is_mostly_shared = len(shared) >= MIN_SHARED_FRACTION * max(len(first.trigrams), len(second.trigrams))
+    shared = first & second
+    is_mostly_shared = len(shared) >= MIN_SHARED_FRACTION * max(len(first), len(second))
     return {exercise for exercise, _ in shared} if is_mostly_shared else set()
 
 

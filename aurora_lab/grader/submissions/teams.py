@@ -31,8 +31,8 @@ def read_teams(path: Path, roster: Roster) -> TeamMembers:
             f"{path} has no column called team or group. It has: {', '.join(team_list.header)}."
         )
     team_by_row: dict[int, str] = {}
-    for number, cells in enumerate(team_list.rows):
-        if not (team := "".join(cells[column : column + 1]).strip()):
+    for number in range(len(team_list.rows)):
+        if not (team := team_list.cell(number, column)):
             continue
         name = team_list.display_name(number)
         row = roster.find_row(Submitter(name, team_list.stable_id(number)))
@@ -111,9 +111,8 @@ class Teams:
                 place=f"{submission.place} {number}",
                 student=name,
                 student_id=student_id,
-                feedback=""
-                if number
-                else submission.feedback,  # a platform accepts only one feedback file per submission
+                # A platform accepts only one feedback file per submission.
+                feedback="" if number else submission.feedback,
             )
             for number, (name, student_id) in enumerate(members)
         ]

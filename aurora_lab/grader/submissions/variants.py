@@ -7,7 +7,6 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from functools import cached_property
 from itertools import count
-from typing import Any, Protocol
 
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.editions import select_edition
@@ -25,6 +24,7 @@ from aurora_lab.course.formats.own_words import (
 )
 from aurora_lab.course.places import CoursePaths
 from aurora_lab.grader.grade import Result
+from aurora_lab.grader.submissions.roster import Roster, Submitter
 
 NOT_IN_ROSTER_MESSAGE = (
     "This learner isn't in the roster, so the personalized names in their copy of the lesson are unknown."
@@ -43,26 +43,10 @@ SAMPLE_CELLS = 12
 """How many cells are compared to identify a variant whose key is missing."""
 
 
-class RosterLike(Protocol):
-    """The methods of a roster that `ClassVariants` uses."""
-
-    def find_row(self, submitter: Any) -> int | None:
-        """Return the person's row, or None if they aren't in the roster."""
-
-    def person_rows(self) -> list[int]:
-        """Return the first row of each person."""
-
-    def display_name(self, row: int) -> str:
-        """Return the name of the person in a row."""
-
-    def variant_key(self, row: int, seed: str) -> str:
-        """Return the key that selects a learner's variant, without its numeric suffix."""
-
-
 class ClassVariants:
     """The personalized lesson variants of all learners in a class."""
 
-    def __init__(self, course: CoursePaths, roster: RosterLike, seed: str) -> None:
+    def __init__(self, course: CoursePaths, roster: Roster, seed: str) -> None:
         self._course = course
         self._roster = roster
         self._base_keys = {row: roster.variant_key(row, seed) for row in roster.person_rows()}
@@ -89,7 +73,7 @@ class ClassVariants:
         """Return whether each learner has a different variant of the lesson."""
         return lesson in lessons_with_variants(self._course.checks)
 
-    def resolve_key(self, submitter: Any, lesson: str, notebook: Notebook) -> str:
+    def resolve_key(self, submitter: Submitter, lesson: str, notebook: Notebook) -> str:
         """Return the key for grading a learner's notebook, or "" if the lesson isn't personalized.
 
         Raise NotebookError if the learner isn't in the roster or submitted someone else's variant.
@@ -110,14 +94,14 @@ class ClassVariants:
             )
         return keys.get(row, self.keys_by_row[row])
 
-    def validate_shift_owner(self, submitter: Any, seed: int, notebook: Notebook) -> None:
+    def validate_shift_owner(self, submitter: Submitter, seed: int, notebook: Notebook) -> None:
         """Raise NotebookError unless the shift is the one assigned to this learner."""
         row = self._roster.find_row(submitter)
         keys = self._owners_by_metadata(notebook)
         if row is None or row not in keys or derive_shift_seed(keys[row]) != seed:
             raise NotebookError(OTHER_SHIFT_MESSAGE)
 
-    def flag_classmate_names(self, submitter: Any, results: Sequence[Result]) -> list[Result]:
+    def flag_classmate_names(self, submitter: Submitter, results: Sequence[Result]) -> list[Result]:
         """Return the results, with a note added to each failed one whose answer uses a classmate's personalized
         name.
         """
@@ -167,16 +151,15 @@ class ClassVariants:
         """
         lines = load_word_table(self._course.checks / WORD_TABLE_FILE).lessons[lesson]
         words = [re.compile(rf"\b{re.escape(original_words[0])}\b") for original_words, *_ in lines]
+        edition = notebooks.read(select_edition(self._course, lesson, notebook).notebook_path(lesson))
         given_cells = [
             cell.source
-            for cell in notebooks.read(
-                select_edition(self._course, lesson, notebook).notebook_path(lesson)
-            ).cells
+            for cell in edition.cells
             if notebooks.cell_mark(cell).get("role") not in LEARNER_ROLES
         ]
-        sample = sorted(given_cells, key=lambda text: -sum(bool(word.search(text)) for word in words))[
-            :SAMPLE_CELLS
-        ]
+        # Those with the most personalized words come first.
+        given_cells.sort(key=lambda text: -sum(bool(word.search(text)) for word in words))
+        sample = given_cells[:SAMPLE_CELLS]
         submitted_cells = {"".join(cell.source.split()) for cell in notebook.cells}
 
         def count_matching_cells(personalize: Callable[[str], str]) -> int:

@@ -202,7 +202,7 @@ def test_notebooks_are_recognized_by_content_regardless_of_extension(tmp_path: P
     is_text = {file.relative_path: file.path.suffix == ".py" for file in collected.files}
     notebooks = ("ann.ipynb.bin", "emil", "bo.txt", "cy.smith", "di", "gus.bin/work")
     assert is_text == {**dict.fromkeys(notebooks, False), "fay.py.txt": True}
-    assert {Path(name).name for name in collected.skipped} == {"essay.docx", "Makefile"}
+    assert {Path(file.name).name for file in collected.skipped_files} == {"essay.docx", "Makefile"}
 
 
 def test_roster_separates_blackboard_assignment_name_from_username(tmp_path: Path) -> None:

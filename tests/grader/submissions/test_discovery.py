@@ -133,7 +133,7 @@ def test_platform_file_names_are_collected_and_attributed_to_learners(tmp_path: 
             (class_folder / name).parent.mkdir(parents=True, exist_ok=True)
             (class_folder / name).write_bytes(file_content(name))
     collected = collect_submissions([class_folder / "submissions.zip" if zipped else class_folder], tmp_path)
-    assert collected.skipped == {}
+    assert not collected.skipped_files
     if zipped:
         assert {time.localtime(file.path.stat().st_mtime).tm_year for file in collected.files} == {2025}
     people = {
@@ -155,7 +155,7 @@ def test_workshop_folders_yield_learner_notebooks_and_ignore_region_data(tmp_pat
     for paths in path_lists:
         collected = collect_submissions(paths, tmp_path)
         assert identify_submitters(collected.files) == [Submitter("ann"), Submitter("bo")]
-        assert not collected.skipped
+        assert not collected.skipped_files
 
 
 def test_unsupported_files_and_symlinks_are_skipped_with_reason(tmp_path: Path) -> None:
@@ -170,7 +170,7 @@ def test_unsupported_files_and_symlinks_are_skipped_with_reason(tmp_path: Path) 
     (class_folder / "elsewhere").symlink_to("/etc")
     collected = collect_submissions([class_folder], tmp_path)
     assert collected.files == []
-    assert {Path(name).name: reason.split(" ")[0] for name, reason in collected.skipped.items()} == {
+    assert {Path(file.name).name: file.skip_reason.split(" ")[0] for file in collected.skipped_files} == {
         "essay.pdf": "it",
         "all.rar": "only",
         "broken.zip": "the",

@@ -58,10 +58,10 @@ def book(tmp_path):
         ("-", False, "4", Mark("4", False, "7"), ""),
         ("Needs Grading", False, "4", Mark("4", False, "7"), ""),
         ("4.00", False, "4.00", Mark("4", False, "7"), ""),
-        ("0", False, "0", Mark("0", True, "7"), gradebook.ZERO_NOTE),
-        ("1.50", False, "1.50", Mark("1.5", True, "7"), gradebook.KEPT_NOTE),
-        ("EX", False, "EX", Mark("EX", True, "7"), gradebook.KEPT_NOTE),
-        ("EX", True, "4", Mark("4", False, "7"), gradebook.CHANGED_NOTE),
+        ("0", False, "0", Mark("0", True, "7"), gradebook.Note.ZERO),
+        ("1.50", False, "1.50", Mark("1.5", True, "7"), gradebook.Note.KEPT),
+        ("EX", False, "EX", Mark("EX", True, "7"), gradebook.Note.KEPT),
+        ("EX", True, "4", Mark("4", False, "7"), gradebook.Note.CHANGED),
     ],
 )
 def test_somebody_elses_mark_is_kept(book, *, cell, overwrite, written, mark, note):
