@@ -9,7 +9,7 @@ from pathlib import Path
 
 def can_open_browser(environ: Mapping[str, str]) -> bool:
     """Return whether a graphical browser is available. A text browser would take over the terminal."""
-    if sys.platform in {"darwin", "win32"} or environ.get("BROWSER"):
+    if sys.platform == "darwin" or environ.get("BROWSER"):
         return True
     if environ.get("DISPLAY") or environ.get("WAYLAND_DISPLAY"):
         return True

@@ -170,10 +170,9 @@ def require_writable_home(folder: Path) -> None:
         ) from error
 
 
-def require_free_space(folder: Path, get_free_bytes: Callable[[Path], int] | None = None) -> None:
+def require_free_space(folder: Path) -> None:
     """Raise CommandError if the disk has too little space for a small cluster."""
-    directory = nearest_existing_dir(folder)
-    free_bytes = get_free_bytes(directory) if get_free_bytes else shutil.disk_usage(directory).free
+    free_bytes = shutil.disk_usage(nearest_existing_dir(folder)).free
     if free_bytes < MIN_FREE_BYTES:
         raise CommandError(
             f"The disk that holds {folder} is full: {free_bytes // 2**20} MB are free, and a small cluster needs "

@@ -8,8 +8,8 @@ import random
 import shlex
 import shutil
 import sys
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
 
 import click
@@ -196,6 +196,7 @@ def drill_command(
     if downtime and only and set(only).isdisjoint(HELD_INCIDENTS):
         raise click.UsageError(f"--downtime only applies to these incidents: {', '.join(HELD_INCIDENTS)}.")
     seed = random.SystemRandom().randrange(1 << 16) if seed is None else seed
+    engine = engine or POSTGRESQL
     has_default_gap = click.get_current_context().get_parameter_source("gap") is ParameterSource.DEFAULT
     limits = Limits(gap, lost, twice, allows_backoff=has_default_gap)
     incidents = [incident for incident in INCIDENTS if not only or incident.name in only]
@@ -227,9 +228,8 @@ def drill_command(
         _write_junit(junit, all_outcomes(), seed, downtime)
         _print_outcome(status, outcome, f"{len(finished)} of {len(incidents)}", stderr=as_json)
 
-    _write_junit(
-        junit, all_outcomes(), seed, downtime
-    )  # an earlier drill's report must not stand for this one
+    # An earlier drill's report must not stand for this one.
+    _write_junit(junit, all_outcomes(), seed, downtime)
     if shutil.which(command[0]) is None:
         raise CommandError(f"The program {command[0]!r} was not found.")
     user_environ = dict(os.environ)
@@ -238,7 +238,15 @@ def drill_command(
             cluster_context = (
                 _existing_cluster(cluster, user_environ)
                 if cluster
-                else _temporary_cluster(engine or POSTGRESQL, sign_in, status.update)
+                else temporary_cluster(
+                    "drill",
+                    READER_COUNT,
+                    status.update,
+                    engine=engine,
+                    database=DATABASE,
+                    sign_in=sign_in,
+                    parameters=CLUSTER_PARAMETERS[engine],
+                )
             )
             with (
                 cluster_context as target,
@@ -316,18 +324,6 @@ def _repeat_command(seed: int) -> str:
                 words += [option.opts[0]] if option.is_flag else [option.opts[0], str(each)]
     words += ["--", *invocation.params["command"]]
     return f"{invocation.command_path} {shlex.join(words)}"
-
-
-def _temporary_cluster(
-    engine: str, sign_in: str, progress: Callable[[str], None]
-) -> AbstractContextManager[ProgramCluster]:
-    options = {
-        "engine": engine,
-        "database": DATABASE,
-        "sign_in": sign_in,
-        "parameters": CLUSTER_PARAMETERS[engine],
-    }
-    return temporary_cluster("drill", READER_COUNT, progress, **options)
 
 
 @contextmanager

@@ -5,7 +5,8 @@ from __future__ import annotations
 import os
 import select
 import sys
-import time
+import termios
+import tty
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
@@ -20,22 +21,16 @@ class EndOfInputError(Exception):
 @contextmanager
 def key_reader() -> Iterator[ReadKey]:
     """Yield a function that reads one key press. Ctrl-C still interrupts. Restore the terminal on exit."""
-    if sys.platform == "win32":
-        yield _read_windows_key
-        return
-    import termios  # noqa: PLC0415 - not on Windows
-    import tty  # noqa: PLC0415
-
     fd = sys.stdin.fileno()
     saved_attributes = termios.tcgetattr(fd)
     tty.setcbreak(fd)
     try:
-        yield _read_unix_key
+        yield _read_key
     finally:
         termios.tcsetattr(fd, termios.TCSADRAIN, saved_attributes)
 
 
-def _read_unix_key(timeout: float) -> str:
+def _read_key(timeout: float) -> str:
     fd = sys.stdin.fileno()
     ready, _, _ = select.select([fd], [], [], timeout)
     if not ready:
@@ -47,14 +42,3 @@ def _read_unix_key(timeout: float) -> str:
     if not byte:
         raise EndOfInputError
     return byte.decode(errors="ignore")
-
-
-def _read_windows_key(timeout: float) -> str:
-    import msvcrt  # noqa: PLC0415 - Windows only
-
-    deadline = time.monotonic() + timeout
-    while time.monotonic() < deadline:
-        if msvcrt.kbhit():  # type: ignore[attr-defined,unused-ignore]
-            return str(msvcrt.getwch())  # type: ignore[attr-defined,unused-ignore]
-        time.sleep(0.02)
-    return ""

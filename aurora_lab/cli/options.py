@@ -28,20 +28,20 @@ def _validate_scale(_ctx: click.Context, _parameter: click.Parameter, value: flo
     return value
 
 
-def home_option(command: F) -> F:
-    """Add `--home DIR`, which selects the region's home."""
-    return click.option(
-        "--home",
-        type=click.Path(path_type=Path),
-        callback=_set_home,
-        expose_value=False,
-        help="The region's folder (default: $AURORA_LAB_HOME, or one in your data folder; for root, in /var/lib).",
-    )(command)
-
-
-def aws_region_option(command: F) -> F:
-    """Add `--region NAME`, which selects one of the lab's AWS Regions."""
-    return click.option("--region", help="Use another of the lab's AWS Regions, such as eu-west-1.")(command)
+home_option = click.option(
+    "--home",
+    type=click.Path(path_type=Path),
+    callback=_set_home,
+    expose_value=False,
+    help="The region's folder (default: $AURORA_LAB_HOME, or one in your data folder; for root, in /var/lib).",
+)
+aws_region_option = click.option("--region", help="Use another of the lab's AWS Regions, such as eu-west-1.")
+workspace_option = click.option(
+    "--workspace",
+    type=click.Path(path_type=Path),
+    help="Your folder of notebooks (default: $AURORA_LAB_WORKSPACE, or ~/aurora-lab unless that is a clone).",
+)
+yes_option = click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 
 
 def startup_options(command: F) -> F:
@@ -60,13 +60,4 @@ def startup_options(command: F) -> F:
             "How to run the database servers. auto uses containers if Docker and the image are available, otherwise "
             "embedded."
         ),
-    )(command)
-
-
-def workspace_option(command: F) -> F:
-    """Add `--workspace DIR`, which selects the learner's folder of notebooks."""
-    return click.option(
-        "--workspace",
-        type=click.Path(path_type=Path),
-        help="Your folder of notebooks (default: $AURORA_LAB_WORKSPACE, or ~/aurora-lab unless that is a clone).",
     )(command)

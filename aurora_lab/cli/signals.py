@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from types import SimpleNamespace
 
-TERMINATION_SIGNALS = tuple(getattr(signal, name) for name in ("SIGTERM", "SIGHUP") if hasattr(signal, name))
+TERMINATION_SIGNALS = (signal.SIGTERM, signal.SIGHUP)
 DUPLICATE_SIGNAL_SECONDS = 1.0
 """A signal within this time of the previous one is a duplicate. `timeout` sends each signal twice."""
 RESEND_DELAY_SECONDS = 0.02

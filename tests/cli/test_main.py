@@ -18,7 +18,6 @@ import aurora_lab
 from aurora_lab import cli
 from aurora_lab.cli.commands import COMMANDS
 from aurora_lab.cli.main import main
-from aurora_lab.cli.region import connect
 from aurora_lab.common.home import Home
 from aurora_lab.emulator.controlplane.release import region_code_digest
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
@@ -176,7 +175,7 @@ def test_psql_resolves_target_to_endpoint_and_forwards_arguments(
     executed: list[tuple[list[str], dict[str, str]]] = []
     psql_arguments = ["-Atc", "SELECT 1", "--", "-x"]
     monkeypatch.setattr(
-        connect, "_exec", lambda command, environment: executed.append((command, environment))
+        os, "execve", lambda _program, command, environment: executed.append((command, environment))
     )
     os.environ["PGPASSWORD"] = "given"
     os.environ["PGSERVICE"] = "production"

@@ -55,7 +55,8 @@ def test_relative_links_point_to_existing_files_and_headings(page: str) -> None:
 
 
 def test_lessons_readme_is_copied_to_workspace_with_working_links(tmp_path: Path) -> None:
-    assert "README.md" in Workspace(tmp_path).refresh(ROOT / "lessons").copied
+    Workspace(tmp_path).refresh(ROOT / "lessons")
+    assert (tmp_path / "README.md").is_file()
     assert all((tmp_path / link.partition("#")[0]).exists() for link in relative_links("lessons/README.md"))
     assert not any(link.startswith("..") for link in relative_links("lessons/README.md"))
 

@@ -51,8 +51,7 @@ INSTRUCTOR_ARGUMENTS: Mapping[str, Mapping[str, int | None]] = {
 
 def write_handout(paths: CoursePaths, target: Path) -> None:
     """Write the learners' copy of the course to a new folder. Raise CourseError or OSError."""
-    if target.exists() and any(target.iterdir()):
-        raise CourseError(f"{target} is not empty. Choose a new folder.")
+    _require_empty(target)
     if not (paths.root / "pyproject.toml").exists():
         raise CourseError("This needs a checkout of the project's repository, not the installed package.")
     target.mkdir(parents=True, exist_ok=True)
@@ -79,8 +78,7 @@ def write_handout(paths: CoursePaths, target: Path) -> None:
 
 def write_personal_handouts(paths: CoursePaths, target: Path, roster: Roster, seed: str) -> list[Path]:
     """Write a personalized course for each learner, and return the folders. Raise CourseError or OSError."""
-    if target.exists() and any(target.iterdir()):
-        raise CourseError(f"{target} is not empty. Choose a new folder.")
+    _require_empty(target)
     names: dict[str, int] = {}
     for number in roster.person_rows():
         name = re.sub(r"[^\w .-]", "_", roster.display_name(number)).strip(" .") or str(number)
@@ -99,6 +97,11 @@ def write_personal_handouts(paths: CoursePaths, target: Path, roster: Roster, se
             )
         (learner_paths.checks / WORD_TABLE_FILE).unlink()
     return [target / name for name in names]
+
+
+def _require_empty(target: Path) -> None:
+    if target.exists() and any(target.iterdir()):
+        raise CourseError(f"{target} is not empty. Choose a new folder.")
 
 
 @cache

@@ -15,6 +15,7 @@ from aurora_lab.course.formats.lesson_source import (
     REAL_AWS,
     FrontMatter,
     LessonSource,
+    SourceCell,
     find_solution,
     strip_solution,
 )
@@ -42,74 +43,79 @@ QUANTITY_PATTERN = re.compile(r"\b\d[\d.,]*\s?(?:%|(?:[KMGTP]i?B|ACUs?|IOPS|vCPU
 
 def lint_lesson(source: LessonSource, lesson: Lesson) -> list[str]:
     """Return the problems in a lesson's source and checks."""
-    return [
-        *_lint_front_matter(source.path.name, source.front_matter),
-        *_lint_cells(source),
-        *_lint_citations(source),
+    name = source.path.name
+    in_file = [
+        *_lint_front_matter(source.front_matter),
         *_lint_real_aws_cells(source),
         *_lint_exercise_cells(source, lesson),
-        *_lint_exercises(source, lesson),
         *_lint_structure(source),
     ]
+    problems = [f"{name}: {problem}" for problem in in_file]
+    for number, cell in enumerate(source.cells, start=1):
+        problems += [f"{name}, cell {number}: {problem}" for problem in _lint_cell(cell)]
+    for exercise in lesson.exercises.values():
+        problems += [f"exercise {exercise.id}: {problem}" for problem in _lint_exercise(source, exercise)]
+    return problems
 
 
-def _lint_front_matter(name: str, front: FrontMatter) -> Iterator[str]:
+def _lint_front_matter(front: FrontMatter) -> Iterator[str]:
     if front.minutes not in ALLOWED_MINUTES:
         yield (
-            f"{name}: {front.minutes} minutes, but must be at least {ALLOWED_MINUTES[0]} and at most "
+            f"{front.minutes} minutes, but must be at least {ALLOWED_MINUTES[0]} and at most "
             f"{ALLOWED_MINUTES[-1]}."
         )
     if not any(item.strip() for item in front.objectives):
-        yield f"{name}: the front matter names no objective."
+        yield "the front matter names no objective."
     if not front.when_late.strip():
-        yield f"{name}: the front matter does not say what to leave out when late."
+        yield "the front matter does not say what to leave out when late."
 
 
-def _lint_cells(source: LessonSource) -> Iterator[str]:
-    for number, cell in enumerate(source.cells, start=1):
-        location = f"{source.path.name}, cell {number}"
-        visible_source = strip_solution(cell.source) if cell.role in LEARNER_ROLES else cell.source
-        line_count = len(visible_source.splitlines())
-        word_count = len(re.findall(r"\w+", re.sub(r"`[^`]*`|\([^)]*\)|\|", " ", cell.source)))
-        if cell.kind == "code" and line_count > MAX_CODE_LINES:
-            yield f"{location}: {line_count} lines of code, but at most {MAX_CODE_LINES} are allowed."
-        max_width = max(map(len, cell.source.splitlines()), default=0)
-        if cell.kind == "code" and max_width > MAX_CODE_WIDTH:
-            yield f"{location}: a line of code of {max_width} characters, but at most {MAX_CODE_WIDTH} are allowed."
-        if cell.kind == "markdown" and cell.role != INSTRUCTOR and word_count > MAX_PROSE_WORDS:
-            yield f"{location}: {word_count} words of prose, but at most {MAX_PROSE_WORDS} are allowed."
-        prose = (
-            re.sub(r"```.*?```|`[^`]*`", "", cell.source, flags=re.DOTALL) if cell.kind == "markdown" else ""
-        )
-        if any(
-            len(UNESCAPED_DOLLAR_PATTERN.findall(paragraph)) > 1 for paragraph in re.split(r"\n\s*\n", prose)
-        ):
-            yield f"{location}: two dollar signs in a paragraph are shown as a formula; write \\$ for each."
-        # Require Markdown syntax. GitHub and VS Code don't resolve attachments in <img> tags.
-        if cell.picture and f"](attachment:{cell.picture})" not in cell.source:
-            yield f"{location}: the prose does not show its picture. Add ![what it shows](attachment:{cell.picture})."
+def _lint_cell(cell: SourceCell) -> Iterator[str]:
+    if cell.kind == "code":
+        yield from _lint_code(cell)
+    elif cell.kind == "markdown":
+        yield from _lint_prose(cell)
+        yield from _lint_citations(cell.source)
+    # Require Markdown syntax. GitHub and VS Code don't resolve attachments in <img> tags.
+    if cell.picture and f"](attachment:{cell.picture})" not in cell.source:
+        yield f"the prose does not show its picture. Add ![what it shows](attachment:{cell.picture})."
 
 
-def _lint_citations(source: LessonSource) -> Iterator[str]:
+def _lint_code(cell: SourceCell) -> Iterator[str]:
+    visible_source = strip_solution(cell.source) if cell.role in LEARNER_ROLES else cell.source
+    line_count = len(visible_source.splitlines())
+    if line_count > MAX_CODE_LINES:
+        yield f"{line_count} lines of code, but at most {MAX_CODE_LINES} are allowed."
+    max_width = max(map(len, cell.source.splitlines()), default=0)
+    if max_width > MAX_CODE_WIDTH:
+        yield f"a line of code of {max_width} characters, but at most {MAX_CODE_WIDTH} are allowed."
+
+
+def _lint_prose(cell: SourceCell) -> Iterator[str]:
+    word_count = len(re.findall(r"\w+", re.sub(r"`[^`]*`|\([^)]*\)|\|", " ", cell.source)))
+    if cell.role != INSTRUCTOR and word_count > MAX_PROSE_WORDS:
+        yield f"{word_count} words of prose, but at most {MAX_PROSE_WORDS} are allowed."
+    prose = re.sub(r"```.*?```|`[^`]*`", "", cell.source, flags=re.DOTALL)
+    if any(len(UNESCAPED_DOLLAR_PATTERN.findall(paragraph)) > 1 for paragraph in re.split(r"\n\s*\n", prose)):
+        yield "two dollar signs in a paragraph are shown as a formula; write \\$ for each."
+
+
+def _lint_citations(text: str) -> Iterator[str]:
     """Check that citations are valid, that prices are cited and dated, and that AWS's figures are cited."""
-    for number, cell in enumerate(source.cells, start=1):
-        if cell.kind != "markdown":
-            continue
-        location = f"{source.path.name}, cell {number}"
-        for citation in CITATION_LIKE_PATTERN.findall(cell.source):
-            if not CITATION_PATTERN.fullmatch(citation):
-                yield f"{location}: {citation} is not a citation; write each as [3.11]."
-        for citation in CITATION_PATTERN.findall(cell.source):
-            if citation.strip("[]") not in load_facts().rows:
-                yield f"{location}: {citation} is not in the fact table."
-        for paragraph in re.split(r"\n\s*\n", cell.source):
-            has_citation = bool(CITATION_PATTERN.search(paragraph))
-            if PRICE_PATTERN.search(paragraph) and not (has_citation and DATE_PATTERN.search(paragraph)):
-                yield f"{location}: a price needs its citation and its date (2026-03)."
-            for sentence in re.split(r"(?<=[.?!])\s", paragraph):
-                quantity = QUANTITY_PATTERN.search(sentence)
-                if quantity and re.search(r"\b(?:AWS|Aurora)\b", sentence) and not has_citation:
-                    yield f"{location}: {quantity[0]!r} is an AWS figure and needs a citation, such as [3.11]."
+    for citation in CITATION_LIKE_PATTERN.findall(text):
+        if not CITATION_PATTERN.fullmatch(citation):
+            yield f"{citation} is not a citation; write each as [3.11]."
+    for citation in CITATION_PATTERN.findall(text):
+        if citation.strip("[]") not in load_facts().rows:
+            yield f"{citation} is not in the fact table."
+    for paragraph in re.split(r"\n\s*\n", text):
+        has_citation = bool(CITATION_PATTERN.search(paragraph))
+        if PRICE_PATTERN.search(paragraph) and not (has_citation and DATE_PATTERN.search(paragraph)):
+            yield "a price needs its citation and its date (2026-03)."
+        for sentence in re.split(r"(?<=[.?!])\s", paragraph):
+            quantity = QUANTITY_PATTERN.search(sentence)
+            if quantity and re.search(r"\b(?:AWS|Aurora)\b", sentence) and not has_citation:
+                yield f"{quantity[0]!r} is an AWS figure and needs a citation, such as [3.11]."
 
 
 def _lint_real_aws_cells(source: LessonSource) -> Iterator[str]:
@@ -120,20 +126,19 @@ def _lint_real_aws_cells(source: LessonSource) -> Iterator[str]:
     ]
     for cell in executable:
         if not cell.source.startswith(MAGIC):
-            yield f"{source.path.name}: a cell tagged {REAL_AWS} must begin with {MAGIC}, or it would always run."
+            yield f"a cell tagged {REAL_AWS} must begin with {MAGIC}, or it would always run."
     lines = [line for cell in executable if (line := magic_arguments(cell.source))]
     if executable and not magic_arguments(executable[0].source):
-        yield f"{source.path.name}: the first AWS cell must declare its resources ({MAGIC} 05 | 1 Aurora ...)."
+        yield f"the first AWS cell must declare its resources ({MAGIC} 05 | 1 Aurora ...)."
     for line in lines:
         try:
             plan = parse_plan(line)
         except RealAwsError as error:
-            yield f"{source.path.name}: {error}"
+            yield str(error)
         else:
             if plan.lesson != source.front_matter.lesson:
                 yield (
-                    f"{source.path.name}: the plan is for lesson {plan.lesson}, but this is lesson "
-                    f"{source.front_matter.lesson}."
+                    f"the plan is for lesson {plan.lesson}, but this is lesson {source.front_matter.lesson}."
                 )
 
 
@@ -143,45 +148,37 @@ def _lint_exercise_cells(source: LessonSource, lesson: Lesson) -> Iterator[str]:
     for identifier, exercise in lesson.exercises.items():
         for role, expected in (("answer", 1), ("check", 1), ("prediction", 1 if exercise.prediction else 0)):
             if cell_counts.pop((identifier, role), 0) != expected:
-                yield f"{source.path.name}: exercise {identifier} needs {expected} {role} cell."
+                yield f"exercise {identifier} needs {expected} {role} cell."
     for identifier, role in cell_counts:
-        yield f"{source.path.name}: the {role} cell of {identifier} belongs to no exercise."
+        yield f"the {role} cell of {identifier} belongs to no exercise."
     if len(lesson.exercises) < MIN_EXERCISES:
-        yield f"{source.path.name}: {len(lesson.exercises)} exercises, but at least {MIN_EXERCISES} are required."
+        yield f"{len(lesson.exercises)} exercises, but at least {MIN_EXERCISES} are required."
 
 
-def _lint_exercises(source: LessonSource, lesson: Lesson) -> Iterator[str]:
-    for exercise in lesson.exercises.values():
-        yield from _lint_exercise(exercise)
-        answer = " ".join(find_solution(source, exercise.id).split())
-        if any(answer and answer in " ".join(hint.split()) for hint in exercise.hints):
-            yield f"exercise {exercise.id}: a hint is the whole solution; even the last must leave something to do."
-
-
-def _lint_exercise(exercise: Exercise) -> Iterator[str]:
+def _lint_exercise(source: LessonSource, exercise: Exercise) -> Iterator[str]:
     if len(exercise.hints) < MIN_HINTS:
-        yield f"exercise {exercise.id}: {len(exercise.hints)} hints, but at least {MIN_HINTS} are required."
+        yield f"{len(exercise.hints)} hints, but at least {MIN_HINTS} are required."
     if len({hint.strip() for hint in exercise.hints} - {""}) < len(exercise.hints):
-        yield f"exercise {exercise.id}: a hint is empty or repeated."
+        yield "a hint is empty or repeated."
     if len(exercise.wrong) < MIN_WRONG_ANSWERS:
-        yield (
-            f"exercise {exercise.id}: {len(exercise.wrong)} wrong answers, but at least {MIN_WRONG_ANSWERS} are "
-            "required."
-        )
+        yield (f"{len(exercise.wrong)} wrong answers, but at least {MIN_WRONG_ANSWERS} are required.")
     for name, wrong in exercise.wrong.items():
         if not wrong.explanation.strip():
-            yield f"exercise {exercise.id}: the wrong answer {name!r} is not explained."
+            yield f"the wrong answer {name!r} is not explained."
     if exercise.prediction and exercise.prediction.right not in exercise.prediction.letters:
-        yield f"exercise {exercise.id}: the right prediction is not one of its choices."
+        yield "the right prediction is not one of its choices."
+    answer = " ".join(find_solution(source, exercise.id).split())
+    if any(answer and answer in " ".join(hint.split()) for hint in exercise.hints):
+        yield "a hint is the whole solution; even the last must leave something to do."
 
 
 def _lint_structure(source: LessonSource) -> Iterator[str]:
     cells = [cell for cell in source.cells if cell.role != INSTRUCTOR]
     prose = "\n".join(cell.source for cell in cells if cell.kind == "markdown")
     if not CITATION_PATTERN.search(prose):
-        yield f"{source.path.name}: no fact is cited. Add a citation such as [3.11]."
+        yield "no fact is cited. Add a citation such as [3.11]."
     if "real here" not in prose.lower() or "only on aws" not in prose.lower():
-        yield f"{source.path.name}: the honesty table is missing (real here, simulated here, only on AWS)."
+        yield "the honesty table is missing (real here, simulated here, only on AWS)."
     last = cells[-1]
     if last.kind != "markdown" or last.role != GIVEN or "?" not in last.source:
-        yield f"{source.path.name}: the lesson does not end with a question that leads to the next lesson."
+        yield "the lesson does not end with a question that leads to the next lesson."

@@ -157,7 +157,3 @@ def _load_jupyter_server_extension(server: Any) -> None:
     prefix = re.escape(url_path_join(server.web_app.settings["base_url"], CONSOLE_PATH))
     handlers = [(f"{prefix}-calls", ConsoleCallsHandler), (f"{prefix}(/.*|)", ConsoleHandler)]
     server.web_app.add_handlers(".*$", handlers)
-
-
-def _jupyter_server_extension_points() -> list[dict[str, str]]:
-    return [{"module": __name__}]

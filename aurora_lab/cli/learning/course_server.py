@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -37,15 +38,6 @@ def render_references() -> dict[str, Any]:
     }
 
 
-class ReferencesHandler(APIHandler):
-    auth_resource = "contents"
-
-    @web.authenticated
-    @authorized
-    def get(self) -> None:
-        self.finish(json.dumps(render_references()))
-
-
 def find_next_exercises(home: Home) -> dict[str, str]:
     """Return the next required exercise of each lesson that is begun but not done, by the lesson's number."""
     solved = ProgressLog(home).solved_exercises()
@@ -56,13 +48,18 @@ def find_next_exercises(home: Home) -> dict[str, str]:
     }
 
 
-class NextExercisesHandler(APIHandler):
+class JsonHandler(APIHandler):
+    """Responds with the result of a function."""
+
     auth_resource = "contents"
+
+    def initialize(self, read: Callable[[], object]) -> None:
+        self._read = read
 
     @web.authenticated
     @authorized
     def get(self) -> None:
-        self.finish(json.dumps(find_next_exercises(Home(default_home()))))
+        self.finish(json.dumps(self._read()))
 
 
 class LearningPathHandler(APIHandler):
@@ -88,28 +85,14 @@ class LearningPathHandler(APIHandler):
         self.finish("{}")
 
 
-class ReleaseHandler(APIHandler):
-    """Lets an open tab, and a second `aurora-lab open`, notice an update."""
-
-    auth_resource = "contents"
-
-    @web.authenticated
-    @authorized
-    def get(self) -> None:
-        self.finish(json.dumps({"release": release_version()}))
-
-
 def _load_jupyter_server_extension(server: Any) -> None:
     release_version()  # It is cached, so an update of the files doesn't change it.
     root = url_path_join(server.web_app.settings["base_url"], "aurora-lab")
     routes = [
-        (f"{root}/references", ReferencesHandler),
+        (f"{root}/references", JsonHandler, {"read": render_references}),
         (f"{root}/learning-path", LearningPathHandler),
-        (f"{root}/next-exercises", NextExercisesHandler),
-        (f"{root}/release", ReleaseHandler),
+        (f"{root}/next-exercises", JsonHandler, {"read": lambda: find_next_exercises(Home(default_home()))}),
+        # Lets an open tab, and a second `aurora-lab open`, notice an update.
+        (f"{root}/release", JsonHandler, {"read": lambda: {"release": release_version()}}),
     ]
     server.web_app.add_handlers(".*$", routes)
-
-
-def _jupyter_server_extension_points() -> list[dict[str, str]]:
-    return [{"module": __name__}]

@@ -15,7 +15,7 @@ import socket
 import urllib.error
 import urllib.request
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -180,20 +180,26 @@ class JupyterSession:
         """Return whether the JupyterLab at `url` was started from the code that is installed now."""
         return self._fetch(url, "aurora-lab/release") == {"release": release_version()}
 
-    def _fetch(self, url: str, route: str) -> object:
-        """Return a local JupyterLab's answer, or None if it has none."""
-        if urlsplit(url).hostname not in {"127.0.0.1", "localhost"}:
-            return None
+    def call_api(self, url: str, route: str, body: object = None, timeout: float = 5) -> Any:
+        """Return the response of the JupyterLab at `url`. With `body`, send a POST. Raise OSError or ValueError."""
+        request = urllib.request.Request(
+            f"{url.rstrip('/')}/{route}",
+            None if body is None else json.dumps(body).encode(),
+            {"Authorization": f"token {self.get_or_create_token()}", "Content-Type": "application/json"},
+        )
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        headers = {"Authorization": f"token {self.get_or_create_token()}"}
-        request = urllib.request.Request(f"{url.rstrip('/')}/{route}", headers=headers)
         try:
-            with opener.open(request, timeout=5) as response:
+            with opener.open(request, timeout=timeout) as response:
                 return json.load(response)
         except urllib.error.HTTPError as error:
             error.close()
-        except (OSError, ValueError):
-            pass
+            raise
+
+    def _fetch(self, url: str, route: str) -> object:
+        """Return a local JupyterLab's answer, or None if it has none."""
+        with suppress(OSError, ValueError):
+            if urlsplit(url).hostname in {"127.0.0.1", "localhost"}:
+                return self.call_api(url, route)
         return None
 
     def browser_url(self, url: str, notebook: str | None) -> str:
@@ -295,7 +301,7 @@ def common_server_arguments(
         "ServerApp.default_url": _notebook_url_path(notebook),
         "LabApp.default_url": _notebook_url_path(notebook),
         "ServerApp.answer_yes": True,
-        "ServerApp.allow_root": hasattr(os, "geteuid") and os.geteuid() == 0,
+        "ServerApp.allow_root": os.geteuid() == 0,
         "ServerApp.terminals_enabled": True,
         "ServerApp.terminado_settings": {"shell_command": terminal_command(session.folder, os.environ)},
         "ServerApp.jpserver_extensions": extensions,
@@ -332,8 +338,7 @@ def reserve_port(requested_port: int | None) -> Iterator[int]:
                 if requested_port is None:
                     lock_socket.bind(("127.0.0.1", port))
                 with socket.socket() as probe:
-                    if os.name != "nt":
-                        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                    probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
                     probe.bind(("127.0.0.1", port))
             except OSError as error:
                 in_use = error.errno == errno.EADDRINUSE

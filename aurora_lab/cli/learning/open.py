@@ -185,7 +185,7 @@ def prepare_workspace(folder: Path | None, lessons_dir: Path) -> Workspace:
     workspace = Workspace(resolve_workspace(folder))
     try:
         glossary = read_glossary(CoursePaths(lessons_dir.parent))
-        report = workspace.refresh(lessons_dir, {GLOSSARY_PAGE: glossary.encode()} if glossary else {})
+        conflicts = workspace.refresh(lessons_dir, {GLOSSARY_PAGE: glossary.encode()} if glossary else {})
     except OSError as error:
         reason = (
             "the disk is full" if error.errno in DISK_FULL_ERRNOS else (error.strerror or str(error)).lower()
@@ -194,7 +194,7 @@ def prepare_workspace(folder: Path | None, lessons_dir: Path) -> Workspace:
             f"Your folder of notebooks {workspace.folder} cannot be written ({reason}). "
             "Choose another with --workspace."
         ) from error
-    for name, new_version in report.conflicts:
+    for name, new_version in conflicts.items():
         click.echo(
             f"There is a new version of {name}. Your copy is unchanged, and the new one was saved as {new_version}.",
             err=True,

@@ -110,7 +110,3 @@ def _read_text(file: IO[bytes]) -> str:
 def _load_jupyter_server_extension(server: Any) -> None:
     address = url_path_join(server.web_app.settings["base_url"], "aurora-lab", "points")
     server.web_app.add_handlers(".*$", [(address, PointsHandler)])
-
-
-def _jupyter_server_extension_points() -> list[dict[str, str]]:
-    return [{"module": __name__}]

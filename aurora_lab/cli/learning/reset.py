@@ -14,7 +14,7 @@ from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.invocation import print_message
 from aurora_lab.cli.learning.workspace import LessonFile, Workspace, find_lesson, resolve_workspace
-from aurora_lab.cli.options import home_option, workspace_option
+from aurora_lab.cli.options import home_option, workspace_option, yes_option
 from aurora_lab.common.home import Home
 from aurora_lab.common.home_layout import DATA, Inventory, inspect_folder, inspect_home, is_home
 from aurora_lab.course.places import find_places
@@ -26,7 +26,7 @@ from aurora_lab.emulator.controlplane.orphans import stop_orphans
 
 @click.command("reset")
 @click.argument("lesson", required=False)
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+@yes_option
 @workspace_option
 @home_option
 def reset_command(lesson: str | None, yes: bool, workspace: Path | None) -> None:

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import json
 import os
-import urllib.request
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -112,15 +110,8 @@ def _wait_until_ready(client: Any) -> None:
 def _ensure_kernel(session: JupyterSession, url: str, name: str) -> str:
     """Return the kernel ID of a notebook's session, starting one if needed. Raise CommandError on failure."""
     body = {"path": name, "name": name, "type": "notebook", "kernel": {"name": "python3"}}
-    request = urllib.request.Request(
-        f"{url.rstrip('/')}/api/sessions",
-        json.dumps(body).encode(),
-        {"Authorization": f"token {session.get_or_create_token()}", "Content-Type": "application/json"},
-    )
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     try:
-        with opener.open(request, timeout=KERNEL_READY_SECONDS) as response:
-            return str(json.load(response)["kernel"]["id"])
+        return str(session.call_api(url, "api/sessions", body, KERNEL_READY_SECONDS)["kernel"]["id"])
     except (OSError, ValueError, KeyError) as error:
         raise CommandError(
             f"JupyterLab didn't start a kernel ({error}). See its log: {session.log}"

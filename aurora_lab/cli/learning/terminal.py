@@ -54,9 +54,6 @@ def write_startup_files(folder: Path) -> None:
 def terminal_command(folder: Path, environ: Mapping[str, str]) -> list[str]:
     """Return the command that starts the learner's `$SHELL` with the startup files in `folder`."""
     startup_dir = _startup_dir(folder)
-    if os.name == "nt":
-        line = f"{_env_command('powershell')} | Out-String | Invoke-Expression; {_ECHO_NOTICE}"
-        return ["powershell.exe", "-NoLogo", "-NoExit", "-Command", f"& {line}"]
     shell = environ.get("SHELL") or shutil.which("bash") or "/bin/sh"
     shell_name = Path(shell).name
     if shell_name == "bash":
@@ -71,8 +68,7 @@ def terminal_command(folder: Path, environ: Mapping[str, str]) -> list[str]:
 
 def _env_command(shell: str) -> str:
     """Return the command that prints the region's environment. `-P` ignores modules in the current folder."""
-    args = [sys.executable, "-P", "-m", "aurora_lab.cli", "env", "--shell", shell]
-    return " ".join(f"'{arg}'" if shell == "powershell" else shlex.quote(arg) for arg in args)
+    return shlex.join([sys.executable, "-P", "-m", "aurora_lab.cli", "env", "--shell", shell])
 
 
 def _startup_dir(folder: Path) -> Path:

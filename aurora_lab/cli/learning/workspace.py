@@ -20,7 +20,7 @@ import os
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path, PurePosixPath
 from typing import Any
@@ -32,16 +32,6 @@ BACKUP_DIR = "backups"
 
 MANIFEST_VERSION = 1
 """The manifest's format version. Every release so far has written version 1."""
-
-
-@dataclass(slots=True)
-class RefreshReport:
-    """The result of `Workspace.refresh`. Paths are relative to the workspace."""
-
-    copied: list[str] = field(default_factory=list)
-    refreshed: list[str] = field(default_factory=list)
-    conflicts: list[tuple[str, str]] = field(default_factory=list)
-    """Pairs of a file that the learner changed and the new version that was saved next to it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,18 +93,20 @@ class Workspace:
         """The file with the hash of each course file as it was copied."""
         return self.folder / ".aurora-lab" / "manifest.json"
 
-    def refresh(self, lessons_dir: Path, extra_files: Mapping[str, bytes] | None = None) -> RefreshReport:
+    def refresh(self, lessons_dir: Path, extra_files: Mapping[str, bytes] | None = None) -> dict[str, str]:
         """Copy or update the course's files, as the module docstring describes. Raise OSError on failure.
 
-        `extra_files` has the contents, by name, of files that aren't in `lessons_dir`.
+        `extra_files` has the contents, by name, of files that aren't in `lessons_dir`. Return the names of the new
+        versions that were saved next to changed files, by the names of those files.
         """
-        report = RefreshReport()
         self.manifest_path.parent.mkdir(parents=True, exist_ok=True)
         hashes = self._read_manifest()
+        conflicts = {}
         for name, content in (*_read_course_files(lessons_dir), *(extra_files or {}).items()):
-            self._refresh_file(name, content, hashes, report)
+            if new_version := self._refresh_file(name, content, hashes):
+                conflicts[name] = new_version
         self._write_manifest(hashes)
-        return report
+        return conflicts
 
     def reset_lesson(self, lesson: LessonFile, now: datetime) -> Path | None:
         """Restore a lesson's original notebook, and return the path of the learner's backup, if any.
@@ -123,7 +115,7 @@ class Workspace:
         """
         target = self.folder / lesson.name
         backup = None
-        if target.exists() or target.is_symlink():
+        if os.path.lexists(target):
             backup = self._unused_path(f"{BACKUP_DIR}/{lesson.path.stem}.{now:%Y-%m-%d-%H%M%S}.ipynb")
             backup.parent.mkdir(parents=True, exist_ok=True)
             # Rename instead of copying, so that a complete copy of the learner's work always exists.
@@ -142,35 +134,36 @@ class Workspace:
         _write_file(backup, path.read_bytes())
         return backup
 
-    def _refresh_file(self, name: str, content: bytes, hashes: dict[str, str], report: RefreshReport) -> None:
+    def _refresh_file(self, name: str, content: bytes, hashes: dict[str, str]) -> str:
+        """Update a file and its entries in `hashes`. Return the name of a new version saved next to it, or ""."""
         target = self.folder / name
         new_hash = _hash_content(name, content)
-        if not target.exists() and not target.is_symlink():
+        current_hash = _hash_file(target)
+        if current_hash != new_hash:
+            is_unchanged = current_hash is not None and current_hash == hashes.get(name)
+            if os.path.lexists(target) and not is_unchanged:
+                return self._offer_new_version(name, content, hashes)
             _write_file(target, content)
-            report.copied.append(name)
-        elif (current_hash := _hash_file(target)) == new_hash:
-            pass
-        elif current_hash is not None and current_hash == hashes.get(name):
-            _write_file(target, content)
-            report.refreshed.append(name)
-        elif hashes.get(f"offered:{name}", hashes.get(name)) != new_hash:
-            stem, suffix = os.path.splitext(name)  # noqa: PTH122 - a relative path as text
-            update_path = self._unused_path(f"{stem}.updated{suffix}")
-            _write_file(update_path, content)
-            report.conflicts.append((name, update_path.relative_to(self.folder).as_posix()))
-            hashes[f"offered:{name}"] = new_hash
-            return
-        else:
-            return
         hashes[name] = new_hash
         hashes.pop(f"offered:{name}", None)
+        return ""
+
+    def _offer_new_version(self, name: str, content: bytes, hashes: dict[str, str]) -> str:
+        new_hash = _hash_content(name, content)
+        if hashes.get(f"offered:{name}", hashes.get(name)) == new_hash:
+            return ""
+        stem, suffix = os.path.splitext(name)  # noqa: PTH122 - a relative path as text
+        path = self._unused_path(f"{stem}.updated{suffix}")
+        _write_file(path, content)
+        hashes[f"offered:{name}"] = new_hash
+        return path.relative_to(self.folder).as_posix()
 
     def _unused_path(self, name: str) -> Path:
         """Return the path for `name`, with a number appended if it already exists."""
         preferred = self.folder / name
         path = preferred
         number = 2
-        while path.exists() or path.is_symlink():
+        while os.path.lexists(path):
             path = preferred.with_name(f"{preferred.stem}-{number}{preferred.suffix}")
             number += 1
         return path

@@ -12,7 +12,7 @@ from click.core import ParameterSource
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.invocation import print_message
-from aurora_lab.cli.options import F, home_option
+from aurora_lab.cli.options import F, home_option, yes_option
 from aurora_lab.course.places import find_places
 from aurora_lab.course.real_aws.api import ENGINE, RealAws, emulated_account
 from aurora_lab.course.real_aws.errors import CredentialsError, RealAwsError
@@ -203,7 +203,7 @@ def prices_command(**options: Any) -> None:
 
 @aws_command.command("teardown")
 @click.argument("lesson", required=False)
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+@yes_option
 @click.option("--unnamed", is_flag=True, help="Also remove resources that have no owner's name.")
 @click.option(
     "--minutes",

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import re
-import subprocess
 import sys
 from collections.abc import Mapping
 from pathlib import Path
@@ -22,10 +21,8 @@ from aurora_lab.emulator.client.environment import activation_change
 from aurora_lab.emulator.controlplane.dsql.auth_tokens import generate_admin_token
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.iam_authentication.token_validation import generate_auth_token
-from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.testing import mysql_client
 
-CLUSTER_ENDPOINTS = ("writer", "reader")
 PASSTHROUGH_ARGS_KEY = "aurora_lab.words"
 
 
@@ -78,33 +75,23 @@ def psql_command(
             f"Try: aurora-lab {engine.client_program} {target['id']}"
         )
     username = username or str(target["master_username"])
-    if username == target["master_username"] and target.get("master_lockout"):
+    is_master = username == target["master_username"]
+    if is_master and target.get("master_lockout"):
         raise CommandError(target["master_lockout"])
     dbname = dbname or str(target.get("database") or "postgres")
     psql_folder = find_psql_folder()
     if psql_folder is None:
         raise CommandError("psql was not found. `aurora-lab doctor` says what to do.")
     environment = activation_change(home, info, psql_folder, os.environ).apply(os.environ)
-    if target in (state.get("dsql") or []) and username == target["master_username"]:
+    if is_master and target in (state.get("dsql") or []):
         with isolated_environment():
             environment["PGPASSWORD"] = generate_admin_token(host, info.region)
-    elif target.get("internet_gateway") or (
-        target.get("master_uses_iam") and username == target["master_username"]
-    ):
+    elif target.get("internet_gateway") or (is_master and target.get("master_uses_iam")):
         with isolated_environment():
             environment["PGPASSWORD"] = generate_auth_token(host, target["port"], username, info.region)
-    args = [
-        "-h",
-        host,
-        "-p",
-        str(target["port"]),
-        "-U",
-        username,
-        "-d",
-        dbname,
-        *ctx.meta[PASSTHROUGH_ARGS_KEY],
-    ]
-    _exec([str(psql_folder / "psql"), *args], environment)
+    psql = str(psql_folder / "psql")
+    login = ["-h", host, "-p", str(target["port"]), "-U", username, "-d", dbname]
+    os.execve(psql, [psql, *login, *ctx.meta[PASSTHROUGH_ARGS_KEY]], environment)
 
 
 def find_connect_target(state: Mapping[str, Any], identifier: str) -> Mapping[str, Any]:
@@ -123,7 +110,6 @@ def endpoint_host(cluster: Mapping[str, Any], endpoint: str) -> str:
     """Return the host name for the ENDPOINT argument. Raise CommandError if there is none."""
     if "instances" not in cluster:
         return _single_endpoint_host(cluster, endpoint)
-    instances = cluster.get("instances") or []
     if endpoint == "writer":
         return str(cluster["endpoint"])
     if endpoint == "reader":
@@ -131,17 +117,13 @@ def endpoint_host(cluster: Mapping[str, Any], endpoint: str) -> str:
     custom_endpoints = [
         {**item, "id": item["endpoint"].split(".")[0]} for item in cluster.get("custom") or []
     ]
-    for item in (*instances, *custom_endpoints):
-        if str(item["id"]).lower() == endpoint.lower():
-            if not item.get("endpoint"):
-                raise CommandError(
-                    f"{endpoint} has no endpoint yet: it is {item.get('status')}. Try again in a moment."
-                )
-            return str(item["endpoint"])
+    candidates = [*(cluster["instances"] or []), *custom_endpoints]
+    for item in candidates:
+        if item["id"].lower() == endpoint.lower():
+            return _require_endpoint(item, endpoint)
+    names = ", ".join(["writer", "reader", *(item["id"] for item in candidates)])
     raise CommandError(
-        f"The cluster {cluster['id']} has no instance or endpoint {endpoint!r}. "
-        "Choose from: "
-        f"{', '.join((*CLUSTER_ENDPOINTS, *(str(item['id']) for item in (*instances, *custom_endpoints))))}."
+        f"The cluster {cluster['id']} has no instance or endpoint {endpoint!r}. Choose from: {names}."
     )
 
 
@@ -153,18 +135,15 @@ def _single_endpoint_host(target: Mapping[str, Any], endpoint: str) -> str:
             f"{target['id']} is {kind} and has one endpoint: leave {endpoint!r} out. "
             "To connect to a read replica, use its own identifier."
         )
+    return _require_endpoint(target, target["id"])
+
+
+def _require_endpoint(target: Mapping[str, Any], name: str) -> str:
     if not target.get("endpoint"):
         raise CommandError(
-            f"{target['id']} has no endpoint yet: it is {target.get('status')}. Try again in a moment."
+            f"{name} has no endpoint yet: it is {target.get('status')}. Try again in a moment."
         )
     return str(target["endpoint"])
-
-
-def _exec(command: list[str], environment: Mapping[str, str]) -> None:
-    """Replace this process with `command`. On Windows, which can't do that, run it and exit with its code."""
-    if os.name != "nt":
-        os.execve(command[0], command, dict(environment))
-    sys.exit(subprocess.run(command, env=dict(environment), check=False).returncode)
 
 
 @click.command("mysql", cls=PassthroughCommand, options_metavar="[OPTIONS]")
@@ -211,12 +190,9 @@ def mysql_command(
         args.append("-p")
     if name := database or target.get("database"):
         args.append(f"--database={name}")
-    try:
-        sys.exit(
-            mysql_client.run_mysql_client(home, "mysql", [*args, *ctx.meta[PASSTHROUGH_ARGS_KEY]], os.environ)
-        )
-    except RuntimeUnavailableError as error:
-        raise CommandError(str(error)) from error
+    sys.exit(
+        mysql_client.run_mysql_client(home, "mysql", [*args, *ctx.meta[PASSTHROUGH_ARGS_KEY]], os.environ)
+    )
 
 
 def _option_file_has_password() -> bool:

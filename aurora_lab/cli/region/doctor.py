@@ -24,7 +24,7 @@ import click
 import psutil
 
 import aurora_lab
-from aurora_lab.cli import context, python_version_error, small_install
+from aurora_lab.cli import context, small_install
 from aurora_lab.cli.browser import can_open_browser
 from aurora_lab.cli.invocation import with_user_invocation
 from aurora_lab.cli.learning.workspace import default_workspace
@@ -91,11 +91,9 @@ def run_checks(home: Home, environ: Mapping[str, str]) -> list[Finding]:
     return [replace(_run_check(check), name=name) for name, check in checks.items() if name not in skipped]
 
 
-def check_python(python_version: tuple[int, int] = sys.version_info[:2]) -> Finding:
-    """Check that this Python version is supported."""
-    text = f"Python {python_version[0]}.{python_version[1]} in {sys.prefix}"
-    error = python_version_error(python_version)
-    return Finding(Level.MISSING if error else Level.GOOD, text, error)
+def check_python() -> Finding:
+    """Report the version. With one that is too old, `aurora_lab/cli/__init__.py` has already exited."""
+    return _ok_finding(f"Python {sys.version_info.major}.{sys.version_info.minor} in {sys.prefix}")
 
 
 def check_postgresql(home: Home) -> Finding:

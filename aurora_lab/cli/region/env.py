@@ -87,7 +87,7 @@ def detect_shell(parent_names: Iterable[str]) -> str:
     for name in parent_names:
         if shell := _SHELL_BY_PROGRAM.get(name.removesuffix(".exe").lstrip("-").lower()):
             return shell
-    return "powershell" if os.name == "nt" else "bash"
+    return "bash"
 
 
 def parent_process_names() -> list[str]:

@@ -11,7 +11,7 @@ import click
 
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
-from aurora_lab.cli.options import home_option
+from aurora_lab.cli.options import home_option, yes_option
 from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.emulator.client.client import endpoint_ip_addresses
 from aurora_lab.emulator.endpoints import hosts_file
@@ -22,7 +22,7 @@ RERUN_HINT = "Run it again after creating or deleting clusters or instances."
 @click.command("hosts")
 @click.option("--install", is_flag=True, help="Add the entries to the hosts file.")
 @click.option("--remove", is_flag=True, help="Remove the entries from the hosts file.")
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+@yes_option
 @click.option(
     "--file",
     type=click.Path(path_type=Path, dir_okay=False, readable=False),

@@ -4,21 +4,20 @@ from __future__ import annotations
 
 import sys
 from datetime import datetime
-from typing import TYPE_CHECKING
 
 import click
+from rich.console import Console
+from rich.live import Live
 
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.keys import EndOfInputError, key_reader
 from aurora_lab.cli.options import aws_region_option, home_option
+from aurora_lab.common.home import Home
+from aurora_lab.course.views.map_frames import FrameSequence
+from aurora_lab.course.views.terminal_map import render_terminal_map
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
-
-if TYPE_CHECKING:
-    from aurora_lab.common.home import Home
-    from aurora_lab.course.views.map_frames import FrameSequence
-
 
 POLL_SECONDS = 0.25
 KEY_HELP = "[q] quit"
@@ -41,9 +40,6 @@ def map_command(*, cluster: str | None, once: bool, region: str | None) -> None:
     if cluster is not None and not any(item["id"] == cluster for item in map_data["clusters"]):
         available = ", ".join(item["id"] for item in map_data["clusters"]) or "none"
         raise CommandError(f"There is no cluster {cluster} in the region. The clusters are: {available}.")
-    from aurora_lab.course.views.map_frames import FrameSequence  # noqa: PLC0415 - only needed if there is a map to show
-    from aurora_lab.course.views.terminal_map import render_terminal_map  # noqa: PLC0415 - slow import
-
     frames = FrameSequence(map_data, cluster)
     if once or not (sys.stdin.isatty() and sys.stdout.isatty()):
         console = context.make_console()
@@ -55,11 +51,6 @@ def map_command(*, cluster: str | None, once: bool, region: str | None) -> None:
 
 def _run_live_map(home: Home, cluster: str | None, frames: FrameSequence) -> None:
     """Update the map until `q`, Ctrl-C or the end of input."""
-    from rich.console import Console  # noqa: PLC0415 - slow import
-    from rich.live import Live  # noqa: PLC0415
-
-    from aurora_lab.course.views.terminal_map import render_terminal_map  # noqa: PLC0415
-
     console = Console(highlight=False)
 
     try:
@@ -67,10 +58,8 @@ def _run_live_map(home: Home, cluster: str | None, frames: FrameSequence) -> Non
             size = None
             while True:
                 previous_frame = frames.last
-                if (
-                    frames.advance(_fetch_map_data(home), datetime.now().astimezone()) is not previous_frame
-                    or size != console.size
-                ):
+                frame = frames.advance(_fetch_map_data(home), datetime.now().astimezone())
+                if frame is not previous_frame or size != console.size:
                     size = console.size
                     live.update(
                         render_terminal_map(frames.last, cluster, size.width, key_help=KEY_HELP), refresh=True

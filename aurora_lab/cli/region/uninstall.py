@@ -17,7 +17,7 @@ import psutil
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.learning.workspace import default_workspace
-from aurora_lab.cli.options import home_option
+from aurora_lab.cli.options import home_option, yes_option
 from aurora_lab.cli.sanitize import escape_controls
 from aurora_lab.common.home import Home
 from aurora_lab.common.home_layout import (
@@ -62,7 +62,7 @@ class StoredData:
 
 
 @click.command("uninstall")
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+@yes_option
 @home_option
 def uninstall_command(yes: bool) -> None:
     """List what the lab has stored on this machine, and remove it after asking.

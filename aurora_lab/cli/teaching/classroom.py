@@ -8,9 +8,11 @@ import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
+from rich.live import Live
+from rich.table import Table
+from rich.text import Text
 
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
@@ -27,9 +29,6 @@ from aurora_lab.course.overview.classroom import (
 from aurora_lab.course.overview.review import read_prediction
 from aurora_lab.course.places import CatalogEntry, find_places, read_catalog
 from aurora_lab.course.shift.record import income_sparkline
-
-if TYPE_CHECKING:
-    from rich.console import RenderableType
 
 DEFAULT_LEARNERS_DIR = Path("~/aurora-workshop/learners")
 """Where the JupyterHub in `docker/workshop` keeps the learners' folders."""
@@ -52,8 +51,8 @@ MAX_PARALLEL_CHECKPOINTS = 4
     "goal",
     default="",
     help=(
-        "Move every learner to the start of a lesson or an exercise (05.6). This removes its clusters, but keeps "
-        "their progress."
+        "Move every learner to the start of a lesson or an exercise (05.6). This removes what that lesson has "
+        "made. Their progress and their own resources are kept."
     ),
 )
 @click.option("--yes", is_flag=True, help="Do not ask before the lesson's clusters are removed.")
@@ -95,15 +94,13 @@ def class_command(
                 f"Lesson {lesson_number} has no exercise {exercise}. It has {', '.join(entry.exercises)}."
             )
 
-        def render() -> RenderableType:
+        def render() -> Table:
             learners = read_class_status(folder, lesson_number)
             return _predictions_chart(learners, exercise) if exercise else _progress_table(learners, entry)
 
         if once or not sys.stdout.isatty():
             context.make_console().print(render())
             return
-        from rich.live import Live  # noqa: PLC0415 - slow import
-
         with Live(render(), auto_refresh=False, screen=True) as live:
             while True:
                 time.sleep(POLL_SECONDS)
@@ -128,10 +125,7 @@ def _write_attendance_csv(file: Path, homes: dict[str, Home], lesson: str) -> No
     click.echo(f"Wrote attendance and solved exercises to {file} (learners: {len(homes)}).", err=True)
 
 
-def _progress_table(learners: list[LearnerStatus], entry: CatalogEntry) -> RenderableType:
-    from rich.table import Table  # noqa: PLC0415 - slow import
-    from rich.text import Text  # noqa: PLC0415
-
+def _progress_table(learners: list[LearnerStatus], entry: CatalogEntry) -> Table:
     has_shifts = any(learner.shift for learner in learners)
     headers = ["learner", *entry.exercises, "last active", *(["income by the minute"] if has_shifts else [])]
     table = Table(*headers, title=f"{entry.number} {entry.title}", box=None)
@@ -154,10 +148,7 @@ def _progress_table(learners: list[LearnerStatus], entry: CatalogEntry) -> Rende
     return table
 
 
-def _predictions_chart(learners: list[LearnerStatus], exercise: str) -> RenderableType:
-    from rich.table import Table  # noqa: PLC0415 - slow import
-    from rich.text import Text  # noqa: PLC0415
-
+def _predictions_chart(learners: list[LearnerStatus], exercise: str) -> Table:
     counts = count_predictions(learners, exercise)
     question, options = read_prediction(find_places().notebook_path(exercise.partition(".")[0]), exercise)
     title = Text(f"Predictions for {exercise}: {question}" if question else f"Predictions for {exercise}")

@@ -34,22 +34,22 @@ def test_refresh_copies_lessons_and_pictures_but_not_checkpoints(workspace: Path
     (course / "pictures" / "volume.svg").write_text("<svg/>")
     (course / ".ipynb_checkpoints").mkdir()
     (course / ".ipynb_checkpoints" / LESSON).write_text("old")
-    report = Workspace(workspace).refresh(course)
-    assert report.copied == [LESSON, "07_auto_scaling.ipynb", "pictures/volume.svg"]
+    assert Workspace(workspace).refresh(course) == {}
+    assert {path.name for path in workspace.glob("[!.]*")} == {LESSON, "07_auto_scaling.ipynb", "pictures"}
+    assert (workspace / "pictures" / "volume.svg").read_text() == "<svg/>"
     assert (workspace / LESSON).read_bytes() == (course / LESSON).read_bytes()
     assert not (workspace / ".ipynb_checkpoints").exists()
 
 
 def test_refresh_writes_nothing_if_course_is_unchanged(populated: Workspace, course: Path) -> None:
     before = (populated.folder / LESSON).stat().st_mtime_ns
-    report = populated.refresh(course)
-    assert (report.copied, report.refreshed, report.conflicts) == ([], [], [])
+    assert populated.refresh(course) == {}
     assert (populated.folder / LESSON).stat().st_mtime_ns == before
 
 
 def test_refresh_updates_unmodified_lesson(populated: Workspace, course: Path) -> None:
     (course / LESSON).write_text("second version")
-    assert populated.refresh(course).refreshed == [LESSON]
+    assert populated.refresh(course) == {}
     assert (populated.folder / LESSON).read_text() == "second version"
 
 
@@ -58,27 +58,30 @@ def test_refresh_ignores_metadata_changes_but_keeps_cell_outputs(populated: Work
     opened["metadata"] = {"kernelspec": {"name": "python3"}, "language_info": {"name": "python"}}
     opened["cells"][0]["source"] = [opened["cells"][0]["source"]]
     (populated.folder / LESSON).write_text(json.dumps(opened, indent=1))
-    assert populated.refresh(course).refreshed == []
+    populated.refresh(course)
+    assert json.loads((populated.folder / LESSON).read_text()) == opened
     later = json.loads((course / LESSON).read_text())
     later["cells"][0]["source"] = "# Second version"
     (course / LESSON).write_text(json.dumps(later))
-    assert populated.refresh(course).refreshed == [LESSON]
+    populated.refresh(course)
+    assert (populated.folder / LESSON).read_bytes() == (course / LESSON).read_bytes()
     ran = {**later, "cells": [{**later["cells"][0], "outputs": [{"text": "42"}]}]}
     (populated.folder / LESSON).write_text(json.dumps(ran))
     (course / LESSON).write_text(json.dumps({**later, "cells": []}))
-    assert populated.refresh(course).refreshed == [], (
+    populated.refresh(course)
+    assert json.loads((populated.folder / LESSON).read_text()) == ran, (
         "a cell's output counts as the learner's work, so the notebook is not overwritten"
     )
 
 
 def test_refresh_saves_each_update_once_next_to_modified_lesson(populated: Workspace, course: Path) -> None:
     (populated.folder / LESSON).write_text("my work")
-    assert populated.refresh(course).conflicts == []
+    assert populated.refresh(course) == {}
     (course / LESSON).write_text("second version")
-    assert populated.refresh(course).conflicts == [(LESSON, "05_hands_on_psql.updated.ipynb")]
-    assert populated.refresh(course).conflicts == []
+    assert populated.refresh(course) == {LESSON: "05_hands_on_psql.updated.ipynb"}
+    assert populated.refresh(course) == {}
     (course / LESSON).write_text("third version")
-    assert populated.refresh(course).conflicts == [(LESSON, "05_hands_on_psql.updated-2.ipynb")]
+    assert populated.refresh(course) == {LESSON: "05_hands_on_psql.updated-2.ipynb"}
     assert (populated.folder / LESSON).read_text() == "my work"
     assert (populated.folder / "05_hands_on_psql.updated.ipynb").read_text() == "second version"
 
@@ -86,9 +89,9 @@ def test_refresh_saves_each_update_once_next_to_modified_lesson(populated: Works
 def test_refresh_keeps_preexisting_file_with_lesson_name(workspace: Path, course: Path) -> None:
     workspace.mkdir()
     (workspace / LESSON).write_text("mine from the start")
-    report = Workspace(workspace).refresh(course)
+    conflicts = Workspace(workspace).refresh(course)
     assert (workspace / LESSON).read_text() == "mine from the start"
-    assert report.conflicts == [(LESSON, "05_hands_on_psql.updated.ipynb")]
+    assert conflicts == {LESSON: "05_hands_on_psql.updated.ipynb"}
 
 
 @pytest.mark.parametrize("damage", ["", "\0" * 40, "{", "[]", '{"files": 3}', '{"files": {"a": 1}}'])
@@ -131,7 +134,8 @@ def test_reset_lesson_restores_original_and_keeps_dated_backup(populated: Worksp
     assert second.read_text() == "my second try"
     assert (populated.folder / LESSON).read_bytes() == (course / LESSON).read_bytes()
     (course / LESSON).write_text("second version")
-    assert populated.refresh(course).refreshed == [LESSON]
+    populated.refresh(course)
+    assert (populated.folder / LESSON).read_bytes() == (course / LESSON).read_bytes()
 
 
 def test_reset_lesson_creates_missing_notebook_without_backup(workspace: Path, course: Path) -> None:

@@ -64,10 +64,8 @@ def test_endpoint_url_support_depends_on_aws_cli_version(version: tuple[int, ...
     assert doctor._supports_endpoint_url(version) is supported
 
 
-def test_doctor_flags_low_memory_old_python_and_aws_profile() -> None:
+def test_doctor_flags_low_memory_and_aws_profile() -> None:
     assert doctor.check_memory(100 * 2**20).level is Level.NOTE
-    assert doctor.check_python((3, 10)).level is Level.MISSING
-    assert doctor.check_python((3, 15)).level is Level.GOOD
     assert doctor.check_environment({"AWS_PROFILE": "work"}).found.endswith("AWS_PROFILE may point elsewhere")
 
 

@@ -6,7 +6,6 @@ import re
 
 import pytest
 
-from aurora_lab.cli.region import connect
 from support import marks
 from support.fakes.lab_api import (
     DOMAIN,
@@ -83,7 +82,7 @@ def test_status_lists_rds_instances_if_there_is_no_cluster(run_cli: RunCli, regi
 @pytest.mark.usefixtures("sales")
 def test_psql_connects_to_rds_instance_endpoint(run_cli: RunCli, monkeypatch: pytest.MonkeyPatch) -> None:
     executed: list[list[str]] = []
-    monkeypatch.setattr(connect, "_exec", lambda command, _environment: executed.append(command))
+    monkeypatch.setattr("os.execve", lambda _program, command, _environment: executed.append(command))
     assert run_cli("psql", "Sales", "--", "-l").exit_code == 0
     assert executed[0][1:] == ["-h", f"sales.{DOMAIN}", "-p", "5432", "-U", "owner", "-d", "sales", "-l"]
 
