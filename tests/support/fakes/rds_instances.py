@@ -26,6 +26,7 @@ class FakeRdsPlane(FakePlane, RdsInstancePlane):  # type: ignore[misc]
         self.restored: list[Path] = []
         self.parameters: dict[str, dict[str, str]] = {}
         """For each server, the parameters that it was last started with or has reloaded since."""
+        self.synchronous_standby: str | None = None
 
     def restore_volume(self, source: RestoreSource, master: MasterUser, database: str | None = None) -> None:
         self.restored.append(source.image)
@@ -49,6 +50,7 @@ class FakeRdsPlane(FakePlane, RdsInstancePlane):  # type: ignore[misc]
     def set_synchronous_standby(self, primary: str, standby: str | None) -> None:
         if standby is not None and not self.is_running(standby):
             raise NotReachableError(f"The standby of {primary} does not stream.")
+        self.synchronous_standby = standby
 
     def drop_aurora_functions(self, primary: str) -> None:
         assert self.is_running(primary)
@@ -172,10 +174,6 @@ class FakeRdsRegion(FakeRegion):
             if isinstance(plane, FakeRdsPlane) and resource.lower() in plane.parameters
         )
         return plane.parameters[resource.lower()]
-
-    def event_messages(self, name: str, source_type: str = "db-instance") -> list[str]:
-        events = self.rds("DescribeEvents", SourceIdentifier=name, SourceType=source_type)["Events"]
-        return [item["Message"] for item in events]
 
 
 @contextmanager

@@ -17,6 +17,7 @@ from typing import Any
 from aurora_lab.common.home import Home
 from aurora_lab.emulator.controlplane.rds_api.provider import RdsProvider
 from aurora_lab.emulator.controlplane.region import Region
+from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, active_server_id
 from aurora_lab.emulator.controlplane.state.component import Reconciler
 from aurora_lab.emulator.dataplane.health_check import WalSample
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES, NodeStatus, VolumeStatus
@@ -63,6 +64,8 @@ class FakeServer:
         self._ended = threading.Event()
         self.frozen = False
         self.stuck = ""
+        self.health_checks = 0
+        """How often it was measured, with or without an answer."""
 
     def is_running(self) -> bool:
         return not self._ended.is_set()
@@ -95,11 +98,12 @@ class FakePlane:
         self.iam_users: set[str] = set()
         self.exported: list[Path] = []
         self.topology: Sequence[TopologyRow] = ()
+        self.node_faults: dict[str, str] = {}
         self.nodes = SimpleNamespace(
             stop=lambda: None,
             are_all_streaming=lambda _wal_sample: True,
-            inject_fault=lambda *_: None,
-            clear_fault=lambda *_: None,
+            inject_fault=self.node_faults.__setitem__,
+            clear_fault=lambda node: self.node_faults.pop(node, None),
         )
         self.volume_monitor = SimpleNamespace(
             zone_prefix="",
@@ -209,6 +213,8 @@ class FakePlane:
 
     def measure(self, name: str, brief: bool = False) -> Measurement:
         server = self.find_server(name)
+        if server is not None:
+            server.health_checks += 1
         if server is None or server.frozen:
             raise NotReachableError("It does not answer.")
         is_reader = self.writer != name.lower()
@@ -280,6 +286,9 @@ class FakeRuntime:
     def for_version(self, version: str) -> FakeRuntime:
         return FakeRuntime(version)
 
+    def region_host(self) -> str:
+        return "127.0.0.1"
+
     def make_folder(self, folder: Path) -> None:
         folder.mkdir(parents=True, exist_ok=True)
 
@@ -299,6 +308,8 @@ class FakeRuntime:
 class FakeRegion(Region):
     """A Region with fake servers. To let them survive a restart, pass `planes` to the next one on the same home."""
 
+    cluster_plane_class = FakePlane
+
     def __init__(self, home: Home, planes: dict[str, FakePlane], scale: float) -> None:
         super().__init__(home, FakeRuntime(), scale, home.data / "template")  # type: ignore[arg-type]
         self.planes = planes
@@ -310,7 +321,12 @@ class FakeRegion(Region):
         self.store.transaction = lambda: _track_transaction(transaction())  # type: ignore[method-assign]
 
     def build_data_plane(self, resource_id: str) -> FakePlane:  # type: ignore[override]
-        return self.planes.setdefault(resource_id, FakePlane())
+        return self.planes.setdefault(resource_id, self.cluster_plane_class())
+
+    def close(self, stop_servers: bool = True) -> None:
+        """Stop reconciling first, as the daemon does. Otherwise one controller may start another that never ends."""
+        self.stop_reconciling()
+        super().close(stop_servers)
 
     def stop_controllers(self) -> None:
         """Stop all background work, so that only API calls change documents.
@@ -330,6 +346,21 @@ class FakeRegion(Region):
             0
         ]
         return description
+
+    def server(self, instance: str) -> FakeServer | None:
+        """Return the running server that an instance's endpoint resolves to."""
+        name = active_server_id(self.store.view(INSTANCE)[instance])
+        servers = (plane.find_server(name) for plane in list(self.planes.values()))
+        return next(filter(None, servers), None)
+
+    def event_messages(self, name: str, source_type: str = "db-instance") -> list[str]:
+        events = self.rds("DescribeEvents", SourceIdentifier=name, SourceType=source_type)["Events"]
+        return [item["Message"] for item in events]
+
+    def wait_for_event(self, name: str, text: str, source_type: str = "db-instance") -> None:
+        eventually(
+            lambda: text in " ".join(self.event_messages(name, source_type)), f"{name} reports {text!r}"
+        )
 
     def writer_id(self, name: str) -> str:
         members = self.describe_cluster(name)["DBClusterMembers"]
