@@ -1,0 +1,109 @@
+"""An Aurora read replica follows its RDS instance until it is promoted or deleted, on fake servers (FACTS 19.1)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import partial
+from pathlib import Path
+
+import pytest
+
+from aurora_lab.emulator.controlplane.rds_instances import aurora_replicas
+from aurora_lab.emulator.controlplane.replica_clusters import steps
+from support.fakes.health_checks import inject, speed_up_health_checks, wait_for_health_checks
+from support.fakes.physical_replication import FakeGlobalPlane, FakeRdsSource
+from support.fakes.rds_instances import FakeRdsRegion, start_fake_rds_region
+from support.waiting import eventually
+
+PROMOTED = "Promoted Read Replica cluster to a stand-alone database cluster."
+
+
+@pytest.fixture
+def slots() -> set[str]:
+    """The source's servers that keep WAL for the replica."""
+    return set()
+
+
+@pytest.fixture
+def region(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, slots: set[str]) -> Iterator[FakeRdsRegion]:
+    speed_up_health_checks(monkeypatch)
+    monkeypatch.setattr(steps, "POLL_SECONDS", 0.05)
+    monkeypatch.setattr(aurora_replicas, "RdsSource", partial(FakeRdsSource, slots))
+    monkeypatch.setattr(FakeRdsRegion, "cluster_plane_class", FakeGlobalPlane)
+    with start_fake_rds_region(tmp_path) as region:
+        yield region
+
+
+def create_replica(region: FakeRdsRegion, instances: int, **source_params: object) -> FakeGlobalPlane:
+    source = region.create_rds_instance(**source_params)["DBInstanceArn"]
+    region.rds(
+        "CreateDBCluster",
+        DBClusterIdentifier="new",
+        Engine="aurora-postgresql",
+        ReplicationSourceIdentifier=source,
+    )
+    for number in range(1, instances + 1):
+        region.add_instance("new", f"new-{number}", AvailabilityZone="us-west-2b")
+    region.wait_for_status("new")
+    return region.cluster_plane("new")
+
+
+def test_promotion_keeps_the_endpoints_instance_and_releases_the_source(
+    region: FakeRdsRegion, slots: set[str]
+) -> None:
+    plane = create_replica(region, 2)
+    host = region.describe_cluster("new")["Endpoint"]
+    assert region.dns_zone.instances(host) == ["new-1"]
+    assert slots == {plane.upstream} == {region.describe_instance()["DbiResourceId"]}
+    region.rds("PromoteReadReplicaDBCluster", DBClusterIdentifier="new")
+    region.wait_for_event("new", PROMOTED, "db-cluster")
+    region.wait_for_status("new")
+    assert (region.writer_id("new"), region.dns_zone.instances(host)) == ("new-1", ["new-1"])
+    assert "ReplicationSourceIdentifier" not in region.describe_cluster("new")
+    assert not region.describe_instance().get("ReadReplicaDBClusterIdentifiers")
+    wait_for_health_checks(region.server("new-1"))
+    assert (slots, plane.upstream) == (set(), None)
+
+
+def test_deleting_the_source_promotes_the_replica(region: FakeRdsRegion) -> None:
+    create_replica(region, 1)
+    region.rds("DeleteDBInstance", DBInstanceIdentifier="pg", SkipFinalSnapshot=True)
+    region.wait_until_deleted()
+    assert PROMOTED in region.event_messages("new", "db-cluster")
+    assert region.writer_id("new") == "new-1"
+
+
+def test_deleting_the_replica_releases_the_source(region: FakeRdsRegion, slots: set[str]) -> None:
+    plane = create_replica(region, 0)
+    region.rds("DeleteDBCluster", DBClusterIdentifier="new", SkipFinalSnapshot=True)
+    eventually(lambda: not region.rds("DescribeDBClusters")["DBClusters"], "the replica is deleted")
+    assert (slots, plane.started_servers) == (set(), {})
+
+
+def test_replica_and_its_slot_move_to_the_sources_new_primary(region: FakeRdsRegion, slots: set[str]) -> None:
+    plane = create_replica(region, 1, MultiAZ=True)
+    standby = region.planes[region.describe_instance()["DbiResourceId"]].synchronous_standby
+    inject(region, "instance", "pg", "kill")
+    eventually(lambda: slots == {plane.upstream} == {standby}, "only the new primary has the slot")
+    assert plane.copies == 1
+
+
+def test_replica_that_cannot_follow_is_copied_again(region: FakeRdsRegion) -> None:
+    plane = create_replica(region, 1)
+    plane.is_broken = True
+    eventually(lambda: plane.copies == 2, "the replica is copied again")
+    region.wait_for_event("new", "can no longer follow its source", "db-cluster")
+
+
+def test_promotion_without_the_source_warns_and_the_source_drops_the_slot_later(
+    region: FakeRdsRegion, slots: set[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(steps, "SOURCE_TIMEOUT_SECONDS", 0.0)
+    create_replica(region, 1, AvailabilityZone="us-west-2a")
+    inject(region, "az", "a", "kill")
+    region.rds("PromoteReadReplicaDBCluster", DBClusterIdentifier="new")
+    region.wait_for_event("new", PROMOTED, "db-cluster")
+    assert "may lack the source's last commits" in " ".join(region.event_messages("new", "db-cluster"))
+    assert slots
+    inject(region, "az", "a", "undo")
+    eventually(lambda: not slots, "the source has dropped the slot")
