@@ -102,6 +102,7 @@ class FakePlane:
         self.nodes = SimpleNamespace(
             stop=lambda: None,
             are_all_streaming=lambda _wal_sample: True,
+            faults=self.node_faults.copy,
             inject_fault=self.node_faults.__setitem__,
             clear_fault=lambda node: self.node_faults.pop(node, None),
         )

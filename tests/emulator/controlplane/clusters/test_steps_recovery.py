@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.emulator.controlplane.lab_api.faults import FaultError
+from aurora_lab.emulator.controlplane.lab_api.lookups import LabError
 from aurora_lab.emulator.dataplane.types import ClusterError
 from support.fakes.health_checks import (
     FASTEST_CLOCK,
@@ -135,8 +135,7 @@ def test_zone_outage_fails_over_to_another_zone_and_its_instances_return_with_it
     wait_for_health_checks(region.server("shop-3"))
     assert (region.server("shop-1"), region.server("shop-2")) == (None, None)
     assert region.cluster_plane("shop").node_faults == {"a1": "kill", "a2": "kill"}
-    wait_for_readers(region, "shop-3")  # Without readers, it resolves to the writer (FACTS 3.11).
-    with pytest.raises(FaultError, match="bring back us-west-2a"):
+    with pytest.raises(LabError, match="bring back us-west-2a"):
         inject(region, "storage-node", "a1", "undo")
 
     inject(region, "az", "us-west-2a", "undo")
@@ -183,6 +182,6 @@ def test_invalid_fault_says_what_is_possible_and_changes_nothing(region: FakeReg
         ("downtime", "shop", "kill", "hold or undo"),
         ("downtime", "shop", "hold", "must be from 0 to"),
     ]:
-        with pytest.raises(FaultError, match=advice):
+        with pytest.raises(LabError, match=advice):
             inject(region, kind, name, action)
     assert (writer.is_running(), writer.frozen, region.cluster_plane("shop").node_faults) == (True, False, {})

@@ -108,7 +108,9 @@ def test_tags_follow_a_renamed_resource_and_leave_its_old_name(region: FakeRdsRe
     resource.call(region, "Modify", old, **{f"New{resource.kind}{resource.suffix}": new}, **resource.rename)
     arn, tags = resource.wait_for_tags(region, new)
     assert (tags, resource.describe(region, old)) == (TAGS, {})
-    assert [name for name in region.dns_zone.names() if name.startswith(f"{old}.")] == []
+    eventually(
+        lambda: not any(host.startswith(f"{old}.") for host in region.dns_zone.names()), "no host is left"
+    )
 
     resource.call(region, "Create", old, **resource.create)
     assert resource.wait_for_tags(region, old)[1] == []
