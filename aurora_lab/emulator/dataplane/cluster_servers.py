@@ -16,7 +16,7 @@ from aurora_lab.emulator.dataplane.connections import Address, SessionCache
 from aurora_lab.emulator.dataplane.layout import ClusterLayout, InstanceRecord
 from aurora_lab.emulator.dataplane.types import InstanceSpec, NotReachableError
 from aurora_lab.emulator.runtime.base import Runtime, Server, ServerStartError
-from aurora_lab.emulator.runtime.errors import IpcLimitError
+from aurora_lab.emulator.runtime.errors import IpcLimitError, ResourceUnavailableError
 
 EventMessages = tuple[str, ...]
 """Messages for the event log, for example that a parameter was not applied. Empty if all went well."""
@@ -25,9 +25,10 @@ STOP_TIMEOUT_SECONDS = 10.0
 MAX_PARAMETER_FAILURE_SECONDS = 30.0
 """A start that takes longer than this to fail isn't blamed on parameters, so no fallback is tried."""
 UNAVAILABLE_RESOURCE = re.compile(
-    r"is taken by|disk is full|(already|still) in use|already allocated|lock file .* exists"
+    r"No space left on device|Disk quota exceeded|"
+    r"(already|still) in use|already allocated|lock file .* exists"
 )
-"""A start that fails on a port, the disk, a lock file or shared memory may work later, with all its parameters."""
+"""How the system, a server or the container engine reports a busy port, a full disk, a lock file or shared memory."""
 
 
 class ClusterServers(ABC):
@@ -109,8 +110,10 @@ class ClusterServers(ABC):
             started_at = monotonic()
             try:
                 limits = start_server(parameters)
+            except (IpcLimitError, ResourceUnavailableError):
+                raise  # It may start later, with all its parameters.
             except ServerStartError as error:
-                if isinstance(error, IpcLimitError) or UNAVAILABLE_RESOURCE.search(str(error)):
+                if UNAVAILABLE_RESOURCE.search(str(error)):
                     raise
                 failure = failure or error
                 if monotonic() - started_at > MAX_PARAMETER_FAILURE_SECONDS:

@@ -23,6 +23,9 @@ class ToolError(Exception):
 class ServerStartError(Exception):
     """A server exited, or didn't accept connections in time. The message has the tail of its log."""
 
+    logged_error = ""
+    """The line of the log that gives the cause, if one is known."""
+
 
 @dataclass(frozen=True, slots=True)
 class ServerSpec:

@@ -28,7 +28,7 @@ from aurora_lab.emulator.runtime.container_server import ContainerServer
 from aurora_lab.emulator.runtime.server_log import (
     HOST,
     ServerLog,
-    startup_failure_message,
+    startup_error,
     startup_timeout_message,
 )
 from aurora_lab.emulator.runtime.tool_containers import ToolContainers
@@ -117,7 +117,7 @@ class ContainerRuntime(files.ServerFiles):
             if server is None or not server.is_running():
                 if created is not None:
                     created.wait_removed()  # this also frees the port
-                    raise ServerStartError(startup_failure_message(spec))
+                    raise startup_error(spec)
                 # There was no server, or it was exiting and the engine hadn't noticed yet.
                 processes.stop_servers_on(spec.data)
                 server = created = self._start_container(spec, timeout)
@@ -215,7 +215,7 @@ class ContainerRuntime(files.ServerFiles):
                     continue
                 container_engine.remove_failed_container(self._client, container)
                 if "address already in use" in message or "port is already allocated" in message:
-                    raise ServerStartError(startup_failure_message(spec)) from error
+                    raise startup_error(spec) from error
                 raise ServerStartError(
                     f"The container for PostgreSQL {spec.name} could not start: {files.add_disk_full_advice(message)}."
                 ) from error

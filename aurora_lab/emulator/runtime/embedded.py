@@ -46,7 +46,7 @@ from aurora_lab.emulator.runtime.server_log import (
     ServerLog,
     output_tail,
     read_log_end,
-    startup_failure_message,
+    startup_error,
     startup_timeout_message,
 )
 from aurora_lab.emulator.runtime.shims import with_resolver
@@ -228,7 +228,7 @@ class EmbeddedRuntime(files.ServerFiles):
                     server = other
                     continue
                 sysv_limits.raise_if_limit_reported(read_log_end(spec.log_file))
-                raise ServerStartError(startup_failure_message(spec))
+                raise startup_error(spec)
             if timeout.expired(server.recovery_progress):
                 server.kill()
                 raise ServerStartError(startup_timeout_message(spec, seconds))

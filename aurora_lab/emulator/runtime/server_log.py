@@ -9,7 +9,8 @@ from pathlib import Path
 
 from aurora_lab.common.ports import is_port_free
 from aurora_lab.emulator.runtime import files
-from aurora_lab.emulator.runtime.base import ServerSpec
+from aurora_lab.emulator.runtime.base import ServerSpec, ServerStartError
+from aurora_lab.emulator.runtime.errors import ResourceUnavailableError
 
 HOST = "127.0.0.1"
 """Servers listen only on loopback."""
@@ -55,17 +56,21 @@ def read_log_tail(log: Path, lines: int = 6) -> str:
     return " / ".join(line.strip() for line in tail if line.strip()) or "(empty)"
 
 
-def startup_failure_message(spec: ServerSpec) -> str:
-    """Explain why a server exited during startup."""
+def startup_error(spec: ServerSpec) -> ServerStartError:
+    """Return the error that explains why a server exited during startup."""
     if not is_port_free(HOST, spec.port):
-        return (
+        return ResourceUnavailableError(
             f"PostgreSQL {spec.name} could not start: port {spec.port} of {HOST} is taken by another "
             "program. Stop that program, or let the region choose another port."
         )
     if _is_disk_full(spec.data):  # the log may not have had room to record it
-        return f"PostgreSQL {spec.name} could not start: the disk is full. Free some space in {spec.root}."
+        return ResourceUnavailableError(
+            f"PostgreSQL {spec.name} could not start: the disk is full. Free some space in {spec.root}."
+        )
     log_tail = files.add_disk_full_advice(read_log_tail(spec.log_file))
-    return f"PostgreSQL {spec.name} exited during startup. Its log {spec.log_file} ends with: {log_tail}"
+    return ServerStartError(
+        f"PostgreSQL {spec.name} exited during startup. Its log {spec.log_file} ends with: {log_tail}"
+    )
 
 
 def startup_timeout_message(spec: ServerSpec, seconds: float) -> str:

@@ -22,6 +22,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from http import HTTPStatus
 from http.client import HTTPException
+from io import BufferedRandom
 from pathlib import Path
 from time import monotonic, sleep
 from typing import BinaryIO, NoReturn
@@ -122,7 +123,7 @@ class Downloader:
                 self._fetch_verified(archive, file)
         return paths
 
-    def _fetch_verified(self, archive: Archive, file: BinaryIO) -> None:
+    def _fetch_verified(self, archive: Archive, file: BufferedRandom) -> None:
         if _sha256(file) == archive.sha256:
             return
         for _ in range(2):  # the part that was resumed may be the damaged one
@@ -191,7 +192,7 @@ class Downloader:
         raise RequestError(f"the server sent {writer.received:,} bytes that aren't this archive")
 
 
-def _sha256(file: BinaryIO) -> str:
+def _sha256(file: BufferedRandom) -> str:
     file.seek(0)
     return hashlib.file_digest(file, "sha256").hexdigest()
 

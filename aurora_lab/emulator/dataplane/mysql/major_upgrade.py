@@ -95,7 +95,7 @@ def create_upgraded_copy(servers: MySqlServers, runtime: MySqlRuntime, data: Pat
         data.rename(layout.upgraded)
     except ServerStartError as error:
         raise UpgradeError(
-            f"the new version could not convert its data: {str(error).rpartition('says: ')[2]}"
+            f"the new version could not convert its data: {error.logged_error or error}"
         ) from error
     finally:
         runtime.kill_server(spec)

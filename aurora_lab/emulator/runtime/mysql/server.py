@@ -24,7 +24,7 @@ from aurora_lab.emulator.runtime import files, processes
 from aurora_lab.emulator.runtime.base import Server, ServerSpec, ServerStartError, ToolError
 from aurora_lab.emulator.runtime.binaries import Binaries
 from aurora_lab.emulator.runtime.embedded import EmbeddedRuntime, EmbeddedServer
-from aurora_lab.emulator.runtime.errors import PermanentStartError
+from aurora_lab.emulator.runtime.errors import PermanentStartError, ResourceUnavailableError
 from aurora_lab.emulator.runtime.mysql.binaries import (
     CRASH_MARKER,
     ensure_mysql_binaries,
@@ -229,13 +229,14 @@ def _accepts_connections(server: MySqlServer) -> bool:
 
 def _startup_error(spec: ServerSpec) -> ServerStartError:
     if not is_port_free(HOST, spec.port):
-        return ServerStartError(
+        return ResourceUnavailableError(
             f"MySQL {spec.name} could not start: port {spec.port} of {HOST} is taken by another program."
         )
     error_class = PermanentStartError if _is_permanent_failure(spec.log_file) else ServerStartError
-    return error_class(
-        f"MySQL {spec.name} exited during startup. Its log {spec.log_file} says: {_first_logged_error(spec.log_file)}"
-    )
+    logged = _first_logged_error(spec.log_file)
+    error = error_class(f"MySQL {spec.name} exited during startup. Its log {spec.log_file} says: {logged}")
+    error.logged_error = logged
+    return error
 
 
 def _is_permanent_failure(log: Path) -> bool:
