@@ -124,15 +124,11 @@ def _collect_moto_hooks(
     region: RegionState, get_hooks: Callable[[type[Component]], Mapping[str, str]]
 ) -> dict[str, Callable[[Any], None]]:
     """Return, for each moto service, one function that runs all components' hooks on its backend."""
-    services = {service for component in COMPONENTS for service in get_hooks(component)}
-    return {
-        service: partial(
-            _run_moto_hooks,
-            [get_hooks(component)[service] for component in COMPONENTS if service in get_hooks(component)],
-            region,
-        )
-        for service in services
-    }
+    hooks: dict[str, list[str]] = {}
+    for component in COMPONENTS:
+        for service, name in get_hooks(component).items():
+            hooks.setdefault(service, []).append(name)
+    return {service: partial(_run_moto_hooks, names, region) for service, names in hooks.items()}
 
 
 def _run_moto_hooks(hooks: Sequence[str], region: RegionState, backend: Any) -> None:

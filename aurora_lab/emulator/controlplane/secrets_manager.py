@@ -91,7 +91,7 @@ def _intercept_managed_secrets(region: RegionState, backend: Any) -> None:
     """Patch moto's backend so that managed secrets can be rotated but not otherwise changed."""
     errors = importlib.import_module("moto.secretsmanager.exceptions")
 
-    def find_secret(params: dict[str, Any]) -> ManagedSecret | None:
+    def find_secret(params: Document) -> ManagedSecret | None:
         moto_secret = backend.secrets.get(params["secret_id"])
         return next(
             (
@@ -102,12 +102,12 @@ def _intercept_managed_secrets(region: RegionState, backend: Any) -> None:
             None,
         )
 
-    def refuse(_secret: ManagedSecret, _params: dict[str, Any]) -> None:
+    def refuse(_secret: ManagedSecret, _params: Document) -> None:
         raise errors.InvalidRequestException(
             "This secret is managed by RDS. Change it with ModifyDBCluster, or rotate it with RotateSecret."
         )
 
-    def rotate(secret: ManagedSecret, params: dict[str, Any]) -> Any:
+    def rotate(secret: ManagedSecret, params: Document) -> Any:
         from aurora_lab.emulator.controlplane.state.rotation_rules import days_between_rotations  # noqa: PLC0415 - speeds up startup
 
         rotator = region.component(PasswordRotator)
@@ -132,7 +132,7 @@ def _intercept_managed_secrets(region: RegionState, backend: Any) -> None:
         moto_secret.pending_version_id = version_id
         return moto_secret.to_short_dict(version_id=version_id)
 
-    def cancel(secret: ManagedSecret, _params: dict[str, Any]) -> Any:
+    def cancel(secret: ManagedSecret, _params: Document) -> Any:
         region.component(PasswordRotator).set_schedule(secret, None, {})
         return backend.secrets.get(secret.name).to_short_dict()
 
@@ -143,8 +143,8 @@ def _intercept_managed_secrets(region: RegionState, backend: Any) -> None:
 
 
 def _wrap_moto_method(
-    handler: Callable[[ManagedSecret, dict[str, Any]], Any],
-    find_secret: Callable[[dict[str, Any]], ManagedSecret | None],
+    handler: Callable[[ManagedSecret, Document], Any],
+    find_secret: Callable[[Document], ManagedSecret | None],
     method: Callable[..., Any],
 ) -> Callable[..., Any]:
     """Return a replacement for moto's `method` that calls `handler` for managed secrets."""

@@ -26,8 +26,7 @@ from aurora_lab.emulator.controlplane.schema.documents import CLUSTER
 from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
 from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL
 from aurora_lab.emulator.controlplane.state.component import Actions
-
-Response = dict[str, Any]
+from aurora_lab.emulator.controlplane.store import Document
 
 PRODUCT = "the Data API"
 _COMMON_PARAMS = "resourceArn secretArn database"
@@ -67,14 +66,14 @@ class DataApiProvider(Actions):
         continueAfterTimeout: bool = False,
         resultSetOptions: Mapping[str, str] | None = None,
         formatRecordsAs: str = "NONE",
-    ) -> Response:
+    ) -> Document:
         _reject_schema_param(schema)
         statement = self._parse_statement(sql, resourceArn, transactionId)
         text, values = statement.bind_parameters(parameters)
 
-        def execute(session: DataApiSession) -> Response:
+        def execute(session: DataApiSession) -> Document:
             result = session.execute(text, values, is_read_only=statement.is_read_only)
-            response: Response = {"numberOfRecordsUpdated": result.changed_rows}
+            response: Document = {"numberOfRecordsUpdated": result.changed_rows}
             if result.columns is None:
                 return {**response, "generatedFields": result.generated_fields}
             records = session.format_records(result, resultSetOptions or {})
@@ -107,7 +106,7 @@ class DataApiProvider(Actions):
         schema: str | None = None,
         parameterSets: Sequence[Sequence[Mapping[str, Any]]] = (),
         transactionId: str | None = None,
-    ) -> Response:
+    ) -> Document:
         """Run one statement once for each set of parameters, atomically."""
         _reject_schema_param(schema)
         statement = self._parse_statement(sql, resourceArn, transactionId)
@@ -125,7 +124,7 @@ class DataApiProvider(Actions):
 
     def begin_transaction(
         self, *, resourceArn: str, secretArn: str, database: str | None = None, schema: str | None = None
-    ) -> Response:
+    ) -> Document:
         _reject_schema_param(schema)
         session = open_data_api_session(self.region, resourceArn, secretArn, database)
         session.begin()
@@ -135,13 +134,13 @@ class DataApiProvider(Actions):
             )
         }
 
-    def commit_transaction(self, *, resourceArn: str, secretArn: str, transactionId: str) -> Response:
+    def commit_transaction(self, *, resourceArn: str, secretArn: str, transactionId: str) -> Document:
         self.region.component(DataApiTransactions).end_transaction(
             transactionId, (resourceArn, secretArn), commit=True
         )
         return {"transactionStatus": "Transaction Committed"}
 
-    def rollback_transaction(self, *, resourceArn: str, secretArn: str, transactionId: str) -> Response:
+    def rollback_transaction(self, *, resourceArn: str, secretArn: str, transactionId: str) -> Document:
         self.region.component(DataApiTransactions).end_transaction(
             transactionId, (resourceArn, secretArn), commit=False
         )
@@ -185,14 +184,14 @@ class DataApiProvider(Actions):
 class HttpEndpointActions(Actions):
     """The RDS API actions that enable and disable a cluster's HTTP endpoint."""
 
-    def enable_http_endpoint(self, *, ResourceArn: str) -> dict[str, Any]:
+    def enable_http_endpoint(self, *, ResourceArn: str) -> Document:
         """Enable the Data API for a cluster."""
         return self._set_http_endpoint(ResourceArn, enabled=True)
 
-    def disable_http_endpoint(self, *, ResourceArn: str) -> dict[str, Any]:
+    def disable_http_endpoint(self, *, ResourceArn: str) -> Document:
         return self._set_http_endpoint(ResourceArn, enabled=False)
 
-    def _set_http_endpoint(self, arn: str, *, enabled: bool) -> dict[str, Any]:
+    def _set_http_endpoint(self, arn: str, *, enabled: bool) -> Document:
         region = self.region
         with region.store.transaction():
             cluster = region.store.get(CLUSTER, resolve_resource_name(region, "cluster", arn))
@@ -218,13 +217,13 @@ def _reject_schema_param(name: str | None) -> None:
 
 
 def _execute_in_background(
-    session_context: AbstractContextManager[DataApiSession], execute: Callable[[DataApiSession], Response]
-) -> Response:
+    session_context: AbstractContextManager[DataApiSession], execute: Callable[[DataApiSession], Document]
+) -> Document:
     """Run a statement in a thread and return its response. Raises AwsError.
 
     If the call times out, the statement keeps running (`continueAfterTimeout`).
     """
-    future: Future[Response] = Future()
+    future: Future[Document] = Future()
 
     def run() -> None:
         try:

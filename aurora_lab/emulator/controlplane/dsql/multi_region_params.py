@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Any
 
 from aurora_lab.emulator.controlplane.dsql.documents import DsqlCluster, linked_cluster_arns
 from aurora_lab.emulator.controlplane.dsql.errors import SERVICE, cluster_not_found_error, validation_error
@@ -15,6 +14,7 @@ from aurora_lab.emulator.controlplane.dsql.multi_region import (
 from aurora_lab.emulator.controlplane.schema.shapes import MultiRegionProperties
 from aurora_lab.emulator.controlplane.state.arns import parse_arn
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import Document
 
 AMERICAN_REGIONS = frozenset({"us-east-1", "us-east-2", "us-west-2", "ca-central-1", "ca-west-1"})
 ASIAN_REGIONS = frozenset(
@@ -28,7 +28,7 @@ LINKABLE_REGIONS = AMERICAN_REGIONS | ASIAN_REGIONS | EUROPEAN_REGIONS
 
 
 def multi_region_properties_for_create(
-    region: RegionState, arn: str, params: dict[str, Any]
+    region: RegionState, arn: str, params: Document
 ) -> MultiRegionProperties | None:
     """Return a new cluster's peers and witness, or None for a single-Region cluster. Raises AwsError."""
     enabled, witness, peer_arns = _unpack_properties(params)
@@ -42,7 +42,7 @@ def multi_region_properties_for_create(
 
 
 def multi_region_properties_for_update(
-    region: RegionState, cluster: DsqlCluster, params: dict[str, Any]
+    region: RegionState, cluster: DsqlCluster, params: Document
 ) -> MultiRegionProperties:
     """Return the updated peers and witness of a cluster that is PENDING_SETUP. Raises AwsError."""
     if cluster["status"] != "PENDING_SETUP":
@@ -64,7 +64,7 @@ def multi_region_properties_for_update(
     )
 
 
-def _unpack_properties(params: dict[str, Any]) -> tuple[bool | None, str | None, list[str] | None]:
+def _unpack_properties(params: Document) -> tuple[bool | None, str | None, list[str] | None]:
     if not params:
         raise validation_error("multiRegionProperties needs witnessRegion, clusters or multiRegionEnabled.")
     return params.get("multiRegionEnabled"), params.get("witnessRegion"), params.get("clusters")

@@ -36,7 +36,7 @@ from aurora_lab.emulator.controlplane.dsql.request_rules import (
 from aurora_lab.emulator.controlplane.state.common import public_fields
 from aurora_lab.emulator.controlplane.state.identity import LOWERCASE_ALNUM, random_id
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.store import pick_fields
+from aurora_lab.emulator.controlplane.store import Document, pick_fields
 from aurora_lab.emulator.endpoints.names import dsql_endpoint
 
 # An account's cluster quotas (FACTS 10.14).
@@ -59,7 +59,7 @@ MAX_CLIENT_TOKENS = 1000
 class DsqlProvider:
     def __init__(self, region: RegionState) -> None:
         self.region = region
-        self._cached_responses: dict[tuple[str, str, str], dict[str, Any]] = {}
+        self._cached_responses: dict[tuple[str, str, str], Document] = {}
         """The responses to updates and deletions, by action, cluster and client token."""
 
     def create_cluster(
@@ -68,11 +68,11 @@ class DsqlProvider:
         deletionProtectionEnabled: bool = True,
         tags: dict[str, str] | None = None,
         clientToken: str | None = None,
-        multiRegionProperties: dict[str, Any] | None = None,
+        multiRegionProperties: Document | None = None,
         recoveryPeriodInDays: int | None = None,
-        source: dict[str, Any] | None = None,
+        source: Document | None = None,
         **other_params: Any,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Create a cluster, empty or from a `source`. A retry with the same client token returns the same cluster."""
         CREATE_CLUSTER_RULES.reject_unsupported(without_default_kms_key(other_params))
         region = self.region
@@ -124,7 +124,7 @@ class DsqlProvider:
         component.wake()
         return public_fields(cluster)
 
-    def get_cluster(self, *, identifier: str, includeDeleted: bool = False) -> dict[str, Any]:
+    def get_cluster(self, *, identifier: str, includeDeleted: bool = False) -> Document:
         """Describe a cluster. A request from a waiter is held until the status is stable."""
 
         def is_stable() -> bool:
@@ -139,18 +139,18 @@ class DsqlProvider:
             response["creationProgressPercent"] = 0
         return response | {"status": self.region.component(DsqlComponent).reported_status(cluster)}
 
-    def list_clusters(self, *, includeDeleted: bool = False) -> dict[str, Any]:
+    def list_clusters(self, *, includeDeleted: bool = False) -> Document:
         clusters = self.region.store.all(DSQL_CLUSTER) + (
             self.region.store.all(DELETED_DSQL_CLUSTER) if includeDeleted else []
         )
         return {"clusters": [{key: cluster[key] for key in ("identifier", "arn")} for cluster in clusters]}
 
-    def list_streams(self, *, clusterIdentifier: str) -> dict[str, Any]:
+    def list_streams(self, *, clusterIdentifier: str) -> Document:
         """Return an empty list, because streams aren't emulated."""
         self._require_cluster(clusterIdentifier)
         return {"streams": []}
 
-    def get_vpc_endpoint_service_name(self, *, identifier: str) -> dict[str, Any]:
+    def get_vpc_endpoint_service_name(self, *, identifier: str) -> Document:
         """Return the PrivateLink service of a cluster. Clients here reach it through its ordinary endpoint."""
         return {
             "serviceName": f"com.amazonaws.{self.region.name}.{ENDPOINT_SERVICE}",
@@ -163,10 +163,10 @@ class DsqlProvider:
         identifier: str,
         deletionProtectionEnabled: bool | None = None,
         clientToken: str | None = None,
-        multiRegionProperties: dict[str, Any] | None = None,
+        multiRegionProperties: Document | None = None,
         recoveryPeriodInDays: int | None = None,
         **other_params: Any,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Update a cluster, or set the peers of one that is PENDING_SETUP."""
         UPDATE_CLUSTER_RULES.reject_unsupported(without_default_kms_key(other_params))
         component = self.region.component(DsqlComponent)
@@ -196,9 +196,9 @@ class DsqlProvider:
             self._cache_response("update", cluster, clientToken)
         component.advance_linked_clusters(identifier)
         component.wake()
-        return dict(_cluster_summary(cluster))
+        return _cluster_summary(cluster)
 
-    def delete_cluster(self, *, identifier: str, clientToken: str | None = None) -> dict[str, Any]:
+    def delete_cluster(self, *, identifier: str, clientToken: str | None = None) -> Document:
         """Delete a cluster. A multi-Region cluster stays PENDING_DELETE until its peers are deleted, too."""
         component = self.region.component(DsqlComponent)
         with component.link_lock, self.region.store.transaction():
@@ -225,12 +225,12 @@ class DsqlProvider:
         component.disconnect_unavailable_endpoints()
         component.advance_linked_clusters(identifier)
         component.wake()
-        return dict(_cluster_summary(cluster))
+        return _cluster_summary(cluster)
 
-    def list_tags_for_resource(self, *, resourceArn: str) -> dict[str, Any]:
+    def list_tags_for_resource(self, *, resourceArn: str) -> Document:
         return {"tags": self._require_cluster_by_arn(resourceArn)["tags"]}
 
-    def tag_resource(self, *, resourceArn: str, tags: dict[str, str]) -> dict[str, Any]:
+    def tag_resource(self, *, resourceArn: str, tags: dict[str, str]) -> Document:
         """Add or change a cluster's tags."""
         with self.region.store.transaction():
             cluster = self._require_cluster_by_arn(resourceArn)
@@ -238,7 +238,7 @@ class DsqlProvider:
             self.region.store.put(DSQL_CLUSTER, cluster["identifier"], cluster)
         return {}
 
-    def untag_resource(self, *, resourceArn: str, tagKeys: list[str]) -> dict[str, Any]:
+    def untag_resource(self, *, resourceArn: str, tagKeys: list[str]) -> Document:
         """Remove a cluster's tags; unknown keys are ignored."""
         with self.region.store.transaction():
             cluster = self._require_cluster_by_arn(resourceArn)
@@ -275,8 +275,8 @@ class DsqlProvider:
         raise cluster_not_found_error(arn)
 
 
-def _cluster_summary(cluster: DsqlCluster) -> Any:
-    return pick_fields(cluster, SUMMARY_FIELDS)
+def _cluster_summary(cluster: DsqlCluster) -> Document:
+    return dict(pick_fields(cluster, SUMMARY_FIELDS))
 
 
 def _validate_tags(tags: dict[str, str]) -> dict[str, str]:

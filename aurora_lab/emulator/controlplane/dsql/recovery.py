@@ -13,7 +13,6 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 from pathlib import Path
 from time import sleep
-from typing import Any
 
 from aurora_lab.emulator.controlplane.api.codec.scalars import to_utc_datetime
 from aurora_lab.emulator.controlplane.dsql.documents import (
@@ -28,6 +27,7 @@ from aurora_lab.emulator.controlplane.dsql.errors import cluster_not_found_error
 from aurora_lab.emulator.controlplane.schema.shapes import RecoveryDetails
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.dataplane.images import BackupError
 from aurora_lab.emulator.dataplane.rds_backup import RdsWalArchiver
 from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
@@ -58,7 +58,7 @@ def recoverable_until(region: RegionState, cluster: DsqlCluster) -> datetime | N
     return datetime.fromisoformat(cluster["deletionTime"]) + _real_recovery_period(region, cluster)
 
 
-def resolve_restore_source(region: RegionState, params: dict[str, Any]) -> tuple[DsqlCluster, float]:
+def resolve_restore_source(region: RegionState, params: Document) -> tuple[DsqlCluster, float]:
     """Return the source cluster and the recovery target, in seconds since the epoch.
 
     Raise AwsError if there is no such cluster, or the target is outside its recovery window.
@@ -86,7 +86,7 @@ def resolve_restore_source(region: RegionState, params: dict[str, Any]) -> tuple
     return source, target_time
 
 
-def _parse_target_time(target: dict[str, Any]) -> float:
+def _parse_target_time(target: Document) -> float:
     if (spec := target.get("timespec")) is not None:
         return float(spec["seconds"] + spec.get("nanoseconds", 0) / 1e9)
     value = target.get("timestamp")

@@ -19,6 +19,7 @@ from aurora_lab.emulator.controlplane.insights.db_load import (
 from aurora_lab.emulator.controlplane.insights.sampler import SessionSampler
 from aurora_lab.emulator.controlplane.schema.documents import find_instance
 from aurora_lab.emulator.controlplane.state.component import Actions
+from aurora_lab.emulator.controlplane.store import Document
 
 SERVICE = "pi"
 METRIC_DESCRIPTIONS = {
@@ -50,10 +51,12 @@ class InsightsProvider(Actions):
         EndTime: datetime,
         PeriodInSeconds: int | None = None,
         PeriodAlignment: str = "END_TIME",
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Return the load over time, in total and for the top keys of a group."""
         samples = self._require_samples(ServiceType, Identifier)
         begin, end, period = _align_to_period(StartTime, EndTime, PeriodInSeconds)
+        first = begin + period if PeriodAlignment == "END_TIME" else begin
+        timestamps = [_to_datetime(first + index * period) for index in range(int(end - begin) // period)]
         metric_list = []
         for query in MetricQueries:
             metric, statistic = _parse_metric(query["Metric"], STATISTICS)
@@ -63,39 +66,19 @@ class InsightsProvider(Actions):
             periods = group_by_period(matching_samples, begin, period)
             keys: list[tuple[str, ...]] = [()]
             dimensions, limit = _parse_group_by(query.get("GroupBy"))
+            loads = {index: dict(compute_db_load(group, (), statistic)) for index, group in periods.items()}
             if dimensions:
-                keys += [
-                    key
-                    for key, _ in compute_db_load(matching_samples, dimensions, statistic).most_common(limit)
-                ]
-            series = {
-                period_index: {
-                    **compute_db_load(period_samples, (), statistic),
-                    **(compute_db_load(period_samples, dimensions, statistic) if dimensions else {}),
-                }
-                for period_index, period_samples in periods.items()
-            }
-            offset = period if PeriodAlignment == "END_TIME" else 0
-            metric_list += [
-                {
-                    "Key": {
-                        "Metric": f"{metric}.{statistic}",
-                        **({"Dimensions": dict(zip(dimensions, key, strict=True))} if key else {}),
-                    },
-                    "DataPoints": [
-                        {
-                            "Timestamp": _to_datetime(begin + period_index * period + offset),
-                            **(
-                                {"Value": float(series[period_index].get(key, 0.0))}
-                                if period_index in series
-                                else {}
-                            ),
-                        }
-                        for period_index in range(int(end - begin) // period)
-                    ],
-                }
-                for key in keys
-            ]
+                keys += dict(compute_db_load(matching_samples, dimensions, statistic).most_common(limit))
+                for index, group in periods.items():
+                    loads[index].update(compute_db_load(group, dimensions, statistic))
+            for key in keys:
+                label: Document = {"Metric": f"{metric}.{statistic}"}
+                if key:
+                    label |= _label_key(dimensions, key)
+                points: list[Document] = [{"Timestamp": at} for at in timestamps]
+                for index, load in loads.items():  # A period without samples has no value.
+                    points[index]["Value"] = float(load.get(key, 0.0))
+                metric_list.append({"Key": label, "DataPoints": points})
         return {
             "AlignedStartTime": _to_datetime(begin),
             "AlignedEndTime": _to_datetime(end),
@@ -115,7 +98,7 @@ class InsightsProvider(Actions):
         PartitionBy: Mapping[str, Any] | None = None,
         Filter: Mapping[str, str] | None = None,
         PeriodInSeconds: int | None = None,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Return the load in a time range by the keys of a group, the largest first."""
         _parse_metric(Metric)
         begin, end, _ = _align_to_period(StartTime, EndTime, PeriodInSeconds)
@@ -125,39 +108,20 @@ class InsightsProvider(Actions):
         )
         dimensions, limit = _parse_group_by(GroupBy)
         partition_dimensions, partition_limit = _parse_group_by(PartitionBy)
-        partitions = (
-            [
-                key
-                for key, _ in compute_db_load(matching_samples, partition_dimensions).most_common(
-                    partition_limit
-                )
+        totals = compute_db_load(matching_samples, dimensions).most_common(limit)
+        keys = {key: {**_label_key(dimensions, key), "Total": float(total)} for key, total in totals}
+        response: Document = {"AlignedStartTime": _to_datetime(begin), "AlignedEndTime": _to_datetime(end)}
+        if partition_dimensions:
+            partitions = dict(
+                compute_db_load(matching_samples, partition_dimensions).most_common(partition_limit)
+            )
+            response["PartitionKeys"] = [
+                _label_key(partition_dimensions, partition) for partition in partitions
             ]
-            if partition_dimensions
-            else []
-        )
-        partitioned_load = compute_db_load(matching_samples, (*dimensions, *partition_dimensions))
-        keys = [
-            {
-                "Dimensions": dict(zip(dimensions, key, strict=True)),
-                "Total": float(total),
-                **(
-                    {"Partitions": [float(partitioned_load[*key, *partition]) for partition in partitions]}
-                    if partition_dimensions
-                    else {}
-                ),
-            }
-            for key, total in compute_db_load(matching_samples, dimensions).most_common(limit)
-        ]
-        partition_keys = [
-            {"Dimensions": dict(zip(partition_dimensions, partition, strict=True))}
-            for partition in partitions
-        ]
-        return {
-            "AlignedStartTime": _to_datetime(begin),
-            "AlignedEndTime": _to_datetime(end),
-            **({"PartitionKeys": partition_keys} if partition_dimensions else {}),
-            "Keys": keys,
-        }
+            load = compute_db_load(matching_samples, (*dimensions, *partition_dimensions))
+            for key, description in keys.items():
+                description["Partitions"] = [float(load[*key, *partition]) for partition in partitions]
+        return {**response, "Keys": list(keys.values())}
 
     def get_dimension_key_details(
         self,
@@ -167,7 +131,7 @@ class InsightsProvider(Actions):
         Group: str,
         GroupIdentifier: str,
         RequestedDimensions: Sequence[str] | None = None,
-    ) -> dict[str, Any]:
+    ) -> Document:
         if Group not in ("db.sql", "db.sql_tokenized"):
             raise _invalid_argument_error(f"Group must be db.sql or db.sql_tokenized, not {Group}.")
         statement = f"{Group}.statement"
@@ -182,7 +146,7 @@ class InsightsProvider(Actions):
 
     def list_available_resource_dimensions(
         self, *, ServiceType: str, Identifier: str, Metrics: Sequence[str]
-    ) -> dict[str, Any]:
+    ) -> Document:
         self._require_samples(ServiceType, Identifier)
         groups = [
             {"Group": group, "Dimensions": [{"Identifier": name} for name in names]}
@@ -197,7 +161,7 @@ class InsightsProvider(Actions):
 
     def list_available_resource_metrics(
         self, *, ServiceType: str, Identifier: str, MetricTypes: Sequence[str]
-    ) -> dict[str, Any]:
+    ) -> Document:
         """List only the load metrics. The emulator has no counter metrics."""
         self._require_samples(ServiceType, Identifier)
         if unknown := set(MetricTypes) - set(METRIC_TYPES):
@@ -212,7 +176,7 @@ class InsightsProvider(Actions):
 
     def list_performance_analysis_reports(
         self, *, ServiceType: str, Identifier: str, ListTags: bool = False
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Return an empty list. The emulator creates no reports."""
         del ListTags
         self._require_samples(ServiceType, Identifier)
@@ -232,6 +196,10 @@ class InsightsProvider(Actions):
                 f"{name} --enable-performance-insights`."
             )
         return tuple(self.region.component(SessionSampler).samples.get(identifier, ()))
+
+
+def _label_key(dimensions: Sequence[str], key: Sequence[str]) -> Document:
+    return {"Dimensions": dict(zip(dimensions, key, strict=True))}
 
 
 def _invalid_argument_error(message: str) -> AwsError:

@@ -64,6 +64,7 @@ from aurora_lab.emulator.controlplane.security_groups.rules import (
 from aurora_lab.emulator.controlplane.state.auto_pause import pause_state
 from aurora_lab.emulator.controlplane.state.outages import list_spared_instances, zone_outages
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerStartError, ToolError
 from aurora_lab.emulator.runtime.mysql.binaries import default_version, ensure_mysql_binaries
@@ -84,7 +85,7 @@ class LabApi:
         stop: Callable[[], None],
         find_region_api: Callable[[str], LabApi | None] = lambda _region: None,
         *,
-        lab_routes: Mapping[str, Callable[[dict[str, Any]], Any]] | None = None,
+        lab_routes: Mapping[str, Callable[[Document], Any]] | None = None,
     ) -> None:
         """`find_region_api` returns the LabApi of another AWS Region, for `?region=NAME`.
 
@@ -189,7 +190,7 @@ class LabApi:
             for valid_token in valid_tokens
         ):
             return 403, {"error": f"This request needs the region's token in the header {TOKEN_HEADER}."}
-        post_routes: dict[str, Callable[[dict[str, Any]], Any]] = {
+        post_routes: dict[str, Callable[[Document], Any]] = {
             "stop": self._stop_region,
             "scale": self._set_clock_scale,
             "replica-lag": self._set_replica_lag,
@@ -218,7 +219,7 @@ class LabApi:
 
     # GET requests.
 
-    def status(self) -> dict[str, Any]:
+    def status(self) -> Document:
         """Return the region's settings, and the status of its clusters, RDS instances and DSQL clusters."""
         region = self._region
         host, port = region.router_address
@@ -244,7 +245,7 @@ class LabApi:
             "dsql": region.component(DsqlComponent).cluster_summaries(),
         }
 
-    def capacity_history(self, cluster_id: str) -> dict[str, Any]:
+    def capacity_history(self, cluster_id: str) -> Document:
         """Return the capacity over time of each current or former serverless instance of a cluster.
 
         Times are in seconds since the epoch. A point's ACUs and clock scale apply until the next point. The last point
@@ -258,12 +259,12 @@ class LabApi:
 
     # POST requests.
 
-    def _stop_region(self, _body: dict[str, Any]) -> dict[str, Any]:
+    def _stop_region(self, _body: Document) -> Document:
         # Delay the stop, so that the response is sent before the process exits.
         threading.Timer(0.05, self._request_stop).start()
         return {"stopping": True}
 
-    def _set_clock_scale(self, body: dict[str, Any]) -> dict[str, Any]:
+    def _set_clock_scale(self, body: Document) -> Document:
         try:
             self._region.clock.scale = float(body.get("scale", ""))
         except (TypeError, ValueError) as error:
@@ -272,18 +273,18 @@ class LabApi:
             region.ledger.record_clock_scale(region.clock.scale)
         return {"scale": self._region.clock.scale}
 
-    def _set_replica_lag(self, body: dict[str, Any]) -> dict[str, Any]:
+    def _set_replica_lag(self, body: Document) -> Document:
         return {"milliseconds": set_replica_lag(self._region, body.get("milliseconds"))}
 
-    def _set_global_lag(self, body: dict[str, Any]) -> dict[str, Any]:
+    def _set_global_lag(self, body: Document) -> Document:
         return {"milliseconds": set_global_lag(self._region.regions.first, body.get("milliseconds"))}
 
-    def _expire_tokens(self, _body: dict[str, Any]) -> dict[str, Any]:
+    def _expire_tokens(self, _body: Document) -> Document:
         """Invalidate all auth tokens that have been issued so far."""
         expire_tokens(self._region)
         return {"expired": True}
 
-    def _compare_master_password(self, body: dict[str, Any]) -> dict[str, Any]:
+    def _compare_master_password(self, body: Document) -> Document:
         """Return whether a cluster's latest master password is the given one. Without instances, no login can tell."""
         cluster = self._region.store.get(CLUSTER, str(body.get("cluster", "")).lower())
         if cluster is None:
@@ -291,7 +292,7 @@ class LabApi:
         password = cluster["_lab"].get("new_password") or cluster["_lab"].get("master_password")
         return {"matches": password == body.get("password")}
 
-    def _install_mysql(self, _body: dict[str, Any]) -> dict[str, Any]:
+    def _install_mysql(self, _body: Document) -> Document:
         """Install MySQL on this machine, unless it is already installed. Raises RuntimeUnavailableError."""
         return {"version": ensure_mysql_binaries(default_version()).version}
 
@@ -300,7 +301,7 @@ class LabApi:
 
         return active_faults.list_active_faults(self._region)
 
-    def _inject_fault(self, body: dict[str, Any]) -> dict[str, Any]:
+    def _inject_fault(self, body: Document) -> Document:
         """Inject a fault into a server, a storage node, an AZ or a network.
 
         A body with "kind" goes to `apply_fault`. Any other body kills, freezes or thaws the server of one instance, or
@@ -325,7 +326,7 @@ class LabApi:
         controller.wake()
         return {"instance": instance["DBInstanceIdentifier"], "action": body["action"]}
 
-    def _target_server_id(self, instance: Instance, body: dict[str, Any]) -> str:
+    def _target_server_id(self, instance: Instance, body: Document) -> str:
         """Return the resource id of the instance's server, or of its standby if the request asks for that."""
         if not body.get("standby"):
             return active_server_id(instance)
@@ -336,7 +337,7 @@ class LabApi:
             )
         return str(standby["resource"])
 
-    def _run_postgresql_sql(self, body: dict[str, Any]) -> dict[str, Any]:
+    def _run_postgresql_sql(self, body: Document) -> Document:
         """Run one statement on one instance as the administrator. Checks use this to inspect databases."""
         instance = require_instance(self._region, body.get("instance"))
         plane = instance_controller(self._region, instance).plane
@@ -362,7 +363,7 @@ class LabApi:
             raise LabError(f"{getattr(error, 'sqlstate', None) or ''} {error}".strip()) from error
         return {"columns": columns, "rows": [[_to_json_value(value) for value in row] for row in rows]}
 
-    def _run_mysql_sql(self, body: dict[str, Any]) -> dict[str, Any]:
+    def _run_mysql_sql(self, body: Document) -> Document:
         """Run one statement on a MySQL instance. No database is selected, so table names must be qualified."""
         instance = require_instance(self._region, body.get("instance"))
         plane = instance_controller(self._region, instance).plane

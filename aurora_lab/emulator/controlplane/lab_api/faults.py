@@ -55,7 +55,7 @@ from aurora_lab.emulator.controlplane.state.outages import (
     zone_outages,
 )
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.store import DocumentView
+from aurora_lab.emulator.controlplane.store import Document, DocumentView
 from aurora_lab.emulator.dataplane.quorum_commit import FAULT_STATES, NODE_NAMES
 from aurora_lab.emulator.endpoints.names import cluster_endpoint, reader_endpoint
 from aurora_lab.emulator.endpoints.outages import MAX_HOLD_SECONDS
@@ -70,7 +70,7 @@ VANISH = "vanish"
 HOLD = "hold"
 
 
-def apply_fault(region: RegionState, params: dict[str, Any]) -> dict[str, Any]:
+def apply_fault(region: RegionState, params: Document) -> Document:
     """Inject or undo a fault. Raises LabError.
 
     `params` has "kind", "name", "action" (kill, pause, cut, destroy or undo), and optionally "cluster" and "lesson".

@@ -23,6 +23,7 @@ from aurora_lab.emulator.controlplane.lab_api.status import (
 )
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE, instance_server_ports
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.dataplane.quorum_commit import VolumeStatus
 from aurora_lab.emulator.dataplane.types import ClusterError, Measurement
 from aurora_lab.emulator.runtime.base import ToolError
@@ -53,7 +54,7 @@ class LiveView:
         self._server_measurements: dict[str, Measurement] = {}
         self._volumes: dict[str, VolumeStatus | None] = {}
 
-    def snapshot(self) -> dict[str, Any]:
+    def snapshot(self) -> Document:
         """Return clusters and RDS instances as `LabApi.status` does, without memory use, plus recent activity."""
         region = self._region
         self._refresh_if_due()
@@ -138,7 +139,7 @@ class _CachedMetrics:
 
     def server_metrics(
         self, controller: Controller[Any], server_id: str, identifier: str, is_running: bool, _is_frozen: bool
-    ) -> dict[str, Any]:
+    ) -> Document:
         measurement = self._servers.get(server_id) or controller.measurements.get(server_id)
         return format_server_metrics(measurement, is_running, self._open_connections.get(identifier, 0))
 

@@ -43,6 +43,7 @@ from aurora_lab.emulator.controlplane.state.auto_pause import is_paused, pause_s
 from aurora_lab.emulator.controlplane.state.global_databases import secondary_storage_server
 from aurora_lab.emulator.controlplane.state.outages import storage_node_zone
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.dataplane.quorum_commit import VolumeStatus
 from aurora_lab.emulator.dataplane.types import Measurement, NotReachableError
 
@@ -52,7 +53,7 @@ class MetricsSource(Protocol):
 
     def server_metrics(
         self, controller: Controller[Any], server_id: str, identifier: str, is_running: bool, is_frozen: bool
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Return a server's "lag_ms", "lsn", "connections" and "memory_bytes"."""
 
     def volume_status(self, controller: ClusterController) -> VolumeStatus | None:
@@ -64,7 +65,7 @@ class DirectMetrics:
 
     def server_metrics(
         self, controller: Controller[Any], server_id: str, _identifier: str, is_running: bool, is_frozen: bool
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Measure a server now. "connections" is the count that the server itself reports."""
         measurement = controller.measurements.get(server_id)
         if is_running and not is_frozen:
@@ -76,9 +77,7 @@ class DirectMetrics:
         return controller.plane.volume_monitor.status()
 
 
-def format_server_metrics(
-    measurement: Measurement | None, is_running: bool, connections: int
-) -> dict[str, Any]:
+def format_server_metrics(measurement: Measurement | None, is_running: bool, connections: int) -> Document:
     return {
         "lag_ms": measurement.replica_lag_ms if measurement and is_running else None,
         "lsn": measurement.lsn if measurement else None,
@@ -113,15 +112,13 @@ def explain_blocked_instances(region: RegionState) -> dict[str, str]:
     return explanations
 
 
-def summarize_clusters(region: RegionState, metrics_source: MetricsSource) -> list[dict[str, Any]]:
+def summarize_clusters(region: RegionState, metrics_source: MetricsSource) -> list[Document]:
     return [
         _summarize_cluster(region, metrics_source, cluster) for cluster in region.store.view(CLUSTER).values()
     ]
 
 
-def _summarize_cluster(
-    region: RegionState, metrics_source: MetricsSource, cluster: Cluster
-) -> dict[str, Any]:
+def _summarize_cluster(region: RegionState, metrics_source: MetricsSource, cluster: Cluster) -> Document:
     source = find_instance(region.store, cluster["_lab"].get("replica", {}).get("source", ""))
     return {
         "id": cluster["DBClusterIdentifier"],
@@ -170,7 +167,7 @@ def _summarize_cluster(
 
 def _summarize_volume(
     region: RegionState, controller: ClusterController, metrics_source: MetricsSource
-) -> dict[str, Any] | None:
+) -> Document | None:
     """Summarize a volume and its storage nodes. LSNs are in bytes. A clone's "bytes_used" excludes shared pages."""
     volume = metrics_source.volume_status(controller)
     if volume is None:
@@ -203,7 +200,7 @@ def _summarize_volume(
 
 def _summarize_aurora_instance(
     region: RegionState, metrics_source: MetricsSource, cluster: Cluster, instance: Instance
-) -> dict[str, Any]:
+) -> Document:
     controller = get_cluster_controller(region, cluster)
     server_id = instance["DbiResourceId"]
     identifier = instance["DBInstanceIdentifier"]
@@ -232,9 +229,7 @@ def _summarize_aurora_instance(
     }
 
 
-def _summarize_serverless(
-    controller: ClusterController, cluster: Cluster, instance: Instance
-) -> dict[str, Any]:
+def _summarize_serverless(controller: ClusterController, cluster: Cluster, instance: Instance) -> Document:
     """Summarize a serverless instance's capacity and auto-pause state.
 
     "pause" is pausing, paused, resuming, or None while the instance runs. "idle_lab_seconds" counts from the last
@@ -254,7 +249,7 @@ def _summarize_serverless(
     }
 
 
-def summarize_rds_instances(region: RegionState, metrics_source: MetricsSource) -> list[dict[str, Any]]:
+def summarize_rds_instances(region: RegionState, metrics_source: MetricsSource) -> list[Document]:
     """Summarize every RDS instance, including its standby and its replication source."""
     return [
         _summarize_rds_instance(region, metrics_source, instance)
@@ -265,7 +260,7 @@ def summarize_rds_instances(region: RegionState, metrics_source: MetricsSource) 
 
 def _summarize_rds_instance(
     region: RegionState, metrics_source: MetricsSource, instance: Instance
-) -> dict[str, Any]:
+) -> Document:
     lab_fields = instance["_lab"]
     source = replica_source(instance)
     standby = lab_fields["standby"]
@@ -304,7 +299,7 @@ def _summarize_rds_instance(
 
 def _summarize_rds_server(
     region: RegionState, metrics_source: MetricsSource, instance: Instance, server_id: str, port: int
-) -> dict[str, Any]:
+) -> Document:
     controller = instance_controller(region, instance)
     is_running = controller.plane.is_running(server_id)
     is_frozen = (

@@ -21,6 +21,7 @@ from typing import Any
 from aurora_lab.emulator.controlplane.api.codec.scalars import to_utc_datetime
 from aurora_lab.emulator.controlplane.api.errors import not_implemented_error
 from aurora_lab.emulator.controlplane.state.arns import parse_arn
+from aurora_lab.emulator.controlplane.store import Document
 
 log = logging.getLogger(__name__)
 BackendLookup = Callable[[str], Any]
@@ -101,7 +102,7 @@ def render_target_input(
     return _compact_json(event)
 
 
-def _test_event_pattern(handler: Any) -> tuple[str, dict[str, Any]]:
+def _test_event_pattern(handler: Any) -> tuple[str, Document]:
     """Implement TestEventPattern as a method of moto's request handler."""
     patterns = importlib.import_module("moto.events.models").EventPattern
     pattern = handler._get_param("EventPattern")
@@ -154,7 +155,7 @@ SENDERS_BY_SERVICE: Mapping[str, Callable[[Any, Mapping[str, Any], str, str], No
 }
 
 
-def _event_variables(event: Mapping[str, Any]) -> dict[str, Any]:
+def _event_variables(event: Mapping[str, Any]) -> Document:
     """Return the predefined variables that every input template can use."""
     return {
         "aws.events.event": {name: value for name, value in event.items() if name != "detail"},

@@ -50,6 +50,7 @@ from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.identity import LOWERCASE_ALNUM, random_id
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
+from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.endpoints.names import proxy_endpoint
 
 MAX_PROXIES = 20
@@ -63,7 +64,7 @@ SCRAM_AUTH_TYPE = "POSTGRES_SCRAM_SHA_256"
 class ProxyActions(Actions):
     def create_db_proxy(
         self, *, DBProxyName: str, EngineFamily: str, RoleArn: str, VpcSubnetIds: Sequence[str], **params: Any
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Create a proxy, without a target."""
         region = self.region
         name = normalize_identifier(DBProxyName, "DBProxyName")
@@ -109,12 +110,12 @@ class ProxyActions(Actions):
         region.component(ProxyController).notify_changed()
         return {"DBProxy": public_fields(proxy)}
 
-    def describe_db_proxies(self, *, DBProxyName: str | None = None, Filters: Any = None) -> dict[str, Any]:
+    def describe_db_proxies(self, *, DBProxyName: str | None = None, Filters: Any = None) -> Document:
         reject_filters(Filters)
         proxies = [get_proxy(self.region, DBProxyName)] if DBProxyName else self.region.store.all(PROXY)
         return {"DBProxies": [public_fields(proxy) for proxy in proxies]}
 
-    def modify_db_proxy(self, *, DBProxyName: str, **params: Any) -> dict[str, Any]:
+    def modify_db_proxy(self, *, DBProxyName: str, **params: Any) -> Document:
         """Change a proxy. A new name changes its endpoint."""
         region = self.region
         MODIFY_PROXY_RULES.reject_unsupported(without_default_params(params))
@@ -144,7 +145,7 @@ class ProxyActions(Actions):
         region.component(ProxyController).notify_changed()
         return {"DBProxy": public_fields(proxy)}
 
-    def delete_db_proxy(self, *, DBProxyName: str) -> dict[str, Any]:
+    def delete_db_proxy(self, *, DBProxyName: str) -> Document:
         """Delete a proxy and its endpoints, and disconnect its clients."""
         region = self.region
         with region.store.transaction():
@@ -161,7 +162,7 @@ class ProxyActions(Actions):
 
     def create_db_proxy_endpoint(
         self, *, DBProxyName: str, DBProxyEndpointName: str, VpcSubnetIds: Sequence[str], **params: Any
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Create an additional endpoint for a proxy, such as a read-only one."""
         region = self.region
         name = normalize_identifier(DBProxyEndpointName, "DBProxyEndpointName")
@@ -201,7 +202,7 @@ class ProxyActions(Actions):
 
     def describe_db_proxy_endpoints(
         self, *, DBProxyName: str | None = None, DBProxyEndpointName: str | None = None, Filters: Any = None
-    ) -> dict[str, Any]:
+    ) -> Document:
         reject_filters(Filters)
         region = self.region
         proxies = [get_proxy(region, DBProxyName)] if DBProxyName else region.store.all(PROXY)
@@ -220,7 +221,7 @@ class ProxyActions(Actions):
         DBProxyEndpointName: str,
         NewDBProxyEndpointName: str | None = None,
         VpcSecurityGroupIds: Sequence[str] | None = None,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Change an endpoint. A new name changes its host name."""
         region = self.region
         with region.store.transaction():
@@ -240,7 +241,7 @@ class ProxyActions(Actions):
         region.component(ProxyController).notify_changed()
         return {"DBProxyEndpoint": endpoint}
 
-    def delete_db_proxy_endpoint(self, *, DBProxyEndpointName: str) -> dict[str, Any]:
+    def delete_db_proxy_endpoint(self, *, DBProxyEndpointName: str) -> Document:
         """Delete an endpoint and disconnect its clients."""
         region = self.region
         with region.store.transaction():
@@ -284,7 +285,7 @@ def _validate_idle_timeout(seconds: int | None) -> int:
     return DEFAULT_IDLE_TIMEOUT_SECONDS if seconds is None else seconds
 
 
-def _validate_auth(entries: Sequence[dict[str, Any]] | None) -> list[UserAuthConfigInfo]:
+def _validate_auth(entries: Sequence[Document] | None) -> list[UserAuthConfigInfo]:
     if not entries:
         raise invalid_parameter_combination("Specify Auth, with a secret for each database user.")
     validated: list[UserAuthConfigInfo] = []

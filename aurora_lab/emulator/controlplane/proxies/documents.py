@@ -7,7 +7,6 @@ proxy's document.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.schema.documents import (
@@ -27,7 +26,7 @@ from aurora_lab.emulator.controlplane.state.common import (
     public_fields,
 )
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.store import pick_fields
+from aurora_lab.emulator.controlplane.store import Document, pick_fields
 
 DEFAULT_GROUP_NAME = "default"
 DEFAULT_POOL_CONFIG = {
@@ -107,7 +106,7 @@ def validate_target_group_name(name: str | None) -> None:
         raise aws_error("DBProxyTargetGroupNotFoundFault", f"DBProxyTargetGroup {name} not found.")
 
 
-def describe_target_group(region: RegionState, proxy: Proxy) -> dict[str, Any]:
+def describe_target_group(region: RegionState, proxy: Proxy) -> Document:
     arn = region.arn("target-group", f"prx-tg-{proxy['DBProxyArn'].rpartition('prx-')[2]}")
     return {
         "DBProxyName": proxy["DBProxyName"],
@@ -121,7 +120,7 @@ def describe_target_group(region: RegionState, proxy: Proxy) -> dict[str, Any]:
     }
 
 
-def describe_proxy_endpoints(region: RegionState, proxy: Proxy) -> list[dict[str, Any]]:
+def describe_proxy_endpoints(region: RegionState, proxy: Proxy) -> list[Document]:
     """Return a proxy's endpoints in the API's format, the default endpoint first."""
     default_fields = {
         "DBProxyEndpointName": DEFAULT_GROUP_NAME,
@@ -151,7 +150,7 @@ def find_proxy_targets(region: RegionState, proxy: Proxy) -> tuple[Cluster | Non
     return None, [instance] if instance is not None else []
 
 
-def merge_pool_config(current: dict[str, Any], changes: dict[str, Any]) -> dict[str, Any]:
+def merge_pool_config(current: Document, changes: Document) -> Document:
     """Return the pool settings with `changes` applied. Raise AwsError if the result is invalid."""
     if "MaxIdleConnectionsPercent" in changes and "MaxConnectionsPercent" not in changes:
         raise invalid_parameter_combination(

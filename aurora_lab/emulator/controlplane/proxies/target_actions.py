@@ -43,6 +43,7 @@ from aurora_lab.emulator.controlplane.state.common import invalid_parameter_comb
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.validation import require_not_replica, require_vpc_networking
+from aurora_lab.emulator.controlplane.store import Document
 
 TRACKED_CLUSTER = "TRACKED_CLUSTER"
 AUTH_SQLSTATE_CLASS = "28"
@@ -58,7 +59,7 @@ class ProxyTargetActions(Actions):
         TargetGroupName: str | None = None,
         DBInstanceIdentifiers: Sequence[str] | None = None,
         DBClusterIdentifiers: Sequence[str] | None = None,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Register one cluster or DB instance as a proxy's target."""
         region = self.region
         validate_target_group_name(TargetGroupName)
@@ -99,7 +100,7 @@ class ProxyTargetActions(Actions):
         TargetGroupName: str | None = None,
         DBInstanceIdentifiers: Sequence[str] | None = None,
         DBClusterIdentifiers: Sequence[str] | None = None,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Remove a proxy's target."""
         region = self.region
         validate_target_group_name(TargetGroupName)
@@ -116,7 +117,7 @@ class ProxyTargetActions(Actions):
 
     def describe_db_proxy_targets(
         self, *, DBProxyName: str, TargetGroupName: str | None = None, Filters: Any = None
-    ) -> dict[str, Any]:
+    ) -> Document:
         """List a proxy's target instances with their roles and health, and their cluster."""
         reject_filters(Filters)
         validate_target_group_name(TargetGroupName)
@@ -124,14 +125,14 @@ class ProxyTargetActions(Actions):
 
     def describe_db_proxy_target_groups(
         self, *, DBProxyName: str, TargetGroupName: str | None = None, Filters: Any = None
-    ) -> dict[str, Any]:
+    ) -> Document:
         reject_filters(Filters)
         validate_target_group_name(TargetGroupName)
         return {"TargetGroups": [describe_target_group(self.region, get_proxy(self.region, DBProxyName))]}
 
     def modify_db_proxy_target_group(
-        self, *, DBProxyName: str, TargetGroupName: str, ConnectionPoolConfig: dict[str, Any] | None = None
-    ) -> dict[str, Any]:
+        self, *, DBProxyName: str, TargetGroupName: str, ConnectionPoolConfig: Document | None = None
+    ) -> Document:
         """Change how many connections a proxy has, and how long clients wait for one."""
         region = self.region
         validate_target_group_name(TargetGroupName)
@@ -159,7 +160,7 @@ def _require_rds_instance(region: RegionState, name: str) -> Instance:
     return instance
 
 
-def describe_targets(region: RegionState, proxy: Proxy) -> list[dict[str, Any]]:
+def describe_targets(region: RegionState, proxy: Proxy) -> list[Document]:
     """Return a proxy's target instances with their health, followed by their cluster, if they have one."""
     cluster, instances = find_proxy_targets(region, proxy)
     login_failure = _find_login_failure(region, proxy)
@@ -180,7 +181,7 @@ def describe_targets(region: RegionState, proxy: Proxy) -> list[dict[str, Any]]:
     return targets if cluster is None else [*targets, describe_tracked_cluster(cluster)]
 
 
-def describe_tracked_cluster(cluster: Cluster) -> dict[str, Any]:
+def describe_tracked_cluster(cluster: Cluster) -> Document:
     """Return a cluster as a DBProxyTarget. It has no TargetHealth; only its instances do."""
     return {"RdsResourceId": cluster["DBClusterIdentifier"], "Port": cluster["Port"], "Type": TRACKED_CLUSTER}
 

@@ -6,7 +6,6 @@ import re
 import sqlite3
 import threading
 from contextlib import suppress
-from typing import Any
 
 from aurora_lab.common.changes import read_changes
 from aurora_lab.emulator.controlplane.lab_api.lookups import LabError
@@ -16,6 +15,7 @@ from aurora_lab.emulator.controlplane.savepoints.resources import list_resources
 from aurora_lab.emulator.controlplane.savepoints.rollback import MountFinder
 from aurora_lab.emulator.controlplane.savepoints.storage import SAVEPOINT_ID, Storage
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import Document
 
 WATCH_SECONDS = 600.0
 """How long after a cell's end the region waits for a database that the cell has left without a writer."""
@@ -50,7 +50,7 @@ class SavepointApi:
         self._lessons: dict[str, LessonSavepoints] = {}
         self._watch_ends: dict[str, threading.Event] = {}
 
-    def __call__(self, body: dict[str, Any]) -> dict[str, Any]:
+    def __call__(self, body: Document) -> Document:
         action = body.get("action")
         number = str(body.get("lesson"))
         if action == "creators":
@@ -80,7 +80,7 @@ class SavepointApi:
                 )
             return self._run_action(number, savepoints, body)
 
-    def _run_ownership_action(self, number: str, body: dict[str, Any]) -> dict[str, Any]:
+    def _run_ownership_action(self, number: str, body: Document) -> Document:
         action = body["action"]
         ownership = LessonOwnership(self._first_region, number, _read_strings(body, "names"))
         if action == "claim":
@@ -96,7 +96,7 @@ class SavepointApi:
                 raise LabError("Something else has just changed them. Try again.")
         return {}
 
-    def _run_action(self, number: str, savepoints: list[str], body: dict[str, Any]) -> dict[str, Any]:
+    def _run_action(self, number: str, savepoints: list[str], body: Document) -> Document:
         action = body["action"]
         lesson = self._lessons[number]
         request = UndoRequest(savepoints, _read_strings(body, "workload_tables"))
@@ -135,7 +135,7 @@ class SavepointApi:
         threading.Thread(target=watch, name="aurora-lab-savepoint", daemon=True).start()
 
 
-def _read_strings(body: dict[str, Any], name: str) -> list[str]:
+def _read_strings(body: Document, name: str) -> list[str]:
     value = body.get(name, [])
     if not isinstance(value, list) or not all(isinstance(item, str) for item in value):
         raise LabError(f"`{name}` must be a list of strings.")

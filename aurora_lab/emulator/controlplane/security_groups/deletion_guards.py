@@ -25,6 +25,7 @@ from aurora_lab.emulator.controlplane.simple_resources.subnets import (
     subnet_group_name,
 )
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import Document
 
 
 def install_deletion_guards(region: RegionState, backend: Any) -> None:
@@ -105,7 +106,7 @@ def subnet_ids_in_use(region: RegionState) -> set[str]:
     }
 
 
-def _pending_moves_into_vpcs(region: RegionState) -> list[dict[str, Any]]:
+def _pending_moves_into_vpcs(region: RegionState) -> list[Document]:
     """Return the network settings that clusters get in their next maintenance window."""
     return [settings for item in region.store.all(CLUSTER) if (settings := item["_lab"].get("network_later"))]
 

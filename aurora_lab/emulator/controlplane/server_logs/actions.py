@@ -25,6 +25,7 @@ from aurora_lab.emulator.controlplane.server_logs.files import (
 from aurora_lab.emulator.controlplane.state.common import Filters, invalid_parameter_value, reject_filters
 from aurora_lab.emulator.controlplane.state.component import Actions, Component
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import Document
 
 MAX_PORTION_BYTES = 1 << 20
 """The size limit of one response."""
@@ -40,10 +41,10 @@ class ServerLogActions(Actions):
         FileLastWritten: int = 0,
         FileSize: int = 0,
         Filters: Filters | None = None,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """List an instance's log files. Raises DBInstanceNotFoundFault."""
         reject_filters(Filters)
-        descriptions: list[dict[str, Any]] = [
+        descriptions: list[Document] = [
             {
                 "LogFileName": name,
                 "LastWritten": int(file.last_written.timestamp() * 1000),
@@ -68,7 +69,7 @@ class ServerLogActions(Actions):
         LogFileName: str,
         Marker: str | None = None,
         NumberOfLines: int | None = None,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Return the lines after the marker, or the last lines if there is no marker. Raises DBLogFileNotFoundFault."""
         files = self._list_log_files(DBInstanceIdentifier, include_csv=LogFileName.endswith(".csv"))
         if LogFileName not in files:
