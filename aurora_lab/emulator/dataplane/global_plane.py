@@ -31,8 +31,9 @@ from aurora_lab.emulator.dataplane.layout import (
 )
 from aurora_lab.emulator.dataplane.postgresql_plane import PostgreSqlPlane
 from aurora_lab.emulator.dataplane.readers import UNRECOVERABLE_REPLICATION_ERROR
-from aurora_lab.emulator.dataplane.template import parse_controldata_field
+from aurora_lab.emulator.dataplane.template import parse_controldata_field, run_controldata
 from aurora_lab.emulator.dataplane.types import ClusterError, InstanceSpec, NotReachableError
+from aurora_lab.emulator.dataplane.wal_files import parse_lsn
 from aurora_lab.emulator.runtime.server_log import read_last_bytes
 
 log = logging.getLogger(__name__)
@@ -212,12 +213,8 @@ class GlobalPlane(PostgreSqlPlane):
         self.nodes.disconnect_faulty_nodes(name)
         self.servers.stop(name, "fast", seconds)
         self.servers.kill(name)
-        runtime = self.servers.runtime
-        layout = self.layout
-        data = str(layout.data_dir(name))
-        control = runtime.run_tool(layout.folder, "pg_controldata", "-D", data, env={"LC_ALL": "C"})
-        high, low = parse_controldata_field(control, "Latest checkpoint location").split("/")
-        return (int(high, 16) << 32) + int(low, 16)
+        control = run_controldata(self.servers.runtime, self.layout.folder, self.layout.data_dir(name))
+        return parse_lsn(parse_controldata_field(control, "Latest checkpoint location"))
 
     def promote_storage_server(self, storage: InstanceSpec) -> None:
         """Turn the storage server's data into the cluster volume, which has no writer yet.

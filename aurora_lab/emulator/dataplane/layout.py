@@ -221,6 +221,12 @@ class ClusterLayout:
             {**DEFAULT_LIMITS, **stored.get("now", {})}, {**DEFAULT_LIMITS, **stored.get("ever", {})}
         )
 
+    def record_writer_limits(self, writer: str) -> None:
+        """Record the limits that the writer has started with, because readers need at least the same values."""
+        record = self.instance_record(writer)
+        if record is not None and record.limits:
+            self.set_writer_limits(record.limits)
+
     def set_writer_limits(self, current: Mapping[str, int]) -> None:
         """Record the writer's current limits.
 

@@ -24,7 +24,7 @@ from aurora_lab.emulator.dataplane.types import (
 )
 from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
 from aurora_lab.emulator.dataplane.write_history import ANY_DATA, Period, Written
-from aurora_lab.emulator.runtime.base import Server
+from aurora_lab.emulator.runtime.base import Server, kill_servers_below
 from aurora_lab.emulator.runtime.cancellation import kill_processes_on_path
 from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
@@ -392,8 +392,7 @@ class ClusterPlane(ABC):
         """Kill all servers and storage nodes."""
         for name in self.layout.instance_names():
             self.servers.kill(name)
-        for server in self.servers.runtime.find_orphans(self.layout.folder, ()):
-            server.kill()
+        kill_servers_below(self.servers.runtime, self.layout.folder)
         self.nodes.stop()
         self.close()
 

@@ -142,7 +142,7 @@ class PostgreSqlPlane(ClusterPlane):
                 parameters, _ = filter_parameters(servers.template.metadata(), spec.parameters)
                 readers.restart_for_higher_limits(servers, effective_limits(parameters))
                 messages = servers.start(spec, reader=False)
-                self._record_writer_limits(name)
+                self.layout.record_writer_limits(name)
                 volume.bootstrap_volume(servers, name)
             replica_promotion.establish_quorum_commit(self.nodes, name)
             system_objects.update_system_objects(self.servers, name)
@@ -276,12 +276,6 @@ class PostgreSqlPlane(ClusterPlane):
         except ParameterError as error:
             return (str(error),)
         return ()
-
-    def _record_writer_limits(self, writer: str) -> None:
-        """Record the limits that the writer has started with, because readers need at least the same values."""
-        record = self.layout.instance_record(writer)
-        if record is not None and record.limits:
-            self.layout.set_writer_limits(record.limits)
 
 
 def as_postgresql_plane(plane: ClusterPlane) -> PostgreSqlPlane:

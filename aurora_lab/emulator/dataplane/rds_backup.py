@@ -29,9 +29,8 @@ from aurora_lab.emulator.dataplane.wal_archive import (
     MAX_ARCHIVE_BYTES,
     BackupArchive,
     BaseBackup,
-    segment_number,
 )
-from aurora_lab.emulator.dataplane.wal_files import HISTORY_PATTERN, SEGMENT_BYTES
+from aurora_lab.emulator.dataplane.wal_files import HISTORY_PATTERN, SEGMENT_BYTES, segment_number
 from aurora_lab.emulator.runtime.base import Runtime
 from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
@@ -75,11 +74,7 @@ class RdsWalArchiver:
 
     def initialize(self) -> None:
         """Start the backup of a new instance, with its template as the first base backup."""
-        bootstrap = self._plane.layout.bootstrap_record()
-        if bootstrap is not None and bootstrap.first_segment:
-            self.archive.initialize(
-                BaseBackup(str(bootstrap.template), bootstrap.first_segment, bootstrap.first_segment, time())
-            )
+        self.archive.initialize_from_template(self._plane.layout.bootstrap_record())
 
     def retain_wal(self, servers: Sequence[str], lsn: int = 0) -> None:
         """Make these servers retain their WAL, starting with the segment of `lsn`. Skip unreachable servers."""

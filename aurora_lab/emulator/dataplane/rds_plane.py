@@ -132,7 +132,7 @@ class RdsInstancePlane(PostgreSqlPlane):
             servers.kill(primary.name)
             messages = self._promote_with_slots(standby, primary.name)
             self._promote_standby(standby)
-            self._record_writer_limits(name)
+            layout.record_writer_limits(name)
             layout.set_writer_state(WriterState(name))
             return messages
 

@@ -6,6 +6,8 @@ slot makes the source keep all WAL that the storage server hasn't received.
 
 from __future__ import annotations
 
+from functools import partial
+
 from aurora_lab.emulator.dataplane.connections import Address
 from aurora_lab.emulator.dataplane.global_plane import ReplicationSource
 from aurora_lab.emulator.dataplane.postgresql_plane import PostgreSqlPlane
@@ -33,6 +35,7 @@ class RdsSource:
     def __init__(self, plane: PostgreSqlPlane, server_id: str) -> None:
         self._plane = plane
         self._name = server_id.lower()
+        self._query = partial(plane.servers.sessions.query, self._name, seconds=QUERY_TIMEOUT_SECONDS)
 
     def address(self) -> Address:
         """Return the address at which other servers reach the source. It changes in a Multi-AZ failover."""
@@ -46,18 +49,16 @@ class RdsSource:
 
     def ensure_slot(self) -> None:
         """Create the slot if it is missing. A standby doesn't inherit it, and the master user may drop it."""
-        self._plane.servers.sessions.query(self._name, _CREATE_SLOT_SQL, seconds=QUERY_TIMEOUT_SECONDS)
+        self._query(_CREATE_SLOT_SQL)
 
     def drop_slot(self) -> None:
         """Drop the slot if it exists. The WAL sender of a storage server that has just stopped may still hold it."""
         for statement in (_END_SENDER_SQL, _DROP_SLOT_SQL):
-            self._plane.servers.sessions.query(self._name, statement, seconds=QUERY_TIMEOUT_SECONDS)
+            self._query(statement)
 
     def flushed_lsn(self) -> int:
         """Return the end of the flushed WAL, without writing any."""
-        ((lsn,),) = self._plane.servers.sessions.query(
-            self._name, _FLUSH_LSN_SQL, seconds=QUERY_TIMEOUT_SECONDS
-        )
+        ((lsn,),) = self._query(_FLUSH_LSN_SQL)
         return int(lsn)
 
     def received_lsn(self, storage_server: str) -> int:
@@ -65,16 +66,13 @@ class RdsSource:
 
         The storage server's own LSN wouldn't do: after a failover of the source, it may be on an abandoned timeline.
         """
-        ((lsn,),) = self._plane.servers.sessions.query(
-            self._name, _RECEIVED_LSN_SQL, storage_server.lower(), seconds=QUERY_TIMEOUT_SECONDS
-        )
+        ((lsn,),) = self._query(_RECEIVED_LSN_SQL, storage_server.lower())
         return int(lsn)
 
     def end_of_wal(self) -> int:
         """Flush the WAL, and return an LSN that is past every acknowledged commit, even an asynchronous one."""
-        servers = self._plane.servers
-        sql = f"SELECT (({servers.end_of_wal_query()})::pg_lsn - '0/0')::bigint"
-        ((lsn,),) = servers.sessions.query(self._name, sql, seconds=QUERY_TIMEOUT_SECONDS)
+        sql = f"SELECT (({self._plane.servers.end_of_wal_query()})::pg_lsn - '0/0')::bigint"
+        ((lsn,),) = self._query(sql)
         return int(lsn)
 
     def icu_usage(self) -> list[str]:

@@ -6,7 +6,6 @@ import logging
 import re
 from collections.abc import Collection, Mapping
 from contextlib import suppress
-from functools import partial
 from pathlib import Path
 from time import sleep
 
@@ -17,7 +16,7 @@ from aurora_lab.emulator.dataplane.connections import WRONG_PASSWORD_ERROR
 from aurora_lab.emulator.dataplane.layout import STANDBY_SIGNAL, InstanceRecord, is_storage_server
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
-from aurora_lab.emulator.dataplane.template import parse_controldata_field
+from aurora_lab.emulator.dataplane.template import parse_controldata_field, run_controldata
 from aurora_lab.emulator.dataplane.types import (
     ClusterError,
     InstanceSpec,
@@ -27,6 +26,7 @@ from aurora_lab.emulator.dataplane.types import (
 from aurora_lab.emulator.dataplane.wal_files import copy_wal_for_lagging_nodes
 from aurora_lab.emulator.runtime.base import ServerStartError, ToolError
 from aurora_lab.emulator.runtime.errors import IpcLimitError
+from aurora_lab.emulator.runtime.server_log import read_log_from
 
 log = logging.getLogger(__name__)
 
@@ -252,8 +252,7 @@ def _start_and_stream(servers: PostgreSqlServers, spec: InstanceSpec, writer: st
             raise
         # A reader that starts from a base backup needs the WAL up to the end of that backup. Without the writer, it
         # may wait for that WAL forever.
-        message = f"The writer {writer} has died, so {spec.name} is waiting for the next one."
-        raise _WriterGoneError(message) from error
+        raise _writer_died_error(writer, spec.name) from error
     if not _wait_for_streaming(servers, spec.name, writer, server_log):
         raise ClusterError(f"{spec.identifier} has started but does not stream from {writer}.")
     _enable_replica_lag(servers, spec.name, conninfo)
@@ -315,7 +314,7 @@ def _wait_for_streaming(
         if is_streaming():
             return True
         if not writer_server.is_running():
-            raise _WriterGoneError(f"The writer {writer} has died, so {name} is waiting for the next one.")
+            raise _writer_died_error(writer, name)
         if error_line := server_log.find_unrecoverable_error():
             reason = error_line
             break
@@ -341,9 +340,7 @@ def _require_running_writer(servers: PostgreSqlServers, name: str, writer: str, 
     """Raise _WriterGoneError if the writer isn't running. The reader then keeps its data and waits."""
     server = servers.find(writer)
     if server is None or not server.is_running():
-        raise _WriterGoneError(
-            f"The writer {writer} has died, so {name} is waiting for the next one."
-        ) from error
+        raise _writer_died_error(writer, name) from error
 
 
 def _rewind_former_writer(servers: PostgreSqlServers, name: str, writer: str) -> None:
@@ -381,10 +378,10 @@ def _run_crash_recovery(servers: PostgreSqlServers, data: Path) -> None:
     pg_rewind can do this itself, but only with a `postgres` of the same minor version, and the two may come from
     different packages.
     """
-    tool = partial(servers.runtime.run_tool, servers.layout.folder)
-    control = tool("pg_controldata", "-D", str(data), env={"LC_ALL": "C"})
+    root = servers.layout.folder
+    control = run_controldata(servers.runtime, root, data)
     if not parse_controldata_field(control, "Database cluster state").startswith("shut down"):
-        tool("postgres", "--single", "-F", "-D", str(data), "template1")
+        servers.runtime.run_tool(root, "postgres", "--single", "-F", "-D", str(data), "template1")
 
 
 def _copy_template(servers: PostgreSqlServers, name: str, writer: str) -> bool:
@@ -441,6 +438,10 @@ class _WriterGoneError(NotReachableError):
     """The reader has no writer to stream from. The reader itself is intact."""
 
 
+def _writer_died_error(writer: str, reader: str) -> _WriterGoneError:
+    return _WriterGoneError(f"The writer {writer} has died, so {reader} is waiting for the next one.")
+
+
 class _ServerLogTail:
     """The part of a server log that is written after this object's creation."""
 
@@ -453,10 +454,5 @@ class _ServerLogTail:
 
     def find_unrecoverable_error(self) -> str | None:
         """Return the first line that shows that the server can never stream, or None."""
-        try:
-            with self._path.open("rb") as file:
-                file.seek(self._offset)
-                match = UNRECOVERABLE_REPLICATION_ERROR.search(file.read().decode("utf-8", "replace"))
-        except OSError:
-            return None
+        match = UNRECOVERABLE_REPLICATION_ERROR.search(read_log_from(self._path, self._offset))
         return match[0] if match else None

@@ -121,9 +121,7 @@ def promote_replica(
         sources = [source for source in (durable_wal, newer_timeline_wal) if source]
         messages = catch_up_and_promote(servers, target, sources, state.writer or name)
     messages += _finish_promotion(servers, nodes, target)
-    record = layout.instance_record(name)
-    if record is not None and record.limits:
-        layout.set_writer_limits(record.limits)
+    layout.record_writer_limits(name)
     power_cut.remove_invalidated_data(servers)
     layout.set_writer_state(WriterState(name))
     return messages

@@ -54,6 +54,7 @@ from aurora_lab.emulator.dataplane.quorum_commit import (
 from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
 from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError
 from aurora_lab.emulator.runtime.base import BackgroundTool, BackgroundToolSpec
+from aurora_lab.emulator.runtime.server_log import read_log_from
 
 log = logging.getLogger(__name__)
 QUORUM_TIMEOUT_SECONDS = 20.0
@@ -432,9 +433,8 @@ class StorageNodes(BaseStorageNodes):
 
     def _needs_rebuild(self, node: str) -> bool:
         """Return whether a node's log shows that it can't resume from its current WAL."""
-        return has_unrecoverable_error(
-            self.wal_dir(node).with_name(f"{node}.log"), self._log_offsets.get(node, 0)
-        )
+        text = read_log_from(self.wal_dir(node).with_name(f"{node}.log"), self._log_offsets.get(node, 0))
+        return bool(_UNRECOVERABLE_PATTERN.search(text))
 
     def _rebuild_stuck_nodes(self, writer: str) -> None:
         """Rebuild, from a new writer's WAL, the nodes that can't resume streaming from their own copies."""
@@ -450,16 +450,6 @@ class StorageNodes(BaseStorageNodes):
         self._processes.kill(nodes)
         for node in nodes:
             self._stalled_since.pop(node, None)
-
-
-def has_unrecoverable_error(log_file: Path, offset: int) -> bool:
-    """Return whether a node's log, after byte `offset`, shows that it can't resume from its current WAL."""
-    try:
-        with log_file.open("rb") as stream:
-            stream.seek(offset)
-            return bool(_UNRECOVERABLE_PATTERN.search(stream.read().decode("utf-8", "replace")))
-    except OSError:
-        return False
 
 
 class NodeWalCopies:

@@ -7,12 +7,12 @@ starts with empty statistics.
 
 from __future__ import annotations
 
-import os
 import struct
 from pathlib import Path
 
 from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.emulator.dataplane.control_file import mark_as_stopped_in_recovery
+from aurora_lab.emulator.dataplane.hard_links import copy_owner
 from aurora_lab.emulator.dataplane.write_history import DATABASES_SQL, Connect
 
 MAJOR_VERSIONS = range(15, 19)
@@ -52,8 +52,7 @@ def install_statistics(data: Path, statistics: bytes) -> None:
     owner = data.stat()
     for path, content in ((data / FILE, statistics), (control_file, control)):
         write_atomically(path, content, mode=0o600)
-        if os.geteuid() == 0:
-            os.chown(path, owner.st_uid, owner.st_gid)
+        copy_owner(path, owner)
 
 
 def _list_fields(major: int) -> list[str]:

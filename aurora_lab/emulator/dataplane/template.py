@@ -25,7 +25,7 @@ from aurora_lab.emulator.dataplane.configuration import (
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.dataplane.wal import trim_to_checkpoint
 from aurora_lab.emulator.runtime import locales, rdsutils
-from aurora_lab.emulator.runtime.base import Runtime, Server, ServerSpec, ServerStartError
+from aurora_lab.emulator.runtime.base import Runtime, Server, ServerSpec, ServerStartError, kill_servers_below
 from aurora_lab.emulator.runtime.extensions import REMOVED_EXTENSIONS
 from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
@@ -132,8 +132,7 @@ class BaseTemplate(ABC):
         runtime = self.runtime
         stale = list(self.folder.glob(f"{target.name}.making-*"))
         if stale:
-            for server in runtime.find_orphans(self.folder, ()):
-                server.kill()
+            kill_servers_below(runtime, self.folder)
             for folder in stale:
                 runtime.remove_tree(folder)
         return self.folder / f"{target.name}.making-{secrets.token_hex(4)}"
@@ -241,7 +240,7 @@ class PostgreSqlTemplate(BaseTemplate):
         metadata["version"] = runtime.version()
         # A busy container engine may lose a short command's output.
         for _ in range(3):
-            control = runtime.run_tool(self.folder, "pg_controldata", "-D", str(data), env={"LC_ALL": "C"})
+            control = run_controldata(runtime, self.folder, data)
             if control:
                 break
         metadata["first_log"] = parse_controldata_field(control, "Latest checkpoint's REDO WAL file")
@@ -305,6 +304,11 @@ def parse_major_version(version: str) -> int:
     """Return the major version of a string such as `17.10` or `18beta1`."""
     digits = version.partition(".")[0]
     return int("".join(character for character in digits if character.isdigit())[:2])
+
+
+def run_controldata(runtime: Runtime, root: Path, data: Path) -> str:
+    """Return pg_controldata's output in English. `root` is a folder that contains `data`. Raise ToolError."""
+    return runtime.run_tool(root, "pg_controldata", "-D", str(data), env={"LC_ALL": "C"})
 
 
 def parse_controldata_field(output: str, name: str) -> str:

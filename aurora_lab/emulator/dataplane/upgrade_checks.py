@@ -15,6 +15,7 @@ from typing import Final, NamedTuple
 from aurora_lab.emulator.dataplane.cluster_servers import ClusterServers
 from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
 from aurora_lab.emulator.dataplane.template import parse_major_version
+from aurora_lab.emulator.dataplane.upgrade_errors import list_objects
 from aurora_lab.emulator.dataplane.wal_archive import file_size
 from aurora_lab.emulator.runtime import postgis, rdsutils
 from aurora_lab.emulator.runtime.base import Runtime
@@ -158,5 +159,4 @@ def list_logical_slots(servers: PostgreSqlServers, writer: str) -> list[str]:
 
 
 def _format_names(rows: list[tuple[object, ...]]) -> str:
-    names = [str(name) for (name,) in rows]
-    return ", ".join([*names[:5], *(["…"] if len(names) > 5 else [])])
+    return list_objects([str(name) for (name,) in rows])

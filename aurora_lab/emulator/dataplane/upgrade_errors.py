@@ -68,8 +68,14 @@ def _parse_check_error(text: str) -> str:
     names: list[str] = []
     for file in _OBJECT_LIST_PATH.findall(match[1]):
         names += [" ".join(line.split()) for line in _read_text(Path(file)).splitlines() if line.strip()]
-    listing = ", ".join([*names[:MAX_LISTED_OBJECTS], *(["…"] if len(names) > MAX_LISTED_OBJECTS else [])])
+    listing = list_objects(names)
     return f"{message} ({listing})" if listing else message
+
+
+def list_objects(names: list[str]) -> str:
+    """Join the first few names for a message."""
+    shown = ", ".join(names[:MAX_LISTED_OBJECTS])
+    return f"{shown}, …" if len(names) > MAX_LISTED_OBJECTS else shown
 
 
 def _read_text(file: Path) -> str:

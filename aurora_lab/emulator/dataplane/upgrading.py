@@ -32,6 +32,7 @@ from aurora_lab.emulator.dataplane.template import (
     parse_controldata_field,
     parse_major_version,
     read_sql_file,
+    run_controldata,
 )
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.dataplane.upgrade_checks import Extension, uses_lab_postgis
@@ -40,7 +41,7 @@ from aurora_lab.emulator.dataplane.wal_archive import BaseBackup
 from aurora_lab.emulator.dataplane.wal_archiver import WalArchiver
 from aurora_lab.emulator.dataplane.wal_replay import read_redo_segment
 from aurora_lab.emulator.runtime import processes, rdsutils
-from aurora_lab.emulator.runtime.base import Runtime, ServerSpec, ToolError
+from aurora_lab.emulator.runtime.base import Runtime, ServerSpec, ToolError, kill_servers_below
 from aurora_lab.emulator.runtime.lazy_imports import psycopg, sql
 
 UPGRADE_TIMEOUT_SECONDS = 3600.0
@@ -117,9 +118,7 @@ def _init_target(servers: PostgreSqlServers, runtime: Runtime, temp_dir: Path) -
     runtime.write(password_file, servers.password + "\n")
     options = initdb_options()
     old_data = layout.data_dir(layout.writer_state().writer or "")
-    control = servers.runtime.run_tool(
-        layout.folder, "pg_controldata", "-D", str(old_data), env={"LC_ALL": "C"}
-    )
+    control = run_controldata(servers.runtime, layout.folder, old_data)
     if (
         parse_major_version(runtime.version()) >= 18
         and parse_controldata_field(control, "Data page checksum version") == "0"
@@ -179,8 +178,7 @@ def run_pg_upgrade(
         while not finished.wait(CANCEL_POLL_SECONDS):
             if is_canceled() or is_old_server_frozen():
                 servers.kill(writer)
-                for server in runtime.find_orphans(data.parent, ()):
-                    server.kill()
+                kill_servers_below(runtime, data.parent)
 
     thread = threading.Thread(target=watchdog, name=f"upgrade of {writer}", daemon=True)
     thread.start()
@@ -233,8 +231,7 @@ def _upgrade_and_install(
         _save_logs(runtime, data, log_dir)
         # A `pg_upgrade` that was stopped may leave a server of either version.
         servers.kill(writer)
-        for server in runtime.find_orphans(data.parent, ()):
-            server.kill()
+        kill_servers_below(runtime, data.parent)
     _finalize_data_dir(servers, runtime, data, extensions)
     runtime.flush(data)
     data.rename(layout.upgraded)

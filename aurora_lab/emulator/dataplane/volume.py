@@ -41,6 +41,7 @@ from aurora_lab.emulator.dataplane.types import (
 )
 from aurora_lab.emulator.dataplane.volume_size import fingerprint_volume
 from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
+from aurora_lab.emulator.runtime.base import kill_servers_below
 from aurora_lab.emulator.runtime.lazy_imports import psycopg, sql
 
 IAM_GRANTORS_SQL = """
@@ -69,8 +70,7 @@ def create_volume(servers: PostgreSqlServers, master: MasterUser, database: str 
     servers.install_secrets()
     stale = layout.stale_files(layout.seed)
     if stale:
-        for server in runtime.find_orphans(layout.volume, ()):
-            server.kill()
+        kill_servers_below(runtime, layout.volume)
         servers.remove_stale_files(*stale)
     replication_password = generate_replication_password(servers)
     temp_dir = layout.temp_path(layout.seed)
@@ -368,8 +368,7 @@ def restore_volume(
         return
     layout.create_folders()
     servers.install_secrets()
-    for server in runtime.find_orphans(layout.volume, ()):
-        server.kill()
+    kill_servers_below(runtime, layout.volume)
     servers.remove_stale_files(*layout.all_stale_files())
     replication_password = generate_replication_password(servers)
     temp_dir = layout.temp_path(layout.seed)

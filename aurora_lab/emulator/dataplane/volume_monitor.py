@@ -62,23 +62,22 @@ class PostgreSqlVolumeMonitor(VolumeMonitor):
         Raise ClusterError.
         """
         layout = self._servers.layout
-        sessions = self._servers.sessions
         writer = self._servers.active_writer()
         data = layout.seed if writer is None else layout.data_dir(writer)
         if writer is not None:
-            ((insert_lsn,),) = sessions.query(writer, _INSERT_LSN_SQL, seconds=QUERY_TIMEOUT_SECONDS)
+            insert_lsn = self._insert_lsn(writer)
             if insert_lsn == self._measured_lsn:
                 return
             if self._is_clone():
-                sessions.query(writer, "CHECKPOINT", seconds=60.0)
-                ((insert_lsn,),) = sessions.query(writer, _INSERT_LSN_SQL, seconds=QUERY_TIMEOUT_SECONDS)
+                self._servers.sessions.query(writer, "CHECKPOINT", seconds=60.0)
+                insert_lsn = self._insert_lsn(writer)
         if data.exists():
             used = self._get_page_counter().unshared_bytes(data)
             if not data.exists():
                 return  # The folder was renamed during the count, so the result is incomplete.
             self._used_bytes = used
         if writer is not None:
-            self._measured_lsn = int(insert_lsn)
+            self._measured_lsn = insert_lsn
 
     def status(self, with_memory: bool = True) -> VolumeStatus:
         """Return the storage nodes' status and LSNs.
@@ -89,14 +88,15 @@ class PostgreSqlVolumeMonitor(VolumeMonitor):
         with suppress(ClusterError):
             if writer is not None:
                 # Read this before the nodes' LSNs, so that the nodes usually have the record by then.
-                ((insert_lsn,),) = self._servers.sessions.query(
-                    writer, _INSERT_LSN_SQL, seconds=QUERY_TIMEOUT_SECONDS
-                )
-                self._record_ends.append(int(insert_lsn))
+                self._record_ends.append(self._insert_lsn(writer))
         # Idle nodes' memory isn't measured, because finding their processes means searching all processes.
         nodes = self._nodes.status(writer, with_memory and writer is not None)
         pgcl, vcl, vdl = compute_volume_lsns((node.scl for node in nodes), self._record_ends)
         return VolumeStatus(self._nodes.records.epoch(), nodes, pgcl, vcl, vdl or vcl)
+
+    def _insert_lsn(self, writer: str) -> int:
+        ((lsn,),) = self._servers.sessions.query(writer, _INSERT_LSN_SQL, seconds=QUERY_TIMEOUT_SECONDS)
+        return int(lsn)
 
     def _get_page_counter(self) -> PageCounter:
         if self._page_counter is None:

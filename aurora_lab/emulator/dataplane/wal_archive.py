@@ -31,7 +31,13 @@ from aurora_lab.emulator.dataplane import wal, wal_files
 from aurora_lab.emulator.dataplane.configuration import DEFAULT_LIMITS, format_json
 from aurora_lab.emulator.dataplane.hard_links import copy_atomically, copy_owner, link_or_copy, link_tree
 from aurora_lab.emulator.dataplane.images import BackupError, ImageManifest, create_image, read_image_manifest
-from aurora_lab.emulator.dataplane.wal_files import HISTORY_PATTERN, PARTIAL_SUFFIX, SEGMENT_PATTERN
+from aurora_lab.emulator.dataplane.layout import BootstrapRecord
+from aurora_lab.emulator.dataplane.wal_files import (
+    HISTORY_PATTERN,
+    PARTIAL_SUFFIX,
+    SEGMENT_PATTERN,
+    segment_number,
+)
 from aurora_lab.emulator.runtime.base import Runtime
 
 MAX_ARCHIVE_BYTES = 1 << 30
@@ -179,6 +185,11 @@ class BackupArchive:
             if not self.manifest().bases:
                 self.runtime.make_folder(self.segment_dir)
                 self._write_manifest(BackupManifest((base,), base.at))
+
+    def initialize_from_template(self, bootstrap: BootstrapRecord | None) -> None:
+        """Create the archive with a new volume's template as its first base backup, if the volume has one."""
+        if bootstrap is not None and (segment := bootstrap.first_segment):
+            self.initialize(BaseBackup(str(bootstrap.template), segment, segment, time()))
 
     def copy_segment(self, source: Path) -> None:
         """Archive a copy of a complete segment or of a timeline history file."""
@@ -524,11 +535,6 @@ def format_shrink_message(earliest: float, reason: str) -> str:
         f"The restore window has shrunk: the earliest restorable time is now {timestamp.replace('+00:00', 'Z')}, "
         f"because {reason}. Manual snapshots are not affected."
     )
-
-
-def segment_number(segment: str, size: int = 1 << 20) -> int:
-    """Return a WAL segment's number, ignoring its timeline. `size` is in bytes; the lab's segments have 1 MB."""
-    return wal_files.segment_start_lsn(segment, size) // size
 
 
 def previous_segment_name(segment: str) -> str:

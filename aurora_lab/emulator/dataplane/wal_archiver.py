@@ -54,14 +54,15 @@ from aurora_lab.emulator.dataplane.wal_archive import (
     MAX_ARCHIVE_BYTES,
     BackupArchive,
     BaseBackup,
-    segment_number,
 )
 from aurora_lab.emulator.dataplane.wal_files import (
     HISTORY_PATTERN,
     PARTIAL_SUFFIX,
     SEGMENT_BYTES,
     SEGMENT_PATTERN,
+    segment_number,
 )
+from aurora_lab.emulator.runtime.base import kill_servers_below
 from aurora_lab.emulator.runtime.files import supports_reflinks
 from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
@@ -109,11 +110,7 @@ class WalArchiver:
 
     def initialize(self) -> None:
         """Start the backup of a new volume, with its template as the first base backup."""
-        bootstrap = self._servers.layout.bootstrap_record()
-        if bootstrap is not None and bootstrap.first_segment:
-            self.archive.initialize(
-                BaseBackup(str(bootstrap.template), bootstrap.first_segment, bootstrap.first_segment, time())
-            )
+        self.archive.initialize_from_template(self._servers.layout.bootstrap_record())
 
     def archive_commits(self, writer: str | None) -> None:
         """Archive new WAL, up to every commit that was acknowledged before the call.
@@ -333,8 +330,7 @@ class WalArchiver:
         if bootstrap is not None and bootstrap.first_segment:
             # After an upgrade, readers are copied from this base backup, which is about to change.
             layout.set_bootstrap_record(replace(bootstrap, first_segment=""))
-        for server in self._servers.runtime.find_orphans(archive.folder, ()):
-            server.kill()
+        kill_servers_below(self._servers.runtime, archive.folder)
         wal_replay.roll_forward_in_place(self._servers, archive, Path(base.data), segments, at)
         log.info("the base backup was rolled forward to %s", max(segments))
 
@@ -438,7 +434,7 @@ class WalArchiver:
                 ):
                     file.unlink()
             data = work_dir / "data"
-            start = wal_files.segment_start_lsn(end, SEGMENT_BYTES)
+            start = wal_files.segment_start_lsn(end)
             target_lsn = min_lsn if start < min_lsn <= start + SEGMENT_BYTES else start
             redo_segment = wal_replay.roll_forward_copy(servers, image, data, target_lsn)
             runtime.flush(data)

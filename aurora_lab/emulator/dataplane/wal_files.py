@@ -28,8 +28,8 @@ from aurora_lab.emulator.runtime.base import Runtime, ToolError
 SEGMENT_PATTERN = re.compile("[0-9A-F]{24}")
 HISTORY_PATTERN = re.compile(r"[0-9A-F]{8}\.history")
 PARTIAL_SUFFIX = ".partial"
-_HISTORY_LINE = re.compile(r"^(\d+)\t([0-9A-F]+)/([0-9A-F]+)", re.MULTILINE)
-_LAST_RECORD_ERROR = re.compile("error in WAL record at ([0-9A-F]+)/([0-9A-F]+)")
+_HISTORY_LINE = re.compile(r"^(\d+)\t([0-9A-F]+/[0-9A-F]+)", re.MULTILINE)
+_LAST_RECORD_ERROR = re.compile("error in WAL record at ([0-9A-F]+/[0-9A-F]+)")
 _NO_RECORD_ERRORS = ("could not find a valid record", "invalid WAL segment size")
 """PostgreSQL's messages for a segment without a whole record, and for one that has just been created."""
 _ZERO_PAGE = bytes(8192)
@@ -91,15 +91,26 @@ def read_written_bytes(segment: Path) -> bytes:
     return content[:end].rstrip(b"\0")
 
 
-def segment_start_lsn(segment: str, size: int) -> int:
+def segment_start_lsn(segment: str, size: int = SEGMENT_BYTES) -> int:
     """Return the LSN at which a segment begins. `size` is the segment size in bytes."""
     return (int(segment[8:16], 16) << 32) + int(segment[16:24], 16) * size
+
+
+def segment_number(segment: str) -> int:
+    """Return a segment's number, ignoring its timeline."""
+    return segment_start_lsn(segment) // SEGMENT_BYTES
+
+
+def parse_lsn(text: str) -> int:
+    """Return the number that PostgreSQL prints as `16/B374D848`."""
+    high, low = text.split("/")
+    return (int(high, 16) << 32) + int(low, 16)
 
 
 def read_timeline_ends(history: Path) -> dict[int, int]:
     """Return the LSN at which each earlier timeline ends, from a history file. Raise OSError."""
     lines = _HISTORY_LINE.findall(history.read_text(encoding="ascii"))
-    return {int(timeline): (int(high, 16) << 32) + int(low, 16) for timeline, high, low in lines}
+    return {int(timeline): parse_lsn(lsn) for timeline, lsn in lines}
 
 
 def find_longest_copy(runtime: Runtime, root: Path, copies: Mapping[str, Path]) -> str | None:
@@ -245,7 +256,7 @@ def last_valid_record_lsn(runtime: Runtime, root: Path, segment: SegmentFile, te
         if match is None:
             # Don't guess after an unknown error, because the copy could be judged shorter than it is.
             raise
-        return (int(match[1], 16) << 32) + int(match[2], 16)
+        return parse_lsn(match[1])
     finally:
         runtime.remove_tree(folder)
 
@@ -264,8 +275,8 @@ def truncate_to_writer(wal_dir: Path, last_valid_segment: str | None, writer_wal
     }
     for file in list_files(wal_dir):
         name = file.name.removesuffix(PARTIAL_SUFFIX)
-        if SEGMENT_PATTERN.fullmatch(name) and _segment_number(name) > last_segments.get(
-            int(name[:8], 16), _segment_number(name)
+        if SEGMENT_PATTERN.fullmatch(name) and segment_number(name) > last_segments.get(
+            int(name[:8], 16), segment_number(name)
         ):
             file.unlink()
             changed += 1
@@ -273,7 +284,7 @@ def truncate_to_writer(wal_dir: Path, last_valid_segment: str | None, writer_wal
     if (
         end is not None
         and end.is_complete
-        and last_segments.get(int(end.name[:8], 16)) == _segment_number(end.name)
+        and last_segments.get(int(end.name[:8], 16)) == segment_number(end.name)
     ):
         # A receiver can't start at the very end of an earlier timeline. Receiving the segment again moves it on to
         # the next timeline.
@@ -333,7 +344,7 @@ def copy_wal_for_lagging_nodes(
         file
         for file in available
         if min(node_ends, default=first) <= file.name[8:] < first
-        and _segment_number(f"{file.name[:8]}{first}") - _segment_number(file.name) <= _MAX_SAFE_SEGMENTS
+        and segment_number(f"{file.name[:8]}{first}") - segment_number(file.name) <= _MAX_SAFE_SEGMENTS
     ]
     newest_timeline_name = max((file.name[:8] for file in available), default="")
     existing = {file.name for file in list_files(target)}
@@ -380,7 +391,7 @@ def has_all_records(runtime: Runtime, root: Path, pg_wal: Path, replayed_lsn: in
     end = newest_segment(copy)
     if end is None:
         return True
-    start = segment_start_lsn(end.name, SEGMENT_BYTES)
+    start = segment_start_lsn(end.name)
     local_end = SegmentFile(end.name, pg_wal / end.name)
     if not local_end.file.exists():
         has_later_segment = any(
@@ -420,11 +431,6 @@ def newest_timeline(folder: Path) -> int:
         ),
         default=0,
     )
-
-
-def _segment_number(segment: str) -> int:
-    """Return a segment's number, ignoring its timeline."""
-    return segment_start_lsn(segment, SEGMENT_BYTES) // SEGMENT_BYTES
 
 
 def _timeline_ends(pg_wal: Path) -> dict[int, int]:

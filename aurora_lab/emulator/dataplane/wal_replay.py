@@ -23,10 +23,10 @@ from aurora_lab.emulator.dataplane.hard_links import copy_atomically, link_or_co
 from aurora_lab.emulator.dataplane.images import BackupError, read_image_manifest
 from aurora_lab.emulator.dataplane.layout import STANDBY_SIGNAL
 from aurora_lab.emulator.dataplane.servers import PostgreSqlServers, require_matching_version
-from aurora_lab.emulator.dataplane.template import parse_controldata_field
+from aurora_lab.emulator.dataplane.template import parse_controldata_field, run_controldata
 from aurora_lab.emulator.dataplane.types import ClusterError
-from aurora_lab.emulator.dataplane.wal_archive import BackupArchive, segment_number
-from aurora_lab.emulator.dataplane.wal_files import HISTORY_PATTERN
+from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
+from aurora_lab.emulator.dataplane.wal_files import HISTORY_PATTERN, segment_number
 from aurora_lab.emulator.runtime.base import Server, ServerSpec, ServerStartError
 from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
@@ -154,7 +154,7 @@ def roll_forward_in_place(
             servers, data, STANDBY_SIGNAL, {**limits, **_STANDBY_SETTINGS, "fsync": "on", "ssl": "off"}
         )
         redo_segment = _replay_to_lsn(
-            servers, replace(spec, root=data.parent), wal_files.segment_start_lsn(end, 1 << 20)
+            servers, replace(spec, root=data.parent), wal_files.segment_start_lsn(end)
         )
         archive.update_base(data, first_log=redo_segment, end_log=end)
 
@@ -199,10 +199,10 @@ def read_min_recovery_point(servers: PostgreSqlServers, data: Path) -> tuple[int
     Raise ToolError or ClusterError.
     """
     # A base backup is outside the cluster's folder, and a container sees only its mounted folder.
-    control = servers.runtime.run_tool(data.parent, "pg_controldata", "-D", str(data), env={"LC_ALL": "C"})
-    high, _, low = parse_controldata_field(control, "Minimum recovery ending location").partition("/")
+    control = run_controldata(servers.runtime, data.parent, data)
+    lsn = wal_files.parse_lsn(parse_controldata_field(control, "Minimum recovery ending location"))
     timeline = int(parse_controldata_field(control, "Min recovery ending loc's timeline"))
-    return timeline, (int(high, 16) << 32) + int(low, 16)
+    return timeline, lsn
 
 
 def read_redo_segment(servers: PostgreSqlServers, data: Path, root: Path | None = None) -> str:
@@ -210,9 +210,7 @@ def read_redo_segment(servers: PostgreSqlServers, data: Path, root: Path | None 
 
     `root` is the folder that contains `data`, by default the cluster's. Raise ToolError or ClusterError.
     """
-    control = servers.runtime.run_tool(
-        root or servers.layout.folder, "pg_controldata", "-D", str(data), env={"LC_ALL": "C"}
-    )
+    control = run_controldata(servers.runtime, root or servers.layout.folder, data)
     return parse_controldata_field(control, "Latest checkpoint's REDO WAL file")
 
 

@@ -251,3 +251,9 @@ class Runtime(Protocol):
 
     def close(self) -> None:
         """Release the runtime's resources. Servers and background tools keep running."""
+
+
+def kill_servers_below(runtime: Runtime, folder: Path) -> None:
+    """Kill every server whose data is under `folder`, whoever started it."""
+    for server in runtime.find_orphans(folder, ()):
+        server.kill()

@@ -42,6 +42,14 @@ def read_last_bytes(log: Path, count: int) -> str:
         return file.read().decode("utf-8", "replace")
 
 
+def read_log_from(log: Path, offset: int) -> str:
+    """Return a log from a byte offset on, or "" if it can't be read."""
+    with contextlib.suppress(OSError), log.open("rb") as file:
+        file.seek(offset)
+        return file.read().decode("utf-8", "replace")
+    return ""
+
+
 def read_log_end(log: Path) -> str:
     """Return the last 4 kB of a log."""
     try:

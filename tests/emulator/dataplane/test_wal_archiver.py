@@ -21,7 +21,8 @@ from aurora_lab.emulator.dataplane import (
 )
 from aurora_lab.emulator.dataplane.images import BackupError
 from aurora_lab.emulator.dataplane.types import ClusterError, RestoreSource
-from aurora_lab.emulator.dataplane.wal_archive import BackupArchive, segment_number
+from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
+from aurora_lab.emulator.dataplane.wal_files import segment_number
 from aurora_lab.emulator.runtime.base import ServerStartError
 from support.live.cluster import DATABASE, MASTER, ClusterFactory, DataPlaneCluster, wait_until
 from support.live.cluster_actions import discard_old_wal, wait_for_storage_nodes
