@@ -19,6 +19,7 @@ from aurora_lab.emulator.controlplane.region import Region
 from aurora_lab.emulator.controlplane.state.component import Component
 from aurora_lab.emulator.controlplane.state.outages import is_region_down
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import Document
 
 MAX_HELD_RESPONSES = 32
 """How many waiter calls may be held open at once, across all Regions. The HTTP server has more threads than this."""
@@ -53,7 +54,7 @@ class HttpApplications:
         self._mounts: dict[str, MotoMount] = {}
         self._moto = self._mount_moto(first_region)
         self._lock = threading.Lock()
-        self._savepoints: Callable[[dict[str, Any]], Any] | None = None
+        self._savepoints: Callable[[Document], Any] | None = None
         self._lab_api = LabApi(
             first_region,
             *self._lab_api_args,
@@ -63,7 +64,7 @@ class HttpApplications:
         self._by_region: dict[str, tuple[ApiApplication, LabApi]] = {}
         self.app = self._build_application(first_region, self._moto, self._lab_api)
 
-    def _serve_savepoints(self, body: dict[str, Any]) -> Any:
+    def _serve_savepoints(self, body: Document) -> Any:
         from aurora_lab.emulator.controlplane.savepoints.api import SavepointApi  # noqa: PLC0415 - only for notebooks
 
         with self._lock:

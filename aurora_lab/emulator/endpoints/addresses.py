@@ -188,7 +188,7 @@ class PublishedPorts:
     """The endpoint for each port, for clients that use none of Aurora's host names, such as those using localhost."""
 
 
-def choose_router_address(preferred: tuple[str, int] | None = None) -> tuple[str, int]:
+def choose_router_address(preferred: SocketAddress | None = None) -> SocketAddress:
     """Return a free loopback address for the router, with port 5432 if possible.
 
     With PostgreSQL's default port (FACTS 3.8), commands copied from AWS work unchanged. Linux listens on all of

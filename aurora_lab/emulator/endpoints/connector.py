@@ -32,6 +32,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from aurora_lab.emulator.endpoints import peers, refusal
+from aurora_lab.emulator.endpoints.addresses import SocketAddress
 from aurora_lab.emulator.endpoints.dns import NoTargetError, Resolver, Target, UnknownNameError, Zone
 from aurora_lab.emulator.endpoints.handshake import (
     SSL_REQUEST,
@@ -105,7 +106,7 @@ class Connector:
 
     resolver: Resolver
     outages: Outages
-    backends: Callable[[], Iterable[tuple[str, int]]]
+    backends: Callable[[], Iterable[SocketAddress]]
     tls_context: Callable[[str | None], ssl.SSLContext]
     forward: Callable[[socket.socket, socket.socket, str], None]
     is_ready: Callable[[str], bool]
@@ -300,7 +301,7 @@ async def _replay_handshake(
     await loop.sock_sendall(server, handshake.data)
 
 
-async def _send_cancel(address: tuple[str, int], packet: bytes) -> None:
+async def _send_cancel(address: SocketAddress, packet: bytes) -> None:
     loop = asyncio.get_running_loop()
     with contextlib.suppress(OSError), create_tcp_socket(address[0]) as server:
         async with asyncio.timeout(CANCEL_TIMEOUT_SECONDS):

@@ -16,6 +16,8 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
+from aurora_lab.emulator.endpoints.addresses import SocketAddress
+
 CLOSED_PEER_UID = -1
 """The user id reported for a peer that closed its socket before it could be identified."""
 
@@ -81,7 +83,7 @@ def _is_allowed(uid: int) -> bool:
     return uid != CLOSED_PEER_UID and (is_sudo_user or is_guest(uid))
 
 
-def socket_owner_uid(local: tuple[str, int], remote: tuple[str, int]) -> int | None:
+def socket_owner_uid(local: SocketAddress, remote: SocketAddress) -> int | None:
     """Return the user id that owns the `local` end of an IPv4 loopback TCP connection, or None if unknown."""
     if sys.platform != "linux" or not _is_loopback(local[0]):
         return None
@@ -100,7 +102,7 @@ def _is_loopback(host: str) -> bool:
     return address.version == 4 and address.is_loopback
 
 
-def _uid_from_sock_diag(local: tuple[str, int], remote: tuple[str, int]) -> int | None:
+def _uid_from_sock_diag(local: SocketAddress, remote: SocketAddress) -> int | None:
     """Return None if the kernel has no such socket, or doesn't support sock_diag. Raise OSError."""
     request = (
         _INET_DIAG_REQ_HEAD.pack(socket.AF_INET, socket.IPPROTO_TCP, 0, 0, 0xFFFFFFFF)
@@ -122,7 +124,7 @@ def _uid_from_sock_diag(local: tuple[str, int], remote: tuple[str, int]) -> int 
     return int(uid) if inode else CLOSED_PEER_UID
 
 
-def _uid_from_proc_net(local: tuple[str, int], remote: tuple[str, int]) -> int | None:
+def _uid_from_proc_net(local: SocketAddress, remote: SocketAddress) -> int | None:
     """Look the socket up in /proc/net/tcp, and in tcp6, which lists IPv6 sockets that are used for IPv4."""
     addresses = (_format_proc_address(local), _format_proc_address(remote))
     has_table = False
@@ -136,6 +138,6 @@ def _uid_from_proc_net(local: tuple[str, int], remote: tuple[str, int]) -> int |
     return CLOSED_PEER_UID if has_table else None
 
 
-def _format_proc_address(address: tuple[str, int]) -> str:
+def _format_proc_address(address: SocketAddress) -> str:
     (number,) = struct.unpack("=L", socket.inet_aton(address[0]))
     return f"{number:08X}:{address[1]:04X}"

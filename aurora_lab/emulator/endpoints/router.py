@@ -91,7 +91,7 @@ class Router:
     def __init__(
         self,
         resolver: Resolver,
-        backends: Callable[[], Iterable[tuple[str, int]]],
+        backends: Callable[[], Iterable[SocketAddress]],
         certificate: Path,
         key: Path,
         *,

@@ -39,9 +39,11 @@ class RequestRules:
         self.recorded = frozenset(recorded.split())
         self.refused = dict(refused or {})
 
-    def reject_unsupported(self, params: Mapping[str, Any]) -> None:
-        """Raise AwsError for the first refused parameter that is set."""
+    def reject_unsupported(
+        self, params: Mapping[str, Any], no_op_values: Mapping[str, Any] | None = None
+    ) -> None:
+        """Raise AwsError for the first refused parameter that is set, other than to its value in `no_op_values`."""
         for name, reason in self.refused.items():
-            if params.get(name) not in UNSET_VALUES:
+            if params.get(name) not in (*UNSET_VALUES, (no_op_values or {}).get(name)):
                 code = "InvalidParameterCombination" if self.service == "rds" else "ValidationException"
                 raise AwsError(code, f"{name} is not offered by this local region: {reason}.")

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from typing import Any
+
+from aurora_lab.emulator.controlplane.store import Document
 
 UNLIMITED_PRECISION = 2**31 - 1
 # Constants of java.sql.Types.
@@ -97,7 +98,7 @@ def format_type_name(name: str) -> str:
 
 def build_column_metadata(
     column: ResultColumn, column_type: ColumnType, table: str, *, is_not_null: bool, is_auto_increment: bool
-) -> dict[str, Any]:
+) -> Document:
     """Return the API's ColumnMetadata. `is_auto_increment` means that a sequence provides the values."""
     precision, scale = _precision_and_scale(column_type, column.modifier)
     name = (

@@ -45,6 +45,7 @@ from aurora_lab.emulator.controlplane.data_api.statements import (
     parse_parameters,
 )
 from aurora_lab.emulator.controlplane.pgwire.sql_lexer import Token
+from aurora_lab.emulator.controlplane.store import Document
 
 _TOKEN_PATTERN = re.compile(
     r"""
@@ -239,7 +240,7 @@ class MySqlSession(DataApiSession):
             )
         return records
 
-    def column_metadata(self, result: StatementResult) -> list[dict[str, Any]]:
+    def column_metadata(self, result: StatementResult) -> list[Document]:
         return [_describe_column(column) for column in result.columns or ()]
 
     def begin(self) -> None:
@@ -320,7 +321,7 @@ def _to_postgresql_text(raw: bytes | None, column_type: ColumnType, column: Any)
     return b"\\x" + raw.hex().encode() if raw is not None and column_type.name == "bytea" else raw
 
 
-def _describe_column(column: Any) -> dict[str, Any]:
+def _describe_column(column: Any) -> Document:
     name = _type_name(column)
     precision = column.length
     is_signed = column.type_code in _NUMERIC_TYPE_NAMES and name != "BIT" and not column.flags & FLAG.UNSIGNED

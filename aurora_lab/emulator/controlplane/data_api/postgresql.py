@@ -31,6 +31,7 @@ from aurora_lab.emulator.controlplane.data_api.session import (
     StatementResult,
 )
 from aurora_lab.emulator.controlplane.data_api.statements import ParameterValue
+from aurora_lab.emulator.controlplane.store import Document
 
 LOGIN_ERROR_SQLSTATES = {
     "password authentication failed": "28P01",
@@ -110,7 +111,7 @@ class PostgreSqlSession(DataApiSession):
             _column_types(self._connection, result.columns or ()), result.rows
         )
 
-    def column_metadata(self, result: StatementResult) -> list[dict[str, Any]]:
+    def column_metadata(self, result: StatementResult) -> list[Document]:
         columns = result.columns or ()
         return _describe_columns(self._connection, columns, _column_types(self._connection, columns))
 
@@ -153,7 +154,7 @@ def _column_types(connection: Connection, columns: Sequence[ResultColumn]) -> li
 
 def _describe_columns(
     connection: Connection, columns: Sequence[ResultColumn], types: Sequence[ColumnType]
-) -> list[dict[str, Any]]:
+) -> list[Document]:
     tables = list({column.table_oid for column in columns if column.table_oid})
     column_info = (
         {

@@ -15,6 +15,7 @@ from aurora_lab.emulator.controlplane.data_api.errors import (
 )
 from aurora_lab.emulator.controlplane.data_api.records import Field, Row
 from aurora_lab.emulator.controlplane.data_api.statements import ParameterValue, Statement
+from aurora_lab.emulator.controlplane.store import Document
 
 CONNECT_TIMEOUT_SECONDS = 10
 STATEMENT_TIMEOUT_SECONDS = 45.0
@@ -93,7 +94,7 @@ class DataApiSession(ABC):
         """Return a result's rows in the API's format. `options` are the request's resultSetOptions."""
 
     @abstractmethod
-    def column_metadata(self, result: StatementResult) -> list[dict[str, Any]]:
+    def column_metadata(self, result: StatementResult) -> list[Document]:
         """Return the API's ColumnMetadata for each column of a result."""
 
     @abstractmethod

@@ -30,8 +30,8 @@ from aurora_lab.emulator.controlplane.dsql.recovery import (
 )
 from aurora_lab.emulator.controlplane.dsql.request_rules import (
     CREATE_CLUSTER_RULES,
+    DEFAULT_PARAMS,
     UPDATE_CLUSTER_RULES,
-    without_default_kms_key,
 )
 from aurora_lab.emulator.controlplane.state.common import public_fields
 from aurora_lab.emulator.controlplane.state.identity import LOWERCASE_ALNUM, random_id
@@ -74,7 +74,7 @@ class DsqlProvider:
         **other_params: Any,
     ) -> Document:
         """Create a cluster, empty or from a `source`. A retry with the same client token returns the same cluster."""
-        CREATE_CLUSTER_RULES.reject_unsupported(without_default_kms_key(other_params))
+        CREATE_CLUSTER_RULES.reject_unsupported(other_params, DEFAULT_PARAMS)
         region = self.region
         store = self.region.store
         component = self.region.component(DsqlComponent)
@@ -168,7 +168,7 @@ class DsqlProvider:
         **other_params: Any,
     ) -> Document:
         """Update a cluster, or set the peers of one that is PENDING_SETUP."""
-        UPDATE_CLUSTER_RULES.reject_unsupported(without_default_kms_key(other_params))
+        UPDATE_CLUSTER_RULES.reject_unsupported(other_params, DEFAULT_PARAMS)
         component = self.region.component(DsqlComponent)
         with component.link_lock:
             if cached := self._cached_responses.get(("update", identifier, clientToken or "")):

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from functools import partial
-from typing import Any
 
 from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
 
 PRODUCT = "Aurora DSQL"
 AWS_OWNED_KEY = "AWS_OWNED_KMS_KEY"
 """The reserved value for a key that AWS owns; every cluster here has it."""
+
+DEFAULT_PARAMS = {"kmsEncryptionKey": AWS_OWNED_KEY}
 _KMS_KEY_REASON = (
     f"its clusters always use the AWS owned key ({AWS_OWNED_KEY}), and their files are not encrypted"
 )
@@ -48,8 +48,3 @@ ALL_RULES = (
     _dsql_rules("UntagResource", applied="resourceArn tagKeys"),
 )
 """The rules for each action of `DsqlProvider`."""
-
-
-def without_default_kms_key(params: Mapping[str, Any]) -> dict[str, Any]:
-    """Return `params` without the default KMS key, which every cluster has anyway."""
-    return {name: value for name, value in params.items() if value != AWS_OWNED_KEY}

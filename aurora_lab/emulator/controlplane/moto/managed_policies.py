@@ -14,6 +14,7 @@ from moto.iam.models import AWSManagedPolicy
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.moto.patches import with_validation
+from aurora_lab.emulator.controlplane.store import Document
 
 ARN_PREFIX = "arn:aws:iam::aws:policy"
 READING_METHODS = ("get_policy", "attach_role_policy", "attach_user_policy", "attach_group_policy")
@@ -30,14 +31,14 @@ CHANGING_METHODS = (
 def patch_iam(backend: Any) -> None:
     """Make IAM find AWS managed policies, and refuse to change them."""
 
-    def load_named(params: dict[str, Any]) -> None:
+    def load_named(params: Document) -> None:
         _load_policy(backend, params["policy_arn"] or "")
 
-    def refuse_change(params: dict[str, Any]) -> None:
+    def refuse_change(params: Document) -> None:
         if (params["policy_arn"] or "").startswith(ARN_PREFIX):
             raise AwsError("AccessDenied", "You can't change a policy that AWS manages.", 403)
 
-    def load_for_list(params: dict[str, Any]) -> None:
+    def load_for_list(params: Document) -> None:
         if params.get("scope") != "Local" and not params.get("only_attached"):
             _load_catalog(backend)
 

@@ -22,7 +22,7 @@ from aurora_lab.emulator.controlplane.api.long_polling import LongPollSlots
 from aurora_lab.emulator.controlplane.moto.version import require_tested_moto
 from aurora_lab.emulator.controlplane.security_groups.ec2 import patch_default_vpc_ids
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.store import Kind, created_by
+from aurora_lab.emulator.controlplane.store import Document, Kind, created_by
 from aurora_lab.emulator.runtime.lazy_imports import botocore_model
 
 if TYPE_CHECKING:
@@ -140,7 +140,7 @@ class MotoMount:
             with persister.transaction() if persister else nullcontext():
                 yield self._get_backend(service)
 
-    def replace_records(self, service: str, records: Mapping[tuple[str, str], dict[str, Any] | None]) -> None:
+    def replace_records(self, service: str, records: Mapping[tuple[str, str], Document | None]) -> None:
         """See `RecordPersister.replace`. The records of a service that moto doesn't serve are plain documents."""
         if service in MOTO_SERVICES:
             with self.locked_backend(service):

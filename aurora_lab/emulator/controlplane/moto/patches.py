@@ -17,6 +17,7 @@ from aurora_lab.emulator.controlplane.simple_resources.subnets import (
     DEFAULT_SUBNETS,
     DEFAULT_VPC_ID,
 )
+from aurora_lab.emulator.controlplane.store import Document
 
 
 class _KeysByIdOrArn(dict[str, Any]):
@@ -60,7 +61,7 @@ def patch_vpcs(backend: Any) -> None:
     create_default_vpc = backend.create_default_vpc
     delete_vpc = backend.delete_vpc
 
-    def validate_group_request(params: dict[str, Any]) -> None:
+    def validate_group_request(params: Document) -> None:
         vpc_id = params.get("vpc_id")
         if not vpc_id and backend.default_vpc.id not in backend.vpcs:
             raise errors.EC2ClientError("VPCIdNotSpecified", "No default VPC for this user")
@@ -122,9 +123,7 @@ def patch_sqs(backend: Any, lock: threading.Condition, long_poll_slots: LongPoll
     backend.receive_message = receive_message
 
 
-def with_validation(
-    validate: Callable[[dict[str, Any]], None], method: Callable[..., Any]
-) -> Callable[..., Any]:
+def with_validation(validate: Callable[[Document], None], method: Callable[..., Any]) -> Callable[..., Any]:
     """Wrap a moto method so that `validate` is first called with its arguments by name."""
     signature = inspect.signature(method)
 

@@ -15,6 +15,7 @@ from moto.sqs.exceptions import QueueDoesNotExist
 
 from aurora_lab.emulator.controlplane.api.errors import not_implemented_error
 from aurora_lab.emulator.controlplane.moto.patches import with_validation
+from aurora_lab.emulator.controlplane.store import Document
 
 EMAIL_PROTOCOLS: Final = ("email", "email-json")
 EMAIL_ADDRESS: Final = re.compile(r"[^@\s]+@[^@\s]+")
@@ -39,7 +40,7 @@ def patch_sns(backend: Any) -> None:
         patch_subscription(subscription)
         return subscription
 
-    def validate_publish_request(params: dict[str, Any]) -> None:
+    def validate_publish_request(params: Document) -> None:
         if params.get("phone_number"):
             raise not_implemented_error("The parameter PhoneNumber of Publish")
 
@@ -87,13 +88,13 @@ def _is_pending(subscription: Any) -> bool:
     return subscription.protocol in EMAIL_PROTOCOLS
 
 
-def _hide_new_pending_arn(handler: Any, result: dict[str, Any]) -> None:
+def _hide_new_pending_arn(handler: Any, result: Document) -> None:
     subscription = handler.backend.subscriptions[result["SubscriptionArn"]]
     if _is_pending(subscription) and not handler._get_bool_param("ReturnSubscriptionArn"):
         result["SubscriptionArn"] = "pending confirmation"
 
 
-def _hide_listed_pending_arns(_handler: Any, result: dict[str, Any]) -> None:
+def _hide_listed_pending_arns(_handler: Any, result: Document) -> None:
     result["Subscriptions"] = [
         {
             "SubscriptionArn": "PendingConfirmation" if _is_pending(item) else item.arn,
@@ -106,7 +107,7 @@ def _hide_listed_pending_arns(_handler: Any, result: dict[str, Any]) -> None:
     ]
 
 
-def _count_subscriptions(handler: Any, result: dict[str, Any]) -> None:
+def _count_subscriptions(handler: Any, result: Document) -> None:
     attributes = result["Attributes"]
     subscriptions = handler.backend.subscriptions.values()
     pending = [_is_pending(item) for item in subscriptions if item.topic_arn == attributes["TopicArn"]]
@@ -114,7 +115,7 @@ def _count_subscriptions(handler: Any, result: dict[str, Any]) -> None:
     attributes["SubscriptionsConfirmed"] = pending.count(False)
 
 
-def _reject_token(_handler: Any, _result: dict[str, Any]) -> None:
+def _reject_token(_handler: Any, _result: Document) -> None:
     raise SNSInvalidParameter(
         "Invalid token. This local Aurora region sends no mail, and so has issued none."
     )

@@ -29,8 +29,8 @@ from aurora_lab.emulator.controlplane.proxies.events import (
 from aurora_lab.emulator.controlplane.proxies.request_rules import (
     CREATE_ENDPOINT_RULES,
     CREATE_PROXY_RULES,
+    DEFAULT_PARAMS,
     MODIFY_PROXY_RULES,
-    without_default_params,
 )
 from aurora_lab.emulator.controlplane.schema.documents import PROXY, PROXY_ENDPOINT, TAGS, Proxy
 from aurora_lab.emulator.controlplane.schema.shapes import DBProxyEndpoint, UserAuthConfigInfo
@@ -72,7 +72,7 @@ class ProxyActions(Actions):
             raise invalid_parameter_value(
                 f"This local region supports only the engine family {ENGINE_FAMILY}."
             )
-        CREATE_PROXY_RULES.reject_unsupported(without_default_params(params))
+        CREATE_PROXY_RULES.reject_unsupported(params, DEFAULT_PARAMS)
         validate_proxy_subnets(VpcSubnetIds)
         resource_id = f"prx-{random_id(17, LOWERCASE_ALNUM)}"
         now = region.now()
@@ -118,7 +118,7 @@ class ProxyActions(Actions):
     def modify_db_proxy(self, *, DBProxyName: str, **params: Any) -> Document:
         """Change a proxy. A new name changes its endpoint."""
         region = self.region
-        MODIFY_PROXY_RULES.reject_unsupported(without_default_params(params))
+        MODIFY_PROXY_RULES.reject_unsupported(params, DEFAULT_PARAMS)
         with region.store.transaction():
             proxy = get_proxy(region, DBProxyName)
             require_available(proxy)
@@ -166,7 +166,7 @@ class ProxyActions(Actions):
         """Create an additional endpoint for a proxy, such as a read-only one."""
         region = self.region
         name = normalize_identifier(DBProxyEndpointName, "DBProxyEndpointName")
-        CREATE_ENDPOINT_RULES.reject_unsupported(without_default_params(params))
+        CREATE_ENDPOINT_RULES.reject_unsupported(params, DEFAULT_PARAMS)
         validate_proxy_subnets(VpcSubnetIds)
         resource_id = f"prx-endpoint-{random_id(17, LOWERCASE_ALNUM)}"
         with region.store.transaction():

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any
-
 from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
 
 PRODUCT = "RDS Proxy"
@@ -50,12 +47,3 @@ MODIFY_TARGET_GROUP_RULES = RequestRules(
     applied="ConnectionPoolConfig DBProxyName TargetGroupName",
     refused={"NewName": "a proxy has only one target group, which is always named default"},
 )
-
-
-def without_default_params(params: Mapping[str, Any]) -> dict[str, Any]:
-    """Return `params` without the parameters that are set to their value in `DEFAULT_PARAMS`."""
-    return {
-        name: value
-        for name, value in params.items()
-        if name not in DEFAULT_PARAMS or value != DEFAULT_PARAMS[name]
-    }

@@ -8,6 +8,7 @@ from typing import Any
 from aurora_lab.emulator.controlplane.lab_api.faults import UNDO, apply_fault
 from aurora_lab.emulator.controlplane.schema.documents import REGION
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import Document
 
 Settings = Mapping[str, Any]
 """Values by "KIND REGION NAME". A setting at its default is missing."""
@@ -17,8 +18,8 @@ REGION_FAULTS = {"down": ("region", "kill"), "cut-off": ("network", "cut")}
 LAGS = ("replica-lag", "global-lag")
 
 
-def read_settings(first_region: RegionState) -> dict[str, Any]:
-    settings: dict[str, Any] = {CLOCK: first_region.clock.scale}
+def read_settings(first_region: RegionState) -> Document:
+    settings: Document = {CLOCK: first_region.clock.scale}
     for region in first_region.regions.all():
         stored = region.store.view(REGION)
         for key, (kind, action) in REGION_FAULTS.items():

@@ -23,6 +23,7 @@ from aurora_lab.emulator.controlplane.savepoints.chunk_store import ChunkStore, 
 from aurora_lab.emulator.controlplane.savepoints.resources import Resource
 from aurora_lab.emulator.controlplane.savepoints.summary import Digest, Summary
 from aurora_lab.emulator.controlplane.state.authors import Author
+from aurora_lab.emulator.controlplane.store import Document
 
 MAX_BYTES = 4 << 30
 """For all lessons together."""
@@ -38,7 +39,7 @@ class Mark:
     """How far the databases had been written at one moment, and the lab's settings."""
 
     positions: dict[str, str]
-    settings: dict[str, Any]
+    settings: Document
 
 
 @dataclass(slots=True)
@@ -175,5 +176,5 @@ class Storage:
         return [self.open(path.name) for path in sorted(folders, key=lambda path: path.stat().st_mtime_ns)]
 
 
-def _to_json(value: Any) -> dict[str, Any]:
+def _to_json(value: Any) -> Document:
     return {name: getattr(value, name) for name in value.__slots__}

@@ -22,12 +22,12 @@ from aurora_lab.emulator.controlplane.schema.shapes import (
     ServerlessV2ScalingConfigurationInfo,
     Tag,
 )
-from aurora_lab.emulator.controlplane.store import Kind, Store, mutable_copy
+from aurora_lab.emulator.controlplane.store import Document, Kind, Store, mutable_copy
 
 if TYPE_CHECKING:
     from typing_extensions import TypeIs
 
-_GlobalField = TypedDict("_GlobalField", {"global": dict[str, Any]}, total=False)
+_GlobalField = TypedDict("_GlobalField", {"global": Document}, total=False)
 """The cluster's role in a global database (`state/global_databases.py`)."""
 
 RDS_POSTGRES = "postgres"
@@ -37,7 +37,7 @@ PROXY_ENDPOINT: Final = Kind[DBProxyEndpoint]("DBProxyEndpoint")
 CUSTOM_ENDPOINT: Final = Kind[DBClusterEndpoint]("DBClusterEndpoint")
 SUBNET_GROUP: Final = Kind[DBSubnetGroup]("DBSubnetGroup")
 OPTION_GROUP: Final = Kind[OptionGroup]("OptionGroup")
-REGION: Final = Kind[dict[str, Any]]("Region")
+REGION: Final = Kind[Document]("Region")
 """The Region's settings, stored by name."""
 SUBSCRIPTION: Final = Kind[EventSubscription]("EventSubscription")
 
@@ -97,11 +97,11 @@ class ClusterPrivate(_GlobalField, total=False):
     """Whether the master user signs in with IAM auth tokens. If so, `master_password` is random and unused."""
     new_master_iam: bool
     """A new value of `master_iam` that has not been applied to the database yet."""
-    network_later: dict[str, Any]
+    network_later: Document
     """A pending move: the subnet group and security groups in the VPC, or nothing for a move out of it."""
-    replica: dict[str, Any]
+    replica: Document
     """For an Aurora read replica, its link to an RDS instance (`replica_clusters/steps.py`)."""
-    restore: dict[str, Any]
+    restore: Document
     """The source that the volume is restored from."""
     clone_of: str
     final_snapshot: str
@@ -109,16 +109,16 @@ class ClusterPrivate(_GlobalField, total=False):
     kept: str
     """The snapshot of the data that was lost in a failover to another Region."""
     recoverable_until: str
-    upgrade: dict[str, Any]
+    upgrade: Document
     """The engine upgrade in progress: the old and new version, and the parameter groups."""
-    upgrade_later: dict[str, Any]
+    upgrade_later: Document
     """An upgrade that waits for the maintenance window."""
     has_substitute: bool
     """Whether it asked for an older minor version, which the servers of a later one run."""
     rotated_at: str
     """The time at which RDS generated the managed master password."""
     rotation_days: float
-    rotation_rules: dict[str, Any]
+    rotation_rules: Document
     """The schedule as RotateSecret got it."""
     rotates: bool
     """Whether the managed password is rotated on a schedule."""
@@ -193,7 +193,7 @@ class InstancePrivate(TypedDict, total=False):
     """When its promotion tier last changed."""
     booted_range: ServerlessV2ScalingConfigurationInfo | None
     awake_until: float
-    pause: dict[str, Any]
+    pause: Document
     """The state of a pause (`state/auto_pause.py`)."""
 
     # For RDS DB instances:
@@ -222,7 +222,7 @@ class InstancePrivate(TypedDict, total=False):
     master_password: str | None
     """None for a read replica, which has its source's password."""
     password: str
-    restore: dict[str, Any]
+    restore: Document
     has_substitute: bool
     """See `ClusterPrivate.has_substitute`."""
     storage_changed_at: float
@@ -306,10 +306,10 @@ def find_replica_cluster(store: Store, instance: Instance) -> Cluster | None:
     )
 
 
-def replication_fields(store: Store, instance: Instance) -> dict[str, Any]:
+def replication_fields(store: Store, instance: Instance) -> Document:
     """Return the API fields that list an instance's replicas and, for a replica, its replication status."""
     replicas = find_read_replicas(store, instance["DBInstanceIdentifier"])
-    fields: dict[str, Any] = {
+    fields: Document = {
         "ReadReplicaDBInstanceIdentifiers": [item["DBInstanceIdentifier"] for item in replicas]
     }
     if (cluster := find_replica_cluster(store, instance)) is not None:
@@ -340,7 +340,7 @@ def find_instance(store: Store, instance_resource_id: str) -> Instance | None:
 class ProxyPrivate(TypedDict):
     """The emulator's private fields of a proxy."""
 
-    pool: dict[str, Any]
+    pool: Document
     """The ConnectionPoolConfig of its target group."""
     target: str | None
     """The resource id of the target cluster or DB instance."""
@@ -362,7 +362,7 @@ class Tags(TypedDict):
 class ParameterGroupPrivate(TypedDict):
     """The emulator's private fields of a parameter group. Default groups have none."""
 
-    changes: dict[str, Any]
+    changes: Document
     """Each parameter's changes, the oldest first."""
 
 
@@ -376,7 +376,7 @@ class ParameterGroup(TypedDict, total=False):
     _lab: ParameterGroupPrivate
 
 
-def parameter_changes(group: ParameterGroup | None) -> dict[str, Any]:
+def parameter_changes(group: ParameterGroup | None) -> Document:
     """Return each parameter's changes, oldest first. A default group has none."""
     return group["_lab"]["changes"] if group and "_lab" in group else {}
 
