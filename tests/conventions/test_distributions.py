@@ -20,7 +20,7 @@ from packaging.requirements import Requirement
 
 from aurora_lab.cli.commands import COMMANDS
 from aurora_lab.cli.small_install import COURSE_COMMANDS
-from aurora_lab.emulator.controlplane.release import REGION_PACKAGES
+from aurora_lab.emulator.controlplane.release import CLONE_ONLY_PATHS, REGION_PACKAGES
 from support import ROOT
 from support.commands import run_command
 
@@ -150,7 +150,10 @@ def find_shipped_commands(wheel: Wheel) -> set[str]:
 def test_lab_wheel_has_every_command_and_import_but_no_site_generator(lab_wheel: Wheel) -> None:
     assert find_missing_imports(lab_wheel) == set()
     assert find_shipped_commands(lab_wheel) == set(COMMANDS)
-    assert not [name for name in lab_wheel if re.search("/authoring/(site|reference)/", name)]
+    package = ROOT / "aurora_lab"
+    for file in package.rglob("*.py"):
+        is_clone_only = any(file.is_relative_to(package / path) for path in CLONE_ONLY_PATHS)
+        assert (file.relative_to(ROOT).as_posix() in lab_wheel) != is_clone_only, file
 
 
 @pytest.mark.slow(ci=True)

@@ -1,7 +1,7 @@
 """Identifies this release of aurora-lab by a digest of its source, and records which releases used a home folder.
 
 No version number has to be bumped by hand. A checkout, an installed wheel and a plain copy of one commit have the
-same digest.
+same digest. `aurora-lab-region` has fewer files, so it shares only the digest of the region's code.
 """
 
 from __future__ import annotations
@@ -22,6 +22,16 @@ REGION_PACKAGES = ("common", "models", "emulator")
 """The packages that a region's process runs. Changes elsewhere don't require a restart."""
 EXCLUDED_FOLDERS = frozenset({"__pycache__", "_course"})
 """Folders without source: Python's compiled files, and the lessons, which only an installed package has."""
+CLONE_ONLY_PATHS = frozenset(
+    {
+        "cli/authoring/reference",
+        "cli/authoring/site",
+        "cli/torture/operations.py",
+        "emulator/runtime/rdsutils/build.py",
+        "emulator/runtime/rebuild.py",
+    }
+)
+"""The code that builds the site, the reference and the libraries. No wheel has it, so no digest covers it."""
 MAX_RECORDED_RELEASES = 500
 
 
@@ -52,8 +62,11 @@ def _source_digest(*folders: str) -> str:
         for parent, subfolders, files in os.walk(PACKAGE_DIR / folder):
             subfolders[:] = sorted(set(subfolders) - EXCLUDED_FOLDERS)
             relative = os.path.relpath(parent, PACKAGE_DIR)
+            if relative in CLONE_ONLY_PATHS:
+                continue
             for name in sorted(files):
-                if not name.startswith("."):  # Skip editors' temporary files.
+                # Names with a dot are editors' temporary files.
+                if not name.startswith(".") and f"{relative}/{name}" not in CLONE_ONLY_PATHS:
                     # Avoid pathlib, which would add 5% to a region's startup time.
                     with suppress(FileNotFoundError), open(f"{parent}/{name}", "rb", 0) as file:  # noqa: PTH123
                         digest.update(f"{relative}/{name}\0".encode() + file.read() + b"\0")
