@@ -15,9 +15,8 @@ from pathlib import Path
 import psutil
 
 from aurora_lab.emulator.runtime.select import resolve_auto_runtime
-from aurora_lab.grader.forked import NOTHING_SHARED, sharing
+from aurora_lab.grader.forked import GRADER_MODULES, NOTHING_SHARED, sharing
 from aurora_lab.grader.grade import (
-    GRADER_MODULES,
     GradeError,
     GradeOptions,
     GradeTimeoutError,
@@ -37,6 +36,10 @@ TOO_BUSY_MESSAGE = (
 )
 MEMORY_PER_JOB_BYTES = 700 << 20
 """The memory for grading one notebook: its kernel, its region, and the databases of lesson 05."""
+
+
+class _TimedOutSubmission(Submission):
+    """A submission whose notebook exceeded its timeout, and which has no results."""
 
 
 def default_job_count() -> int:
@@ -126,7 +129,7 @@ def _grade_or_split_batch(
         if len(batch) == 1:
             message = _summarize_output(str(error))
             if isinstance(error, GradeTimeoutError):
-                message = f"{message} {TOO_BUSY_MESSAGE}"
+                return [_TimedOutSubmission(str(batch[0]), trouble=f"{message} {TOO_BUSY_MESSAGE}")]
             return [Submission(str(batch[0]), trouble=message)]
         return [
             item for notebook in batch for item in _grade_or_split_batch([notebook], options, interrupted)
@@ -151,7 +154,7 @@ def _grade_or_split_batch(
 
 def _needs_more_time(submission: Submission) -> bool:
     """Return whether longer timeouts might change the submission's grades."""
-    return submission.trouble.endswith(TOO_BUSY_MESSAGE) or any(
+    return isinstance(submission, _TimedOutSubmission) or any(
         result.in_doubt for result in submission.results
     )
 
@@ -163,11 +166,9 @@ def _discard_unreliable_grades(submission: Submission) -> Submission:
     doubtful_failures = [
         f"{result.exercise}: {result.seen}" for result in submission.results if result.in_doubt
     ]
-    return (
-        replace(submission, results=(), trouble=" ".join([*doubtful_failures, TOO_BUSY_MESSAGE]))
-        if doubtful_failures
-        else submission
-    )
+    if not doubtful_failures:
+        return submission
+    return replace(submission, results=(), trouble=" ".join([*doubtful_failures, TOO_BUSY_MESSAGE]))
 
 
 def _summarize_output(text: str) -> str:

@@ -17,8 +17,8 @@ from typing import Any
 
 from aurora_lab.emulator.runtime import ownership
 from aurora_lab.grader.batch import default_job_count, grade_notebooks
-from aurora_lab.grader.forked import SharedResources, sharing
-from aurora_lab.grader.grade import GRADER_MODULES, GradeOptions
+from aurora_lab.grader.forked import GRADER_MODULES, SharedResources, sharing
+from aurora_lab.grader.grade import GradeOptions
 from aurora_lab.grader.report import Submission, submission_from_dict
 
 CONNECT_TIMEOUT_SECONDS = 20

@@ -11,7 +11,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Any
@@ -30,6 +30,10 @@ from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerStar
 from aurora_lab.emulator.runtime.select import select_runtime
 from aurora_lab.grader.bytecode import compile_packages
 
+PYTEST_PLUGINS = ("aurora_lab.course.formats.light_schema", "nbval.plugin", "aurora_lab.course.grade_plugin")
+"""The last item is the entry point name of `plugin.py`."""
+GRADER_MODULES = ("pytest", *PYTEST_PLUGINS, "aurora_lab.grader.notebook")
+"""The modules that the fork server preloads for pytest."""
 INHERITED_VARIABLES = ("TZ",)
 """The variables that the fork server inherits. Python reads them at startup, so a forked child can't set them."""
 REGION_TMPFS_BYTES = 2 << 30
@@ -43,7 +47,6 @@ TEMPLATES_FOLDER = "templates"
 START_TIMEOUT_SECONDS = 60.0
 LOAD_POLL_SECONDS = 1.0
 """How often to sample the machine's load while waiting."""
-STOP_TIMEOUT_SECONDS = 10.0
 Request = dict[str, Any]
 """A request to the fork server. `forkserver.py` describes the format."""
 
@@ -138,22 +141,17 @@ class SharedResources:
     """The folder with the cluster template."""
     fork_server_socket: Path | None = None
 
-    def region_launcher(self) -> client.Launcher | None:
-        """Return a launcher that forks regions, or None if there is no fork server."""
-        return (
-            _forking_launcher(self.fork_server_socket, _graded_region_request)
-            if self.fork_server_socket
-            else None
-        )
+    def region_launcher(self) -> client.Launcher:
+        """Return a launcher that forks regions if there is a fork server."""
+        if self.fork_server_socket is None:
+            return client.launch_subprocess
+        return _forking_launcher(self.fork_server_socket, _graded_region_request)
 
     def fork_supervisor(self, spec_file: Path, errors: IO[bytes]) -> ForkedProcess | None:
         """Fork a supervisor that runs a sandboxed kernel. Return None if there is no working fork server."""
-        with contextlib.suppress(ForkServerError):
-            return (
-                ForkedProcess(self.fork_server_socket, {"keep": str(spec_file)}, (errors.fileno(),))
-                if self.fork_server_socket
-                else None
-            )
+        if self.fork_server_socket:
+            with contextlib.suppress(ForkServerError):
+                return ForkedProcess(self.fork_server_socket, {"keep": str(spec_file)}, (errors.fileno(),))
         return None
 
 
@@ -237,28 +235,43 @@ def sharing(runtime: str, *modules: str) -> Iterator[SharedResources]:
     The fork server also preloads `modules`.
     """
     compile_packages()
-    with tempfile.TemporaryDirectory(
-        prefix=ownership.temp_prefix("class"), ignore_cleanup_errors=True
-    ) as name:
-        folder = Path(name)
+    with temporary_folder("class") as folder, run_private_fork_server(folder, *modules) as server:
+        yield SharedResources(create_shared_templates(folder, runtime), server)
+
+
+@contextmanager
+def temporary_folder(kind: str) -> Iterator[Path]:
+    """Yield a folder for regions and their files. If this process is killed, `clean_up_orphans` removes it."""
+    with tempfile.TemporaryDirectory(prefix=ownership.temp_prefix(kind), ignore_cleanup_errors=True) as name:
         # When we run as root, the database servers' user must be able to traverse this folder.
-        folder.chmod(0o755)
-        with run_fork_server(folder / "own", *modules, environment=ownership.owner_environment()) as server:
-            templates = create_cluster_template(folder / TEMPLATES_FOLDER, runtime)
-            if templates is not None:
-                create_shared_ca(templates, DEFAULT_REGION)
-            yield SharedResources(templates, server)
+        Path(name).chmod(0o755)
+        yield Path(name)
 
 
-def create_cluster_template(folder: Path, runtime: str) -> Path | None:
-    """Create the cluster template in `folder`. Return `folder`, or None on failure."""
+def run_private_fork_server(parent: Path, *modules: str) -> AbstractContextManager[Path | None]:
+    """Like `run_fork_server`, for a server in a `temporary_folder` whose children all belong to this process."""
+    return run_fork_server(parent / "own", *modules, environment=ownership.owner_environment())
+
+
+def create_shared_templates(parent: Path, runtime: str, copy_from: Path | None = None) -> Path | None:
+    """Create a folder in `parent` with the cluster template and a CA, and return it. Return None on failure."""
+    if templates := create_cluster_template(parent / TEMPLATES_FOLDER, runtime, copy_from):
+        create_shared_ca(templates, DEFAULT_REGION)
+    return templates
+
+
+def create_cluster_template(folder: Path, runtime: str, copy_from: Path | None = None) -> Path | None:
+    """Create the cluster template in `folder`. Return `folder`, or None on failure.
+
+    If the folder `copy_from` has the same template, copy it, which is faster.
+    """
     try:
         selected_runtime, _ = select_runtime(runtime, folder)
-        try:
-            with isolated_environment():
-                PostgreSqlTemplate(selected_runtime, folder).ensure_data_dir()
-        finally:
-            selected_runtime.close()
+        with contextlib.closing(selected_runtime), isolated_environment():
+            template = PostgreSqlTemplate(selected_runtime, folder)
+            if copy_from:
+                template.import_from(copy_from)
+            template.ensure_data_dir()
     except (RuntimeUnavailableError, ToolError, ServerStartError, ClusterError, OSError):
         return None  # each region will hit the same error and report it
     return folder
@@ -302,9 +315,4 @@ def run_fork_server(
             )
             yield path if path.exists() else None
         finally:
-            assert process.stdin is not None
-            process.stdin.close()
-            try:
-                process.wait(STOP_TIMEOUT_SECONDS)
-            except subprocess.TimeoutExpired:
-                process.kill()
+            process.kill()  # it has nothing to clean up, and may still be loading its modules

@@ -52,30 +52,30 @@ READ_TIMEOUT_SECONDS = 10.0
 GC_THRESHOLD = 20_000
 """Allocations between garbage collections in a child. Python's default of 700 suits heaps that start small."""
 PRELOADED_MODULES = (
-    *(
-        "aurora_lab.emulator.controlplane.daemon",
-        "aurora_lab.emulator.controlplane.api.application",
-        "aurora_lab.emulator.controlplane.api.server",
-        "aurora_lab.emulator.client.client",
-    ),
-    *(
-        "aurora_lab.emulator.controlplane.lab_api.api",
-        "aurora_lab.emulator.controlplane.rds_api.provider",
-        "aurora_lab.emulator.runtime.embedded",
-    ),
-    *(
-        "aurora_lab.emulator.controlplane.interfaces",
-        "aurora_lab.emulator.controlplane.moto.mount",
-        "aurora_lab.emulator.endpoints.signing",
-    ),
-    *(
-        "aurora_lab.course.lab",
-        "aurora_lab.grader.kernel_process",
-        "aurora_lab.grader.paced_output",
-    ),
-    *("ipykernel.kernelapp", "ipykernel.debugger", "IPython.core.completerlib", "tornado.platform.asyncio"),
-    *("IPython.core.debugger", "IPython.extensions.storemagic", "IPython.core.magics.script"),
-    *("IPython.core.oinspect", "pexpect", "boto3", "psycopg"),
+    "aurora_lab.emulator.controlplane.daemon",
+    "aurora_lab.emulator.controlplane.api.application",
+    "aurora_lab.emulator.controlplane.api.server",
+    "aurora_lab.emulator.client.client",
+    "aurora_lab.emulator.controlplane.lab_api.api",
+    "aurora_lab.emulator.controlplane.rds_api.provider",
+    "aurora_lab.emulator.runtime.embedded",
+    "aurora_lab.emulator.controlplane.interfaces",
+    "aurora_lab.emulator.controlplane.moto.mount",
+    "aurora_lab.emulator.endpoints.signing",
+    "aurora_lab.course.lab",
+    "aurora_lab.grader.kernel_process",
+    "aurora_lab.grader.paced_output",
+    "ipykernel.kernelapp",
+    "ipykernel.debugger",
+    "IPython.core.completerlib",
+    "tornado.platform.asyncio",
+    "IPython.core.debugger",
+    "IPython.extensions.storemagic",
+    "IPython.core.magics.script",
+    "IPython.core.oinspect",
+    "pexpect",
+    "boto3",
+    "psycopg",
 )
 Request = dict[str, Any]
 

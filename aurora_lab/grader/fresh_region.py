@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import tempfile
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -20,8 +19,8 @@ from aurora_lab.emulator.client.cleanup import destroy_temporary_region
 from aurora_lab.emulator.client.environment import activation_change
 from aurora_lab.emulator.client.launchers import configure_shell_clients
 from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
-from aurora_lab.emulator.runtime import ownership, postgis
-from aurora_lab.grader.forked import NOTHING_SHARED, SharedResources
+from aurora_lab.emulator.runtime import postgis
+from aurora_lab.grader.forked import NOTHING_SHARED, SharedResources, temporary_folder
 
 GRADING_SCALE = 100.0
 """The lab clock's scale for grading. Nobody is watching, so AWS's documented durations may pass quickly."""
@@ -65,15 +64,11 @@ def fresh_region(
     scale: float = DEFAULT_SCALE, runtime: str = "auto", shared: SharedResources = NOTHING_SHARED
 ) -> Iterator[FreshRegion]:
     """Start a region with an empty home, and remove it with all its files on exit. Raise client.RegionError."""
-    with tempfile.TemporaryDirectory(
-        prefix=ownership.temp_prefix("run"), ignore_cleanup_errors=True
-    ) as folder:
-        # When we run as root, the database servers' user must be able to traverse this folder.
-        Path(folder).chmod(0o755)
-        home = Home(Path(folder) / "home")
-        workspace = Path(folder) / "work"
+    with temporary_folder("run") as folder:
+        home = Home(folder / "home")
+        workspace = folder / "work"
         workspace.mkdir()
-        default_launcher = shared.region_launcher() or client.launch_subprocess
+        default_launcher = shared.region_launcher()
 
         def launch(
             arguments: Sequence[str], cwd: Path, environment: Mapping[str, str], errors: IO[bytes]
@@ -82,6 +77,6 @@ def fresh_region(
 
         try:
             info = client.start_region(home, runtime, scale, templates=shared.templates, launcher=launch)
-            yield FreshRegion(home, info, workspace, Path(folder))
+            yield FreshRegion(home, info, workspace, folder)
         finally:
             destroy_temporary_region(home)

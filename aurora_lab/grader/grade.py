@@ -10,13 +10,12 @@ import os
 import re
 import signal
 import subprocess
-import tempfile
 import threading
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Any
 
 from aurora_lab.common.environment import PYTHON_COMMAND, internal_environment
 from aurora_lab.common.home import Home
@@ -27,20 +26,18 @@ from aurora_lab.emulator.runtime import ownership
 from aurora_lab.grader.forked import (
     LOAD_POLL_SECONDS,
     NOTHING_SHARED,
+    PYTEST_PLUGINS,
+    ForkedProcess,
     ForkServerError,
     SharedResources,
     fork_program,
+    temporary_folder,
 )
 from aurora_lab.grader.fresh_region import GRADING_SCALE
 from aurora_lab.grader.lesson_info import extra_exercise_ids
 
 NOTEBOOK_TIMEOUT_SECONDS = 900.0
 REPORT_FILE = "report.json"
-
-PYTEST_PLUGINS = ("aurora_lab.course.formats.light_schema", "nbval.plugin", "aurora_lab.course.grade_plugin")
-"""The last item is the entry point name of `plugin.py`."""
-GRADER_MODULES = ("pytest", *PYTEST_PLUGINS, "aurora_lab.grader.notebook")
-"""The modules that the fork server preloads for pytest."""
 STOP_TIMEOUT_SECONDS = 10.0
 """How long an interrupted pytest may take to stop its region."""
 
@@ -126,27 +123,28 @@ class GradeOptions:
     shared: SharedResources = NOTHING_SHARED
 
     def pytest_arguments(self) -> list[str]:
-        arguments = ["--grade", f"--grade-runtime={self.runtime}", f"--grade-scale={self.scale}"]
-        arguments += [f"--grade-sandbox={self.sandbox}", f"--grade-lesson={self.lesson}"]
-        arguments += [f"--grade-until={self.until}", f"--grade-memory={self.memory_mib}"]
-        arguments += [f"--grade-templates={self.shared.templates}"] if self.shared.templates else []
-        arguments += (
-            [f"--grade-forkserver={self.shared.fork_server_socket}"] if self.shared.fork_server_socket else []
-        )
-        arguments += (
-            [f"--nbval-cell-timeout={self.cell_timeout_seconds}"] if self.cell_timeout_seconds else []
-        )
-        arguments += [] if self.use_solutions else ["--grade-without-solutions"]
-        arguments += [f"--grade-patience={self.timeout_factor}", *(["--prove"] if self.prove else [])]
-        return [*arguments, *(["--no-wrong-answers"] if self.prove and not self.try_wrong_answers else [])]
-
-
-def grade_notebook(notebook: Path, options: GradeOptions) -> list[Result]:
-    """Return the result of each exercise, in the lesson's order. Raise GradeError if grading fails."""
-    batch = grade_batch([notebook], options)
-    if not batch.results[0]:
-        raise GradeError(f"{notebook.name} was only partly graded:\n{batch.output[-4000:]}")
-    return batch.results[0]
+        values = {
+            "--grade-runtime": self.runtime,
+            "--grade-scale": self.scale,
+            "--grade-sandbox": self.sandbox,
+            "--grade-lesson": self.lesson,
+            "--grade-until": self.until,
+            "--grade-memory": self.memory_mib,
+            "--grade-templates": self.shared.templates,
+            "--grade-forkserver": self.shared.fork_server_socket,
+            "--grade-patience": self.timeout_factor,
+            "--nbval-cell-timeout": self.cell_timeout_seconds or None,
+        }
+        flags = {
+            "--grade": True,
+            "--grade-without-solutions": not self.use_solutions,
+            "--prove": self.prove,
+            "--no-wrong-answers": self.prove and not self.try_wrong_answers,
+        }
+        return [
+            *(flag for flag, is_set in flags.items() if is_set),
+            *(f"{option}={value}" for option, value in values.items() if value is not None),
+        ]
 
 
 @dataclass(frozen=True, slots=True)
@@ -164,12 +162,7 @@ class BatchResult:
 
 def grade_batch(notebooks: Sequence[Path], options: GradeOptions) -> BatchResult:
     """Grade notebooks sequentially in one process. Raise GradeError if there are no results."""
-    with tempfile.TemporaryDirectory(
-        prefix=ownership.temp_prefix("grade"), ignore_cleanup_errors=True
-    ) as name:
-        folder = Path(name)
-        # When we run as root, the database servers' user must be able to traverse this folder.
-        folder.chmod(0o755)
+    with temporary_folder("grade") as folder:
         report = folder / REPORT_FILE
         copies = [
             _copy_to_new_folder(notebook, folder / str(index)) for index, notebook in enumerate(notebooks)
@@ -194,12 +187,11 @@ def grade_batch(notebooks: Sequence[Path], options: GradeOptions) -> BatchResult
         Result(**{**item, "cells": tuple(item["cells"]), "core": tuple(item["core"])})
         for item in report_data["results"]
     ]
-    results = ([item for item in all_results if item.notebook == str(copy)] for copy in copies)
-    complete_results = tuple(
-        graded if len(graded) == report_data["planned"].get(str(copy)) else []
-        for copy, graded in zip(copies, results, strict=True)
-    )
-    return BatchResult(complete_results, str(report_data["sandbox"]), output)
+    complete_results = []
+    for copy in map(str, copies):
+        results = [item for item in all_results if item.notebook == copy]
+        complete_results.append(results if len(results) == report_data["planned"].get(copy) else [])
+    return BatchResult(tuple(complete_results), str(report_data["sandbox"]), output)
 
 
 def _read_time_factor(folder: Path) -> float:
@@ -232,16 +224,6 @@ class PytestTimeoutError(Exception):
     """pytest timed out and was killed. The message is its output so far."""
 
 
-class _PytestProcess(Protocol):
-    pid: int
-
-    def wait(self, seconds: float) -> int | None:
-        """Return the exit code, or None if it is still running after `seconds`."""
-
-    def kill(self) -> None:
-        """Send SIGKILL to the process."""
-
-
 class _SpawnedPytest:
     """A pytest that was started as a subprocess instead of being forked by the fork server."""
 
@@ -264,6 +246,9 @@ class _SpawnedPytest:
             return self._process.wait(seconds)
         except subprocess.TimeoutExpired:
             return None
+
+
+_PytestProcess = ForkedProcess | _SpawnedPytest
 
 
 def _start_pytest(

@@ -266,7 +266,7 @@ class ExerciseItem(_GradedItem):
         try:
             return self.notebook.run_cells(self.block.below_check)
         except CellAbortedError as error:
-            return [str(error)]
+            return [f"the cells below the check: {error}"]
 
 
 class WrongAnswerItem(_GradedItem):

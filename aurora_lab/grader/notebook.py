@@ -186,6 +186,11 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
             exercise = self.lesson[block.exercise]
             if self.config.option.prove:
                 yield from self._wrong_answer_items(block, exercise)
+            elif any(map(_is_drill, self.unanswered_cells[exercise.id])):
+                # A given drill is a slow demonstration, whose database the exercise's own drill replaces.
+                block.before_answer = [
+                    cell for cell in block.before_answer if cell.role != "given" or not _is_drill(cell)
+                ]
             yield ExerciseItem.from_parent(
                 self,
                 name=f"{exercise.id} {exercise.title}",
@@ -496,6 +501,10 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
                 **transcript,
             }
         )
+
+
+def _is_drill(cell: CodeCell) -> bool:
+    return cell.source.startswith("%%drill")
 
 
 def _given_cells_in(block: ExerciseBlock) -> list[CodeCell]:

@@ -86,9 +86,8 @@ class OperationWaiter:
         return run_check(replace(exercise, check=check), self._view, evidence), is_pending
 
     def _start_timeouts(self) -> tuple[StallTimeout, StallTimeout]:
-        return StallTimeout(STALL_TIMEOUT_SECONDS * self._timeout_factor), StallTimeout(
-            TOTAL_TIMEOUT_SECONDS * self._timeout_factor
-        )
+        factor = self._timeout_factor
+        return StallTimeout(STALL_TIMEOUT_SECONDS * factor), StallTimeout(TOTAL_TIMEOUT_SECONDS * factor)
 
     def _pending_operations(self) -> frozenset[Operation]:
         operations: set[Operation] = set()

@@ -16,7 +16,7 @@ from aurora_lab.cli import context, drill
 from aurora_lab.cli.authoring import build as authoring_build
 from aurora_lab.cli.bench import command as bench
 from aurora_lab.cli.bench import grade as bench_grade
-from aurora_lab.cli.learning import checkpoint, jupyter, points, single_exercise
+from aurora_lab.cli.learning import checkpoint, jupyter, points_cards, single_exercise
 from aurora_lab.cli.learning import open as open_module
 from aurora_lab.cli.main import main
 from aurora_lab.cli.region import aws, console
@@ -122,7 +122,7 @@ def test_points_grades_the_workspaces_notebook_and_prints_html_with_the_total_fi
     notebook = tmp_path / "05_hands_on_psql.ipynb"
     notebook.touch()
     grade = Mock(return_value=[Card(Status.PASS, "an exercise"), Card(Status.INFO, "the total")])
-    monkeypatch.setattr(points, "grade_to_cards", grade)
+    monkeypatch.setattr(points_cards, "grade_to_cards", grade)
     output = run_cli("points", "05", "--workspace", str(tmp_path), "--html").output
     assert grade.call_args.args[0] == notebook
     assert output.index("the total</div>") < output.index("an exercise</div>")

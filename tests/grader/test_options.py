@@ -39,6 +39,14 @@ def test_prove_adds_the_wrong_answers_unless_they_are_switched_off(collect):
     assert any(name.startswith("00.1 wrong: ") for name in names("--prove"))
 
 
+@pytest.mark.parametrize(("options", "drills"), [([], 0), (["--prove"], 1)])
+def test_given_drill_before_an_exercises_own_runs_only_in_a_proof(collect, options, drills):
+    exercise = collect("--grade-lesson", "05", "--grade-until", "05.11", *options)[-1]
+    given = [cell.source for cell in exercise.block.before_answer if cell.role == "given"]
+    assert sum(source.startswith("%%drill") for source in given) == drills
+    assert len(given) > drills
+
+
 def test_lesson_overrides_the_notebooks(collect):
     assert collect("--grade-lesson", "01")[0].name.startswith("01.1")
 

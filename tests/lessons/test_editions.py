@@ -10,7 +10,8 @@ import pytest
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.editions import archive_edition, list_editions, read_solution, select_edition
 from aurora_lab.course.places import CourseError, CoursePaths, find_places
-from aurora_lab.grader.grade import GradeOptions, grade_notebook
+from aurora_lab.grader.grade import GradeOptions
+from support.course.lesson_runs import grade_notebook
 from support.course.lesson_sources import skip_without_mysql
 
 PLACES = find_places()

@@ -16,8 +16,9 @@ from aurora_lab.course.formats.answer_insertion import BASH_MAGIC, BOTO3, CLI, i
 from aurora_lab.course.formats.lesson_source import find_solution
 from aurora_lab.course.places import find_places
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.grader.grade import GradeOptions, grade_notebook
+from aurora_lab.grader.grade import GradeOptions
 from support.console_client import CONFIRMED, ConsoleClient, Page, open_app, text_of
+from support.course.lesson_runs import grade_notebook
 from support.course.lesson_sources import load_source
 from support.course.replay import replay_edited
 from support.live.region import LocalRegion, eventually, start_local_region

@@ -20,9 +20,10 @@ from aurora_lab.course.places import COURSE_ENV_VAR, CoursePaths, first_unfinish
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.emulator.client.environment import activation_change, program_folders
-from aurora_lab.grader.grade import GradeOptions, grade_notebook
+from aurora_lab.grader.grade import GradeOptions
 from aurora_lab.grader.items import BY_CHECKPOINT, NO_ANSWER
 from support.commands import run_command
+from support.course.lesson_runs import grade_notebook
 from support.live.region import LocalRegion, start_local_region
 
 TIMEOUT_SECONDS = 180.0

@@ -22,8 +22,8 @@ from click.testing import CliRunner
 from playwright.sync_api import expect
 
 from aurora_lab.cli.authoring.handout import write_handout
-from aurora_lab.cli.learning import points
-from aurora_lab.cli.learning.points import _reword_shell_error
+from aurora_lab.cli.learning import points_cards
+from aurora_lab.cli.learning.points_cards import _reword_shell_error
 from aurora_lab.cli.main import main
 from aurora_lab.common.home import Home
 from aurora_lab.course.display.cards import Status
@@ -349,7 +349,7 @@ def test_points_button_saves_notebook_shows_cards_and_cancels_on_close(
 def test_total_is_the_core_with_the_extras_beside_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, solved: int, title: str, status: Status
 ) -> None:
-    monkeypatch.setattr(points, "_grade_copy", lambda *_: make_results("01", solved))
+    monkeypatch.setattr(points_cards, "_grade_copy", lambda *_: make_results("01", solved))
     path = write_answered_notebook(tmp_path, "01", {"01.1": "answer = 1"})
-    total = points.grade_to_cards(path, PLACES, ())[-1]
+    total = points_cards.grade_to_cards(path, PLACES, ())[-1]
     assert (total.title, total.status) == (f"{path.name} would get {title}.", status)

@@ -30,4 +30,10 @@ def grade_lesson(
             # A pytest from the fork server would ignore that variable.
             patch.setattr(grade, "run_pytest", lambda *arguments: run_pytest(*arguments[:-1], server=None))
         notebook = notebook or find_places().solved_notebook_path(lesson)
-        return grade.grade_notebook(notebook, replace(OPTIONS, **options))
+        return grade_notebook(notebook, replace(OPTIONS, **options))
+
+
+def grade_notebook(notebook: Path, options: grade.GradeOptions) -> list[grade.Result]:
+    batch = grade.grade_batch([notebook], options)
+    assert batch.results[0], f"{notebook.name} was only partly graded:\n{batch.output[-4000:]}"
+    return batch.results[0]
