@@ -8,11 +8,20 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
+from operator import itemgetter
 from typing import Any, ClassVar, cast
 
-from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.errors import (
+    aws_error,
+    invalid_parameter_combination,
+    invalid_parameter_value,
+)
 from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
-from aurora_lab.emulator.controlplane.clusters.documents import get_cluster, require_cluster_available
+from aurora_lab.emulator.controlplane.clusters.documents import (
+    DEFAULT_AUTO_PAUSE_SECONDS,
+    get_cluster,
+    require_cluster_available,
+)
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.schema.documents import (
     BRANCH,
@@ -26,19 +35,16 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     is_branch_cluster,
 )
 from aurora_lab.emulator.controlplane.schema.shapes import Tag
+from aurora_lab.emulator.controlplane.simple_resources.instance_classes import SERVERLESS_CLASS
 from aurora_lab.emulator.controlplane.simple_resources.tags import list_tags, store_initial_tags
 from aurora_lab.emulator.controlplane.state.arns import parse_arn
-from aurora_lab.emulator.controlplane.state.common import (
-    Filters,
-    apply_filters,
-    invalid_parameter_combination,
-    invalid_parameter_value,
-    public_fields,
-)
+from aurora_lab.emulator.controlplane.state.common import Filters, apply_filters, public_fields
 from aurora_lab.emulator.controlplane.state.component import Actions, ReconcilingComponent
+from aurora_lab.emulator.controlplane.state.databases import find_writer
 from aurora_lab.emulator.controlplane.state.global_databases import find_global_database
 from aurora_lab.emulator.controlplane.state.identity import LOWERCASE_ALNUM, random_id
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.state.statuses import FAILED_STATUSES
 from aurora_lab.emulator.controlplane.state.validation import require_not_replica
 from aurora_lab.emulator.controlplane.store import pick_fields
 
@@ -60,8 +66,6 @@ FIELDS_FROM_CLUSTER = (
 BUSY_POLL_SECONDS = 0.1
 POLL_SECONDS = 5.0
 
-FAILED_STATUSES = ("failed", "incompatible-restore")
-SERVERLESS_CLASS = "db.serverless"
 
 BRANCH_NAME_PATTERN = re.compile(r"[A-Za-z][A-Za-z0-9-]{0,62}")
 MIN_MAJOR_VERSION = 17
@@ -73,7 +77,6 @@ DAY_SECONDS = 86_400
 MAX_CAPACITY_BOUNDS = (1.0, 64.0)
 DEFAULT_MAX_CAPACITY = 16.0
 AUTO_PAUSE_RANGE = range(300, DAY_SECONDS + 1)
-DEFAULT_AUTO_PAUSE_SECONDS = 300
 
 PRODUCT = "Aurora"
 CREATE_BRANCH = RequestRules(
@@ -224,11 +227,9 @@ class BranchController(ReconcilingComponent):
             )
 
     def _set_status(self, branch: Branch, status: str) -> None:
-        def change(item: Branch) -> None:
-            item["Status"] = status
-
-        self.region.update_document(BRANCH, branch["BranchResourceId"], change)
-        self.region.publish_changes()
+        self.region.update_document(
+            BRANCH, branch["BranchResourceId"], lambda item: item.update({"Status": status})
+        )
 
 
 class BranchActions(Actions):
@@ -312,7 +313,7 @@ class BranchActions(Actions):
                         item["RootArn"].rpartition(":")[2],
                     ],
                     "source-branch": lambda item: [item["SourceArn"], names.get(item["SourceArn"])],
-                    "status": lambda item: item["Status"],
+                    "status": itemgetter("Status"),
                 },
             )
         }
@@ -358,7 +359,7 @@ class BranchActions(Actions):
         else:
             require_not_replica(cluster, "A branch")
             require_cluster_available(cluster)
-            writer = region.store.get(INSTANCE, cluster["_lab"]["writer"] or "")
+            writer = find_writer(region.store, cluster)
             if writer is None or writer["DBInstanceStatus"] != "available":
                 raise aws_error(
                     "InvalidDBClusterStateFault", f"The writer DB instance of {name} must be available."

@@ -6,7 +6,6 @@ other, and `secrets_manager.py` exposes its current value as a secret.
 
 from __future__ import annotations
 
-import secrets
 import string
 import uuid
 from collections.abc import Mapping
@@ -14,18 +13,18 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Any, ClassVar
 
-from aurora_lab.emulator.controlplane.api.errors import AwsError
+from aurora_lab.emulator.controlplane.api.errors import AwsError, invalid_parameter_combination
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, Cluster
 from aurora_lab.emulator.controlplane.schema.shapes import MasterUserSecret
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
-from aurora_lab.emulator.controlplane.state.common import invalid_parameter_combination
 from aurora_lab.emulator.controlplane.state.component import ReconcilingComponent
 from aurora_lab.emulator.controlplane.state.global_databases import find_global_database
+from aurora_lab.emulator.controlplane.state.identity import random_id
 from aurora_lab.emulator.controlplane.state.kms_keys import (
     AWS_MANAGED_SECRETS_KEY,
     default_kms_key_arn,
     find_kms_key,
-    resolve_kms_key_param,
+    resolve_kms_key,
 )
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 
@@ -67,13 +66,13 @@ class ManagedSecret:
 
 
 def generate_password() -> str:
-    return "".join(secrets.choice(PASSWORD_CHARACTERS) for _ in range(GENERATED_PASSWORD_LENGTH))
+    return random_id(GENERATED_PASSWORD_LENGTH, PASSWORD_CHARACTERS)
 
 
 def new_master_user_secret(region: RegionState, key: str | None) -> MasterUserSecret:
     """Return the `MasterUserSecret` field for a new secret. Raises KMSKeyNotAccessibleFault."""
     region_and_account = f"{region.name}:{region.account}"
-    suffix = "".join(secrets.choice(string.ascii_letters) for _ in range(6))
+    suffix = random_id(6, string.ascii_letters)
     return {
         "SecretArn": f"arn:aws:secretsmanager:{region_and_account}:secret:rds!cluster-{uuid.uuid4()}-{suffix}",
         "KmsKeyId": _resolve_key_arn(region, key),
@@ -82,9 +81,7 @@ def new_master_user_secret(region: RegionState, key: str | None) -> MasterUserSe
 
 def _resolve_key_arn(region: RegionState, key: str | None) -> str:
     """Return the ARN of `key`, or of the default key. Raises KMSKeyNotAccessibleFault."""
-    params: dict[str, Any] = {"KmsKeyId": key}
-    resolve_kms_key_param(region, params)
-    return str(params["KmsKeyId"] or default_kms_key_arn(region, AWS_MANAGED_SECRETS_KEY))
+    return resolve_kms_key(region, key) if key else default_kms_key_arn(region, AWS_MANAGED_SECRETS_KEY)
 
 
 def _current_key_arn(region: RegionState, cluster: Cluster) -> str:
@@ -100,16 +97,19 @@ def secret_status(cluster: Cluster) -> str:
     return "rotating" if cluster["_lab"].get("new_password") else "active"
 
 
+def request_master_password(cluster: Cluster, password: str) -> None:
+    cluster["_lab"]["new_password"] = password
+    cluster["PendingModifiedValues"]["MasterUserPassword"] = "****"
+    cluster["Status"] = "modifying"
+
+
 def begin_password_rotation(cluster: Cluster) -> None:
     """Put a new password in the cluster's document, for its controller to apply.
 
     Call this in a transaction, then store the document and wake the controller.
     """
-    private = cluster["_lab"]
-    private["new_password"] = generate_password()
-    private["rotated_at"] = iso_timestamp()
-    cluster["PendingModifiedValues"]["MasterUserPassword"] = "****"
-    cluster["Status"] = "modifying"
+    request_master_password(cluster, generate_password())
+    cluster["_lab"]["rotated_at"] = iso_timestamp()
 
 
 def list_managed_secrets(region: RegionState) -> list[ManagedSecret]:
@@ -117,8 +117,7 @@ def list_managed_secrets(region: RegionState) -> list[ManagedSecret]:
 
 
 def next_rotation_time(region: RegionState, secret: ManagedSecret) -> datetime:
-    interval = region.clock.to_real_seconds(timedelta(days=secret.rotation_days).total_seconds())
-    return secret.rotated_at + timedelta(seconds=interval)
+    return secret.rotated_at + timedelta(days=secret.rotation_days) / region.clock.scale
 
 
 def _build_managed_secret(cluster: Cluster) -> ManagedSecret:

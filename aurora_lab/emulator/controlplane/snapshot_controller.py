@@ -23,8 +23,12 @@ from typing import ClassVar, Generic
 
 from aurora_lab.common.home_layout import list_resource_folders
 from aurora_lab.emulator.controlplane.controllers.failures import describe_failure
-from aurora_lab.emulator.controlplane.schema.documents import TAGS
-from aurora_lab.emulator.controlplane.snapshots import IN_PROGRESS_STATUSES, S, SnapshotKind
+from aurora_lab.emulator.controlplane.snapshots import (
+    IN_PROGRESS_STATUSES,
+    S,
+    SnapshotKind,
+    delete_snapshot_document,
+)
 from aurora_lab.emulator.controlplane.state.component import ReconcilingComponent
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.retry_limit import RetryLimit
@@ -126,9 +130,7 @@ class BaseSnapshotController(ReconcilingComponent, Generic[S]):
         for item in self.list_automated(resource_id):
             is_deletable = item["Status"] != "creating" or before == float("inf")
             if item["_lab"]["at"] < before and is_deletable:
-                with self.region.store.transaction():
-                    self.region.store.delete(self.kind.store_kind, self.kind.name(item))
-                    self.region.store.delete(TAGS, self.kind.arn(item))
+                delete_snapshot_document(self.region, self.kind, item)
 
     def remove_stale_folders(self, owned: Mapping[str, Collection[str]]) -> None:
         """Remove folders that no resource owns. A killed region can leave such folders behind.

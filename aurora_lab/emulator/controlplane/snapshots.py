@@ -4,24 +4,36 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from operator import itemgetter
 from typing import Any, Final, Generic, TypeVar
 
-from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
-from aurora_lab.emulator.controlplane.api.long_polling import long_poll
-from aurora_lab.emulator.controlplane.controllers.scheduling import WAITER_HOLD_SECONDS
+from aurora_lab.emulator.controlplane.api.errors import (
+    AwsError,
+    aws_error,
+    invalid_parameter_combination,
+    invalid_parameter_value,
+)
+from aurora_lab.emulator.controlplane.controllers.scheduling import hold_waiter
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER_SNAPSHOT,
     INSTANCE_SNAPSHOT,
+    TAGS,
     ClusterSnapshot,
     InstanceSnapshot,
 )
 from aurora_lab.emulator.controlplane.schema.shapes import Tag
 from aurora_lab.emulator.controlplane.simple_resources.tags import list_tags, store_initial_tags
-from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
-from aurora_lab.emulator.controlplane.state.common import QUOTAS, Filters, apply_filters, public_fields
+from aurora_lab.emulator.controlplane.state.common import (
+    QUOTAS,
+    Filters,
+    apply_filters,
+    public_fields,
+    select_by_fields,
+)
 from aurora_lab.emulator.controlplane.state.kms_keys import is_aws_managed_key
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.state.validation import validate_choice
 from aurora_lab.emulator.controlplane.store import Kind
 
 S = TypeVar("S", ClusterSnapshot, InstanceSnapshot)
@@ -47,6 +59,7 @@ class SnapshotKind(Generic[S]):
     """The prefix of the API's names for its cluster or instance."""
     owner_arn_kind: str
     owner_id_field: str
+    owner_filter: str
     encrypted_field: str
     not_found_message: str
     exists_message: str
@@ -75,6 +88,7 @@ CLUSTER_SNAPSHOT_KIND: Final = SnapshotKind(
     owner_api_prefix="DBCluster",
     owner_arn_kind="cluster",
     owner_id_field="DbClusterResourceId",
+    owner_filter="db-cluster-id",
     encrypted_field="StorageEncrypted",
     not_found_message="DBClusterSnapshot not found: {name}",
     exists_message="Cannot create the cluster snapshot because one with the identifier {name} already exists.",
@@ -91,6 +105,7 @@ INSTANCE_SNAPSHOT_KIND: Final = SnapshotKind(
     owner_api_prefix="DBInstance",
     owner_arn_kind="db",
     owner_id_field="DbiResourceId",
+    owner_filter="db-instance-id",
     encrypted_field="Encrypted",
     not_found_message="DBSnapshot {name} not found.",
     exists_message="Cannot create the snapshot because a snapshot with the identifier {name} already exists.",
@@ -142,6 +157,18 @@ def require_snapshot_status(kind: SnapshotKind[S], snapshot: S, *statuses: str) 
         )
 
 
+def require_available_snapshot(region: RegionState, kind: SnapshotKind[S], identifier: str) -> S:
+    snapshot = require_snapshot(region, kind, identifier)
+    require_snapshot_status(kind, snapshot, "available")
+    return snapshot
+
+
+def delete_snapshot_document(region: RegionState, kind: SnapshotKind[S], snapshot: S) -> None:
+    with region.store.transaction():
+        region.store.delete(kind.store_kind, kind.name(snapshot))
+        region.store.delete(TAGS, kind.arn(snapshot))
+
+
 def format_snapshot(region: RegionState, kind: SnapshotKind[S], snapshot: S) -> dict[str, Any]:
     return {**public_fields(snapshot), "TagList": list_tags(region, kind.arn(snapshot))}
 
@@ -162,13 +189,10 @@ def describe_snapshots(
     A call from an AWS waiter is long-polled: the response is delayed while any of them is being created or copied.
     """
     if owner is not None and identifier is not None:
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             f"{kind.owner_api_prefix}Identifier cannot be used together with {kind.api_prefix}Identifier."
         )
-    if snapshot_type not in (None, *SNAPSHOT_TYPES):
-        raise rules.invalid_parameter_value(
-            f"Invalid snapshot type {snapshot_type}: it must be one of {', '.join(SNAPSHOT_TYPES)}."
-        )
+    validate_choice("snapshot type", snapshot_type, SNAPSHOT_TYPES)
     criteria = {
         f"{kind.owner_api_prefix}Identifier": resolve_resource_name(region, kind.owner_arn_kind, owner)
         if owner is not None
@@ -183,21 +207,12 @@ def describe_snapshots(
             if snapshot_type is None and items[0]["SnapshotType"] == "automated":
                 # An automated snapshot is found by name only if the type is given too.
                 raise kind.not_found_error(identifier)
-        for field, value in criteria.items():
-            if value is not None:
-                items = [item for item in items if str(item.get(field)).lower() == value.lower()]
+        items = select_by_fields(items, criteria)
         if snapshot_type is not None:
             items = [item for item in items if _has_snapshot_type(item, snapshot_type)]
         return apply_filters(items, filters, {**_common_filters(kind), **extra_filters})
 
-    def all_stable() -> bool:
-        try:
-            return all(item["Status"] not in IN_PROGRESS_STATUSES for item in find_matches())
-        except AwsError:
-            return True  # The call itself reports the error.
-
-    long_poll(all_stable, region.changed, WAITER_HOLD_SECONDS)
-    return find_matches()
+    return hold_waiter(region, find_matches, lambda item: item["Status"] not in IN_PROGRESS_STATUSES)
 
 
 def _common_filters(kind: SnapshotKind[S]) -> dict[str, Callable[[S], Any]]:
@@ -205,16 +220,11 @@ def _common_filters(kind: SnapshotKind[S]) -> dict[str, Callable[[S], Any]]:
         name = str(item.get(f"{kind.owner_api_prefix}Identifier"))
         return [name, f"{kind.arn(item).split(f':{kind.arn_kind}:')[0]}:{kind.owner_arn_kind}:{name}"]
 
-    owner_prefix, snapshot_prefix = (
-        ("db-cluster", "db-cluster-snapshot")
-        if kind.owner_api_prefix == "DBCluster"
-        else ("db-instance", "db-snapshot")
-    )
     return {
-        f"{owner_prefix}-id": owner,
-        f"{snapshot_prefix}-id": kind.name,
-        "snapshot-type": lambda item: item["SnapshotType"],
-        "engine": lambda item: item["Engine"],
+        kind.owner_filter: owner,
+        f"db-{kind.arn_kind}-id": kind.name,
+        "snapshot-type": itemgetter("SnapshotType"),
+        "engine": itemgetter("Engine"),
     }
 
 
@@ -242,20 +252,19 @@ def modify_snapshot_sharing(
 ) -> dict[str, Any]:
     """Change the accounts that a manual snapshot is shared with (FACTS 11.6). The lab has no other accounts."""
     if attribute != "restore":
-        raise rules.invalid_parameter_value(f"Invalid attribute name {attribute}: it must be restore.")
+        raise invalid_parameter_value(f"Invalid attribute name {attribute}: it must be restore.")
     for account in (*(to_add or ()), *(to_remove or ())):
         if account != "all" and not (len(account) == 12 and account.isdigit()):
-            raise rules.invalid_parameter_value(f"Invalid account {account}: it must be 12 digits, or all.")
+            raise invalid_parameter_value(f"Invalid account {account}: it must be 12 digits, or all.")
     with region.store.transaction():
-        snapshot = require_snapshot(region, kind, identifier)
+        snapshot = require_available_snapshot(region, kind, identifier)
         name = kind.name(snapshot)
-        require_snapshot_status(kind, snapshot, "available")
         if snapshot["SnapshotType"] != "manual":
             raise kind.invalid_state_error(kind.automated_share_message.format(name=name))
         if to_add and is_aws_managed_key(str(snapshot.get("KmsKeyId", ""))):
             raise kind.invalid_state_error(kind.managed_key_share_message.format(name=name))
         if "all" in (to_add or ()) and snapshot.get(kind.encrypted_field):
-            raise rules.invalid_parameter_value("An encrypted snapshot cannot be public.")
+            raise invalid_parameter_value("An encrypted snapshot cannot be public.")
         shared = (set(snapshot["_lab"]["shared_with"]) | set(to_add or ())) - set(to_remove or ())
         if len(shared) > MAX_SHARED_ACCOUNTS:
             raise aws_error(

@@ -3,9 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from operator import itemgetter
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
+from aurora_lab.emulator.controlplane.api.errors import (
+    AwsError,
+    aws_error,
+    invalid_parameter_combination,
+    invalid_parameter_value,
+)
 from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
 from aurora_lab.emulator.controlplane.blue_green.controller import BlueGreenController, invalid_state_error
 from aurora_lab.emulator.controlplane.blue_green.documents import (
@@ -21,17 +27,13 @@ from aurora_lab.emulator.controlplane.clusters.documents import (
     require_cluster_available,
 )
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
-from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, Cluster, uses_or_awaits_gateway
+from aurora_lab.emulator.controlplane.schema.documents import Cluster, uses_or_awaits_gateway
 from aurora_lab.emulator.controlplane.schema.shapes import Tag
 from aurora_lab.emulator.controlplane.simple_resources.tags import delete_all_tags, store_initial_tags
 from aurora_lab.emulator.controlplane.state.arns import parse_arn
-from aurora_lab.emulator.controlplane.state.common import (
-    Filters,
-    apply_filters,
-    invalid_parameter_combination,
-    invalid_parameter_value,
-)
+from aurora_lab.emulator.controlplane.state.common import Filters, apply_filters
 from aurora_lab.emulator.controlplane.state.component import Actions
+from aurora_lab.emulator.controlplane.state.databases import find_writer
 from aurora_lab.emulator.controlplane.state.deployments import BLUE_GREEN
 from aurora_lab.emulator.controlplane.state.global_databases import find_global_database
 from aurora_lab.emulator.controlplane.state.validation import require_not_replica
@@ -119,8 +121,8 @@ class BlueGreenActions(Actions):
             [format_deployment(region, item) for item in deployments],
             Filters,
             {
-                "blue-green-deployment-identifier": lambda item: item["BlueGreenDeploymentIdentifier"],
-                "blue-green-deployment-name": lambda item: item["BlueGreenDeploymentName"],
+                "blue-green-deployment-identifier": itemgetter("BlueGreenDeploymentIdentifier"),
+                "blue-green-deployment-name": itemgetter("BlueGreenDeploymentName"),
                 "source": lambda item: item.get("Source"),
                 "target": lambda item: item.get("Target"),
             },
@@ -199,7 +201,7 @@ class BlueGreenActions(Actions):
             )
         if "MasterUserSecret" in cluster:
             raise _unsupported_source_error(cluster, "its master password is managed by Secrets Manager")
-        writer = region.store.get(INSTANCE, cluster["_lab"]["writer"] or "")
+        writer = find_writer(region.store, cluster)
         if writer is None:
             raise _unsupported_source_error(cluster, "it has no DB instance")
         if writer["_lab"].get("parameters", {}).get("wal_level") != "logical":

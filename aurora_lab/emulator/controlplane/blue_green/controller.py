@@ -8,13 +8,13 @@ from collections.abc import Mapping
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
 from aurora_lab.emulator.controlplane.blue_green.documents import (
     SWITCHABLE_STATUSES,
-    blue_and_green_names,
     deployment_id,
+    emit_deployment_event,
     get_deployment,
+    set_deployment_status,
 )
 from aurora_lab.emulator.controlplane.state.component import ReconcilingComponent
 from aurora_lab.emulator.controlplane.state.deployments import BLUE_GREEN, Deployment
-from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.retry_limit import RetryLimit
 from aurora_lab.emulator.endpoints.dns import Record
@@ -46,13 +46,10 @@ class BlueGreenController(ReconcilingComponent):
             deployment = get_deployment(region, identifier)
             if deployment["Status"] not in SWITCHABLE_STATUSES:
                 raise invalid_state_error(deployment)
-            deployment["Status"] = "SWITCHOVER_IN_PROGRESS"
-            deployment.pop("StatusDetails", None)
+            set_deployment_status(deployment, "SWITCHOVER_IN_PROGRESS")
             deployment["_lab"]["switchover"] = {"since": time.time(), "seconds": timeout_seconds}
             region.store.put(BLUE_GREEN, deployment_id(deployment), deployment)
-        emit_rds_event(
-            region, "RDS-EVENT-0247", deployment_id(deployment), **blue_and_green_names(region, deployment)
-        )
+        emit_deployment_event(region, "RDS-EVENT-0247", deployment)
         self.wake()
         return deployment
 

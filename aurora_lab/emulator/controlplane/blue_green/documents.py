@@ -8,6 +8,7 @@ from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE,
 from aurora_lab.emulator.controlplane.simple_resources.tags import list_tags
 from aurora_lab.emulator.controlplane.state.common import public_fields, require_document
 from aurora_lab.emulator.controlplane.state.deployments import BLUE_GREEN, Deployment
+from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.identity import LOWERCASE_ALNUM, random_id
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, mutable_copy
@@ -43,7 +44,6 @@ def build_deployment(region: RegionState, name: str, blue: Cluster, green_spec: 
 def format_deployment(region: RegionState, deployment: Deployment) -> dict[str, Any]:
     """Return a deployment in the API's format, with the current ARNs of its members."""
     private = deployment["_lab"]
-    status = deployment["Status"]
     clusters = {item["DbClusterResourceId"]: item["DBClusterArn"] for item in region.store.all(CLUSTER)}
     instances = {item["DbiResourceId"]: item["DBInstanceArn"] for item in region.store.all(INSTANCE)}
     arns = clusters | instances
@@ -51,8 +51,12 @@ def format_deployment(region: RegionState, deployment: Deployment) -> dict[str, 
     for blue, green in {private["blue"]: private["green"], **private["pairs"]}.items():
         source = arns.get(blue)
         target = arns.get(green or "")
-        missing = "MISSING_SOURCE" if source is None else "MISSING_TARGET" if green and not target else None
-        detail = {"SourceMember": source, "TargetMember": target, "Status": missing or _member_status(status)}
+        member_status = _member_status(deployment["Status"])
+        if source is None:
+            member_status = "MISSING_SOURCE"
+        elif green and not target:
+            member_status = "MISSING_TARGET"
+        detail = {"SourceMember": source, "TargetMember": target, "Status": member_status}
         details.append({name: value for name, value in detail.items() if value})
     members = {"Source": arns.get(private["blue"]), "Target": arns.get(private["green"] or "")}
     return {
@@ -86,13 +90,20 @@ def blue_and_green_clusters(
     return load_cluster(region, private["blue"]), load_cluster(region, private["green"])
 
 
-def blue_and_green_names(region: RegionState, deployment: Deployment) -> dict[str, str]:
-    """Return the identifiers of the blue and the green cluster, for event messages."""
-    blue, green = blue_and_green_clusters(region, deployment)
-    return {
-        "blue": blue["DBClusterIdentifier"] if blue else "?",
-        "green": green["DBClusterIdentifier"] if green else "?",
-    }
+def emit_deployment_event(region: RegionState, event_id: str, deployment: Deployment, **values: str) -> None:
+    """Emit an event of the deployment. `blue` and `green` in its text default to the clusters' current names."""
+    for color, cluster in zip(("blue", "green"), blue_and_green_clusters(region, deployment), strict=True):
+        values.setdefault(color, cluster["DBClusterIdentifier"] if cluster else "?")
+    emit_rds_event(region, event_id, deployment_id(deployment), **values)
+
+
+def set_deployment_status(deployment: Deployment, status: str, details: str = "") -> None:
+    """Set the status and its details, and drop the record of any switchover."""
+    deployment["Status"] = status
+    deployment.pop("StatusDetails", None)
+    if details:
+        deployment["StatusDetails"] = details
+    deployment["_lab"].pop("switchover", None)
 
 
 def deployment_id(deployment: Deployment) -> str:

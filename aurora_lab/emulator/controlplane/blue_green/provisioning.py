@@ -25,6 +25,7 @@ from aurora_lab.emulator.controlplane.clusters.actions import ClusterActions
 from aurora_lab.emulator.controlplane.clusters.controller import get_cluster_controller
 from aurora_lab.emulator.controlplane.clusters.documents import load_cluster_instances
 from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions
+from aurora_lab.emulator.controlplane.clusters.monitoring import INHERITED_MONITORING_FIELDS
 from aurora_lab.emulator.controlplane.clusters.restores import CLONE, ClusterRestoreActions
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE, Cluster, Instance
 from aurora_lab.emulator.controlplane.simple_resources.subnets import subnet_group_name, usable_zones
@@ -35,24 +36,17 @@ from aurora_lab.emulator.controlplane.simple_resources.tags import (
 )
 from aurora_lab.emulator.controlplane.state import logical_replication as subscriptions
 from aurora_lab.emulator.controlplane.state.common import major_version
+from aurora_lab.emulator.controlplane.state.databases import is_reader
 from aurora_lab.emulator.controlplane.state.deployments import BLUE_GREEN, Deployment
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.state.statuses import FAILED_STATUSES
 from aurora_lab.emulator.controlplane.store import pick_fields
 from aurora_lab.emulator.dataplane import logical_replication as logical_copy
 from aurora_lab.emulator.dataplane.logical_replication import LogicalReplication
 from aurora_lab.emulator.dataplane.postgresql_plane import as_postgresql_plane
 from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
 
-FAILED_STATUSES = ("failed", "incompatible-restore")
-
-_MONITORING_FIELDS: Final = (
-    "DatabaseInsightsMode",
-    "MonitoringInterval",
-    "MonitoringRoleArn",
-    "PerformanceInsightsEnabled",
-    "PerformanceInsightsKMSKeyId",
-    "PerformanceInsightsRetentionPeriod",
-)
+_MONITORING_FIELDS: Final = ("DatabaseInsightsMode", *INHERITED_MONITORING_FIELDS)
 COPIED_CLUSTER_FIELDS: Final = (
     *_MONITORING_FIELDS,
     "AutoMinorVersionUpgrade",
@@ -91,11 +85,7 @@ class ClusterApi(ClusterRestoreActions, ClusterActions, InstanceActions):
 def create_green_cluster(region: RegionState, deployment: Deployment, blue: Cluster) -> bool:
     """Clone the blue cluster and create the clone's writer."""
     private = deployment["_lab"]
-    api = ClusterApi(region)
-    green = load_cluster(region, private["green"])
-    if green is None and private["green"] is not None:
-        raise ProvisioningError("the green cluster was deleted")
-    if green is None:
+    if private["green"] is None:
         blue_replication = build_logical_replication(region, deployment, blue, blue)
         if other_replication := blue_replication.list_other_slots_and_subscriptions():
             raise ProvisioningError(
@@ -111,7 +101,7 @@ def create_green_cluster(region: RegionState, deployment: Deployment, blue: Clus
         fingerprints = blue_replication.unreplicated_fingerprints()
         name = f"{blue['DBClusterIdentifier']}-{private['suffix']}"
         if region.store.get(CLUSTER, name) is None:
-            api.restore_db_cluster_to_point_in_time(
+            ClusterApi(region).restore_db_cluster_to_point_in_time(
                 DBClusterIdentifier=name,
                 SourceDBClusterIdentifier=blue["DBClusterIdentifier"],
                 RestoreType=CLONE,
@@ -126,6 +116,7 @@ def create_green_cluster(region: RegionState, deployment: Deployment, blue: Clus
             region, deployment, green=clone["DbClusterResourceId"], marks=fingerprints
         )
         return False
+    green = _require_green(region, deployment)
     if green["Status"] in FAILED_STATUSES:
         raise ProvisioningError(
             f"the blue cluster could not be cloned: see the events of {green['DBClusterIdentifier']} for the "
@@ -133,14 +124,9 @@ def create_green_cluster(region: RegionState, deployment: Deployment, blue: Clus
         )
     if green["Status"] != "available":
         return False
-    writer = blue["_lab"]["writer"]
     if not load_cluster_instances(region, green):
-        _add_green_instances(
-            region,
-            deployment,
-            green,
-            [item for item in load_cluster_instances(region, blue) if _instance_name(item) == writer],
-        )
+        writers = [item for item in load_cluster_instances(region, blue) if not is_reader(blue, item)]
+        _add_green_instances(region, deployment, green, writers)
     if not _all_instances_available(region, green):
         return False
     if "position" not in private:
@@ -153,10 +139,8 @@ def create_green_cluster(region: RegionState, deployment: Deployment, blue: Clus
 def upgrade_green_cluster(region: RegionState, deployment: Deployment, _blue: Cluster) -> bool:
     """Upgrade the clone to the target version. Raises ProvisioningError if that fails."""
     private = deployment["_lab"]
-    green = load_cluster(region, private["green"])
+    green = _require_green(region, deployment)
     green_spec = private["wanted"]
-    if green is None:
-        raise ProvisioningError("the green cluster was deleted")
     if green["Status"] != "available" or not _all_instances_available(region, green):
         return False
     if green["EngineVersion"] == green_spec["EngineVersion"]:
@@ -166,7 +150,7 @@ def upgrade_green_cluster(region: RegionState, deployment: Deployment, _blue: Cl
             f"the green cluster could not be upgraded to {green_spec['EngineVersion']}: see the events of "
             f"{green['DBClusterIdentifier']} for the reason"
         )
-    params = {name: value for name, value in green_spec["groups"].items() if value is not None}
+    params = pick_fields(green_spec["groups"], green_spec["groups"])
     ClusterApi(region).modify_db_cluster(
         DBClusterIdentifier=green["DBClusterIdentifier"],
         ApplyImmediately=True,
@@ -179,9 +163,7 @@ def upgrade_green_cluster(region: RegionState, deployment: Deployment, _blue: Cl
 def replicate_and_add_readers(region: RegionState, deployment: Deployment, blue: Cluster) -> bool:
     """Start logical replication, and create the remaining green instances."""
     private = deployment["_lab"]
-    green = load_cluster(region, private["green"])
-    if green is None:
-        raise ProvisioningError("the green cluster was deleted")
+    green = _require_green(region, deployment)
     if not _all_instances_available(region, green):
         return False
     if not private.get("follows_blue"):
@@ -250,13 +232,12 @@ def _add_green_instances(
 ) -> None:
     """Create a counterpart in the green cluster for each of `blue_instances`."""
     private = deployment["_lab"]
-    api = ClusterApi(region)
     pairs = dict(private["pairs"])
     for blue_instance in blue_instances:
-        name = f"{_instance_name(blue_instance)}-{private['suffix']}"
+        name = f"{blue_instance['DBInstanceIdentifier']}-{private['suffix']}"
         zone = blue_instance["AvailabilityZone"]
         if region.store.get(INSTANCE, name) is None:
-            api.create_db_instance(
+            ClusterApi(region).create_db_instance(
                 DBInstanceIdentifier=name,
                 DBInstanceClass=blue_instance["DBInstanceClass"],
                 Engine=blue_instance["Engine"],
@@ -292,12 +273,17 @@ def _all_instances_available(region: RegionState, cluster: Cluster) -> bool:
     instances = load_cluster_instances(region, cluster)
     for instance in instances:
         if instance["DBInstanceStatus"] in FAILED_STATUSES:
-            raise ProvisioningError(f"{_instance_name(instance)} could not be created: see its events")
+            raise ProvisioningError(
+                f"{instance['DBInstanceIdentifier']} could not be created: see its events"
+            )
     return bool(instances) and all(item["DBInstanceStatus"] == "available" for item in instances)
 
 
-def _instance_name(instance: Instance) -> str:
-    return str(instance["DBInstanceIdentifier"])
+def _require_green(region: RegionState, deployment: Deployment) -> Cluster:
+    green = load_cluster(region, deployment["_lab"]["green"])
+    if green is None:
+        raise ProvisioningError("the green cluster was deleted")
+    return green
 
 
 def copy_cluster_settings(green: Cluster, blue: Cluster, database_count: int) -> None:

@@ -19,9 +19,10 @@ from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.blue_green.documents import (
     SWITCHABLE_STATUSES,
     blue_and_green_clusters,
-    blue_and_green_names,
     deployment_id,
+    emit_deployment_event,
     load_cluster,
+    set_deployment_status,
 )
 from aurora_lab.emulator.controlplane.blue_green.provisioning import (
     TASK_FUNCTIONS,
@@ -40,8 +41,9 @@ from aurora_lab.emulator.controlplane.clusters.deletion import ClusterDeletionAc
 from aurora_lab.emulator.controlplane.clusters.documents import load_cluster_instances
 from aurora_lab.emulator.controlplane.controllers.failures import describe_failure
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, Cluster
+from aurora_lab.emulator.controlplane.state.databases import is_reader
 from aurora_lab.emulator.controlplane.state.deployments import BLUE_GREEN, Deployment
-from aurora_lab.emulator.controlplane.state.events import DEPLOYMENT_SOURCE, emit_rds_event
+from aurora_lab.emulator.controlplane.state.events import DEPLOYMENT_SOURCE
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.retry_limit import RetryLimit
 from aurora_lab.emulator.dataplane import logical_replication as logical_copy
@@ -99,22 +101,18 @@ class DeploymentSteps:
             if task is not None:
                 self._set_task_status(deployment, task["Name"], "FAILED")
             self._set_status(deployment, "INVALID_CONFIGURATION", reason)
-            emit_rds_event(self.region, "RDS-EVENT-0245", deployment_id(deployment), reason=reason)
+            emit_deployment_event(self.region, "RDS-EVENT-0245", deployment, reason=reason)
             return
         self._set_status(deployment, "AVAILABLE")
-        emit_rds_event(self.region, "RDS-EVENT-0244", deployment_id(deployment))
+        emit_deployment_event(self.region, "RDS-EVENT-0244", deployment)
 
     def _run_switchover(self, deployment: Deployment) -> None:
         try:
             run_switchover(self.region, deployment)
         except SwitchoverCanceledError as error:
-            deployment["_lab"].pop("switchover", None)
             self._set_status(deployment, "SWITCHOVER_FAILED", f"Switchover was canceled: {error}.")
-            names = blue_and_green_names(self.region, deployment)
-            emit_rds_event(
-                self.region, "RDS-EVENT-0261", deployment_id(deployment), reason=str(error), **names
-            )
-            emit_rds_event(self.region, "RDS-EVENT-0249", deployment_id(deployment))
+            emit_deployment_event(self.region, "RDS-EVENT-0261", deployment, reason=str(error))
+            emit_deployment_event(self.region, "RDS-EVENT-0249", deployment)
         self.region.publish_changes()
 
     def _check_replication(self, deployment: Deployment) -> None:
@@ -160,12 +158,7 @@ class DeploymentSteps:
         if details == deployment.get("StatusDetails", ""):
             return
 
-        def set_details(document: Deployment) -> None:
-            if document["Status"] == "AVAILABLE":
-                document.pop("StatusDetails", None)
-                document.update({"StatusDetails": details} if details else {})
-
-        self.region.update_document(BLUE_GREEN, deployment_id(deployment), set_details)
+        self._set_status(deployment, "AVAILABLE", details)
         if details:
             self.region.add_event(DEPLOYMENT_SOURCE, deployment_id(deployment), ["notification"], details)
 
@@ -188,7 +181,7 @@ class DeploymentSteps:
             self._delete_cluster(green)
         region.store.delete(BLUE_GREEN, deployment_id(deployment))
         self._retries.reset(deployment_id(deployment))
-        emit_rds_event(region, "RDS-EVENT-0246", deployment_id(deployment))
+        emit_deployment_event(region, "RDS-EVENT-0246", deployment)
 
     def _try_cleanup(self, deployment: Deployment, step: Callable[[], None]) -> None:
         """Run a cleanup step in a cluster. Past the retry limit, emit an event with the error and continue."""
@@ -207,12 +200,11 @@ class DeploymentSteps:
         region = self.region
         name = cluster["DBClusterIdentifier"]
         region.update_document(CLUSTER, name, lambda item: item.update({"DeletionProtection": False}))
-        writer = cluster["_lab"]["writer"]
         # Delete the readers first, because deleting a writer that has readers causes a failover.
         instances = [
             item for item in load_cluster_instances(region, cluster) if item["DBInstanceStatus"] != "deleting"
         ]
-        instances.sort(key=lambda item: item["DBInstanceIdentifier"] == writer)
+        instances.sort(key=lambda item: not is_reader(cluster, item))
         for instance in instances:
             ClusterApi(region).delete_db_instance(DBInstanceIdentifier=instance["DBInstanceIdentifier"])
         ClusterDeletionActions(region).delete_db_cluster(DBClusterIdentifier=name, SkipFinalSnapshot=True)
@@ -222,10 +214,7 @@ class DeploymentSteps:
 
         def set_status(document: Deployment) -> None:
             if document["Status"] == deployment["Status"]:
-                document["Status"] = status
-                document.pop("StatusDetails", None)
-                document.update({"StatusDetails": details} if details else {})
-                document["_lab"].pop("switchover", None)
+                set_deployment_status(document, status, details)
 
         self.region.update_document(BLUE_GREEN, deployment_id(deployment), set_status)
 

@@ -16,14 +16,16 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Mapping
+from functools import partial
 from itertools import count
 
 from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.controlplane.blue_green.documents import (
     blue_and_green_clusters,
-    blue_and_green_names,
     deployment_id,
+    emit_deployment_event,
     load_cluster,
+    set_deployment_status,
 )
 from aurora_lab.emulator.controlplane.blue_green.provisioning import (
     build_logical_replication,
@@ -45,7 +47,6 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     find_custom_endpoints,
 )
 from aurora_lab.emulator.controlplane.state.deployments import BLUE_GREEN, Deployment
-from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane import logical_replication as logical_copy
 from aurora_lab.emulator.dataplane.types import ClusterError
@@ -90,14 +91,18 @@ def run_switchover(region: RegionState, deployment: Deployment) -> None:
             "%s: cannot clean up the blue cluster; switching over anyway", deployment_id(deployment)
         )
     logical_copy.set_read_only(*writer_server(region, green), False)
-    names = blue_and_green_names(region, deployment)
+    names = {"blue": blue["DBClusterIdentifier"], "green": green["DBClusterIdentifier"]}
     with region.store.transaction():
         old_name = _swap_names(region, deployment, blue, green)
-        region.update_document(BLUE_GREEN, deployment_id(deployment), _mark_completed)
+        region.update_document(
+            BLUE_GREEN,
+            deployment_id(deployment),
+            partial(set_deployment_status, status="SWITCHOVER_COMPLETED"),
+        )
     for cluster in (blue, green):
         _update_server_names(region, cluster["DbClusterResourceId"])
-    emit_rds_event(region, "RDS-EVENT-0260", deployment_id(deployment), old=old_name, **names)
-    emit_rds_event(region, "RDS-EVENT-0248", deployment_id(deployment))
+    emit_deployment_event(region, "RDS-EVENT-0260", deployment, old=old_name, **names)
+    emit_deployment_event(region, "RDS-EVENT-0248", deployment)
 
 
 def _fence_and_synchronize(
@@ -117,16 +122,12 @@ def _fence_and_synchronize(
         update_deployment_private_fields(region, deployment, switchover=record)
     try:
         _stop_writes_and_catch_up(region, deployment, blue, green, deadline)
-        emit_rds_event(
-            region, "RDS-EVENT-0311", deployment_id(deployment), **blue_and_green_names(region, deployment)
-        )
+        emit_deployment_event(region, "RDS-EVENT-0311", deployment)
         build_logical_replication(region, deployment, blue, green).copy_sequences()
     except (SwitchoverCanceledError, ClusterError) as error:
         logical_copy.set_connection_limits(*writer_server(region, blue), record["limits"])
         raise SwitchoverCanceledError(str(error)) from error
-    emit_rds_event(
-        region, "RDS-EVENT-0312", deployment_id(deployment), **blue_and_green_names(region, deployment)
-    )
+    emit_deployment_event(region, "RDS-EVENT-0312", deployment)
     record["synced"] = True
     update_deployment_private_fields(region, deployment, switchover=record)
 
@@ -224,10 +225,9 @@ def _stop_writes_and_catch_up(
         return lag_bytes is not None and lag_bytes <= 0
 
     if not wait_until(has_caught_up, max(0.0, deadline - time.time()), 0.02):
+        problem = "the green cluster did not catch up within the switchover timeout"
         reason = replication.failure_reason()
-        raise SwitchoverCanceledError(
-            f"the green cluster did not catch up within the switchover timeout{': ' * bool(reason)}{reason}"
-        )
+        raise SwitchoverCanceledError(f"{problem}: {reason}" if reason else problem)
 
 
 def _swap_names(region: RegionState, deployment: Deployment, blue: Cluster, green: Cluster) -> str:
@@ -274,9 +274,3 @@ def _update_server_names(region: RegionState, resource_id: str) -> None:
     for instance in controller.instances(cluster):
         controller.plane.apply_parameters(controller.instance_spec(cluster, instance))
     controller.publish_topology(cluster)
-
-
-def _mark_completed(deployment: Deployment) -> None:
-    deployment["Status"] = "SWITCHOVER_COMPLETED"
-    deployment.pop("StatusDetails", None)
-    deployment["_lab"].pop("switchover", None)

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from operator import itemgetter
 from typing import Any
 
 from aurora_lab.common.ports import find_free_port, is_port_free
-from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.errors import aws_error, invalid_parameter_value
 from aurora_lab.emulator.controlplane.clusters import upgrades
 from aurora_lab.emulator.controlplane.clusters.auto_pause import resume_for_admin_action
 from aurora_lab.emulator.controlplane.clusters.backtrack_window import validate_backtrack_window
@@ -14,10 +15,16 @@ from aurora_lab.emulator.controlplane.clusters.backups import automated_backup_a
 from aurora_lab.emulator.controlplane.clusters.controller import get_cluster_controller
 from aurora_lab.emulator.controlplane.clusters.documents import (
     build_cluster_document,
+    describe_databases,
+    edit_cluster,
     format_cluster,
     get_cluster,
+    instance_state_error,
     load_cluster_instances,
+    put_cluster,
+    put_instance,
     require_cluster_available,
+    require_instance_available,
 )
 from aurora_lab.emulator.controlplane.clusters.express import apply_express_presets, create_express_writer
 from aurora_lab.emulator.controlplane.clusters.failover import begin_failover, choose_failover_target
@@ -32,7 +39,7 @@ from aurora_lab.emulator.controlplane.clusters.modification import (
     rename_cluster,
 )
 from aurora_lab.emulator.controlplane.clusters.monitoring import (
-    resolve_insights_kms_key,
+    INSIGHTS_KEY_PARAM,
     set_enhanced_monitoring,
     set_performance_insights,
 )
@@ -47,20 +54,19 @@ from aurora_lab.emulator.controlplane.clusters.validation import (
     resolve_cluster_parameter_group,
     validate_create_cluster,
     validate_modify_cluster,
-    validate_network_type,
+    validate_network,
     validate_new_cluster_settings,
 )
-from aurora_lab.emulator.controlplane.controllers.scheduling import hold_waiter_until_stable
 from aurora_lab.emulator.controlplane.engines.engine import Engine
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.managed_passwords import (
     PasswordRotator,
     modify_password_management,
     new_master_user_secret,
+    request_master_password,
 )
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
-    INSTANCE,
     Cluster,
     Instance,
 )
@@ -68,10 +74,9 @@ from aurora_lab.emulator.controlplane.simple_resources.engines import resolve_en
 from aurora_lab.emulator.controlplane.simple_resources.placement import resolve_placement
 from aurora_lab.emulator.controlplane.simple_resources.subnets import DEFAULT_SUBNET_GROUP, subnet_group_name
 from aurora_lab.emulator.controlplane.simple_resources.tags import store_initial_tags
-from aurora_lab.emulator.controlplane.state import common as rules
-from aurora_lab.emulator.controlplane.state import validation
-from aurora_lab.emulator.controlplane.state.common import QUOTAS, apply_filters, parameter_group_family
+from aurora_lab.emulator.controlplane.state.common import QUOTAS
 from aurora_lab.emulator.controlplane.state.component import Actions
+from aurora_lab.emulator.controlplane.state.databases import find_writer
 from aurora_lab.emulator.controlplane.state.deployments import require_no_deployment
 from aurora_lab.emulator.controlplane.state.global_databases import (
     find_global_database,
@@ -84,15 +89,22 @@ from aurora_lab.emulator.controlplane.state.statuses import (
     KEY_INACCESSIBLE_RECOVERABLE,
     KEY_INACCESSIBLE_STATUSES,
 )
-from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
+from aurora_lab.emulator.controlplane.state.validation import (
+    choose_windows,
+    cluster_state_error,
+    normalize_identifier,
+    require_aurora_modification,
+    require_not_replica,
+    validate_option_group,
+)
 from aurora_lab.emulator.controlplane.store import Document
 
 CLUSTER_FILTERS: dict[str, Callable[[Cluster], Any]] = {
     "clone-group-id": lambda item: item.get("CloneGroupId"),
-    "db-cluster-id": lambda item: [item["DBClusterIdentifier"], item["DBClusterArn"]],
-    "db-cluster-resource-id": lambda item: item["DbClusterResourceId"],
+    "db-cluster-id": itemgetter("DBClusterIdentifier", "DBClusterArn"),
+    "db-cluster-resource-id": itemgetter("DbClusterResourceId"),
     "domain": lambda _item: [],
-    "engine": lambda item: item["Engine"],
+    "engine": itemgetter("Engine"),
 }
 
 
@@ -113,15 +125,12 @@ class ClusterActions(Actions):
         validate_new_cluster_settings(params)
         params["EngineVersion"] = resolve_engine_version(region, Engine, params.get("EngineVersion"))
         resolve_kms_key_param(region, params)
-        resolve_insights_kms_key(region, params)
+        resolve_kms_key_param(region, params, INSIGHTS_KEY_PARAM)
         if not is_express:
             return {"DBCluster": format_cluster(region, store_new_cluster(region, identifier, params))}
         with region.store.transaction():  # so that no cluster remains if its writer exceeds a quota
             create_express_writer(region, store_new_cluster(region, identifier, params))
-            response = format_cluster(region, get_cluster(region, identifier))
-        region.publish_changes()
-        region.wake_cluster(identifier)
-        return {"DBCluster": response}
+            return {"DBCluster": format_cluster(region, get_cluster(region, identifier))}
 
     def describe_db_clusters(
         self,
@@ -131,21 +140,8 @@ class ClusterActions(Actions):
         **_: object,
     ) -> dict[str, Any]:
         """Describe all clusters, or one by identifier or ARN."""
-        region = self.region
-
-        def find_clusters() -> list[Cluster]:
-            if DBClusterIdentifier is None:
-                return apply_filters(region.store.all(CLUSTER), Filters, CLUSTER_FILTERS)
-            cluster = get_cluster(region, DBClusterIdentifier)
-            if not Filters:
-                return [cluster]
-            filters = rules.add_filter_value(Filters, "db-cluster-id", cluster["DBClusterIdentifier"])
-            if matching := apply_filters(region.store.all(CLUSTER), filters, CLUSTER_FILTERS):
-                return matching
-            raise aws_error("DBClusterNotFoundFault", f"DBCluster {DBClusterIdentifier} not found.")
-
-        hold_waiter_until_stable(region, find_clusters)
-        return {"DBClusters": [format_cluster(region, item) for item in find_clusters()]}
+        clusters = describe_databases(self.region, CLUSTER, DBClusterIdentifier, Filters, CLUSTER_FILTERS)
+        return {"DBClusters": [format_cluster(self.region, item) for item in clusters]}
 
     def modify_db_cluster(self, *, DBClusterIdentifier: str, **params: Any) -> dict[str, Any]:
         """Modify a cluster at once. Without ApplyImmediately, a new name, version or network stays pending.
@@ -154,20 +150,17 @@ class ClusterActions(Actions):
         """
         region = self.region
         validate_modify_cluster(params)
-        resolve_insights_kms_key(region, params)
+        resolve_kms_key_param(region, params, INSIGHTS_KEY_PARAM)
         target_version = upgrades.resolve_target_version(
             region, get_cluster(region, DBClusterIdentifier), params
         )
-        with region.store.transaction():
-            cluster = get_cluster(region, DBClusterIdentifier)
+        with edit_cluster(region, DBClusterIdentifier) as cluster:
             # A cluster without its KMS key can still be deleted, so deletion protection may be turned off.
-            if cluster["Status"] not in KEY_INACCESSIBLE_STATUSES or params.keys() - {
-                "DeletionProtection",
-                "ApplyImmediately",
-            }:
+            changes_only_protection = params.keys() <= {"DeletionProtection", "ApplyImmediately"}
+            if cluster["Status"] not in KEY_INACCESSIBLE_STATUSES or not changes_only_protection:
                 require_cluster_available(cluster)
             if params.get("MasterUserPassword") or params.get("ManageMasterUserPassword"):
-                validation.require_not_replica(cluster, "Changing the master password")
+                require_not_replica(cluster, "Changing the master password")
             sets_password = params.get("MasterUserPassword") is not None or params.get(
                 "ManageMasterUserPassword"
             )
@@ -176,7 +169,7 @@ class ClusterActions(Actions):
                     "InvalidDBClusterStateFault",
                     "A secondary cluster uses the primary's password: change it on the primary cluster.",
                 )
-            validation.require_aurora_modification(params)
+            require_aurora_modification(params)
             resume_for_admin_action(region, cluster)
             upgrade = (
                 upgrades.build_upgrade_record(region, cluster, target_version, params)
@@ -199,9 +192,7 @@ class ClusterActions(Actions):
                 listen_on_port(region, port)
                 change_cluster_port(region, cluster, port)
             if (password := params.get("MasterUserPassword")) is not None:
-                cluster["_lab"]["new_password"] = password
-                cluster["PendingModifiedValues"]["MasterUserPassword"] = "****"
-                cluster["Status"] = "modifying"
+                request_master_password(cluster, password)
             new_identifier = params.get("NewDBClusterIdentifier")
             apply_immediately = params.get("ApplyImmediately")
             if apply_immediately:  # ApplyImmediately also applies earlier pending changes (API reference).
@@ -216,11 +207,9 @@ class ClusterActions(Actions):
             if new_identifier is not None and not apply_immediately:
                 defer_cluster_rename(region, cluster, new_identifier)
             upgrades.schedule_upgrade(region, cluster, upgrade, params)
-            region.store.put(CLUSTER, cluster["DBClusterIdentifier"], cluster)
             if new_identifier is not None and apply_immediately:
-                cluster = rename_cluster(region, cluster, new_identifier)
-        region.publish_changes()
-        region.wake_cluster(cluster["DBClusterIdentifier"])
+                put_cluster(region, cluster)
+                rename_cluster(region, cluster, new_identifier)
         region.component(PasswordRotator).wake()
         return {"DBCluster": format_cluster(region, cluster)}
 
@@ -238,8 +227,7 @@ class ClusterActions(Actions):
         self, identifier: str, allowed_statuses: tuple[str, ...], new_status: str
     ) -> dict[str, Any]:
         region = self.region
-        with region.store.transaction():
-            cluster = get_cluster(region, identifier)
+        with edit_cluster(region, identifier) as cluster:
             require_no_deployment(region, cluster)
             status = cluster["Status"]
             if status not in allowed_statuses:
@@ -249,31 +237,15 @@ class ClusterActions(Actions):
                     f"but expected it to be one of {','.join(allowed_statuses)}.",
                 )
             if new_status == "stopping":
-                validation.require_not_replica(cluster, "Stopping")
-            global_database = find_global_database(region, cluster)
-            is_only_member = global_database is None or len(global_database["_lab"]["members"]) == 1
-            if new_status == "stopping" and not (
-                is_only_member and secondary_storage_server(cluster) is None
-            ):
-                raise aws_error(
-                    "InvalidDBClusterStateFault",
-                    f"DB cluster {cluster['DBClusterIdentifier']} belongs to a global cluster and cannot be stopped.",
-                )
-            if new_status == "starting":
+                _require_stoppable(region, cluster)
+            else:
                 require_accessible_key(region, cluster)
             for instance in load_cluster_instances(region, cluster):
                 if instance["DBInstanceStatus"] != status:
-                    raise aws_error(
-                        "InvalidDBInstanceState",
-                        f"Instance {instance['DBInstanceIdentifier']} is in {instance['DBInstanceStatus']} "
-                        f"state: it must be {status}.",
-                    )
+                    raise instance_state_error(instance, status)
                 instance["DBInstanceStatus"] = new_status
-                region.store.put(INSTANCE, instance["DBInstanceIdentifier"], instance)
+                put_instance(region, instance)
             cluster["Status"] = new_status
-            region.store.put(CLUSTER, cluster["DBClusterIdentifier"], cluster)
-        region.publish_changes()
-        region.wake_cluster(cluster["DBClusterIdentifier"])
         return {"DBCluster": format_cluster(region, cluster)}
 
     def failover_db_cluster(
@@ -284,7 +256,7 @@ class ClusterActions(Actions):
         with region.store.transaction():
             cluster = get_cluster(region, DBClusterIdentifier)
             require_cluster_available(cluster)
-            validation.require_not_replica(cluster, "A failover")
+            require_not_replica(cluster, "A failover")
             resume_for_admin_action(region, cluster)
         # Choose outside the transaction, because probing the servers inside it would block all other requests.
         best_reader = (
@@ -296,7 +268,7 @@ class ClusterActions(Actions):
         with region.store.transaction():
             cluster = get_cluster(region, DBClusterIdentifier)
             require_cluster_available(cluster)
-            old_writer = region.store.get(INSTANCE, cluster["_lab"]["writer"] or "")
+            old_writer = find_writer(region.store, cluster)
             if old_writer is None or name is None:
                 missing = "available reader" if old_writer else "writer"
                 raise aws_error(
@@ -338,15 +310,15 @@ def store_new_cluster(
                 f"Quota exceeded: an account can have at most {QUOTAS['DBClusters']} DB clusters per Region.",
             )
         params["DBClusterParameterGroupName"] = resolve_cluster_parameter_group(
-            region, params.get("DBClusterParameterGroupName"), parameter_group_family(version)
+            region, version, params.get("DBClusterParameterGroupName")
         )
-        validate_network_type(region, params.get("DBSubnetGroupName"), params.get("NetworkType"))
+        validate_network(region, params.get("DBSubnetGroupName"), params.get("NetworkType"))
         if not params.get("EnableInternetAccessGateway"):
             params["VpcSecurityGroupIds"] = _resolve_new_cluster_groups(region, params, restore)
-        validation.validate_option_group(params.get("OptionGroupName"), aurora_option_group_name(version))
+        validate_option_group(params.get("OptionGroupName"), aurora_option_group_name(version))
         params["AvailabilityZones"] = resolve_availability_zones(region, params.get("AvailabilityZones"))
         engine.validate_log_types(version, params.get("EnableCloudwatchLogsExports") or ())
-        params["PreferredBackupWindow"], params["PreferredMaintenanceWindow"] = validation.choose_windows(
+        params["PreferredBackupWindow"], params["PreferredMaintenanceWindow"] = choose_windows(
             params.get("PreferredBackupWindow"), params.get("PreferredMaintenanceWindow")
         )
         params["Port"] = params.get("Port") or _choose_default_port(region, engine)
@@ -405,15 +377,24 @@ def _choose_default_port(region: RegionState, engine: Engine) -> int:
     return cluster_ports[0] if cluster_ports else find_free_port()
 
 
+def _require_stoppable(region: RegionState, cluster: Cluster) -> None:
+    require_not_replica(cluster, "Stopping")
+    global_database = find_global_database(region, cluster)
+    has_other_members = global_database is not None and len(global_database["_lab"]["members"]) != 1
+    if has_other_members or secondary_storage_server(cluster) is not None:
+        raise cluster_state_error(
+            cluster,
+            "belongs to a global cluster and cannot be stopped.",
+        )
+
+
 def listen_on_port(region: RegionState, port: int) -> None:
     """Make the router listen on an additional port. Raise InvalidParameterValue if the port is in use."""
     host = region.router_address[0]
     if port == region.default_port or port in region.router.ports():
         return
     if not is_port_free(host, port):
-        raise rules.invalid_parameter_value(
-            f"Port {port} is in use on this machine ({host}): choose another one."
-        )
+        raise invalid_parameter_value(f"Port {port} is in use on this machine ({host}): choose another one.")
     region.router.listen(port)
 
 
@@ -431,9 +412,5 @@ def _get_failover_target(region: RegionState, cluster: Cluster, old_writer: Inst
             "InvalidDBInstanceState",
             f"Instance {name.lower()} is already the writer of cluster {cluster['DBClusterIdentifier']}.",
         )
-    if target["DBInstanceStatus"] != "available":
-        raise aws_error(
-            "InvalidDBInstanceState",
-            f"Instance {name.lower()} is in {target['DBInstanceStatus']} state: it must be available.",
-        )
+    require_instance_available(target)
     return target

@@ -25,7 +25,7 @@ from functools import partial
 from time import monotonic
 
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController
-from aurora_lab.emulator.controlplane.clusters.documents import load_cluster_instances
+from aurora_lab.emulator.controlplane.clusters.documents import load_cluster_instances, put_instance
 from aurora_lab.emulator.controlplane.schema.documents import (
     INSTANCE,
     PROXY,
@@ -41,6 +41,7 @@ from aurora_lab.emulator.controlplane.state.auto_pause import (
     is_paused,
     pause_state,
 )
+from aurora_lab.emulator.controlplane.state.databases import is_reader
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.global_databases import global_membership
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
@@ -53,7 +54,7 @@ AWAKE_AFTER_ACTION_LAB_SECONDS = 20 * 60.0
 
 def reconcile_auto_pause(controller: ClusterController, cluster: Cluster) -> bool:
     """Make the first state transition that applies. Return False if there is none."""
-    instances = [item for item in controller.instances(cluster) if is_serverless(item)]
+    instances = filter(is_serverless, controller.instances(cluster))
     available = [item for item in instances if item["DBInstanceStatus"] == "available"]
     if cluster["Status"] != "available" or not available:
         return False
@@ -105,7 +106,7 @@ def resume_for_admin_action(region: RegionState, cluster: Cluster) -> None:
             if is_paused(item):
                 item["_lab"]["awake_until"] = until
                 _mark_resuming(region, item)
-                region.store.put(INSTANCE, item["DBInstanceIdentifier"], item)
+                put_instance(region, item)
 
 
 def _finish_resuming(controller: ClusterController, available: list[Instance]) -> bool:
@@ -136,11 +137,8 @@ def _resume_requested(controller: ClusterController, cluster: Cluster, available
     ]
     if not requested:
         return False
-    group = [item for item in available if _is_in_writer_group(cluster, item)]
-    names = {item["DBInstanceIdentifier"] for item in (*requested, *group)}
-    _resume(
-        controller, [item for item in available if item["DBInstanceIdentifier"] in names and is_paused(item)]
-    )
+    paused = filter(is_paused, available)
+    _resume(controller, [item for item in paused if item in requested or _is_in_writer_group(cluster, item)])
     return True
 
 
@@ -151,7 +149,7 @@ def _resume(controller: ClusterController, instances: Iterable[Instance]) -> Non
         if pause_state(item) == PAUSING and controller.plane.is_running(item["DbiResourceId"]):
             _update_and_emit(controller, item, "RDS-EVENT-0371", _mark_awake)
         else:
-            region.update_document(INSTANCE, item["DBInstanceIdentifier"], partial(_mark_resuming, region))
+            controller.update_instance(item, partial(_mark_resuming, region))
     seconds = max((item["_lab"].get("pause", {}).get("seconds", 0.0) for item in instances), default=0.0)
     timer = threading.Timer(region.clock.to_real_seconds(seconds or resume_seconds(0.0)), controller.wake)
     timer.daemon = True
@@ -181,13 +179,9 @@ def _finish_pausing(controller: ClusterController, cluster: Cluster, available: 
     if any(controller.idle_times.has_activity_since(item, _pause_decision_time(item)) for item in pausing):
         _resume(controller, pausing)
         return True
-    writer = cluster["_lab"]["writer"]
-    for item in sorted(pausing, key=lambda item: item["DBInstanceIdentifier"] == writer):
-        resource_id = item["DbiResourceId"]
-        controller.set_serving(resource_id, False)
-        controller.plane.stop(resource_id)
-        controller.started_servers.discard(resource_id)
-        if item["DBInstanceIdentifier"] == writer:
+    for item in sorted(pausing, key=lambda item: not is_reader(cluster, item)):
+        controller.stop_server(item["DbiResourceId"])
+        if not is_reader(cluster, item):
             controller.plane.nodes.stop()
         _update_and_emit(controller, item, "RDS-EVENT-0372", _mark_paused)
     return True
@@ -203,7 +197,7 @@ def _mark_paused(instance: Instance) -> bool:
 
 
 def _begin_pausing(controller: ClusterController, cluster: Cluster, available: list[Instance]) -> bool:
-    serverless = [item for item in controller.instances(cluster) if is_serverless(item)]
+    serverless = filter(is_serverless, controller.instances(cluster))
     group = [item for item in serverless if _is_in_writer_group(cluster, item)]
     others = [[item] for item in available if not _is_in_writer_group(cluster, item)]
     for instances in (*others, group):
@@ -247,10 +241,7 @@ def _can_pause(controller: ClusterController, cluster: Cluster, instance: Instan
 
 def _is_in_writer_group(cluster: Cluster, instance: Instance) -> bool:
     """Return whether an instance pauses and resumes together with the writer."""
-    return bool(
-        instance["DBInstanceIdentifier"] == cluster["_lab"]["writer"]
-        or instance["PromotionTier"] in TIERS_SCALED_WITH_WRITER
-    )
+    return not is_reader(cluster, instance) or instance["PromotionTier"] in TIERS_SCALED_WITH_WRITER
 
 
 def _update_and_emit(

@@ -9,17 +9,13 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any, Final
 
+from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combination, invalid_parameter_value
+from aurora_lab.emulator.controlplane.clusters.backups import TIMESTAMP_RESOLUTION_SECONDS
 from aurora_lab.emulator.controlplane.schema.documents import Cluster
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
-from aurora_lab.emulator.controlplane.state.common import (
-    invalid_parameter_combination,
-    invalid_parameter_value,
-)
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 
 MAX_BACKTRACK_WINDOW_SECONDS: Final = 259_200
-_TIMESTAMP_RESOLUTION_SECONDS: Final = 0.001
-"""API timestamps are truncated to milliseconds."""
 
 
 def validate_backtrack_window(seconds: int | None) -> None:
@@ -63,7 +59,7 @@ def format_backtrack_fields(region: RegionState, cluster: Cluster) -> Mapping[st
     if restore_window := region.cluster_data_plane(cluster).backup.archive.restore_window():
         earliest = max(
             datetime.now(UTC).timestamp() - region.clock.to_real_seconds(seconds),
-            restore_window[0] + _TIMESTAMP_RESOLUTION_SECONDS,
+            restore_window[0] + TIMESTAMP_RESOLUTION_SECONDS,
         )
         fields["EarliestBacktrackTime"] = max(
             iso_timestamp(datetime.fromtimestamp(earliest, UTC)), cluster["ClusterCreateTime"]

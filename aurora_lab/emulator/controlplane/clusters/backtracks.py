@@ -3,14 +3,19 @@
 from __future__ import annotations
 
 from datetime import UTC, datetime
-from functools import partial
+from operator import itemgetter
 from typing import Any, Final
 from uuid import uuid4
 
-from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.errors import (
+    aws_error,
+    invalid_parameter_combination,
+    invalid_parameter_value,
+)
 from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, start_aurora_instance
 from aurora_lab.emulator.controlplane.clusters.documents import (
+    edit_cluster,
     format_cluster,
     get_cluster,
     require_cluster_available,
@@ -21,16 +26,15 @@ from aurora_lab.emulator.controlplane.controllers.controller import (
 )
 from aurora_lab.emulator.controlplane.parameters.effects import parameter_group_values, user_parameter_values
 from aurora_lab.emulator.controlplane.schema.documents import (
-    CLUSTER,
     CLUSTER_PARAMETER_GROUP,
-    INSTANCE,
     Cluster,
 )
-from aurora_lab.emulator.controlplane.state import common as rules
-from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
+from aurora_lab.emulator.controlplane.state.clock import iso_timestamp, parse_request_time
 from aurora_lab.emulator.controlplane.state.common import Filters, apply_filters, public_fields
 from aurora_lab.emulator.controlplane.state.component import Actions
-from aurora_lab.emulator.controlplane.store import Document, Kind
+from aurora_lab.emulator.controlplane.state.databases import find_writer
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import Document, Kind, Store
 from aurora_lab.emulator.dataplane.types import ClusterError, MasterUser
 from aurora_lab.emulator.runtime.base import ServerStartError
 
@@ -58,12 +62,11 @@ class BacktrackActions(Actions):
     ) -> dict[str, Any]:
         """Rewind a cluster to a time within its backtrack window. This closes all connections."""
         region = self.region
-        with region.store.transaction():
-            cluster = get_cluster(region, DBClusterIdentifier)
+        with edit_cluster(region, DBClusterIdentifier) as cluster:
             name = cluster["DBClusterIdentifier"]
             require_cluster_available(cluster)
             if not cluster.get("BacktrackWindow"):
-                raise rules.invalid_parameter_combination(
+                raise invalid_parameter_combination(
                     f"Backtrack is not enabled for the DB cluster {name}: specify BacktrackWindow when you "
                     "create a cluster."
                 )
@@ -73,22 +76,21 @@ class BacktrackActions(Actions):
                     "InvalidDBClusterStateFault",
                     f"The DB cluster {name} can't be backtracked yet: wait until it has an EarliestBacktrackTime.",
                 )
-            if not Force and _is_binlog_enabled(self, cluster):
-                raise rules.invalid_parameter_combination(
+            if not Force and _is_binlog_enabled(region.store, cluster):
+                raise invalid_parameter_combination(
                     f"Binary logging is enabled for the DB cluster {name}. A backtrack breaks replication "
                     "from its binary log: set Force to backtrack anyway."
                 )
-            target_time = BacktrackTo
+            target_time = parse_request_time(BacktrackTo)
             now = datetime.now(UTC)
-            target_time = target_time if target_time.tzinfo else target_time.replace(tzinfo=UTC)
             earliest_time = datetime.fromisoformat(earliest)
             if target_time > now:
-                raise rules.invalid_parameter_value(
+                raise invalid_parameter_value(
                     f"BacktrackTo is in the future: {iso_timestamp(target_time)}. The current time is "
                     f"{iso_timestamp(now)}."
                 )
             if target_time < earliest_time and not UseEarliestTimeOnPointInTimeUnavailable:
-                raise rules.invalid_parameter_value(
+                raise invalid_parameter_value(
                     f"The DB cluster {name} can't be backtracked to {iso_timestamp(target_time)}: its earliest "
                     f"backtrack time is {earliest}."
                 )
@@ -106,9 +108,6 @@ class BacktrackActions(Actions):
             }
             region.store.put(BACKTRACK, document["BacktrackIdentifier"], document)
             cluster["Status"] = "backtracking"
-            region.store.put(CLUSTER, name, cluster)
-        region.publish_changes()
-        region.wake_cluster(name)
         return public_fields(document)
 
     def describe_db_cluster_backtracks(
@@ -123,31 +122,31 @@ class BacktrackActions(Actions):
         cluster = get_cluster(self.region, DBClusterIdentifier)
         records = [
             item
-            for item in list_backtracks(self, cluster)
+            for item in list_backtracks(self.region, cluster)
             if BacktrackIdentifier in (None, item["BacktrackIdentifier"])
         ]
         if BacktrackIdentifier is not None and not records:
             raise aws_error("DBClusterBacktrackNotFoundFault", f"Backtrack {BacktrackIdentifier} not found.")
         filters = {
-            "db-cluster-backtrack-id": lambda item: item["BacktrackIdentifier"],
-            "db-cluster-backtrack-status": lambda item: item["Status"],
+            "db-cluster-backtrack-id": itemgetter("BacktrackIdentifier"),
+            "db-cluster-backtrack-status": itemgetter("Status"),
         }
         return {
             "DBClusterBacktracks": [public_fields(item) for item in apply_filters(records, Filters, filters)]
         }
 
 
-def list_backtracks(owner: Actions | ClusterController, cluster: Cluster) -> list[Document]:
+def list_backtracks(region: RegionState, cluster: Cluster) -> list[Document]:
     """Return a cluster's backtrack documents, newest first."""
     resource_id = cluster["DbClusterResourceId"]
-    records = [item for item in owner.region.store.all(BACKTRACK) if item["_lab"]["resource"] == resource_id]
+    records = [item for item in region.store.all(BACKTRACK) if item["_lab"]["resource"] == resource_id]
     return sorted(records, key=lambda item: str(item["BacktrackRequestCreationTime"]), reverse=True)
 
 
 def apply_backtrack(controller: ClusterController, cluster: Cluster) -> bool:
     """Carry out a cluster's pending backtrack. If that fails, the cluster continues with its data unchanged."""
     record = next(
-        (item for item in list_backtracks(controller, cluster) if item["Status"] == "applying"), None
+        (item for item in list_backtracks(controller.region, cluster) if item["Status"] == "applying"), None
     )
     status = "completed"
     for instance in controller.instances(cluster):
@@ -173,17 +172,14 @@ def apply_backtrack(controller: ClusterController, cluster: Cluster) -> bool:
         for reader in controller.readers(cluster):
             controller.started_servers.discard(reader["DbiResourceId"])
             if reader["DBInstanceStatus"] == "available":
-                controller.region.update_document(
-                    INSTANCE, reader["DBInstanceIdentifier"], partial(complete_transition, status="rebooting")
-                )
+                controller.set_instance_status(reader, "rebooting")
         controller.update_cluster(complete_transition)
     return True
 
 
-def _is_binlog_enabled(actions: Actions, cluster: Cluster) -> bool:
+def _is_binlog_enabled(store: Store, cluster: Cluster) -> bool:
     """Return whether the writer runs with a binlog. A new value or parameter group counts only after a reboot."""
-    store = actions.region.store
-    if (writer := store.get(INSTANCE, cluster["_lab"]["writer"] or "")) is None:
+    if (writer := find_writer(store, cluster)) is None:
         values = parameter_group_values(
             store, CLUSTER_PARAMETER_GROUP, cluster["DBClusterParameterGroup"], None
         )

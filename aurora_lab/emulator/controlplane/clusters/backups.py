@@ -8,11 +8,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from datetime import UTC, datetime
+from operator import itemgetter
+from pathlib import Path
 from typing import Any
 
-from aurora_lab.emulator.controlplane.clusters.snapshot_documents import SNAPSHOT_CLUSTER_FIELDS
-from aurora_lab.emulator.controlplane.engines.registry import get_engine
+from aurora_lab.emulator.controlplane.clusters.snapshot_documents import (
+    copy_cluster_fields,
+)
 from aurora_lab.emulator.controlplane.schema.documents import (
+    CLUSTER,
     CLUSTER_SNAPSHOT,
     RETAINED_BACKUP,
     TAGS,
@@ -21,29 +25,28 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     Instance,
     RetainedBackup,
 )
-from aurora_lab.emulator.controlplane.simple_resources.subnets import resource_vpc_id
+from aurora_lab.emulator.controlplane.schema.shapes import RestoreWindow
 from aurora_lab.emulator.controlplane.simple_resources.tags import list_tags
 from aurora_lab.emulator.controlplane.snapshot_controller import FIRST_SNAPSHOT_LAB_SECONDS
+from aurora_lab.emulator.controlplane.snapshots import CLUSTER_SNAPSHOT_KIND, delete_snapshot_document
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.common import public_fields
+from aurora_lab.emulator.controlplane.state.databases import find_restores
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.validation import MINUTES_PER_DAY, parse_backup_window
-from aurora_lab.emulator.controlplane.store import Document, pick_fields
+from aurora_lab.emulator.controlplane.store import Document
 
 DAY_SECONDS = 86_400.0
 """Lab seconds in one day of the retention period. Also the maximum interval between automated snapshots."""
-_TIMESTAMP_RESOLUTION_SECONDS = 0.001
+TIMESTAMP_RESOLUTION_SECONDS = 0.001
 """API timestamps are truncated to milliseconds."""
 
-BACKUP_CLUSTER_FIELDS = (*SNAPSHOT_CLUSTER_FIELDS, "AllocatedStorage", "DBClusterArn")
 BACKUP_FILTERS: dict[str, Callable[[Document], Any]] = {
-    "status": lambda item: item["Status"],
-    "db-cluster-id": lambda item: [item["DBClusterIdentifier"], item["DBClusterArn"]],
-    "db-cluster-resource-id": lambda item: [
-        item["DbClusterResourceId"],
-        item["DBClusterArn"],
-        item["DBClusterAutomatedBackupsArn"],
-    ],
+    "status": itemgetter("Status"),
+    "db-cluster-id": itemgetter("DBClusterIdentifier", "DBClusterArn"),
+    "db-cluster-resource-id": itemgetter(
+        "DbClusterResourceId", "DBClusterArn", "DBClusterAutomatedBackupsArn"
+    ),
 }
 
 
@@ -76,25 +79,44 @@ def is_automated_snapshot_due(
 
 def restorable_time_range(region: RegionState, cluster: Cluster) -> tuple[float, float] | None:
     """Return the earliest and latest restorable time in seconds since the epoch, or None if there is no backup."""
-    archive_window = region.cluster_data_plane(cluster).backup.archive.restore_window()
+    return limit_to_retention(
+        region, cluster, region.cluster_data_plane(cluster).backup.archive.restore_window()
+    )
+
+
+def limit_to_retention(
+    region: RegionState, source: Cluster | Instance, archive_window: tuple[float, float] | None
+) -> tuple[float, float] | None:
+    """Return the part of a backup's restore window that lies in the retention period."""
     if archive_window is None:
         return None
-    earliest = max(archive_window[0], retention_start_time(region, cluster))
+    earliest = max(archive_window[0], retention_start_time(region, source))
     return earliest, max(archive_window[1], earliest)
 
 
-def format_restore_window(region: RegionState, cluster: Cluster) -> tuple[str, str] | None:
-    """Return EarliestRestorableTime and LatestRestorableTime, or None if there is no backup yet."""
-    time_range = restorable_time_range(region, cluster)
-    if time_range is None:
-        return None
-    earliest = datetime.fromtimestamp(time_range[0] + _TIMESTAMP_RESOLUTION_SECONDS, UTC)
-    return iso_timestamp(earliest), iso_timestamp(max(earliest, datetime.fromtimestamp(time_range[1], UTC)))
+def format_restore_window(time_range: tuple[float, float]) -> RestoreWindow:
+    """Return the API's RestoreWindow. The earliest time is rounded up, so that it can still be restored to."""
+    earliest = datetime.fromtimestamp(time_range[0] + TIMESTAMP_RESOLUTION_SECONDS, UTC)
+    latest = max(earliest, datetime.fromtimestamp(time_range[1], UTC))
+    return {"EarliestTime": iso_timestamp(earliest), "LatestTime": iso_timestamp(latest)}
 
 
 def automated_backup_arn(region: RegionState, resource_id: str) -> str:
     """Return the ARN of a cluster's automated backup, which is tagged separately from the cluster."""
     return region.arn("cluster-auto-backup", f"ab-{resource_id.lower().removeprefix('cluster-')}")
+
+
+def cluster_restore_folder(region: RegionState, resource_id: str) -> Path:
+    """Return the folder for the image that a new cluster exports from its source's backup."""
+    return region.home.bucket / "restores" / resource_id.lower()
+
+
+def is_backup_needed_for_restore(region: RegionState, resource_id: str) -> bool:
+    """Return whether a new cluster still has to export its image from this cluster's backup."""
+    return any(
+        not cluster_restore_folder(region, item["DbClusterResourceId"]).exists()
+        for item in find_restores(region.store, CLUSTER, "resource", resource_id)
+    )
 
 
 def delete_backup_documents(region: RegionState, resource_id: str) -> None:
@@ -104,53 +126,27 @@ def delete_backup_documents(region: RegionState, resource_id: str) -> None:
     store.delete(TAGS, automated_backup_arn(region, resource_id))
     for item in store.all(CLUSTER_SNAPSHOT):
         if item["DbClusterResourceId"] == resource_id and item["SnapshotType"] == "automated":
-            store.delete(CLUSTER_SNAPSHOT, item["DBClusterSnapshotIdentifier"])
-            store.delete(TAGS, item["DBClusterSnapshotArn"])
+            delete_snapshot_document(region, CLUSTER_SNAPSHOT_KIND, item)
 
 
-def format_automated_backup(region: RegionState, cluster: Cluster) -> dict[str, Any]:
-    response = _backup_fields(region, cluster)
-    window = format_restore_window(region, cluster)
-    if window is not None:
-        response["RestoreWindow"] = {"EarliestTime": window[0], "LatestTime": window[1]}
-    response["Status"] = "creating" if cluster["Status"] == "creating" else "active"
-    return _with_tags(region, response)
+def format_automated_backup(region: RegionState, cluster: Cluster) -> Document:
+    status = "creating" if cluster["Status"] == "creating" else "active"
+    return {**format_retained_backup(region, build_retained_backup(region, cluster)), "Status": status}
 
 
 def format_retained_backup(region: RegionState, backup: RetainedBackup) -> dict[str, Any]:
     """Return a deleted cluster's backup as the API's DBClusterAutomatedBackup structure."""
-    return _with_tags(region, public_fields(backup))
+    return {**public_fields(backup), "TagList": list_tags(region, backup["DBClusterAutomatedBackupsArn"])}
 
 
 def build_retained_backup(region: RegionState, cluster: Cluster) -> RetainedBackup:
     """Build the document of the backup that is retained when a cluster is deleted. Its restore window is fixed."""
-    document: RetainedBackup = _backup_fields(region, cluster)
-    window = format_restore_window(region, cluster)
-    if window is not None:
-        document["RestoreWindow"] = {"EarliestTime": window[0], "LatestTime": window[1]}
+    document: RetainedBackup = copy_cluster_fields(region, cluster)
+    document["DBClusterArn"] = cluster["DBClusterArn"]
+    document["DBClusterAutomatedBackupsArn"] = automated_backup_arn(region, cluster["DbClusterResourceId"])
+    document["Region"] = region.name
     document["Status"] = "retained"
-    document["_lab"] = {
-        "master_password": cluster["_lab"]["master_password"],
-        "master_iam": cluster["_lab"].get("master_iam", False),
-        "database": cluster.get("DatabaseName"),
-        "retained_at": iso_timestamp(),
-    }
+    document["_lab"]["retained_at"] = iso_timestamp()
+    if time_range := restorable_time_range(region, cluster):
+        document["RestoreWindow"] = format_restore_window(time_range)
     return document
-
-
-def _backup_fields(region: RegionState, cluster: Cluster) -> Any:
-    fields: dict[str, Any] = pick_fields(cluster, BACKUP_CLUSTER_FIELDS)
-    fields.update(
-        {
-            "DBClusterAutomatedBackupsArn": automated_backup_arn(region, cluster["DbClusterResourceId"]),
-            "LicenseModel": get_engine(cluster).license,
-            "Region": region.name,
-        }
-    )
-    if not cluster.get("InternetAccessGatewayEnabled"):
-        fields["VpcId"] = resource_vpc_id(region, cluster)
-    return fields
-
-
-def _with_tags(region: RegionState, response: dict[str, Any]) -> dict[str, Any]:
-    return {**response, "TagList": list_tags(region, response["DBClusterAutomatedBackupsArn"])}

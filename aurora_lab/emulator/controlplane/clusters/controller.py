@@ -37,6 +37,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from time import monotonic
+from typing import Unpack
 
 from aurora_lab.emulator.controlplane.clusters.failover_recorder import FailoverRecorder
 from aurora_lab.emulator.controlplane.clusters.volume_maintenance import VolumeMaintenance
@@ -52,15 +53,15 @@ from aurora_lab.emulator.controlplane.parameters.effects import effective_parame
 from aurora_lab.emulator.controlplane.parameters.warnings import report_parameters
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
-    INSTANCE,
     Cluster,
+    ClusterPrivate,
     Instance,
     cluster_members,
     find_cluster,
 )
 from aurora_lab.emulator.controlplane.simple_resources.instance_classes import is_serverless
 from aurora_lab.emulator.controlplane.state.auto_pause import pause_state
-from aurora_lab.emulator.controlplane.state.events import emit_rds_event
+from aurora_lab.emulator.controlplane.state.databases import find_writer, is_reader
 from aurora_lab.emulator.controlplane.state.global_databases import (
     global_membership,
     secondary_storage_server,
@@ -143,30 +144,30 @@ class ClusterController(Controller[Cluster]):
         """Return the writer's document or, for a secondary cluster of a global database, its storage server's."""
         if (storage := secondary_storage_server(cluster)) is not None:
             return storage_as_instance(storage)
-        writer = cluster["_lab"]["writer"]
-        return self.region.store.view(INSTANCE).get(writer) if writer else None
+        return find_writer(self.region.store, cluster)
+
+    def running_writer(self, cluster: Cluster) -> Instance | None:
+        writer = self.writer(cluster)
+        return writer if writer and self.plane.is_running(writer["DbiResourceId"]) else None
 
     def readers(self, cluster: Cluster) -> list[Instance]:
-        writer = cluster["_lab"]["writer"]
-        return [item for item in self.instances(cluster) if item["DBInstanceIdentifier"] != writer]
+        return [item for item in self.instances(cluster) if is_reader(cluster, item)]
 
     def instances_in_stop_order(self, cluster: Cluster) -> list[Instance]:
         """Return all instances, with the writer or a secondary cluster's storage server last."""
-        writer = cluster["_lab"]["writer"]
-        instances = sorted(self.instances(cluster), key=lambda item: item["DBInstanceIdentifier"] == writer)
+        instances = sorted(self.instances(cluster), key=lambda item: not is_reader(cluster, item))
         storage = secondary_storage_server(cluster)
         return instances if storage is None else [*instances, storage_as_instance(storage)]
 
     def instance_spec(self, cluster: Cluster, instance: Instance) -> InstanceSpec:
         """Build the description from which the data plane starts an instance."""
         region = self.region
-        if is_storage_server(instance["DbiResourceId"]):
-            return InstanceSpec(
-                instance["DbiResourceId"], instance["DbiResourceId"], instance["_lab"]["port"]
-            )
+        resource_id = instance["DbiResourceId"]
+        if is_storage_server(resource_id):
+            return InstanceSpec(resource_id, resource_id, instance["_lab"]["port"])
         return InstanceSpec(
             identifier=instance["DBInstanceIdentifier"],
-            resource_id=instance["DbiResourceId"],
+            resource_id=resource_id,
             port=instance["_lab"]["port"],
             parameters=with_subscription_workers(
                 cluster,
@@ -183,6 +184,16 @@ class ClusterController(Controller[Cluster]):
         if cluster is not None:
             self.region.update_document(CLUSTER, cluster["DBClusterIdentifier"], change)
 
+    def set_cluster_private(self, **private: Unpack[ClusterPrivate]) -> None:
+        """Store fields under the cluster's `_lab` key."""
+        self.update_cluster(lambda item: item["_lab"].update(private))
+
+    def finish_cluster_step(self, cluster: Cluster, event_id: str, change: Callable[[Cluster], None]) -> None:
+        """Like `finish_instance_step`, for the cluster's document."""
+        with self.region.store.transaction():
+            self.update_cluster(change)
+            self.emit_rds_event(event_id, cluster)
+
     def handle_measurement(self, instance: Instance, measurement: Measurement, usage: CpuUsage) -> None:
         if is_serverless(instance):
             self.scaling.record_usage(instance["DbiResourceId"], measurement, usage)
@@ -198,14 +209,8 @@ class ClusterController(Controller[Cluster]):
         cluster = self.current_target()
         if resource_id not in self.started_servers or self.background.is_running(resource_id):
             return resource_id in self.serving_servers()
-        writer = self.writer(cluster) if cluster is not None else None
-        writer_running = writer is not None and self.plane.is_running(writer["DbiResourceId"])
-        if (
-            not measurement.stuck
-            or writer is None
-            or not writer_running
-            or self.missed_last_measurement(writer["DbiResourceId"])
-        ):
+        writer = self.running_writer(cluster) if cluster is not None else None
+        if not measurement.stuck or writer is None or self.missed_last_measurement(writer["DbiResourceId"]):
             self._disconnected_since.pop(resource_id, None)
             return (measurement.lag_ms or 0.0) < self.plane.max_replica_lag_ms
         if (
@@ -247,18 +252,16 @@ class ClusterController(Controller[Cluster]):
 
     def publish_topology(self, cluster: Cluster) -> None:
         """Send the instances' roles and lags to every instance, for `aurora_replica_status()`."""
-        writer = cluster["_lab"]["writer"]
         rows = [
             TopologyRow(
                 server_id=item["DBInstanceIdentifier"],
                 resource_id=item["DbiResourceId"],
-                role="writer" if item["DBInstanceIdentifier"] == writer else "reader",
+                role="reader" if is_reader(cluster, item) else "writer",
                 session_id=item["_lab"]["session_id"],
                 lag_ms=self._replica_lag_ms(item["DbiResourceId"]),
             )
             for item in self.instances(cluster)
-            if item["DBInstanceStatus"] not in ("creating", "deleting")
-            or item["DBInstanceIdentifier"] == writer
+            if item["DBInstanceStatus"] not in ("creating", "deleting") or not is_reader(cluster, item)
         ]
         self.plane.publish_topology(rows)
 
@@ -296,7 +299,9 @@ def start_aurora_instance(
     """
     writer = controller.writer(cluster)
     controller.publish_topology(cluster)
-    was_running = controller.plane.is_running(instance["DbiResourceId"])
+    resource_id = instance["DbiResourceId"]
+    name = instance["DBInstanceIdentifier"]
+    was_running = controller.plane.is_running(resource_id)
     booted_at = controller.region.now()
     is_boot = not was_running and pause_state(instance) is None
     if is_boot:
@@ -308,44 +313,40 @@ def start_aurora_instance(
         "instance": instance["DBParameterGroups"][0]["DBParameterGroupName"],
     }
     try:
-        if writer is None or instance["DBInstanceIdentifier"] == writer["DBInstanceIdentifier"]:
+        if writer is None or name == writer["DBInstanceIdentifier"]:
             controller.plane.start_writer(spec)
         else:
             controller.plane.start_reader(spec, controller.instance_spec(cluster, writer))
     except ServerStartError:
-        if not controller.plane.is_running(instance["DbiResourceId"]):
+        if not controller.plane.is_running(resource_id):
             # Another program may have taken the port while the server was down, so retry with a new one.
-            port = controller.region.allocate_port()
-            controller.region.update_document(
-                INSTANCE,
-                instance["DBInstanceIdentifier"],
-                lambda item: item["_lab"].update({"port": port}),
-            )
+            controller.set_instance_private(instance, port=controller.region.allocate_port())
         raise
 
     def mark_available(item: Instance) -> None:
         complete_transition(item)
-        item["_lab"]["parameters"] = dict(spec.parameters)
-        item["_lab"]["restart"] = False
-        item["_lab"].pop("change", None)
+        private = item["_lab"]
+        private["parameters"] = dict(spec.parameters)
+        private["restart"] = False
+        private.pop("change", None)
         if is_boot:
-            item["_lab"]["booted_at"] = booted_at
-            item["_lab"]["booted_groups"] = booted_groups
-            item["_lab"]["booted_range"] = cluster.get("ServerlessV2ScalingConfiguration")
+            private["booted_at"] = booted_at
+            private["booted_groups"] = booted_groups
+            private["booted_range"] = cluster.get("ServerlessV2ScalingConfiguration")
             # Set with the status, so that a client that waits for `available` never sees `pending-reboot`.
-            item["_lab"]["cluster_group_status"] = "in-sync"
+            private["cluster_group_status"] = "in-sync"
             for group in item["DBParameterGroups"]:
                 group["ParameterApplyStatus"] = "in-sync"
         if not was_running:
-            item["_lab"].update({"waiting_for_restart": False, "parameters_failed": False})
+            private.update({"waiting_for_restart": False, "parameters_failed": False})
 
-    controller.watch_server(instance["DbiResourceId"])
+    controller.watch_server(resource_id)
     with controller.region.store.transaction():
-        controller.region.update_document(INSTANCE, instance["DBInstanceIdentifier"], mark_available)
+        controller.update_instance(instance, mark_available)
         for event in events:
-            emit_rds_event(controller.region, event, instance["DBInstanceIdentifier"])
+            controller.emit_rds_event(event, instance)
         if is_boot:
             report_parameters(controller.region, cluster, instance, spec.parameters)
-    controller.set_serving(instance["DbiResourceId"], True)
-    controller.failover_recorder.record_start(instance["DBInstanceIdentifier"])
+    controller.set_serving(resource_id, True)
+    controller.failover_recorder.record_start(name)
     controller.publish_topology(controller.load_cluster() or cluster)

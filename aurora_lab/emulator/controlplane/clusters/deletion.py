@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.errors import aws_error, invalid_parameter_combination
 from aurora_lab.emulator.controlplane.clusters.backups import (
     BACKUP_FILTERS,
     automated_backup_arn,
@@ -13,10 +13,10 @@ from aurora_lab.emulator.controlplane.clusters.backups import (
     format_retained_backup,
 )
 from aurora_lab.emulator.controlplane.clusters.documents import (
-    cluster_state_error,
+    edit_cluster,
     format_cluster,
-    get_cluster,
     load_cluster_instances,
+    put_instance,
 )
 from aurora_lab.emulator.controlplane.clusters.instance_actions import require_not_deleting
 from aurora_lab.emulator.controlplane.clusters.snapshot_controller import ClusterSnapshotController
@@ -27,20 +27,24 @@ from aurora_lab.emulator.controlplane.clusters.snapshots import (
 from aurora_lab.emulator.controlplane.controllers.failures import failure_cause
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
-    INSTANCE,
     RETAINED_BACKUP,
     Cluster,
     ClusterSnapshot,
     RetainedBackup,
 )
-from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
-from aurora_lab.emulator.controlplane.state.common import apply_filters
+from aurora_lab.emulator.controlplane.state.common import apply_filters, select_by_fields
 from aurora_lab.emulator.controlplane.state.component import Actions
+from aurora_lab.emulator.controlplane.state.databases import find_restores
 from aurora_lab.emulator.controlplane.state.global_databases import find_global_database
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE_STATUSES
-from aurora_lab.emulator.controlplane.state.validation import normalize_identifier, require_not_replica
+from aurora_lab.emulator.controlplane.state.validation import (
+    cluster_state_error,
+    normalize_identifier,
+    require_not_replica,
+    validate_final_snapshot_choice,
+)
 
 FINAL_SNAPSHOT_STATUSES = frozenset({"available", "failing-over"})
 """Cluster statuses in which a final snapshot can be taken."""
@@ -69,20 +73,12 @@ class ClusterDeletionActions(Actions):
         """Delete a cluster. Without DeleteDBInstances, its instances must be deleted or `deleting` (FACTS 11.5)."""
         region = self.region
         snapshot: ClusterSnapshot | None = None
-        with region.store.transaction():
-            cluster = get_cluster(region, DBClusterIdentifier)
+        with edit_cluster(region, DBClusterIdentifier) as cluster:
             if cluster["DeletionProtection"]:
-                raise rules.invalid_parameter_combination(
+                raise invalid_parameter_combination(
                     "Cannot delete protected Cluster, please disable deletion protection and try again."
                 )
-            if SkipFinalSnapshot and FinalDBSnapshotIdentifier:
-                raise rules.invalid_parameter_combination(
-                    "FinalDBSnapshotIdentifier cannot be specified when SkipFinalSnapshot is true."
-                )
-            if not SkipFinalSnapshot and not FinalDBSnapshotIdentifier:
-                raise rules.invalid_parameter_combination(
-                    "FinalDBSnapshotIdentifier is required unless SkipFinalSnapshot is specified."
-                )
+            validate_final_snapshot_choice(SkipFinalSnapshot, FinalDBSnapshotIdentifier)
             if FinalDBSnapshotIdentifier:
                 require_not_replica(cluster, "A final snapshot")
             if find_global_database(region, cluster) is not None:
@@ -120,11 +116,8 @@ class ClusterDeletionActions(Actions):
                 cluster["_lab"]["final_snapshot"] = name
             cluster["_lab"]["keep_backup"] = not DeleteAutomatedBackups
             cluster["Status"] = "deleting"
-            region.store.put(CLUSTER, cluster["DBClusterIdentifier"], cluster)
         if snapshot is not None:
             start_cluster_snapshot(region, snapshot)
-        region.publish_changes()
-        region.wake_cluster(cluster["DBClusterIdentifier"])
         return {"DBCluster": format_cluster(region, cluster)}
 
     def describe_db_cluster_automated_backups(
@@ -138,12 +131,14 @@ class ClusterDeletionActions(Actions):
         region = self.region
         backups = [format_automated_backup(region, item) for item in region.store.all(CLUSTER)]
         backups += [format_retained_backup(region, item) for item in region.store.all(RETAINED_BACKUP)]
-        if DBClusterIdentifier is not None:
-            name = resolve_resource_name(region, "cluster", DBClusterIdentifier)
-            backups = [item for item in backups if item["DBClusterIdentifier"] == name]
-        if DbClusterResourceId is not None:
-            resource_id = DbClusterResourceId.lower()
-            backups = [item for item in backups if item["DbClusterResourceId"].lower() == resource_id]
+        name = (
+            None
+            if DBClusterIdentifier is None
+            else resolve_resource_name(region, "cluster", DBClusterIdentifier)
+        )
+        backups = select_by_fields(
+            backups, {"DBClusterIdentifier": name, "DbClusterResourceId": DbClusterResourceId}
+        )
         if not backups and (identifier := DbClusterResourceId or DBClusterIdentifier) is not None:
             raise _backup_not_found_error(identifier)
         return {"DBClusterAutomatedBackups": apply_filters(backups, Filters, BACKUP_FILTERS)}
@@ -154,10 +149,7 @@ class ClusterDeletionActions(Actions):
         with region.store.transaction():
             backup = self._get_deletable_backup(DbClusterResourceId)
             resource_id = backup["DbClusterResourceId"]
-            if any(
-                item["_lab"].get("restore", {}).get("resource") == resource_id
-                for item in _restoring_clusters(region)
-            ):
+            if find_restores(region.store, CLUSTER, "resource", resource_id):
                 raise aws_error(
                     "InvalidDBClusterAutomatedBackupStateFault",
                     f"The automated backup of {backup['DBClusterIdentifier']} is being restored.",
@@ -194,20 +186,14 @@ def _mark_instances_deleting(region: RegionState, cluster: Cluster) -> None:
     for instance in load_cluster_instances(region, cluster):
         require_not_deleting(instance)
         instance["DBInstanceStatus"] = "deleting"
-        region.store.put(INSTANCE, instance["DBInstanceIdentifier"], instance)
+        put_instance(region, instance)
 
 
 def get_retained_backup(region: RegionState, resource_id: str) -> RetainedBackup:
     """Return the backup of a deleted cluster. Raise DBClusterAutomatedBackupNotFoundFault if there is none."""
-    for item in region.store.all(RETAINED_BACKUP):
-        if item["DbClusterResourceId"].lower() == resource_id.lower():
-            return item
+    if backups := select_by_fields(region.store.all(RETAINED_BACKUP), {"DbClusterResourceId": resource_id}):
+        return backups[0]
     raise _backup_not_found_error(resource_id)
-
-
-def _restoring_clusters(region: RegionState) -> list[Cluster]:
-    clusters = region.store.all(CLUSTER)
-    return [item for item in clusters if item["_lab"].get("restore")]
 
 
 def _backup_not_found_error(identifier: str) -> Exception:

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import hashlib
-from datetime import UTC, datetime, timedelta
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from datetime import timedelta
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
 from aurora_lab.emulator.controlplane.clusters import backtrack_window
-from aurora_lab.emulator.controlplane.clusters.backups import format_restore_window
-from aurora_lab.emulator.controlplane.controllers.failures import displayed_status
+from aurora_lab.emulator.controlplane.clusters.backups import format_restore_window, restorable_time_range
+from aurora_lab.emulator.controlplane.controllers.failures import displayed_status, failure_cause
+from aurora_lab.emulator.controlplane.controllers.scheduling import has_stable_status, hold_waiter
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.managed_passwords import secret_status
 from aurora_lab.emulator.controlplane.schema.documents import (
@@ -29,18 +32,23 @@ from aurora_lab.emulator.controlplane.schema.shapes import (
 )
 from aurora_lab.emulator.controlplane.simple_resources.engines import DEFAULT_PLATFORM_VERSION
 from aurora_lab.emulator.controlplane.simple_resources.subnets import DEFAULT_SECURITY_GROUP
-from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
-from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
-from aurora_lab.emulator.controlplane.state.common import public_fields
+from aurora_lab.emulator.controlplane.state.common import (
+    IDENTIFIER_FILTERS,
+    Filters,
+    add_filter_value,
+    apply_filters,
+    public_fields,
+    require_resource,
+)
+from aurora_lab.emulator.controlplane.state.databases import D, resource_name
 from aurora_lab.emulator.controlplane.state.global_databases import find_global_database
 from aurora_lab.emulator.controlplane.state.identity import random_id
 from aurora_lab.emulator.controlplane.state.kms_keys import default_kms_key_arn
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.store import mutable_copy
+from aurora_lab.emulator.controlplane.state.validation import cluster_state_error
+from aurora_lab.emulator.controlplane.store import Kind, mutable_copy
 from aurora_lab.emulator.endpoints import names
 
-DEFAULT_BACKUP_WINDOW = "09:00-09:30"
-DEFAULT_MAINTENANCE_WINDOW = "sun:10:00-sun:10:30"
 IO_OPTIMIZED_COOLDOWN = timedelta(days=30)
 """Minimum lab time between two switches to I/O-Optimized (FACTS 8.39)."""
 DEFAULT_AUTO_PAUSE_SECONDS = 300
@@ -50,19 +58,15 @@ DEFAULT_AUTO_PAUSE_SECONDS = 300
 def build_cluster_document(region: RegionState, identifier: str, params: dict[str, Any]) -> Cluster:
     """Build the document of a new cluster, with the status `creating`, from validated parameters."""
     resource_id = f"cluster-{random_id(26)}"
-    dns_suffix = (region.dns_id, region.name)
     storage_type = params.get("StorageType") or "aurora"
     has_kms_key = bool(params.get("KmsKeyId") or params.get("StorageEncrypted"))
     document: Cluster = {
         "AllocatedStorage": 1,
         "AvailabilityZones": params["AvailabilityZones"],
         "BackupRetentionPeriod": params.get("BackupRetentionPeriod") or 1,
-        "DBClusterIdentifier": identifier,
         "DBClusterParameterGroup": params["DBClusterParameterGroupName"],
         "DBSubnetGroup": params.get("DBSubnetGroupName") or "default",
         "Status": "creating",
-        "Endpoint": names.cluster_endpoint(identifier, *dns_suffix),
-        "ReaderEndpoint": names.reader_endpoint(identifier, *dns_suffix),
         "Engine": get_engine(params["EngineVersion"]).name,
         "EngineVersion": params["EngineVersion"],
         "EngineMode": "provisioned",
@@ -77,7 +81,6 @@ def build_cluster_document(region: RegionState, identifier: str, params: dict[st
         "StorageEncrypted": has_kms_key,
         "StorageEncryptionType": "sse-kms" if has_kms_key else "sse-rds",
         "DbClusterResourceId": resource_id,
-        "DBClusterArn": region.arn("cluster", identifier),
         "AssociatedRoles": [role | {"Status": "ACTIVE"} for role in params.get("AssociatedRoles") or ()],
         "IAMDatabaseAuthenticationEnabled": bool(params.get("EnableIAMDatabaseAuthentication")),
         "ClusterCreateTime": region.now(),
@@ -100,6 +103,7 @@ def build_cluster_document(region: RegionState, identifier: str, params: dict[st
             "next_order": 0,
         },
     }
+    document.update(cluster_name_fields(region, identifier))
     if params.get("MasterUserAuthenticationType") == IAM_DB_AUTH:
         document["_lab"]["master_iam"] = True
     if params.get("EnableInternetAccessGateway"):
@@ -116,6 +120,16 @@ def build_cluster_document(region: RegionState, identifier: str, params: dict[st
     if scaling := params.get("ServerlessV2ScalingConfiguration"):
         set_serverless_scaling(document, scaling)
     return document
+
+
+def cluster_name_fields(region: RegionState, identifier: str) -> Any:
+    """Return the fields that change when a cluster is renamed."""
+    return {
+        "DBClusterIdentifier": identifier,
+        "DBClusterArn": region.arn("cluster", identifier),
+        "Endpoint": names.cluster_endpoint(identifier, region.dns_id, region.name),
+        "ReaderEndpoint": names.reader_endpoint(identifier, region.dns_id, region.name),
+    }
 
 
 def set_gateway_access(document: Cluster) -> None:
@@ -147,8 +161,7 @@ def set_storage_type(region: RegionState, document: Cluster, storage_type: str) 
             "StorageTypeNotAvailableFault",
             f"You can't modify the storage type of this DB cluster yet. Try again after {allowed_from}.",
         )
-    cooldown = timedelta(seconds=region.clock.to_real_seconds(IO_OPTIMIZED_COOLDOWN.total_seconds()))
-    document["IOOptimizedNextAllowedModificationTime"] = iso_timestamp(datetime.now(UTC) + cooldown)
+    document["IOOptimizedNextAllowedModificationTime"] = region.clock.timestamp_after(IO_OPTIMIZED_COOLDOWN)
     document["StorageType"] = storage_type
 
 
@@ -184,8 +197,10 @@ def format_cluster(region: RegionState, cluster: Cluster) -> dict[str, Any]:
     response["MultiAZ"] = len({item["AvailabilityZone"] for item in instances}) > 1
     custom_endpoints = find_custom_endpoints(region.store, cluster["DBClusterIdentifier"])
     response["CustomEndpoints"] = [item["Endpoint"] for item in custom_endpoints]
-    if window := format_restore_window(region, cluster):
-        response["EarliestRestorableTime"], response["LatestRestorableTime"] = window
+    if time_range := restorable_time_range(region, cluster):
+        window = format_restore_window(time_range)
+        response["EarliestRestorableTime"] = window["EarliestTime"]
+        response["LatestRestorableTime"] = window["LatestTime"]
     response |= backtrack_window.format_backtrack_fields(region, cluster)
     if secret := cluster.get("MasterUserSecret"):
         response["MasterUserSecret"] = {**secret, "SecretStatus": secret_status(cluster)}
@@ -220,10 +235,22 @@ def format_security_groups(identifiers: list[str] | None) -> list[VpcSecurityGro
 
 def get_cluster(region: RegionState, identifier: str) -> Cluster:
     """Return a cluster by identifier or ARN. Raise DBClusterNotFoundFault if there is none."""
-    cluster = region.store.get(CLUSTER, resolve_resource_name(region, "cluster", identifier))
-    if cluster is None:
-        raise aws_error("DBClusterNotFoundFault", f"DBCluster {identifier} not found.")
-    return cluster
+    return require_resource(region, CLUSTER, "cluster", identifier)
+
+
+def put_cluster(region: RegionState, cluster: Cluster) -> None:
+    region.store.put(CLUSTER, cluster["DBClusterIdentifier"], cluster)
+
+
+@contextmanager
+def edit_cluster(region: RegionState, identifier: str) -> Iterator[Cluster]:
+    """Let an action change a cluster in a transaction. Then store it, and wake its controller."""
+    with region.store.transaction():
+        cluster = get_cluster(region, identifier)
+        yield cluster
+        put_cluster(region, cluster)
+    region.publish_changes()
+    region.wake_cluster(cluster["DBClusterIdentifier"])
 
 
 def require_cluster_available(cluster: Cluster) -> None:
@@ -231,17 +258,50 @@ def require_cluster_available(cluster: Cluster) -> None:
         raise cluster_state_error(cluster)
 
 
-def cluster_state_error(cluster: Cluster) -> AwsError:
-    """Build the InvalidDBClusterStateFault for a cluster that is not `available`."""
-    return aws_error(
-        "InvalidDBClusterStateFault",
-        f"DB cluster {cluster['DBClusterIdentifier']} is in {cluster['Status']} state: it must be available.",
+def get_instance(region: RegionState, identifier: str) -> Instance:
+    """Return an instance by identifier or ARN. Raise DBInstanceNotFoundFault if there is none."""
+    return require_resource(region, INSTANCE, "db", identifier)
+
+
+def describe_databases(
+    region: RegionState,
+    kind: Kind[D],
+    identifier: str | None,
+    filters: Filters | None,
+    getters: Mapping[str, Callable[[D], Any]],
+) -> list[D]:
+    """Return the clusters or instances that a Describe request selects, by identifier or ARN and by filters."""
+    id_filter = "db-cluster-id" if kind == CLUSTER else "db-instance-id"
+
+    def find_matches() -> list[D]:
+        if identifier is None:
+            return apply_filters(region.store.all(kind), filters, getters)
+        named = require_resource(region, kind, IDENTIFIER_FILTERS[id_filter], identifier)
+        if not filters:
+            return [named]
+        with_name = add_filter_value(filters, id_filter, resource_name(named))
+        if matching := apply_filters(region.store.all(kind), with_name, getters):
+            return matching
+        raise aws_error(f"{kind}NotFoundFault", f"{kind} {identifier} not found.")
+
+    return hold_waiter(
+        region, find_matches, lambda item: has_stable_status(item) and not failure_cause(region, item)
     )
 
 
-def get_instance(region: RegionState, identifier: str) -> Instance:
-    """Return an instance by identifier or ARN. Raise DBInstanceNotFoundFault if there is none."""
-    instance = region.store.get(INSTANCE, resolve_resource_name(region, "db", identifier))
-    if instance is None:
-        raise aws_error("DBInstanceNotFoundFault", f"DBInstance {identifier} not found.")
-    return instance
+def put_instance(region: RegionState, instance: Instance) -> None:
+    region.store.put(INSTANCE, instance["DBInstanceIdentifier"], instance)
+
+
+def instance_state_error(instance: Instance, expected: str = "available", status: str = "") -> AwsError:
+    """Build the error for an instance in the wrong status. `status` defaults to the stored one."""
+    return aws_error(
+        "InvalidDBInstanceStateFault",
+        f"Instance {instance['DBInstanceIdentifier']} is in {status or instance['DBInstanceStatus']} state: "
+        f"it must be {expected}.",
+    )
+
+
+def require_instance_available(instance: Instance) -> None:
+    if instance["DBInstanceStatus"] != "available":
+        raise instance_state_error(instance)

@@ -3,9 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from operator import itemgetter
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.errors import (
+    aws_error,
+    invalid_parameter_combination,
+    invalid_parameter_value,
+)
 from aurora_lab.emulator.controlplane.clusters.documents import (
     get_cluster,
     load_cluster_instances,
@@ -21,9 +26,13 @@ from aurora_lab.emulator.controlplane.schema.documents import (
 )
 from aurora_lab.emulator.controlplane.schema.shapes import DBClusterEndpoint, Tag
 from aurora_lab.emulator.controlplane.simple_resources.tags import store_initial_tags
-from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
-from aurora_lab.emulator.controlplane.state.common import QUOTAS, apply_filters, public_fields
+from aurora_lab.emulator.controlplane.state.common import (
+    QUOTAS,
+    apply_filters,
+    public_fields,
+    require_resource,
+)
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.global_databases import secondary_storage_server
 from aurora_lab.emulator.controlplane.state.identity import random_id
@@ -38,7 +47,7 @@ ENDPOINT_FILTERS: dict[str, Callable[[DBClusterEndpoint], Any]] = {
     "db-cluster-endpoint-type": lambda item: item["EndpointType"].lower(),
     "db-cluster-endpoint-custom-type": lambda item: item.get("CustomEndpointType", "").lower(),
     "db-cluster-endpoint-id": lambda item: item.get("DBClusterEndpointIdentifier", ""),
-    "db-cluster-endpoint-status": lambda item: item["Status"],
+    "db-cluster-endpoint-status": itemgetter("Status"),
 }
 
 
@@ -182,17 +191,12 @@ def _built_in_endpoints(region: RegionState, cluster: Cluster) -> list[DBCluster
 
 
 def _get_custom_endpoint(region: RegionState, identifier: str) -> DBClusterEndpoint:
-    endpoint = region.store.get(
-        CUSTOM_ENDPOINT, resolve_resource_name(region, "cluster-endpoint", identifier)
-    )
-    if endpoint is None:
-        raise aws_error("DBClusterEndpointNotFoundFault", f"DBClusterEndpoint {identifier} not found.")
-    return endpoint
+    return require_resource(region, CUSTOM_ENDPOINT, "cluster-endpoint", identifier)
 
 
 def _parse_endpoint_type(value: str) -> str:
     if value.upper() not in CUSTOM_ENDPOINT_TYPES:
-        raise rules.invalid_parameter_value(
+        raise invalid_parameter_value(
             f"Invalid endpoint type {value}: it must be one of {', '.join(CUSTOM_ENDPOINT_TYPES)}."
         )
     return value.upper()
@@ -202,7 +206,7 @@ def _validate_member_lists(
     region: RegionState, cluster: Cluster, static: list[str] | None, excluded: list[str] | None
 ) -> tuple[list[str], list[str]]:
     if static and excluded:
-        raise rules.invalid_parameter_combination("StaticMembers and ExcludedMembers cannot both be given.")
+        raise invalid_parameter_combination("StaticMembers and ExcludedMembers cannot both be given.")
     instance_names = {item["DBInstanceIdentifier"] for item in load_cluster_instances(region, cluster)}
     for name in (*(static or ()), *(excluded or ())):
         if name.lower() not in instance_names:

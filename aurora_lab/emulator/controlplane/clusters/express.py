@@ -9,11 +9,12 @@ from __future__ import annotations
 from itertools import count
 from typing import Any
 
+from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combination
 from aurora_lab.emulator.controlplane.clusters.instance_actions import InstanceActions
 from aurora_lab.emulator.controlplane.clusters.network_access import is_default_port
 from aurora_lab.emulator.controlplane.schema.documents import IAM_DB_AUTH, INSTANCE, Cluster
 from aurora_lab.emulator.controlplane.simple_resources.instance_classes import SERVERLESS_CLASS
-from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL, invalid_parameter_combination
+from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.validation import EMPTY_VALUES
 

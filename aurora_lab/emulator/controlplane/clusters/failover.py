@@ -13,11 +13,12 @@ killed in between resumes the failover. Each step is idempotent:
 from __future__ import annotations
 
 import logging
+from collections.abc import Sequence
 from functools import partial
 
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, get_cluster_controller
 from aurora_lab.emulator.controlplane.clusters.failover_recorder import PLANNED_CAUSES, Cause
-from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
+from aurora_lab.emulator.controlplane.controllers.controller import complete_failover
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE, Cluster, Instance
 from aurora_lab.emulator.controlplane.simple_resources.instance_classes import vcpus_and_memory
 from aurora_lab.emulator.controlplane.state.auto_pause import RESUMING, pause_state
@@ -39,7 +40,7 @@ PROMOTABLE_STATUSES = frozenset({"available", "creating", "starting", "rebooting
 
 
 def choose_failover_target(
-    controller: ClusterController, cluster: Cluster, failed_targets: list[str] | None = None
+    controller: ClusterController, cluster: Cluster, failed_targets: Sequence[str] = ()
 ) -> Instance | None:
     """Return the reader that Aurora would promote (FACTS 4.9, 4.10), or None if there is none.
 
@@ -47,7 +48,6 @@ def choose_failover_target(
     stopped reader or one that the user has created as a replacement (FACTS 4.12). Such a target opens the volume
     itself.
     """
-    failed_targets = failed_targets or []
     promotable = [
         item
         for item in controller.readers(cluster)
@@ -67,21 +67,15 @@ def choose_failover_target(
     readers = {item["DBInstanceIdentifier"]: item for item in eligible}
     candidates = []
     for identifier, item in readers.items():
-        class_size = vcpus_and_memory(item["DBInstanceClass"])
+        _, class_memory = vcpus_and_memory(item["DBInstanceClass"]) or (0, 0)
         memory = int((controller.scaling.current_acus(item["DbiResourceId"]) or 0) * BYTES_PER_ACU)
-        candidates.append(
-            PromotionCandidate(
-                identifier, item["PromotionTier"], memory or (class_size[1] if class_size else 0)
-            )
-        )
+        candidates.append(PromotionCandidate(identifier, item["PromotionTier"], memory or class_memory))
     order = promotion_order(candidates, len(failed_targets))
     # Readers whose promotion has failed come after those that have not been tried.
     order.sort(key=lambda candidate: failed_targets.count(candidate.identifier))
-    responsive = [
-        item for item in order if not controller.is_unresponsive(readers[item.identifier]["DbiResourceId"])
-    ]
-    chosen = (responsive or order)[:1]
-    return readers[chosen[0].identifier] if chosen else None
+    ranked = [readers[candidate.identifier] for candidate in order]
+    # The first reader that responds or, if none does, the first of all.
+    return min(ranked, key=lambda item: controller.is_unresponsive(item["DbiResourceId"]), default=None)
 
 
 def begin_failover(
@@ -158,14 +152,10 @@ def promote_replica(controller: ClusterController, cluster: Cluster) -> bool:
     if target is not None:
         _repoint_readers(controller, cluster, target)
 
-    def mark_finished(item: Cluster) -> None:
-        complete_transition(item)
-        item["_lab"]["failover"] = None
-
     with store.transaction():
-        controller.update_cluster(mark_finished)
+        controller.update_cluster(complete_failover)
         controller.failover_recorder.record("completed", record["target"])
-        emit_rds_event(region, "RDS-EVENT-0071", cluster["DBClusterIdentifier"], name=record["target"])
+        controller.emit_rds_event("RDS-EVENT-0071", cluster, name=record["target"])
         emit_rds_event(region, "RDS-EVENT-0385", record["target"])
     return True
 
@@ -193,19 +183,18 @@ def _start_paused_instances(
 
 def _record_new_writer(controller: ClusterController, target: Instance, old_writer: Instance | None) -> None:
     """Store the new writer, so that the endpoints resolve to it."""
-    region = controller.region
 
     def mark_promoted(item: Cluster) -> None:
         item["_lab"]["writer"] = target["DBInstanceIdentifier"]
         item["_lab"]["epoch"] += 1
         item["_lab"]["failover"]["promoted"] = True
 
-    with region.store.transaction():
+    with controller.region.store.transaction():
         controller.update_cluster(mark_promoted)
         if old_writer is not None and old_writer["DBInstanceStatus"] == "available":
-            controller.update_instance(old_writer, DBInstanceStatus="rebooting")
+            controller.set_instance_status(old_writer, "rebooting")
         if old_writer is not None and _was_restarted_for_slots(controller, target, old_writer):
-            region.update_document(INSTANCE, target["DBInstanceIdentifier"], partial(_adopt_boot, old_writer))
+            controller.update_instance(target, partial(_adopt_boot, old_writer))
     controller.watch_server(target["DbiResourceId"])
     controller.set_serving(target["DbiResourceId"], True)
     controller.failover_recorder.record("repointed", target["DBInstanceIdentifier"])
@@ -250,7 +239,7 @@ def _repoint_readers(controller: ClusterController, cluster: Cluster, writer: In
             controller.plane.kill(reader.resource_id)
 
 
-def _find_promoted_instance(controller: ClusterController, cluster: Cluster) -> Instance | None:
+def find_promoted_instance(controller: ClusterController, cluster: Cluster) -> Instance | None:
     """Return the instance that an unfinished failover has already promoted, if any."""
     name = controller.plane.promoted_successor()
     return next(
@@ -267,30 +256,21 @@ def _try_next_target(controller: ClusterController, cluster: Cluster) -> bool:
     target = (
         choose_failover_target(controller, cluster, failed) if len(failed) < MAX_PROMOTION_ATTEMPTS else None
     )
-    if target is None and (promoted := _find_promoted_instance(controller, cluster)) is not None:
+    if target is None and (promoted := find_promoted_instance(controller, cluster)) is not None:
         # The old writer can't continue, because this instance has already started a new timeline.
         target = promoted
         failed = []
-    identifier = cluster["DBClusterIdentifier"]
     if target is not None:
         name = target["DBInstanceIdentifier"]
-
-        def set_target(item: Cluster) -> None:
-            item["_lab"]["failover"].update(target=name, failed=failed)
-
-        controller.update_cluster(set_target)
+        controller.update_cluster(lambda item: item["_lab"]["failover"].update(target=name, failed=failed))
         controller.failover_recorder.record("chosen", name)
         return True
 
-    def clear_failover(item: Cluster) -> None:
-        complete_transition(item)
-        item["_lab"]["failover"] = None
-
     with region.store.transaction():
-        controller.update_cluster(clear_failover)
+        controller.update_cluster(complete_failover)
         controller.failover_recorder.record("abandoned", record["old"])
-        emit_rds_event(region, "RDS-EVENT-0069", identifier)
-        emit_rds_event(region, "RDS-EVENT-0070", identifier, name=record["old"])
+        controller.emit_rds_event("RDS-EVENT-0069", cluster)
+        controller.emit_rds_event("RDS-EVENT-0070", cluster, name=record["old"])
     # Treat the old writer as never started, so that the controller restarts it in place instead of failing over
     # again.
     old_writer = region.store.get(INSTANCE, record["old"])

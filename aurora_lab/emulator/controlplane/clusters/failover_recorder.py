@@ -21,6 +21,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
+from operator import itemgetter
 from typing import Any, Literal
 
 from aurora_lab.emulator.controlplane.schema.documents import (
@@ -103,7 +104,7 @@ class FailoverRecorder:
         is_undone = cluster["_lab"]["epoch"] < steps[-1]["cluster"]["epoch"]
         if is_undone or steps[-1]["at"] < iso_timestamp(datetime.now(UTC) - RECENT):
             return []
-        return sorted([*steps, *_connection_steps(steps, recording)], key=lambda step: step["at"])
+        return sorted([*steps, *_connection_steps(steps, recording)], key=itemgetter("at"))
 
     def _describe_cluster(self, cluster: Cluster, recording: _Recording) -> dict[str, Any]:
         store = self._region.store

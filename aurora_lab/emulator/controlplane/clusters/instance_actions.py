@@ -2,22 +2,31 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from operator import itemgetter
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
+from aurora_lab.emulator.controlplane.api.errors import aws_error, invalid_parameter_combination
 from aurora_lab.emulator.controlplane.clusters.auto_pause import resume_for_admin_action
 from aurora_lab.emulator.controlplane.clusters.documents import (
+    describe_databases,
     get_cluster,
     get_instance,
+    instance_state_error,
     load_cluster_instances,
+    put_cluster,
+    put_instance,
+    require_instance_available,
 )
 from aurora_lab.emulator.controlplane.clusters.instance_documents import (
     build_instance_document,
     format_instance,
+    require_unused_instance_identifier,
+    set_instance_identifier,
 )
 from aurora_lab.emulator.controlplane.clusters.monitoring import (
-    resolve_insights_kms_key,
+    INSIGHTS_KEY_PARAM,
     set_enhanced_monitoring,
     set_performance_insights,
 )
@@ -29,15 +38,14 @@ from aurora_lab.emulator.controlplane.clusters.validation import (
     validate_modify_instance,
 )
 from aurora_lab.emulator.controlplane.controllers.failures import failure_cause
-from aurora_lab.emulator.controlplane.controllers.scheduling import hold_waiter_until_stable
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     CUSTOM_ENDPOINT,
     INSTANCE,
+    Cluster,
     Instance,
     find_custom_endpoints,
     is_branch_cluster,
-    move_tags,
 )
 from aurora_lab.emulator.controlplane.schema.shapes import PendingModifiedValues
 from aurora_lab.emulator.controlplane.simple_resources.engines import (
@@ -45,19 +53,22 @@ from aurora_lab.emulator.controlplane.simple_resources.engines import (
     require_same_version,
 )
 from aurora_lab.emulator.controlplane.simple_resources.tags import store_initial_tags
-from aurora_lab.emulator.controlplane.state import common as rules
-from aurora_lab.emulator.controlplane.state import validation
-from aurora_lab.emulator.controlplane.state.common import MAX_READERS, QUOTAS, apply_filters
+from aurora_lab.emulator.controlplane.state.common import MAX_READERS, QUOTAS
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.global_databases import (
     has_secondary_clusters,
     secondary_storage_server,
 )
+from aurora_lab.emulator.controlplane.state.kms_keys import resolve_kms_key_param
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
+from aurora_lab.emulator.controlplane.state.validation import (
+    choose_windows,
+    cluster_state_error,
+    normalize_identifier,
+    require_aurora_modification,
+)
 from aurora_lab.emulator.controlplane.store import pick_fields
-from aurora_lab.emulator.endpoints import names
 
 STORED_ONLY_PARAMS = (
     "PromotionTier",
@@ -83,10 +94,10 @@ def _cluster_filter_values(instance: Instance) -> list[str]:
 
 INSTANCE_FILTERS: dict[str, Callable[[Instance], Any]] = {
     "db-cluster-id": _cluster_filter_values,
-    "db-instance-id": lambda item: [item["DBInstanceIdentifier"], item["DBInstanceArn"]],
-    "dbi-resource-id": lambda item: item["DbiResourceId"],
+    "db-instance-id": itemgetter("DBInstanceIdentifier", "DBInstanceArn"),
+    "dbi-resource-id": itemgetter("DbiResourceId"),
     "domain": lambda _item: [],
-    "engine": lambda item: item["Engine"],
+    "engine": itemgetter("Engine"),
 }
 
 
@@ -100,20 +111,19 @@ class InstanceActions(Actions):
         region = self.region
         identifier = normalize_identifier(DBInstanceIdentifier, "DBInstanceIdentifier")
         validate_create_instance(Engine, DBInstanceClass, params)
-        resolve_insights_kms_key(region, params)
+        resolve_kms_key_param(region, params, INSIGHTS_KEY_PARAM)
         params["DBInstanceClass"] = DBInstanceClass
         with region.store.transaction():
             cluster = get_cluster(region, params["DBClusterIdentifier"])
             if cluster["Status"] not in ("available", "creating", "modifying", "failing-over"):
-                raise aws_error(
-                    "InvalidDBClusterStateFault",
-                    f"DB cluster {cluster['DBClusterIdentifier']} is in {cluster['Status']} state: "
-                    "an instance cannot be added now.",
+                raise cluster_state_error(
+                    cluster,
+                    f"is in {cluster['Status']} state: an instance cannot be added now.",
                 )
             if cluster["Status"] == "creating" and cluster["_lab"].get("restore"):
-                raise aws_error(
-                    "InvalidDBClusterStateFault",
-                    f"DB cluster {cluster['DBClusterIdentifier']} is being restored: wait until it is available.",
+                raise cluster_state_error(
+                    cluster,
+                    "is being restored: wait until it is available.",
                 )
             require_same_engine(cluster, Engine)
             require_same_version(cluster, params.get("EngineVersion"))
@@ -125,7 +135,7 @@ class InstanceActions(Actions):
                 )
             validate_instance_against_cluster(region, cluster, params)
             resume_for_admin_action(region, cluster)
-            _, params["PreferredMaintenanceWindow"] = validation.choose_windows(
+            _, params["PreferredMaintenanceWindow"] = choose_windows(
                 cluster["PreferredBackupWindow"], params.get("PreferredMaintenanceWindow")
             )
             params["DBParameterGroupName"] = resolve_instance_parameter_group(
@@ -141,7 +151,7 @@ class InstanceActions(Actions):
             # A global database's secondary cluster has no writer (FACTS 9.3).
             if cluster["_lab"]["writer"] is None and secondary_storage_server(cluster) is None:
                 cluster["_lab"]["writer"] = identifier
-            region.store.put(CLUSTER, cluster["DBClusterIdentifier"], cluster)
+            put_cluster(region, cluster)
         # This can run in the background, because clients see the endpoint only once the instance is available.
         region.publish_changes(in_background=True)
         region.wake_cluster(cluster["DBClusterIdentifier"])
@@ -155,21 +165,8 @@ class InstanceActions(Actions):
         **_: object,
     ) -> dict[str, Any]:
         """Describe all instances, or one by identifier or ARN."""
-        region = self.region
-
-        def find_instances() -> list[Instance]:
-            if DBInstanceIdentifier is None:
-                return apply_filters(region.store.all(INSTANCE), Filters, INSTANCE_FILTERS)
-            instance = get_instance(region, DBInstanceIdentifier)
-            if not Filters:
-                return [instance]
-            filters = rules.add_filter_value(Filters, "db-instance-id", instance["DBInstanceIdentifier"])
-            if matching := apply_filters(region.store.all(INSTANCE), filters, INSTANCE_FILTERS):
-                return matching
-            raise aws_error("DBInstanceNotFoundFault", f"DBInstance {DBInstanceIdentifier} not found.")
-
-        hold_waiter_until_stable(region, find_instances)
-        return {"DBInstances": [format_instance(region, item) for item in find_instances()]}
+        instances = describe_databases(self.region, INSTANCE, DBInstanceIdentifier, Filters, INSTANCE_FILTERS)
+        return {"DBInstances": [format_instance(self.region, item) for item in instances]}
 
     def modify_db_instance(
         self, *, DBInstanceIdentifier: str, ApplyImmediately: bool | None = None, **params: Any
@@ -177,39 +174,34 @@ class InstanceActions(Actions):
         """Modify an instance. Some values apply at once, others with ApplyImmediately or in its maintenance window."""
         region = self.region
         validate_modify_instance(params)
-        resolve_insights_kms_key(region, params)
-        with region.store.transaction():
-            _require_available(get_instance(region, DBInstanceIdentifier))
-            cluster = get_cluster(region, get_instance(region, DBInstanceIdentifier)["DBClusterIdentifier"])
+        resolve_kms_key_param(region, params, INSIGHTS_KEY_PARAM)
+        with _edit_instance(region, DBInstanceIdentifier) as (cluster, instance):
+            require_instance_available(instance)
             validate_instance_against_cluster(region, cluster, params)
-            resume_for_admin_action(region, cluster)
-            instance = get_instance(region, DBInstanceIdentifier)
-            validation.require_aurora_modification({**params, "ApplyImmediately": ApplyImmediately})
+            require_aurora_modification({**params, "ApplyImmediately": ApplyImmediately})
             if params.get("PromotionTier") not in (None, instance["PromotionTier"]):
                 instance["_lab"]["tier_changed_at"] = region.now()
             instance.update(pick_fields(params, STORED_ONLY_PARAMS))
             if (window := params.get("PreferredMaintenanceWindow")) is not None:
-                _, instance["PreferredMaintenanceWindow"] = validation.choose_windows(
+                _, instance["PreferredMaintenanceWindow"] = choose_windows(
                     cluster["PreferredBackupWindow"], window
                 )
             set_enhanced_monitoring(instance, params)
             set_performance_insights(region, instance, params)
             if (group := params.get("DBParameterGroupName")) is not None:
-                _set_parameter_group(
+                set_parameter_group(
                     region,
                     instance,
                     resolve_instance_parameter_group(region, cluster["EngineVersion"], group),
                 )
             instance["PendingModifiedValues"] = _merge_pending_values(region, instance, params)
             if ApplyImmediately:
-                instance = begin_instance_modification(
+                begin_instance_modification(
                     region, instance, restart=bool(params.get("CertificateRotationRestart"))
                 )
-            region.store.put(INSTANCE, instance["DBInstanceIdentifier"], instance)
             if "AutoMinorVersionUpgrade" in params:
+                put_instance(region, instance)
                 _derive_minor_upgrade_setting(region, instance["DBClusterIdentifier"])
-        region.publish_changes()
-        region.wake_cluster(instance["DBClusterIdentifier"])
         return {"DBInstance": format_instance(region, instance)}
 
     def delete_db_instance(
@@ -224,24 +216,20 @@ class InstanceActions(Actions):
         # An Aurora instance has no snapshots or backups of its own, so there are none to keep or remove.
         del SkipFinalSnapshot
         region = self.region
-        with region.store.transaction():
-            instance = get_instance(region, DBInstanceIdentifier)
+        with _edit_instance(region, DBInstanceIdentifier) as (cluster, instance):
             if FinalDBSnapshotIdentifier:
-                raise rules.invalid_parameter_combination(
+                raise invalid_parameter_combination(
                     "FinalDBSnapshotIdentifier can not be specified when deleting a cluster instance."
                 )
             require_not_deleting(instance)
             if not can_delete_instance(region, instance):
-                raise _instance_state_error(instance)
-            cluster = get_cluster(region, instance["DBClusterIdentifier"])
-            resume_for_admin_action(region, cluster)
-            instance = get_instance(region, DBInstanceIdentifier)
+                raise instance_state_error(instance)
             if cluster["Status"] in ("stopped", "stopping", "starting") and not failure_cause(
                 region, cluster
             ):
-                raise aws_error(
-                    "InvalidDBClusterStateFault",
-                    f"DB cluster {cluster['DBClusterIdentifier']} is {cluster['Status']}: start it first.",
+                raise cluster_state_error(
+                    cluster,
+                    f"is {cluster['Status']}: start it first.",
                 )
             if len(load_cluster_instances(region, cluster)) == 1 and has_secondary_clusters(region, cluster):
                 raise aws_error(
@@ -250,31 +238,34 @@ class InstanceActions(Actions):
                     "Delete the replica cluster before deleting the last master cluster instance.",
                 )
             instance["DBInstanceStatus"] = "deleting"
-            region.store.put(INSTANCE, instance["DBInstanceIdentifier"], instance)
-        region.publish_changes()
-        region.wake_cluster(instance["DBClusterIdentifier"])
         return {"DBInstance": format_instance(region, instance)}
 
     def reboot_db_instance(self, *, DBInstanceIdentifier: str, ForceFailover: bool = False) -> dict[str, Any]:
         """Restart an instance in place, which applies static parameters. Aurora has no ForceFailover (FACTS 7.7)."""
         region = self.region
         if ForceFailover:
-            raise rules.invalid_parameter_combination(
+            raise invalid_parameter_combination(
                 "Cannot force failover when rebooting an Aurora instance: use failover-db-cluster."
             )
-        with region.store.transaction():
-            instance = get_instance(region, DBInstanceIdentifier)
-            _require_available(instance)
-            resume_for_admin_action(region, get_cluster(region, instance["DBClusterIdentifier"]))
-            instance = get_instance(region, DBInstanceIdentifier)
-            if instance["PendingModifiedValues"]:
-                instance = apply_pending_values(region, instance)
+        with _edit_instance(region, DBInstanceIdentifier) as (_, instance):
+            require_instance_available(instance)
+            apply_pending_values(region, instance)
             instance["DBInstanceStatus"] = "rebooting"
             instance["_lab"]["restart"] = True
-            region.store.put(INSTANCE, instance["DBInstanceIdentifier"], instance)
-        region.publish_changes()
-        region.wake_cluster(instance["DBClusterIdentifier"])
         return {"DBInstance": format_instance(region, instance)}
+
+
+@contextmanager
+def _edit_instance(region: RegionState, identifier: str) -> Iterator[tuple[Cluster, Instance]]:
+    """Let an action change an instance in a transaction, which also resumes its cluster. Then wake the controller."""
+    with region.store.transaction():
+        cluster = get_cluster(region, get_instance(region, identifier)["DBClusterIdentifier"])
+        resume_for_admin_action(region, cluster)
+        instance = get_instance(region, identifier)  # Read it again, because it may be resuming now.
+        yield cluster, instance
+        put_instance(region, instance)
+    region.publish_changes()
+    region.wake_cluster(instance["DBClusterIdentifier"])
 
 
 def _derive_minor_upgrade_setting(region: RegionState, identifier: str) -> None:
@@ -285,18 +276,16 @@ def _derive_minor_upgrade_setting(region: RegionState, identifier: str) -> None:
     region.store.put(CLUSTER, identifier, cluster)
 
 
-def begin_instance_modification(region: RegionState, instance: Instance, restart: bool = False) -> Instance:
+def begin_instance_modification(region: RegionState, instance: Instance, restart: bool = False) -> None:
     """Apply the pending values, and mark the instance for a restart if they need one. Call this in a transaction."""
     restart = restart or bool(RESTART_FIELDS & instance["PendingModifiedValues"].keys())
-    if instance["PendingModifiedValues"]:
-        instance = apply_pending_values(region, instance)
+    apply_pending_values(region, instance)
     if restart:
         instance["DBInstanceStatus"] = "modifying"
         instance["_lab"]["restart"] = True
-    return instance
 
 
-def apply_pending_values(region: RegionState, instance: Instance) -> Instance:
+def apply_pending_values(region: RegionState, instance: Instance) -> None:
     """Apply the pending values. A new identifier also renames the endpoint and moves the document."""
     pending, instance["PendingModifiedValues"] = instance["PendingModifiedValues"], {}
     if "DBInstanceClass" in pending:
@@ -310,26 +299,22 @@ def apply_pending_values(region: RegionState, instance: Instance) -> Instance:
     old_name = instance["DBInstanceIdentifier"]
     if new_name in (None, old_name) or region.store.get(INSTANCE, new_name) is not None:
         # Another instance may have taken the name since the request.
-        return instance
-    move_tags(region.store, instance["DBInstanceArn"], region.arn("db", new_name))
-    instance["DBInstanceIdentifier"] = new_name
-    instance["DBInstanceArn"] = region.arn("db", new_name)
-    instance["Endpoint"]["Address"] = names.instance_endpoint(new_name, region.dns_id, region.name)
+        return
+    set_instance_identifier(region, instance, new_name)
     # Store the new name before deleting the old one, so that the billing ledger sees one continuous instance.
     region.store.put(INSTANCE, new_name, instance)
     region.store.delete(INSTANCE, old_name)
     cluster = get_cluster(region, instance["DBClusterIdentifier"])
     if cluster["_lab"]["writer"] == old_name:
         cluster["_lab"]["writer"] = new_name
-        region.store.put(CLUSTER, cluster["DBClusterIdentifier"], cluster)
+        put_cluster(region, cluster)
     for endpoint in find_custom_endpoints(region.store, cluster["DBClusterIdentifier"]):
         for member_names in (endpoint["StaticMembers"], endpoint["ExcludedMembers"]):
             member_names[:] = [new_name if name == old_name else name for name in member_names]
         region.store.put(CUSTOM_ENDPOINT, endpoint["DBClusterEndpointIdentifier"], endpoint)
-    return instance
 
 
-def _set_parameter_group(region: RegionState, instance: Instance, group: str) -> None:
+def set_parameter_group(region: RegionState, instance: Instance, group: str) -> None:
     """Set the parameter group, which takes effect at the next reboot (API `ModifyDBInstance`)."""
     if group != instance["DBParameterGroups"][0]["DBParameterGroupName"]:
         emit_rds_event(region, "RDS-EVENT-0011", instance["DBInstanceIdentifier"], name=group)
@@ -351,19 +336,13 @@ def _merge_pending_values(
     }
     if params.get("NewDBInstanceIdentifier") is not None:
         new_name = normalize_identifier(params["NewDBInstanceIdentifier"], "NewDBInstanceIdentifier")
-        if region.store.get(INSTANCE, new_name) and new_name != instance["DBInstanceIdentifier"]:
-            raise aws_error("DBInstanceAlreadyExistsFault", "DB instance already exists")
+        require_unused_instance_identifier(region, new_name, instance["DBInstanceIdentifier"])
         pending["DBInstanceIdentifier"] = new_name
     # A value that the instance already has isn't pending.
     changed: PendingModifiedValues = pick_fields(
         pending, [name for name in pending if pending[name] != instance.get(name)]
     )
     return changed
-
-
-def _require_available(instance: Instance) -> None:
-    if instance["DBInstanceStatus"] != "available":
-        raise _instance_state_error(instance)
 
 
 def require_not_deleting(instance: Instance) -> None:
@@ -375,17 +354,9 @@ def require_not_deleting(instance: Instance) -> None:
         )
 
 
-def _instance_state_error(instance: Instance) -> AwsError:
-    return aws_error(
-        "InvalidDBInstanceStateFault",
-        f"Instance {instance['DBInstanceIdentifier']} is in {instance['DBInstanceStatus']} state: "
-        "it must be available.",
-    )
-
-
 def validate_instance_name_and_quotas(region: RegionState, identifier: str, siblings: list[Instance]) -> None:
     """Raise AwsError if the identifier is taken, or if the Region or the cluster can't have another instance."""
-    if region.store.get(INSTANCE, identifier):
+    if identifier in region.store.view(INSTANCE):
         raise aws_error("DBInstanceAlreadyExistsFault", "DB instance already exists")
     if len(region.store.all(INSTANCE)) >= QUOTAS["DBInstances"]:
         raise aws_error(

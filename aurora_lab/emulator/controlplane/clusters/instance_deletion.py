@@ -9,9 +9,13 @@ the writer, but not all  fail over to a reader first
 from __future__ import annotations
 
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, start_aurora_instance
-from aurora_lab.emulator.controlplane.clusters.failover import begin_failover, choose_failover_target
+from aurora_lab.emulator.controlplane.clusters.failover import (
+    begin_failover,
+    choose_failover_target,
+    find_promoted_instance,
+)
 from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, TAGS, Cluster, Instance
-from aurora_lab.emulator.controlplane.state.events import emit_rds_event
+from aurora_lab.emulator.controlplane.state.databases import is_reader
 from aurora_lab.emulator.controlplane.state.outages import is_in_failed_zone
 from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE_STATUSES
 
@@ -19,10 +23,7 @@ from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE_STA
 def abort_obsolete_steps(controller: ClusterController, cluster: Cluster) -> None:
     """Abort background steps whose result, a reader or a base backup, is about to be deleted anyway."""
     for item in controller.instances(cluster):
-        if (
-            item["DBInstanceStatus"] == "deleting"
-            and item["DBInstanceIdentifier"] != cluster["_lab"]["writer"]
-        ):
+        if item["DBInstanceStatus"] == "deleting" and is_reader(cluster, item):
             controller.cancel_background_step(item["DbiResourceId"], item["DbiResourceId"])
     needs_backup = cluster["_lab"].get("keep_backup") or cluster["_lab"].get("final_snapshot")
     if cluster["Status"] == "deleting" and not needs_backup:
@@ -40,12 +41,9 @@ def delete_next_if_all_deleting(controller: ClusterController, cluster: Cluster)
     if any(controller.background.is_running(item["DbiResourceId"]) for item in instances):
         return False
     # If a failover was not finished, the promoted instance has the volume.
-    promoted = controller.plane.promoted_successor()
-    promoted_names = [
-        item["DBInstanceIdentifier"] for item in instances if item["DbiResourceId"].lower() == promoted
-    ]
-    if promoted_names and promoted_names[0] != cluster["_lab"]["writer"]:
-        controller.update_cluster(lambda item: item["_lab"].update({"writer": promoted_names[0]}))
+    promoted = find_promoted_instance(controller, cluster)
+    if promoted is not None and is_reader(cluster, promoted):
+        controller.set_cluster_private(writer=promoted["DBInstanceIdentifier"])
         return True
     return delete_instance(controller, cluster, instances[0])
 
@@ -92,10 +90,10 @@ def delete_instance(controller: ClusterController, cluster: Cluster, instance: I
             # Read again, because an instance may have been added meanwhile.
             candidates = [item["DBInstanceIdentifier"] for item in controller.instances(cluster)]
             next_writer = next((name for name in candidates if name != identifier), None)
-            controller.update_cluster(lambda item: item["_lab"].update({"writer": next_writer}))
+            controller.set_cluster_private(writer=next_writer)
     controller.region.publish_changes()
-    emit_rds_event(controller.region, "RDS-EVENT-0003", identifier)
-    emit_rds_event(controller.region, "RDS-EVENT-0385", instance["DBInstanceIdentifier"])
+    controller.emit_rds_event("RDS-EVENT-0003", instance)
+    controller.emit_rds_event("RDS-EVENT-0385", instance)
     updated_cluster = controller.load_cluster()
     if updated_cluster is not None:
         controller.publish_topology(updated_cluster)

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import uuid
+from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
+from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.clusters.documents import hosted_zone_id
 from aurora_lab.emulator.controlplane.clusters.monitoring import INHERITED_MONITORING_FIELDS
 from aurora_lab.emulator.controlplane.clusters.validation import aurora_option_group_name
@@ -13,12 +15,15 @@ from aurora_lab.emulator.controlplane.controllers.failures import displayed_stat
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
+    INSTANCE,
     TAGS,
     Cluster,
     Instance,
     is_rds_instance,
+    move_tags,
     replication_fields,
 )
+from aurora_lab.emulator.controlplane.schema.shapes import DBInstance
 from aurora_lab.emulator.controlplane.simple_resources.certificates import certificate_expiry
 from aurora_lab.emulator.controlplane.simple_resources.subnets import (
     DEFAULT_SUBNET_GROUP,
@@ -46,6 +51,22 @@ SHARED_CLUSTER_FIELDS = (
     "VpcSecurityGroups",
 )
 """Fields that an instance always takes from its cluster. They can't be changed per instance."""
+COPIED_CLUSTER_FIELDS = (
+    *INHERITED_MONITORING_FIELDS,
+    "BackupRetentionPeriod",
+    "DBClusterIdentifier",
+    "Engine",
+    "EngineLifecycleSupport",
+    "EngineVersion",
+    "IAMDatabaseAuthenticationEnabled",
+    "KmsKeyId",
+    "MasterUsername",
+    "PreferredBackupWindow",
+    "StorageEncrypted",
+    "StorageEncryptionType",
+    "VpcSecurityGroups",
+)
+"""Fields that a new instance copies from its cluster."""
 
 
 def build_instance_document(
@@ -55,61 +76,30 @@ def build_instance_document(
     cluster_zones = usable_zones(region, subnet_group_name(cluster))
     # Avoid AZs that are down, since the instance couldn't start there.
     healthy_zones = [name for name in cluster_zones if name not in zone_outages(region)]
-    zone = params.get("AvailabilityZone") or least_used_zone(healthy_zones or cluster_zones, siblings)
+    # By default, spread the instances evenly (FACTS 4.16).
+    used_zones = [item["AvailabilityZone"] for item in siblings]
+    zone = params.get("AvailabilityZone") or min(sorted(healthy_zones or cluster_zones), key=used_zones.count)
     # API `CreateDBInstance.PubliclyAccessible`: an Aurora instance is private, unless the request names this group.
     names_default_group = params.get("DBSubnetGroupName", "").lower() == DEFAULT_SUBNET_GROUP
     instance: Instance = {
-        "DBInstanceIdentifier": identifier,
-        "DBInstanceClass": params["DBInstanceClass"],
-        "Engine": cluster["Engine"],
-        "EngineVersion": cluster["EngineVersion"],
-        "DBInstanceStatus": "creating",
-        "MasterUsername": cluster["MasterUsername"],
-        "Endpoint": {
-            "Address": names.instance_endpoint(identifier, region.dns_id, region.name),
-            "Port": cluster["Port"],
-        },
+        **common_instance_fields(region, identifier, params, cluster["Port"]),
         "AllocatedStorage": 1,
-        "InstanceCreateTime": region.now(),
-        "PreferredBackupWindow": cluster["PreferredBackupWindow"],
-        "BackupRetentionPeriod": cluster["BackupRetentionPeriod"],
-        "DBSecurityGroups": [],
-        "VpcSecurityGroups": cluster["VpcSecurityGroups"],
         "DBParameterGroups": [
             {"DBParameterGroupName": params["DBParameterGroupName"], "ParameterApplyStatus": "in-sync"}
         ],
         "AvailabilityZone": zone,
         "PreferredMaintenanceWindow": params["PreferredMaintenanceWindow"],
-        "PendingModifiedValues": {},
         "MultiAZ": False,
         "AutoMinorVersionUpgrade": params.get("AutoMinorVersionUpgrade", cluster["AutoMinorVersionUpgrade"]),
         "ReadReplicaDBInstanceIdentifiers": [],
         "LicenseModel": get_engine(cluster).license,
         "PubliclyAccessible": params.get("PubliclyAccessible", names_default_group),
         "StorageType": cluster.get("StorageType", "aurora"),
-        "StorageEncrypted": cluster["StorageEncrypted"],
-        "StorageEncryptionType": cluster["StorageEncryptionType"],
-        "DbInstancePort": 0,
-        "DBClusterIdentifier": cluster["DBClusterIdentifier"],
-        "DbiResourceId": f"db-{random_id(26)}",
-        "CACertificateIdentifier": params.get("CACertificateIdentifier") or DEFAULT_CA,
-        "CertificateDetails": {"CAIdentifier": params.get("CACertificateIdentifier") or DEFAULT_CA},
-        "DomainMemberships": [],
-        "CopyTagsToSnapshot": bool(params.get("CopyTagsToSnapshot")),
-        "MonitoringInterval": 0,
         "PromotionTier": 1 if params.get("PromotionTier") is None else params["PromotionTier"],
-        "DBInstanceArn": region.arn("db", identifier),
-        "IAMDatabaseAuthenticationEnabled": cluster["IAMDatabaseAuthenticationEnabled"],
-        "PerformanceInsightsEnabled": False,
         "DeletionProtection": False,
-        "AssociatedRoles": [],
-        "NetworkType": "IPV4",
-        "ActivityStreamStatus": "stopped",
-        "BackupTarget": "region",
         "CustomerOwnedIpEnabled": False,
         "DedicatedLogVolume": False,
         "StorageThroughput": 0,
-        "EngineLifecycleSupport": cluster["EngineLifecycleSupport"],
         "_lab": {
             "port": region.allocate_port(),
             "order": cluster["_lab"]["next_order"],
@@ -120,10 +110,57 @@ def build_instance_document(
             "restart": False,
         },
     }
-    instance.update(pick_fields(cluster, (*INHERITED_MONITORING_FIELDS, "KmsKeyId")))
+    instance.update(pick_fields(cluster, COPIED_CLUSTER_FIELDS))
     if cluster.get("DatabaseName"):
         instance["DBName"] = cluster["DatabaseName"]
     return instance
+
+
+def common_instance_fields(
+    region: RegionState, identifier: str, params: Mapping[str, Any], port: int
+) -> DBInstance:
+    """Return the fields that new Aurora and RDS instances get in the same way."""
+    authority = params.get("CACertificateIdentifier") or DEFAULT_CA
+    return {
+        "DBInstanceIdentifier": identifier,
+        "DBInstanceClass": params["DBInstanceClass"],
+        "DbiResourceId": f"db-{random_id(26)}",
+        "Endpoint": {
+            "Address": names.instance_endpoint(identifier, region.dns_id, region.name),
+            "Port": port,
+        },
+        "CACertificateIdentifier": authority,
+        "CertificateDetails": {"CAIdentifier": authority},
+        "DBInstanceStatus": "creating",
+        "InstanceCreateTime": region.now(),
+        "DBSecurityGroups": [],
+        "PendingModifiedValues": {},
+        "DbInstancePort": 0,
+        "DomainMemberships": [],
+        "CopyTagsToSnapshot": bool(params.get("CopyTagsToSnapshot")),
+        "MonitoringInterval": 0,
+        "DBInstanceArn": region.arn("db", identifier),
+        "PerformanceInsightsEnabled": False,
+        "AssociatedRoles": [],
+        "NetworkType": "IPV4",
+        "ActivityStreamStatus": "stopped",
+        "BackupTarget": "region",
+    }
+
+
+def set_instance_identifier(region: RegionState, instance: Instance, identifier: str) -> None:
+    """Change an instance's identifier, ARN and endpoint, and move its tags. The caller moves the document."""
+    arn = region.arn("db", identifier)
+    move_tags(region.store, instance["DBInstanceArn"], arn)
+    instance["DBInstanceIdentifier"] = identifier
+    instance["DBInstanceArn"] = arn
+    instance["Endpoint"]["Address"] = names.instance_endpoint(identifier, region.dns_id, region.name)
+
+
+def require_unused_instance_identifier(region: RegionState, identifier: str, current: str) -> None:
+    """Raise DBInstanceAlreadyExistsFault unless the identifier is free, or is the instance's `current` one."""
+    if identifier != current and region.store.get(INSTANCE, identifier) is not None:
+        raise aws_error("DBInstanceAlreadyExistsFault", "DB instance already exists")
 
 
 def format_instance(region: RegionState, instance: Instance) -> dict[str, Any]:
@@ -156,9 +193,3 @@ def format_instance(region: RegionState, instance: Instance) -> dict[str, Any]:
     tags = region.store.get(TAGS, instance["DBInstanceArn"])
     response["TagList"] = tags["TagList"] if tags else []
     return response
-
-
-def least_used_zone(zones: list[str], siblings: list[Instance]) -> str:
-    """Return the Availability Zone with the fewest instances, to spread them evenly (FACTS 4.16)."""
-    used_zones = [item["AvailabilityZone"] for item in siblings]
-    return min(sorted(zones), key=used_zones.count)

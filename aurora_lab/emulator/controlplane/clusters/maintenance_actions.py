@@ -5,30 +5,27 @@ The emulator never patches servers unless the user opts in.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
+from operator import itemgetter
+from typing import Any
 
-from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.errors import aws_error, invalid_parameter_value
 from aurora_lab.emulator.controlplane.clusters import upgrades
 from aurora_lab.emulator.controlplane.clusters.auto_pause import resume_for_admin_action
-from aurora_lab.emulator.controlplane.clusters.documents import require_cluster_available
+from aurora_lab.emulator.controlplane.clusters.documents import edit_cluster, require_cluster_available
+from aurora_lab.emulator.controlplane.controllers.scheduling import position_in_window
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, Cluster, is_replica_cluster
 from aurora_lab.emulator.controlplane.simple_resources.tags import resource_exists
-from aurora_lab.emulator.controlplane.state.arns import parse_arn, resolve_resource_name
+from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
-from aurora_lab.emulator.controlplane.state.common import (
-    Filters,
-    apply_filters,
-    invalid_parameter_value,
-    major_version,
-)
+from aurora_lab.emulator.controlplane.state.common import Filters, apply_filters, major_version
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.global_databases import find_global_database
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.validation import (
-    MINUTES_PER_DAY,
     MINUTES_PER_WEEK,
-    parse_maintenance_window,
 )
 from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.runtime.versions import parse_version
@@ -45,6 +42,10 @@ IMMEDIATE = "immediate"
 NEXT_MAINTENANCE = "next-maintenance"
 UNDO_OPT_IN = "undo-opt-in"
 OPT_IN_TYPES = (IMMEDIATE, NEXT_MAINTENANCE, UNDO_OPT_IN)
+MAINTENANCE_FILTERS: dict[str, Callable[[Cluster], Any]] = {
+    "db-cluster-id": itemgetter("DBClusterIdentifier", "DBClusterArn"),
+    "db-instance-id": lambda _item: [],
+}
 
 
 class MaintenanceActions(Actions):
@@ -57,13 +58,9 @@ class MaintenanceActions(Actions):
         region = self.region
         if ResourceIdentifier is not None:
             self._require_resource(ResourceIdentifier)
-        filter_fields = {
-            "db-cluster-id": lambda item: [item["DBClusterIdentifier"], item["DBClusterArn"]],
-            "db-instance-id": lambda _item: [],
-        }
         pending = [
             {"ResourceIdentifier": cluster["DBClusterArn"], "PendingMaintenanceActionDetails": [action]}
-            for cluster in apply_filters(region.store.all(CLUSTER), Filters, filter_fields)
+            for cluster in apply_filters(region.store.all(CLUSTER), Filters, MAINTENANCE_FILTERS)
             if ResourceIdentifier in (None, cluster["DBClusterArn"])
             and (action := _format_pending_action(region, cluster)) is not None
         ]
@@ -86,7 +83,7 @@ class MaintenanceActions(Actions):
                 f"Invalid value {OptInType} for parameter OptInType: {' | '.join(OPT_IN_TYPES)}"
             )
         self._require_resource(ResourceIdentifier)
-        cluster = _find_cluster_by_arn(region, ResourceIdentifier)
+        cluster = region.store.get(CLUSTER, resolve_resource_name(region, "cluster", ResourceIdentifier))
         target = _minor_upgrade_target(region, cluster) if cluster is not None else None
         if cluster is None or target is None or ApplyAction != UPGRADE_ACTION:
             raise aws_error(
@@ -98,16 +95,12 @@ class MaintenanceActions(Actions):
             if OptInType == UNDO_OPT_IN
             else upgrades.resolve_target_version(region, cluster, {"EngineVersion": target})
         )
-        with region.store.transaction():
-            cluster = _find_cluster_by_arn(region, ResourceIdentifier) or cluster
+        with edit_cluster(region, ResourceIdentifier) as cluster:
             require_cluster_available(cluster)
             resume_for_admin_action(region, cluster)
             params = {"ApplyImmediately": OptInType == IMMEDIATE, "EngineVersion": target}
             upgrade = upgrades.build_upgrade_record(region, cluster, version, params) if version else None
             upgrades.schedule_upgrade(region, cluster, upgrade, params)
-            region.store.put(CLUSTER, cluster["DBClusterIdentifier"], cluster)
-        region.publish_changes()
-        region.wake_cluster(cluster["DBClusterIdentifier"])
         action = _format_pending_action(region, cluster)
         details = [] if action is None else [action]
         return {
@@ -120,13 +113,6 @@ class MaintenanceActions(Actions):
     def _require_resource(self, arn: str) -> None:
         if not resource_exists(self.region, arn):
             raise aws_error("ResourceNotFoundFault", f"The resource {arn} was not found.")
-
-
-def _find_cluster_by_arn(region: RegionState, arn: str) -> Cluster | None:
-    parsed = parse_arn(arn)
-    if parsed is None or parsed.kind != "cluster":
-        return None
-    return region.store.get(CLUSTER, resolve_resource_name(region, "cluster", arn))
 
 
 def _minor_upgrade_target(region: RegionState, cluster: Cluster) -> str | None:
@@ -162,6 +148,5 @@ def _format_pending_action(region: RegionState, cluster: Cluster) -> Document | 
 
 def _next_window_start(cluster: Cluster) -> str:
     now = datetime.now(UTC).replace(second=0, microsecond=0)
-    start_minute, _ = parse_maintenance_window(cluster["PreferredMaintenanceWindow"])
-    minute = now.weekday() * MINUTES_PER_DAY + now.hour * 60 + now.minute
-    return iso_timestamp(now + timedelta(minutes=(start_minute - minute) % MINUTES_PER_WEEK))
+    elapsed, _ = position_in_window(cluster["PreferredMaintenanceWindow"], now)
+    return iso_timestamp(now + timedelta(minutes=-elapsed % MINUTES_PER_WEEK))

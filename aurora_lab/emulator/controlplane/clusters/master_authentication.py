@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.errors import aws_error
-from aurora_lab.emulator.controlplane.schema.documents import IAM_DB_AUTH, Cluster, master_uses_iam
-from aurora_lab.emulator.controlplane.state.common import (
-    AURORA_POSTGRESQL,
+from aurora_lab.emulator.controlplane.api.errors import (
+    aws_error,
     invalid_parameter_combination,
     invalid_parameter_value,
 )
+from aurora_lab.emulator.controlplane.schema.documents import IAM_DB_AUTH, Cluster, master_uses_iam
+from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL
 from aurora_lab.emulator.controlplane.state.global_databases import secondary_storage_server
 from aurora_lab.emulator.controlplane.state.validation import require_not_replica
 

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.errors import aws_error, invalid_parameter_combination
 from aurora_lab.emulator.controlplane.clusters.backtrack_window import set_backtrack_window
 from aurora_lab.emulator.controlplane.clusters.documents import (
+    cluster_name_fields,
     format_security_groups,
     load_cluster_instances,
+    put_cluster,
+    put_instance,
     set_serverless_scaling,
     set_storage_type,
 )
@@ -20,7 +23,7 @@ from aurora_lab.emulator.controlplane.clusters.monitoring import (
 from aurora_lab.emulator.controlplane.clusters.validation import (
     aurora_option_group_name,
     resolve_cluster_parameter_group,
-    validate_network_type,
+    validate_network,
 )
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.parameters.effects import parameter_group_values
@@ -32,7 +35,6 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     CLUSTER_PARAMETER_GROUP,
     CUSTOM_ENDPOINT,
-    INSTANCE,
     Cluster,
     find_custom_endpoints,
     move_tags,
@@ -42,14 +44,15 @@ from aurora_lab.emulator.controlplane.simple_resources.placement import (
     validate_instances_fit,
 )
 from aurora_lab.emulator.controlplane.simple_resources.subnets import get_subnet_group
-from aurora_lab.emulator.controlplane.state import common as rules
-from aurora_lab.emulator.controlplane.state import validation
-from aurora_lab.emulator.controlplane.state.common import parameter_group_family
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
+from aurora_lab.emulator.controlplane.state.validation import (
+    choose_windows,
+    normalize_identifier,
+    validate_option_group,
+    validate_serverless_scaling,
+)
 from aurora_lab.emulator.controlplane.store import pick_fields
-from aurora_lab.emulator.endpoints import names
 
 STORED_ONLY_PARAMS = (
     "BackupRetentionPeriod",
@@ -73,10 +76,10 @@ def apply_cluster_settings(region: RegionState, cluster: Cluster, params: dict[s
     version = cluster["EngineVersion"]
     if "DBSubnetGroup" in cluster:
         _set_placement(region, cluster, params)
-    validate_network_type(region, cluster.get("DBSubnetGroup"), params.get("NetworkType"))
-    validation.validate_option_group(params.get("OptionGroupName"), aurora_option_group_name(version))
+    validate_network(region, cluster.get("DBSubnetGroup"), params.get("NetworkType"))
+    validate_option_group(params.get("OptionGroupName"), aurora_option_group_name(version))
     if (group := params.get("DBClusterParameterGroupName")) is not None:
-        group = resolve_cluster_parameter_group(region, group, parameter_group_family(version))
+        group = resolve_cluster_parameter_group(region, version, group)
         if group != cluster["DBClusterParameterGroup"]:
             new_values = parameter_group_values(region.store, CLUSTER_PARAMETER_GROUP, group, None)
             require_same_table_name_case(region, cluster, new_values.get(LOWER_CASE_TABLE_NAMES))
@@ -95,8 +98,8 @@ def apply_cluster_settings(region: RegionState, cluster: Cluster, params: dict[s
         set_storage_type(region, cluster, storage_type)
     _set_cluster_monitoring(region, cluster, params)
     set_performance_insights(region, cluster, params)
-    instance_params = {name: params[name] for name in INSIGHTS_PARAMS if params.get(name) is not None}
-    if any(params.get(name) is not None for name in MONITORING_PARAMS):
+    instance_params = pick_fields(params, INSIGHTS_PARAMS)
+    if pick_fields(params, MONITORING_PARAMS):
         instance_params |= {name: cluster.get(name) for name in MONITORING_PARAMS}
     shared = pick_fields(params, ("AutoMinorVersionUpgrade",))
     if instance_params or shared:
@@ -104,7 +107,7 @@ def apply_cluster_settings(region: RegionState, cluster: Cluster, params: dict[s
             instance.update(shared)
             set_enhanced_monitoring(instance, instance_params)
             set_performance_insights(region, instance, instance_params)
-            region.store.put(INSTANCE, instance["DBInstanceIdentifier"], instance)
+            put_instance(region, instance)
 
 
 def _set_placement(region: RegionState, cluster: Cluster, params: dict[str, Any]) -> None:
@@ -122,7 +125,7 @@ def _set_cluster_monitoring(region: RegionState, cluster: Cluster, params: dict[
     """
     intervals = {item["MonitoringInterval"] for item in load_cluster_instances(region, cluster)}
     if params.get("MonitoringInterval") and not cluster.get("MonitoringInterval") and len(intervals) > 1:
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             "You can't manage Enhanced Monitoring for the DB Cluster while its DB Instances have different "
             "monitoring intervals: set the same interval on all of them first."
         )
@@ -133,7 +136,7 @@ def _set_windows(cluster: Cluster, params: dict[str, Any]) -> None:
     backup = params.get("PreferredBackupWindow")
     maintenance = params.get("PreferredMaintenanceWindow")
     if backup is not None or maintenance is not None:
-        cluster["PreferredBackupWindow"], cluster["PreferredMaintenanceWindow"] = validation.choose_windows(
+        cluster["PreferredBackupWindow"], cluster["PreferredMaintenanceWindow"] = choose_windows(
             backup or cluster["PreferredBackupWindow"], maintenance or cluster["PreferredMaintenanceWindow"]
         )
 
@@ -142,9 +145,7 @@ def _set_capacity_range(cluster: Cluster, scaling: dict[str, Any]) -> None:
     merged = {**cluster.get("ServerlessV2ScalingConfiguration", {}), **scaling}
     if merged.get("MinCapacity") != 0 and "SecondsUntilAutoPause" not in scaling:
         merged.pop("SecondsUntilAutoPause", None)
-    validation.validate_serverless_scaling(
-        merged.get("MinCapacity"), merged.get("MaxCapacity"), merged.get("SecondsUntilAutoPause")
-    )
+    validate_serverless_scaling(merged)
     get_engine(cluster).validate_capacity_range(cluster["EngineVersion"], merged)
     set_serverless_scaling(cluster, merged)
 
@@ -160,7 +161,7 @@ def change_cluster_port(region: RegionState, cluster: Cluster, port: int) -> Non
         if instance["DBInstanceStatus"] == "available":
             instance["DBInstanceStatus"] = "rebooting"
             instance["_lab"]["restart"] = True
-        region.store.put(INSTANCE, instance["DBInstanceIdentifier"], instance)
+        put_instance(region, instance)
 
 
 def defer_cluster_rename(region: RegionState, cluster: Cluster, new_identifier: str) -> None:
@@ -179,7 +180,7 @@ def _validate_new_identifier(region: RegionState, cluster: Cluster, new_identifi
     return identifier
 
 
-def rename_cluster(region: RegionState, cluster: Cluster, new_identifier: str) -> Cluster:
+def rename_cluster(region: RegionState, cluster: Cluster, new_identifier: str) -> None:
     """Rename a cluster and its endpoints (FACTS 3.22).
 
     Call this in a transaction. Raise the same errors as `_validate_new_identifier`.
@@ -188,29 +189,21 @@ def rename_cluster(region: RegionState, cluster: Cluster, new_identifier: str) -
     identifier = _validate_new_identifier(region, cluster, new_identifier)
     cluster["PendingModifiedValues"].pop("DBClusterIdentifier", None)
     if identifier == old_identifier:
-        region.store.put(CLUSTER, old_identifier, cluster)
-        return cluster
+        put_cluster(region, cluster)
+        return
     if cluster["HttpEndpointEnabled"]:
         cluster["_lab"]["renamed"] = True
-    dns_suffix = (region.dns_id, region.name)
     instances = load_cluster_instances(region, cluster)
-    move_tags(region.store, cluster["DBClusterArn"], region.arn("cluster", identifier))
-    cluster.update(
-        {
-            "DBClusterIdentifier": identifier,
-            "DBClusterArn": region.arn("cluster", identifier),
-            "Endpoint": names.cluster_endpoint(identifier, *dns_suffix),
-            "ReaderEndpoint": names.reader_endpoint(identifier, *dns_suffix),
-        }
-    )
+    old_arn = cluster["DBClusterArn"]
+    cluster.update(cluster_name_fields(region, identifier))
+    move_tags(region.store, old_arn, cluster["DBClusterArn"])
     # Store the new name before deleting the old one, so that the billing ledger sees one continuous cluster.
     region.store.put(CLUSTER, identifier, cluster)
     region.store.delete(CLUSTER, old_identifier)
     for instance in instances:
         instance["DBClusterIdentifier"] = identifier
-        region.store.put(INSTANCE, instance["DBInstanceIdentifier"], instance)
+        put_instance(region, instance)
     for endpoint in find_custom_endpoints(region.store, old_identifier):
         endpoint["DBClusterIdentifier"] = identifier
         region.store.put(CUSTOM_ENDPOINT, endpoint["DBClusterEndpointIdentifier"], endpoint)
     emit_rds_event(region, "RDS-EVENT-0172", identifier, old=old_identifier, new=identifier)
-    return cluster

@@ -8,20 +8,19 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combination, invalid_parameter_value
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.schema.documents import Cluster, Instance
-from aurora_lab.emulator.controlplane.state.common import (
-    invalid_parameter_combination,
-    invalid_parameter_value,
-)
-from aurora_lab.emulator.controlplane.state.kms_keys import default_kms_key_arn, resolve_kms_key_param
+from aurora_lab.emulator.controlplane.state.kms_keys import default_kms_key_arn
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.state.validation import validate_choice
 from aurora_lab.emulator.controlplane.store import pick_fields
 
 MONITORING_INTERVALS = (0, 1, 5, 10, 15, 30, 60)
 INSIGHTS_RETENTION_DAYS = frozenset({7, 731, *(31 * months for months in range(1, 24))})
 DEFAULT_INSIGHTS_RETENTION_DAYS = 7
 MIN_ADVANCED_RETENTION_DAYS = 465
+INSIGHTS_KEY_PARAM = "PerformanceInsightsKMSKeyId"
 INHERITED_MONITORING_FIELDS = (
     "MonitoringInterval",
     "MonitoringRoleArn",
@@ -30,14 +29,6 @@ INHERITED_MONITORING_FIELDS = (
     "PerformanceInsightsRetentionPeriod",
 )
 """Settings that a new instance copies from its cluster, unless the request overrides them."""
-
-
-def resolve_insights_kms_key(region: RegionState, params: dict[str, Any]) -> None:
-    """Replace PerformanceInsightsKMSKeyId in `params` with the key's ARN. Raise KMSKeyNotAccessibleFault."""
-    key_params = {"KmsKeyId": params.get("PerformanceInsightsKMSKeyId")}
-    resolve_kms_key_param(region, key_params)
-    if key_params["KmsKeyId"]:
-        params["PerformanceInsightsKMSKeyId"] = key_params["KmsKeyId"]
 
 
 def set_enhanced_monitoring(document: Cluster | Instance, params: Mapping[str, Any]) -> None:
@@ -49,10 +40,7 @@ def set_enhanced_monitoring(document: Cluster | Instance, params: Mapping[str, A
     role = params.get("MonitoringRoleArn")
     if interval is None and not role:
         return
-    if interval not in (None, *MONITORING_INTERVALS):
-        raise invalid_parameter_value(
-            f"Invalid MonitoringInterval {interval}: it must be one of {', '.join(map(str, MONITORING_INTERVALS))}."
-        )
+    validate_choice("MonitoringInterval", interval, MONITORING_INTERVALS)
     seconds = document.get("MonitoringInterval", 0) if interval is None else interval
     if role and not seconds:
         raise invalid_parameter_combination(

@@ -8,13 +8,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combination
 from aurora_lab.emulator.controlplane.clusters.documents import (
     load_cluster_instances,
     set_gateway_access,
     set_vpc_access,
 )
-from aurora_lab.emulator.controlplane.clusters.validation import validate_network_type
+from aurora_lab.emulator.controlplane.clusters.validation import validate_network
 from aurora_lab.emulator.controlplane.schema.documents import (
     IAM_DB_AUTH,
     PROXY,
@@ -28,11 +28,11 @@ from aurora_lab.emulator.controlplane.simple_resources.placement import (
     validate_instances_fit,
 )
 from aurora_lab.emulator.controlplane.simple_resources.subnets import DEFAULT_SUBNET_GROUP, get_subnet_group
-from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL, invalid_parameter_combination
+from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL
 from aurora_lab.emulator.controlplane.state.deployments import find_deployment
 from aurora_lab.emulator.controlplane.state.global_databases import find_global_database
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.state.validation import MOVE_INTO_VPC_ADVICE
+from aurora_lab.emulator.controlplane.state.validation import MOVE_INTO_VPC_ADVICE, cluster_state_error
 
 POSTGRESQL_PORT = 5432
 VPC_PARAMS = ("DBSubnetGroupName", "VpcSecurityGroupIds", "NetworkType")
@@ -81,21 +81,14 @@ def extract_network_change(region: RegionState, cluster: Cluster, params: dict[s
     """
     has_gateway = bool(cluster.get("InternetAccessGatewayEnabled"))
     wants_gateway = has_gateway
+    current = {"EnableVPCNetworking": not has_gateway, "EnableInternetAccessGateway": has_gateway}
     # A request may repeat one of the current values. A move needs both parameters.
-    is_repeated = params.get("EnableVPCNetworking") in (None, not has_gateway) and params.get(
-        "EnableInternetAccessGateway"
-    ) in (None, has_gateway)
-    if not is_repeated:
-        current = {"EnableVPCNetworking": not has_gateway, "EnableInternetAccessGateway": has_gateway}
+    if any(params.get(name) not in (None, value) for name, value in current.items()):
         wants_gateway = requests_gateway(cluster["Engine"], current | params)
-    elif "network_later" in cluster["_lab"] and params.keys() & {
-        "EnableVPCNetworking",
-        "EnableInternetAccessGateway",
-    }:
-        raise aws_error(
-            "InvalidDBClusterStateFault",
-            f"DB cluster {cluster['DBClusterIdentifier']} has a pending change of its network access type. Apply it "
-            "first, with ApplyImmediately.",
+    elif "network_later" in cluster["_lab"] and params.keys() & current.keys():
+        raise cluster_state_error(
+            cluster,
+            "has a pending change of its network access type. Apply it first, with ApplyImmediately.",
         )
     if wants_gateway != has_gateway:
         if wants_gateway:
@@ -105,9 +98,8 @@ def extract_network_change(region: RegionState, cluster: Cluster, params: dict[s
             cluster["_lab"]["network_later"] = _extract_vpc_settings(region, cluster, params)
         cluster["PendingModifiedValues"]["VPCNetworkingEnabled"] = not wants_gateway
         cluster["PendingModifiedValues"]["InternetAccessGatewayEnabled"] = wants_gateway
-    if params.get("ApplyImmediately") and not cluster["PendingModifiedValues"].get(
-        "InternetAccessGatewayEnabled", True
-    ):
+    leaves_gateway = cluster["PendingModifiedValues"].get("InternetAccessGatewayEnabled") is False
+    if leaves_gateway and params.get("ApplyImmediately"):
         return  # The gateway's restrictions end with this request.
     if uses_or_awaits_gateway(cluster):
         _validate_gateway_params(region, params)
@@ -131,7 +123,7 @@ def apply_network_change(region: RegionState, cluster: Cluster) -> None:
 
 def _extract_vpc_settings(region: RegionState, cluster: Cluster, params: dict[str, Any]) -> dict[str, Any]:
     subnet_group = params.pop("DBSubnetGroupName", None) or DEFAULT_SUBNET_GROUP
-    validate_network_type(region, subnet_group, params.pop("NetworkType", None))
+    validate_network(region, subnet_group, params.pop("NetworkType", None))
     validate_instances_fit(region, subnet_group, load_cluster_instances(region, cluster))
     settings = {
         "DBSubnetGroupName": subnet_group,

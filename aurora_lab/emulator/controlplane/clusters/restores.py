@@ -6,7 +6,11 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.errors import (
+    aws_error,
+    invalid_parameter_combination,
+    invalid_parameter_value,
+)
 from aurora_lab.emulator.controlplane.clusters.actions import store_new_cluster
 from aurora_lab.emulator.controlplane.clusters.auto_pause import resume_for_admin_action
 from aurora_lab.emulator.controlplane.clusters.backups import restorable_time_range
@@ -15,8 +19,9 @@ from aurora_lab.emulator.controlplane.clusters.documents import (
     format_cluster,
     get_cluster,
     load_cluster_instances,
+    put_cluster,
 )
-from aurora_lab.emulator.controlplane.clusters.monitoring import resolve_insights_kms_key
+from aurora_lab.emulator.controlplane.clusters.monitoring import INSIGHTS_KEY_PARAM
 from aurora_lab.emulator.controlplane.clusters.network_access import validate_new_network_access
 from aurora_lab.emulator.controlplane.clusters.request_rules import (
     RESTORE_FROM_SNAPSHOT,
@@ -37,15 +42,20 @@ from aurora_lab.emulator.controlplane.schema.documents import (
 )
 from aurora_lab.emulator.controlplane.simple_resources.engines import require_aurora_engine
 from aurora_lab.emulator.controlplane.simple_resources.tags import list_tags
-from aurora_lab.emulator.controlplane.state import common as rules
-from aurora_lab.emulator.controlplane.state import validation
-from aurora_lab.emulator.controlplane.state.common import major_version
+from aurora_lab.emulator.controlplane.snapshots import CLUSTER_SNAPSHOT_KIND, require_snapshot_status
+from aurora_lab.emulator.controlplane.state.clock import parse_request_time
+from aurora_lab.emulator.controlplane.state.common import major_version, select_by_fields
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.kms_keys import require_accessible_key, resolve_kms_key_param
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.resource_engine import copied_version
 from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE_STATUSES
-from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
+from aurora_lab.emulator.controlplane.state.validation import (
+    cluster_state_error,
+    normalize_identifier,
+    require_volume,
+    unsupported_error,
+)
 from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.runtime.versions import parse_version
 
@@ -69,21 +79,16 @@ class ClusterRestoreActions(Actions):
         require_aurora_engine(Engine)
         snapshot = get_cluster_snapshot(region, SnapshotIdentifier)
         if Engine != snapshot["Engine"]:
-            raise rules.invalid_parameter_combination(
+            raise invalid_parameter_combination(
                 f"A snapshot of {snapshot['Engine']} cannot be restored as {Engine}."
             )
-        if snapshot["Status"] != "available":
-            raise aws_error(
-                "InvalidDBClusterSnapshotStateFault",
-                f"The snapshot {snapshot['DBClusterSnapshotIdentifier']} is in {snapshot['Status']} "
-                "state: it must be available.",
-            )
+        require_snapshot_status(CLUSTER_SNAPSHOT_KIND, snapshot, "available")
         restore: Document = {"snapshot": snapshot["DBClusterSnapshotIdentifier"]}
         if snapshot["SnapshotType"] == "automated":
             restore.update(resource=snapshot["DbClusterResourceId"], until=snapshot["_lab"]["at"])
         database = snapshot["_lab"]["database"]
         if params.pop("DatabaseName", None) not in (None, database):
-            raise validation.unsupported_error("A DatabaseName other than the snapshot's")
+            raise unsupported_error("A DatabaseName other than the snapshot's")
         if not params.get("EnableInternetAccessGateway"):
             params.setdefault("Port", snapshot["Port"])
         cluster_params = build_restore_params(region, snapshot, params, database)
@@ -107,22 +112,22 @@ class ClusterRestoreActions(Actions):
         identifier = normalize_identifier(DBClusterIdentifier, "DBClusterIdentifier")
         restore_type = RestoreType or FULL_COPY
         if restore_type not in (FULL_COPY, CLONE):
-            raise rules.invalid_parameter_value(
+            raise invalid_parameter_value(
                 f"Invalid restore type {restore_type}: it must be {FULL_COPY} or {CLONE}."
             )
         if RestoreToTime is not None and (UseLatestRestorableTime or restore_type == CLONE):
             conflicting_param = (
                 "UseLatestRestorableTime" if UseLatestRestorableTime else f"RestoreType {CLONE}"
             )
-            raise rules.invalid_parameter_combination(
+            raise invalid_parameter_combination(
                 f"RestoreToTime cannot be specified together with {conflicting_param}."
             )
         if RestoreToTime is None and not UseLatestRestorableTime and restore_type == FULL_COPY:
-            raise rules.invalid_parameter_combination(
+            raise invalid_parameter_combination(
                 "Either RestoreToTime or UseLatestRestorableTime must be specified."
             )
         if bool(SourceDBClusterIdentifier) == bool(SourceDbClusterResourceId):
-            raise rules.invalid_parameter_combination(
+            raise invalid_parameter_combination(
                 "Either SourceDBClusterIdentifier or SourceDbClusterResourceId must be specified."
             )
         source = self._get_restore_source(SourceDBClusterIdentifier, SourceDbClusterResourceId)
@@ -132,13 +137,9 @@ class ClusterRestoreActions(Actions):
             RESTORABLE_STATUSES if restore_type == CLONE else RESTORABLE_STATUSES | KEY_INACCESSIBLE_STATUSES
         )
         if live_cluster and live_cluster["Status"] not in allowed_statuses:
-            raise aws_error(
-                "InvalidDBClusterStateFault",
-                f"DB cluster {source['DBClusterIdentifier']} is in {live_cluster['Status']} state: "
-                "it must be available.",
-            )
+            raise cluster_state_error(live_cluster)
         if live_cluster:
-            validation.require_volume(live_cluster, "A restore")
+            require_volume(live_cluster, "A restore")
         restore: Document = {"resource": source["DbClusterResourceId"], "until": None}
         clone_group = self._choose_clone_group(source, live_cluster) if restore_type == CLONE else None
         if clone_group is not None:
@@ -165,7 +166,7 @@ class ClusterRestoreActions(Actions):
                 current = get_cluster(region, source["DBClusterIdentifier"])
                 resume_for_admin_action(region, current)
                 current["CloneGroupId"] = clone_group
-                region.store.put(CLUSTER, current["DBClusterIdentifier"], current)
+                put_cluster(region, current)
         region.wake_cluster(source["DBClusterIdentifier"])
         return {"DBCluster": format_cluster(region, cluster)}
 
@@ -176,10 +177,8 @@ class ClusterRestoreActions(Actions):
         if identifier is not None:
             return get_cluster(self.region, identifier)
         assert resource_id is not None
-        for cluster in self.region.store.all(CLUSTER):
-            if cluster["DbClusterResourceId"].lower() == resource_id.lower():
-                return cluster
-        return get_retained_backup(self.region, resource_id)
+        clusters = select_by_fields(self.region.store.all(CLUSTER), {"DbClusterResourceId": resource_id})
+        return clusters[0] if clusters else get_retained_backup(self.region, resource_id)
 
     def _choose_clone_group(self, source: ClusterSource, live_cluster: Cluster | None) -> str | None:
         """Return the clone group to join, or None if a full copy is needed. Raise InvalidDBClusterStateFault."""
@@ -199,8 +198,8 @@ class ClusterRestoreActions(Actions):
     ) -> float:
         """Return RestoreToTime in seconds since the epoch. Raise InvalidRestoreFault if it is outside the window."""
         region = self.region
-        target_time = datetime.fromisoformat(restore_time) if isinstance(restore_time, str) else restore_time
-        until = (target_time if target_time.tzinfo else target_time.replace(tzinfo=UTC)).timestamp()
+        target_time = parse_request_time(restore_time)
+        until = target_time.timestamp()
         if live_cluster:
             time_range = restorable_time_range(region, live_cluster)
             # Accept any past time: the backup catches up within a second or two, and the restore waits for it.
@@ -246,7 +245,7 @@ def build_restore_params(
     }
     require_accessible_key(region, source)
     resolve_kms_key_param(region, cluster_params)
-    resolve_insights_kms_key(region, cluster_params)
+    resolve_kms_key_param(region, cluster_params, INSIGHTS_KEY_PARAM)
     if not cluster_params.get("KmsKeyId") and source.get("KmsKeyId"):
         cluster_params["KmsKeyId"] = source["KmsKeyId"]
     validate_new_cluster_settings(cluster_params)
@@ -259,10 +258,9 @@ def _resolve_restore_version(region: RegionState, source_version: str, requested
     if requested in (None, source_version, major_version(source_version)):
         return copied_version(region, engine, source_version)
     engine.require_feature("another version", f"An engine version other than the source's ({source_version})")
-    if major_version(requested) != major_version(source_version) or parse_version(requested) <= parse_version(
-        source_version
-    ):
-        raise rules.invalid_parameter_combination(
+    is_same_major = major_version(requested) == major_version(source_version)
+    if not is_same_major or parse_version(requested) <= parse_version(source_version):
+        raise invalid_parameter_combination(
             f"The source has engine version {source_version}. The new cluster needs that version or a later "
             "minor version of "
             f"{major_version(source_version)}; "

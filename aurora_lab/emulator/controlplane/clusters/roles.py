@@ -6,8 +6,10 @@ import re
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error, invalid_parameter_value
-from aurora_lab.emulator.controlplane.clusters.documents import get_cluster, require_cluster_available
-from aurora_lab.emulator.controlplane.schema.documents import CLUSTER
+from aurora_lab.emulator.controlplane.clusters.documents import (
+    edit_cluster,
+    require_cluster_available,
+)
 from aurora_lab.emulator.controlplane.schema.shapes import DBClusterRole
 from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL
 from aurora_lab.emulator.controlplane.state.component import Actions
@@ -21,8 +23,7 @@ class ClusterRoleActions(Actions):
     def add_role_to_db_cluster(
         self, *, DBClusterIdentifier: str, RoleArn: str, FeatureName: str = ""
     ) -> dict[str, Any]:
-        with self.region.store.transaction():
-            cluster = get_cluster(self.region, DBClusterIdentifier)
+        with edit_cluster(self.region, DBClusterIdentifier) as cluster:
             name = cluster["DBClusterIdentifier"]
             roles = cluster["AssociatedRoles"]
             require_cluster_available(cluster)
@@ -48,14 +49,12 @@ class ClusterRoleActions(Actions):
             if FeatureName:
                 added["FeatureName"] = FeatureName
             roles.append(added)
-            self.region.store.put(CLUSTER, name, cluster)
         return {}
 
     def remove_role_from_db_cluster(
         self, *, DBClusterIdentifier: str, RoleArn: str, FeatureName: str = ""
     ) -> dict[str, Any]:
-        with self.region.store.transaction():
-            cluster = get_cluster(self.region, DBClusterIdentifier)
+        with edit_cluster(self.region, DBClusterIdentifier) as cluster:
             name = cluster["DBClusterIdentifier"]
             roles = cluster["AssociatedRoles"]
             require_cluster_available(cluster)
@@ -70,5 +69,4 @@ class ClusterRoleActions(Actions):
                     "DBClusterRoleNotFoundFault",
                     f"DB cluster {name} doesn't have the role {RoleArn}{feature}.",
                 )
-            self.region.store.put(CLUSTER, name, cluster)
         return {}

@@ -36,6 +36,7 @@ from aurora_lab.emulator.controlplane.snapshots import CLUSTER_SNAPSHOT_KIND
 from aurora_lab.emulator.controlplane.state.arns import parse_arn
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL
+from aurora_lab.emulator.controlplane.state.databases import find_restores
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.outages import is_region_down
 from aurora_lab.emulator.dataplane.images import BackupError, copy_image
@@ -167,8 +168,7 @@ class ClusterSnapshotController(BaseSnapshotController[ClusterSnapshot]):
     def _expire_retained_backup(self, retained: RetainedBackup) -> None:
         resource_id = retained["DbClusterResourceId"]
         latest = datetime.fromisoformat(retained["RestoreWindow"]["LatestTime"]).timestamp()
-        restores = [item["_lab"].get("restore") or {} for item in self.region.store.all(CLUSTER)]
-        in_use = any(restore.get("resource") == resource_id for restore in restores)
+        in_use = find_restores(self.region.store, CLUSTER, "resource", resource_id)
         if latest < retention_start_time(self.region, retained) and not in_use:
             with self.region.store.transaction():
                 delete_backup_documents(self.region, resource_id)

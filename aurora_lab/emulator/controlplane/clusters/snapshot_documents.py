@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.schema.documents import Cluster, ClusterSnapshot
 from aurora_lab.emulator.controlplane.simple_resources.subnets import resource_vpc_id
@@ -10,6 +12,7 @@ from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import pick_fields
 
 SNAPSHOT_CLUSTER_FIELDS = (
+    "AllocatedStorage",
     "AvailabilityZones",
     "BackupRetentionPeriod",
     "ClusterCreateTime",
@@ -27,35 +30,39 @@ SNAPSHOT_CLUSTER_FIELDS = (
     "StorageEncryptionType",
     "StorageType",
 )
-"""Fields that a snapshot copies from its cluster."""
+"""Fields that a snapshot or a backup copies from its cluster."""
+
+
+def copy_cluster_fields(region: RegionState, cluster: Cluster) -> Any:
+    """Return what a snapshot or a backup records about its cluster."""
+    document = pick_fields(cluster, SNAPSHOT_CLUSTER_FIELDS)
+    document["LicenseModel"] = get_engine(cluster).license
+    # Stored here because a volume that was never opened contains neither the password nor the database.
+    document["_lab"] = {
+        "master_password": cluster["_lab"]["master_password"],
+        "master_iam": cluster["_lab"].get("master_iam", False),
+        "database": cluster.get("DatabaseName"),
+    }
+    if not cluster.get("InternetAccessGatewayEnabled"):
+        document["VpcId"] = resource_vpc_id(region, cluster)
+    return document
 
 
 def build_cluster_snapshot(
     region: RegionState, identifier: str, cluster: Cluster, snapshot_type: str
 ) -> ClusterSnapshot:
     """Build the document of a `manual` or `automated` cluster snapshot, with the status `creating`."""
-    document: ClusterSnapshot = pick_fields(cluster, SNAPSHOT_CLUSTER_FIELDS)
-    document.update(
-        {
-            "AllocatedStorage": cluster["AllocatedStorage"],
-            "DBClusterSnapshotIdentifier": identifier,
-            "DBClusterSnapshotArn": region.arn("cluster-snapshot", identifier),
-            "LicenseModel": get_engine(cluster).license,
-            "PercentProgress": 0,
-            "SnapshotCreateTime": region.now(),
-            "SnapshotType": snapshot_type,
-            "Status": "creating",
-            "_lab": {
-                # Stored here because a volume that was never opened contains neither the password nor the database.
-                "master_password": cluster["_lab"]["master_password"],
-                "master_iam": cluster["_lab"].get("master_iam", False),
-                "database": cluster.get("DatabaseName"),
-                "shared_with": [],
-            },
-        }
-    )
-    if not cluster.get("InternetAccessGatewayEnabled"):
-        document["VpcId"] = resource_vpc_id(region, cluster)
+    document: ClusterSnapshot = copy_cluster_fields(region, cluster) | {
+        "DBClusterSnapshotIdentifier": identifier,
+        "DBClusterSnapshotArn": region.arn("cluster-snapshot", identifier),
+        "PercentProgress": 0,
+        "SnapshotCreateTime": region.now(),
+        "SnapshotType": snapshot_type,
+        "Status": "creating",
+    }
+    document["_lab"]["shared_with"] = []
+    if snapshot_type == "manual":
+        document["_lab"]["folder"] = new_snapshot_folder_name()
     return document
 
 

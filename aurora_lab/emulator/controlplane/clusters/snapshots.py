@@ -5,18 +5,16 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.errors import region_down_error
+from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_value, region_down_error
 from aurora_lab.emulator.controlplane.clusters.documents import get_cluster, require_cluster_available
 from aurora_lab.emulator.controlplane.clusters.snapshot_controller import ClusterSnapshotController
 from aurora_lab.emulator.controlplane.clusters.snapshot_documents import (
     build_cluster_snapshot,
     build_cluster_snapshot_copy,
-    new_snapshot_folder_name,
 )
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     CLUSTER_SNAPSHOT,
-    TAGS,
     Cluster,
     ClusterSnapshot,
 )
@@ -24,6 +22,7 @@ from aurora_lab.emulator.controlplane.schema.shapes import Tag
 from aurora_lab.emulator.controlplane.simple_resources.tags import list_tags
 from aurora_lab.emulator.controlplane.snapshots import (
     CLUSTER_SNAPSHOT_KIND,
+    delete_snapshot_document,
     describe_snapshots,
     format_snapshot,
     format_snapshot_attributes,
@@ -32,15 +31,14 @@ from aurora_lab.emulator.controlplane.snapshots import (
     require_snapshot_status,
     store_new_snapshot,
 )
-from aurora_lab.emulator.controlplane.state import common as rules
-from aurora_lab.emulator.controlplane.state import validation
 from aurora_lab.emulator.controlplane.state.arns import parse_arn
 from aurora_lab.emulator.controlplane.state.component import Actions
+from aurora_lab.emulator.controlplane.state.databases import find_restores
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.kms_keys import require_accessible_key, resolve_kms_key_param
 from aurora_lab.emulator.controlplane.state.outages import is_region_down
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier, require_volume
 
 
 class ClusterSnapshotActions(Actions):
@@ -55,7 +53,7 @@ class ClusterSnapshotActions(Actions):
         with region.store.transaction():
             cluster = get_cluster(region, DBClusterIdentifier)
             require_cluster_available(cluster)
-            validation.require_volume(cluster, "A snapshot")
+            require_volume(cluster, "A snapshot")
             snapshot = store_manual_cluster_snapshot(region, identifier, cluster, Tags)
         start_cluster_snapshot(region, snapshot)
         return {"DBClusterSnapshot": format_snapshot(region, CLUSTER_SNAPSHOT_KIND, snapshot)}
@@ -120,7 +118,7 @@ class ClusterSnapshotActions(Actions):
                 source = get_cluster_snapshot(region, SourceDBClusterSnapshotIdentifier)
             require_snapshot_status(CLUSTER_SNAPSHOT_KIND, source, "available")
             if source["StorageEncrypted"] and source_region is not region and not KmsKeyId:
-                raise rules.invalid_parameter_value(
+                raise invalid_parameter_value(
                     "Must specify new KMS key for cross region encrypted snapshot copy."
                 )
             copy = build_cluster_snapshot_copy(region, identifier, source)
@@ -146,13 +144,13 @@ class ClusterSnapshotActions(Actions):
             require_snapshot_status(CLUSTER_SNAPSHOT_KIND, snapshot, "available", "failed", "copying")
             if snapshot["SnapshotType"] == "automated":
                 raise CLUSTER_SNAPSHOT_KIND.invalid_state_error("Only manual snapshots may be deleted.")
-            if copied_elsewhere or _is_being_copied(region, arn) or _is_being_restored(region, identifier):
+            restores = find_restores(region.store, CLUSTER, "snapshot", identifier)
+            if restores or copied_elsewhere or _is_being_copied(region, arn):
                 raise CLUSTER_SNAPSHOT_KIND.invalid_state_error(
                     f"The snapshot {identifier} is being restored or copied: it cannot be deleted now."
                 )
             response = format_snapshot(region, CLUSTER_SNAPSHOT_KIND, snapshot)
-            region.store.delete(CLUSTER_SNAPSHOT, identifier)
-            region.store.delete(TAGS, arn)
+            delete_snapshot_document(region, CLUSTER_SNAPSHOT_KIND, snapshot)
         # If the region is killed before this, it removes the folder at its next start.
         region.runtime.remove_tree(region.component(ClusterSnapshotController).image_folder(snapshot))
         region.publish_changes()
@@ -194,7 +192,6 @@ def store_manual_cluster_snapshot(
     Raise DBClusterSnapshotAlreadyExistsFault, SnapshotQuotaExceededFault or InvalidParameterValue.
     """
     snapshot = build_cluster_snapshot(region, identifier, cluster, "manual")
-    snapshot["_lab"]["folder"] = new_snapshot_folder_name()
     store_new_snapshot(
         region,
         CLUSTER_SNAPSHOT_KIND,
@@ -228,8 +225,3 @@ def _is_being_copied(region: RegionState, arn: str) -> bool:
         item["Status"] == "copying" and item["SourceDBClusterSnapshotArn"] == arn
         for item in region.store.all(CLUSTER_SNAPSHOT)
     )
-
-
-def _is_being_restored(region: RegionState, identifier: str) -> bool:
-    restores = [item["_lab"].get("restore") or {} for item in region.store.all(CLUSTER)]
-    return any(restore.get("snapshot") == identifier for restore in restores)

@@ -6,13 +6,16 @@ has to wait.
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Callable
 from functools import partial
 
 from aurora_lab.emulator.controlplane.clusters.auto_pause import reconcile_auto_pause
 from aurora_lab.emulator.controlplane.clusters.backtracks import apply_backtrack
-from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, start_aurora_instance
+from aurora_lab.emulator.controlplane.clusters.controller import (
+    ClusterController,
+    ReconcileStep,
+    start_aurora_instance,
+)
 from aurora_lab.emulator.controlplane.clusters.failover import (
     PROMOTABLE_STATUSES,
     begin_failover,
@@ -28,35 +31,24 @@ from aurora_lab.emulator.controlplane.clusters.instance_deletion import (
 from aurora_lab.emulator.controlplane.clusters.maintenance import apply_due_maintenance
 from aurora_lab.emulator.controlplane.clusters.stopping import apply_key_loss_or_timeout, stop_cluster
 from aurora_lab.emulator.controlplane.clusters.volume_steps import create_volume, delete_cluster
-from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
+from aurora_lab.emulator.controlplane.controllers.controller import complete_start, complete_transition
 from aurora_lab.emulator.controlplane.controllers.failures import describe_failure
+from aurora_lab.emulator.controlplane.controllers.parameter_sync import sync_instance_parameters
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
-from aurora_lab.emulator.controlplane.parameters.effects import (
-    parameter_group_values,
-    serverless_max_connections,
-)
-from aurora_lab.emulator.controlplane.parameters.warnings import report_parameters
 from aurora_lab.emulator.controlplane.schema.documents import (
-    CLUSTER_PARAMETER_GROUP,
     INSTANCE,
-    INSTANCE_PARAMETER_GROUP,
     Cluster,
     Instance,
-    InstancePrivate,
 )
-from aurora_lab.emulator.controlplane.simple_resources.instance_classes import is_serverless
 from aurora_lab.emulator.controlplane.state.auto_pause import is_paused, pause_state
-from aurora_lab.emulator.controlplane.state.events import emit_rds_event
+from aurora_lab.emulator.controlplane.state.databases import is_reader
 from aurora_lab.emulator.controlplane.state.outages import is_in_failed_zone
-from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE_STATUSES
+from aurora_lab.emulator.controlplane.state.statuses import FAILED_STATUSES, KEY_INACCESSIBLE_STATUSES
 from aurora_lab.emulator.dataplane.connections import WRONG_PASSWORD_ERROR
 from aurora_lab.emulator.dataplane.postgresql_plane import as_postgresql_plane
-from aurora_lab.emulator.dataplane.types import MasterUser, NotReachableError, ParameterError
+from aurora_lab.emulator.dataplane.types import MasterUser, NotReachableError
 from aurora_lab.emulator.dataplane.volume import reset_bootstrap_record
 
-log = logging.getLogger(__name__)
-FAILED_STATUSES = ("failed", "incompatible-restore")
-"""Statuses of clusters that have no volume and will never get one."""
 PASSWORD_RETRY_LIMIT_SECONDS = 60.0
 """How long setting a new master password is retried."""
 INSTANCE_RETRY_LIMIT_SECONDS = 300.0
@@ -69,8 +61,8 @@ def reconcile_cluster(controller: ClusterController, cluster: Cluster) -> bool:
     abort_obsolete_steps(controller, cluster)
     if delete_next_if_all_deleting(controller, cluster):
         return True
-    step = {
-        "creating": _create_cluster,
+    steps: dict[str, ReconcileStep] = {
+        "creating": partial(create_volume, prepare=_create_express_writer),
         "failing-over": promote_replica,
         "stopping": stop_cluster,
         "starting": _start_cluster,
@@ -78,7 +70,8 @@ def reconcile_cluster(controller: ClusterController, cluster: Cluster) -> bool:
         "upgrading": _upgrade_cluster,
         "backtracking": apply_backtrack,
         "deleting": delete_cluster,
-    }.get(cluster["Status"])
+    }
+    step = steps.get(cluster["Status"])
     if step is not None and step(controller, cluster):
         return True
     return (
@@ -97,10 +90,6 @@ def reconcile_instances(controller: ClusterController, cluster: Cluster) -> bool
         or _run_next_instance_step(controller, cluster)
         or _sync_parameters(controller, cluster)
     )
-
-
-def _create_cluster(controller: ClusterController, cluster: Cluster) -> bool:
-    return create_volume(controller, cluster, _create_express_writer)
 
 
 def _create_express_writer(controller: ClusterController, cluster: Cluster) -> None:
@@ -144,14 +133,7 @@ def reconcile_follower_key(controller: ClusterController, cluster: Cluster) -> b
 
 
 def _finish_start(controller: ClusterController, cluster: Cluster) -> bool:
-    def mark_started(item: Cluster) -> None:
-        complete_transition(item)
-        item.pop("AutomaticRestartTime", None)
-        item["_lab"].pop("recoverable_until", None)
-
-    with controller.region.store.transaction():
-        controller.update_cluster(mark_started)
-        emit_rds_event(controller.region, "RDS-EVENT-0151", cluster["DBClusterIdentifier"])
+    controller.finish_cluster_step(cluster, "RDS-EVENT-0151", complete_start)
     return True
 
 
@@ -194,7 +176,7 @@ def _apply_master_password(controller: ClusterController, cluster: Cluster) -> b
 
     controller.update_cluster(mark_modified)
     if password_set:
-        emit_rds_event(controller.region, "RDS-EVENT-0016", cluster["DBClusterIdentifier"])
+        controller.emit_rds_event("RDS-EVENT-0016", cluster)
     return True
 
 
@@ -206,10 +188,8 @@ def _apply_deferred_password(controller: ClusterController, cluster: Cluster) ->
     """Set a master password or authentication type that was requested while no writer was running."""
     if cluster["Status"] != "available" or not _has_master_change(cluster):
         return False
-    writer = controller.writer(cluster)
+    writer = controller.running_writer(cluster)
     if writer is None or writer["DBInstanceStatus"] != "available":
-        return False
-    if not controller.plane.is_running(writer["DbiResourceId"]):
         return False
     return _apply_master_password(controller, cluster)
 
@@ -235,20 +215,13 @@ def _recover_writer(controller: ClusterController, cluster: Cluster) -> bool:
     checked_statuses = PROMOTABLE_STATUSES if zone_down else {"available"}
     resource_id = writer["DbiResourceId"]
     running = controller.plane.is_running(resource_id)
-    healthy = (
-        running
-        and resource_id in controller.started_servers
-        and not controller.is_unresponsive(writer["DbiResourceId"])
-    )
+    was_started = resource_id in controller.started_servers
+    healthy = running and was_started and not controller.is_unresponsive(resource_id)
     if healthy or writer["DBInstanceStatus"] not in checked_statuses:
         return False
     # After a restart of the region, a writer counts as dead only once it has been adopted or started. If its AZ is
     # down, it can't be started, so the failover doesn't wait for that.
-    target = (
-        choose_failover_target(controller, cluster)
-        if zone_down or resource_id in controller.started_servers
-        else None
-    )
+    target = choose_failover_target(controller, cluster) if zone_down or was_started else None
     folder = controller.region.home.data / "clusters" / controller.resource_id.lower()
     if target is not None and (zone_down or not get_engine(cluster).has_injected_crash(folder)):
         cause: Cause = "az-outage" if zone_down else "unresponsive" if running else "crashed"
@@ -257,13 +230,12 @@ def _recover_writer(controller: ClusterController, cluster: Cluster) -> bool:
     if zone_down:
         # Nothing happens automatically: the user has to create an instance in another AZ (FACTS 4.12).
         return False
-    if running and controller.is_unresponsive(writer["DbiResourceId"]):
+    if running and controller.is_unresponsive(resource_id):
         controller.plane.kill(resource_id)
-    restarted = resource_id in controller.started_servers
     controller.set_serving(resource_id, False)
     start_aurora_instance(controller, cluster, writer)
-    if restarted:
-        emit_rds_event(controller.region, "RDS-EVENT-0006", writer["DBInstanceIdentifier"])
+    if was_started:
+        controller.emit_rds_event("RDS-EVENT-0006", writer)
     return True
 
 
@@ -273,9 +245,7 @@ def _reassign_writer(controller: ClusterController, cluster: Cluster, writer: In
     if replacement is None:
         return False
     controller.plane.remove(writer["DbiResourceId"], keep_volume=True)
-    controller.update_cluster(
-        lambda item: item["_lab"].update({"writer": replacement["DBInstanceIdentifier"]})
-    )
+    controller.set_cluster_private(writer=replacement["DBInstanceIdentifier"])
     return True
 
 
@@ -295,20 +265,17 @@ def _run_next_instance_step(controller: ClusterController, cluster: Cluster) -> 
         step = steps.get(instance["DBInstanceStatus"])
         if step is None or controller.background.is_running(instance["DbiResourceId"]):
             continue
-        if step is not delete_instance and (
-            is_in_failed_zone(controller.region, instance) or cluster["Status"] in FAILED_STATUSES
-        ):
+        if step is delete_instance:
+            progressed = step(controller, cluster, instance)
+        elif is_in_failed_zone(controller.region, instance) or cluster["Status"] in FAILED_STATUSES:
             continue
-        if step is not delete_instance and _is_reader(cluster, instance):
-            if _start_reader_step(controller, cluster, instance, step):
-                return True
-        elif step is not _recover_reader and step(controller, cluster, instance):
+        elif is_reader(cluster, instance):
+            progressed = _start_reader_step(controller, cluster, instance, step)
+        else:
+            progressed = step is not _recover_reader and step(controller, cluster, instance)
+        if progressed:
             return True
     return False
-
-
-def _is_reader(cluster: Cluster, instance: Instance) -> bool:
-    return bool(cluster["_lab"]["writer"] != instance["DBInstanceIdentifier"])
 
 
 def _start_reader_step(
@@ -316,11 +283,9 @@ def _start_reader_step(
 ) -> bool:
     """Start a reader's step in the background, if there is work to do and a running writer to replicate from."""
     resource_id = instance["DbiResourceId"]
-    is_up = controller.plane.is_running(resource_id) and resource_id in controller.started_servers
-    if step is _recover_reader and (is_up or is_paused(instance)):
+    if step is _recover_reader and (controller.is_server_up(resource_id) or is_paused(instance)):
         return False
-    writer = controller.writer(cluster)
-    if writer is None or not controller.plane.is_running(writer["DbiResourceId"]):
+    if controller.running_writer(cluster) is None:
         return False
 
     def run() -> None:
@@ -340,18 +305,10 @@ def _create_instance(controller: ClusterController, cluster: Cluster, instance: 
     try:
         return _start_new_instance(controller, cluster, instance)
     except Exception as error:
-        step_key = instance["DbiResourceId"] if _is_reader(cluster, instance) else ""
+        step_key = instance["DbiResourceId"] if is_reader(cluster, instance) else ""
         if not controller.failures.is_unrecoverable(error, INSTANCE_RETRY_LIMIT_SECONDS, step_key):
             raise
-        name = instance["DBInstanceIdentifier"]
-        emit_rds_event(
-            controller.region,
-            "RDS-EVENT-0035",
-            name,
-            state="failed",
-            message=describe_failure(error, "Its server").rstrip("."),
-        )
-        controller.region.update_document(INSTANCE, name, partial(complete_transition, status="failed"))
+        controller.fail_instance(instance, error)
         return True
 
 
@@ -359,13 +316,13 @@ def _start_new_instance(controller: ClusterController, cluster: Cluster, instanc
     try:
         start_aurora_instance(controller, cluster, instance, "RDS-EVENT-0005", "RDS-EVENT-0385")
     except NotReachableError as error:
-        if WRONG_PASSWORD_ERROR in str(error) and not _is_reader(cluster, instance):
+        if WRONG_PASSWORD_ERROR in str(error) and not is_reader(cluster, instance):
             master = MasterUser(cluster["MasterUsername"], cluster["_lab"]["master_password"])
             reset_bootstrap_record(
                 as_postgresql_plane(controller.plane).servers, master, cluster.get("DatabaseName")
             )
         raise
-    if not _is_reader(cluster, instance) and _has_master_change(cluster):
+    if not is_reader(cluster, instance) and _has_master_change(cluster):
         _apply_master_password(controller, cluster)
     return True
 
@@ -375,7 +332,7 @@ def _modify_instance(controller: ClusterController, cluster: Cluster, instance: 
     if (
         instance["_lab"].get("change") == "class"
         and instance["_lab"].get("restart")
-        and not _is_reader(cluster, instance)
+        and not is_reader(cluster, instance)
         and cluster["Status"] == "available"
         # An abandoned failover takes the writer out of this set.
         and instance["DbiResourceId"] in controller.started_servers
@@ -392,12 +349,8 @@ def _restart_instance(controller: ClusterController, cluster: Cluster, instance:
         controller.set_serving(resource_id, False)
         if controller.plane.is_running(resource_id):
             controller.plane.stop(resource_id)
-        emit_rds_event(controller.region, "RDS-EVENT-0004", instance["DBInstanceIdentifier"])
-        controller.region.update_document(
-            INSTANCE,
-            instance["DBInstanceIdentifier"],
-            lambda item: item["_lab"].update({"restart": False}),
-        )
+        controller.emit_rds_event("RDS-EVENT-0004", instance)
+        controller.set_instance_private(instance, restart=False)
     events = ["RDS-EVENT-0006"] if instance["DBInstanceStatus"] == "rebooting" else []
     events += ["RDS-EVENT-0014"] if instance["_lab"].get("change") == "class" else []
     start_aurora_instance(controller, cluster, instance, *events)
@@ -422,79 +375,9 @@ def _sync_parameters(controller: ClusterController, cluster: Cluster) -> bool:
     for instance in controller.instances(cluster):
         if instance["DBInstanceStatus"] != "available" or pause_state(instance) is not None:
             continue
-        spec = controller.instance_spec(cluster, instance)
-        parameters = dict(spec.parameters)
-        private = instance["_lab"]
-        needs_restart = private.get("waiting_for_restart", False)
-        failed = private.get("parameters_failed", False)
-        if parameters != private.get("parameters"):
-            report_parameters(controller.region, cluster, instance, parameters, private.get("parameters"))
-            try:
-                needs_restart = bool(controller.plane.apply_parameters(spec))
-                failed = False
-            except ParameterError:
-                log.exception("parameters of %s were not applied", instance["DBInstanceIdentifier"])
-                failed = True
-        state: InstancePrivate = {
-            "parameters": parameters,
-            "waiting_for_restart": needs_restart,
-            "parameters_failed": failed,
-        }
-        needs_restart = needs_restart or _has_pending_max_connections(cluster, instance)
-        cluster_status, instance_status = _parameter_apply_statuses(
-            controller, cluster, instance, needs_restart, failed
-        )
-        state["cluster_group_status"] = cluster_status
-        groups = [
-            {**group, "ParameterApplyStatus": instance_status} for group in instance["DBParameterGroups"]
-        ]
-        if groups != instance["DBParameterGroups"] or {**private, **state} != private:
-            controller.region.update_document(
-                INSTANCE,
-                instance["DBInstanceIdentifier"],
-                partial(_record_parameter_state, state=state, status=instance_status),
-            )
+        if sync_instance_parameters(
+            controller, cluster, instance, controller.instance_spec(cluster, instance)
+        ):
             return True
     controller.parameters_change_count = store_version
     return False
-
-
-def _has_pending_max_connections(cluster: Cluster, instance: Instance) -> bool:
-    """Return whether a reboot would change `max_connections`, which depends on the capacity range (FACTS 5.11)."""
-    booted_range = instance["_lab"].get("booted_range")
-    if not booted_range or not is_serverless(instance):
-        return False
-    booted_cluster: Cluster = {**cluster, "ServerlessV2ScalingConfiguration": booted_range}
-    return serverless_max_connections(booted_cluster) != serverless_max_connections(cluster)
-
-
-def _record_parameter_state(instance: Instance, state: InstancePrivate, status: str) -> None:
-    instance["_lab"].update(state)
-    for group in instance["DBParameterGroups"]:
-        group["ParameterApplyStatus"] = status
-
-
-def _parameter_apply_statuses(
-    controller: ClusterController, cluster: Cluster, instance: Instance, needs_restart: bool, failed: bool
-) -> tuple[str, str]:
-    """Return the apply statuses of the cluster parameter group and the DB parameter group on one instance."""
-    if failed:
-        return "failed-to-apply", "failed-to-apply"
-    store = controller.region.store
-    private = instance["_lab"]
-    booted_at = private.get("booted_at")
-    booted_groups = private.get("booted_groups") or {}
-    current_groups = {
-        "cluster": (CLUSTER_PARAMETER_GROUP, cluster["DBClusterParameterGroup"]),
-        "instance": (INSTANCE_PARAMETER_GROUP, instance["DBParameterGroups"][0]["DBParameterGroupName"]),
-    }
-    statuses = []
-    for scope, (kind, name) in current_groups.items():
-        pending = (
-            needs_restart
-            or booted_groups.get(scope, name) != name
-            or parameter_group_values(store, kind, name, None)
-            != parameter_group_values(store, kind, name, booted_at)
-        )
-        statuses.append("pending-reboot" if pending else "in-sync")
-    return statuses[0], statuses[1]

@@ -13,9 +13,9 @@ keeps that status while the key is missing from KMS, for example after a restart
 from __future__ import annotations
 
 from collections.abc import Mapping
-from datetime import UTC, datetime, timedelta
+from datetime import timedelta
 from functools import partial
-from typing import Any, ClassVar
+from typing import Any, ClassVar, NamedTuple
 
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController
 from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
@@ -24,11 +24,11 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     INSTANCE,
     Cluster,
     Instance,
+    is_instance,
     is_rds_instance,
+    resource_status,
 )
-from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.component import Component
-from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.kms_keys import find_kms_key, has_inaccessible_key
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE, KEY_INACCESSIBLE_RECOVERABLE
@@ -39,55 +39,60 @@ MAX_RECOVERABLE_TIME = timedelta(days=7)
 """Lab time for which a cluster that has lost its KMS key can be recovered (FACTS 11.17)."""
 
 
+class KeyLoss(NamedTuple):
+    status: str
+    recoverable_until: str
+    message: str
+
+
 def stop_cluster(controller: ClusterController, cluster: Cluster) -> bool:
     """Stop all of a cluster's servers, and keep its volume."""
     controller.background.wait_for_all()
     key_lost = "recoverable_until" in cluster["_lab"]
     status = KEY_INACCESSIBLE_RECOVERABLE if key_lost else "stopped"
     for instance in controller.instances_in_stop_order(cluster):
-        controller.set_serving(instance["DbiResourceId"], False)
-        controller.plane.stop(instance["DbiResourceId"])
-        controller.started_servers.discard(instance["DbiResourceId"])
-        controller.region.update_document(
-            INSTANCE, instance["DBInstanceIdentifier"], partial(_mark_stopped, status=status)
-        )
+        controller.stop_server(instance["DbiResourceId"])
+        controller.update_instance(instance, partial(_mark_stopped, status=status))
     controller.plane.nodes.stop()
     restart_fields = (
-        {} if key_lost else {"AutomaticRestartTime": timestamp_after(controller.region, MAX_STOPPED_TIME)}
+        {}
+        if key_lost
+        else {"AutomaticRestartTime": controller.region.clock.timestamp_after(MAX_STOPPED_TIME)}
     )
     with controller.region.store.transaction():
         controller.update_cluster(lambda item: complete_transition(item, status, **restart_fields))
         if not key_lost:
-            emit_rds_event(controller.region, "RDS-EVENT-0150", cluster["DBClusterIdentifier"])
+            controller.emit_rds_event("RDS-EVENT-0150", cluster)
     return True
+
+
+def find_key_loss(region: RegionState, document: Cluster | Instance) -> KeyLoss | None:
+    """Return the transition that is due because the KMS key is lost, or has been for 7 days."""
+    status = resource_status(document)
+    title, noun = ("DB instance", "instance") if is_instance(document) else ("cluster", "cluster")
+    if status in ("available", "stopped") and has_inaccessible_key(region, document):
+        message = (
+            f"The {title} has lost its KMS key. Within 7 days, enable the key and start the {noun}. Key: "
+            f"{document['KmsKeyId']}."
+        )
+        return KeyLoss("stopping", region.clock.timestamp_after(MAX_RECOVERABLE_TIME), message)
+    if status == KEY_INACCESSIBLE_RECOVERABLE:
+        deadline = document["_lab"]["recoverable_until"]
+        if deadline <= region.now() and find_kms_key(region, document["KmsKeyId"]) is not None:
+            message = f"The {title} was without its KMS key for 7 days, so it can now only be restored from a backup."
+            return KeyLoss(KEY_INACCESSIBLE, deadline, message)
+    return None
 
 
 def apply_key_loss_or_timeout(controller: ClusterController, cluster: Cluster) -> bool:
     """Change the status if the KMS key is lost or a 7-day limit has expired. Return False if neither applies."""
-    status = cluster["Status"]
-    now = controller.region.now()
-    if status in ("available", "stopped") and has_inaccessible_key(controller.region, cluster):
-        message = (
-            "The cluster has lost its KMS key. Within 7 days, enable the key and start the cluster. Key: "
-            f"{cluster['KmsKeyId']}."
-        )
+    if loss := find_key_loss(controller.region, cluster):
         return _set_status(
-            controller,
-            cluster,
-            "stopping",
-            message,
-            recoverable_until=timestamp_after(controller.region, MAX_RECOVERABLE_TIME),
+            controller, cluster, loss.status, loss.message, recoverable_until=loss.recoverable_until
         )
-    if status == "stopped" and cluster["AutomaticRestartTime"] <= now:
-        emit_rds_event(controller.region, "RDS-EVENT-0153", cluster["DBClusterIdentifier"])
+    if cluster["Status"] == "stopped" and cluster["AutomaticRestartTime"] <= controller.region.now():
+        controller.emit_rds_event("RDS-EVENT-0153", cluster)
         return _set_status(controller, cluster, "starting")
-    if status == KEY_INACCESSIBLE_RECOVERABLE and cluster["_lab"]["recoverable_until"] <= now:
-        if find_kms_key(controller.region, cluster["KmsKeyId"]) is None:
-            return False
-        message = (
-            "The cluster was without its KMS key for 7 days, so it can now only be restored from a backup."
-        )
-        return _set_status(controller, cluster, KEY_INACCESSIBLE, message)
     return False
 
 
@@ -109,9 +114,7 @@ def _set_status(
         if current is None or current["Status"] != cluster["Status"]:
             return True
         for instance in controller.instances(current):
-            controller.region.update_document(
-                INSTANCE, instance["DBInstanceIdentifier"], partial(complete_transition, status=status)
-            )
+            controller.set_instance_status(instance, status)
         controller.update_cluster(set_status)
         if failure_message:
             controller.emit_event(failure_message, "failure")
@@ -121,13 +124,6 @@ def _set_status(
 def _mark_stopped(instance: Instance, status: str) -> None:
     complete_transition(instance, status)
     instance["_lab"].pop("pause", None)
-
-
-def timestamp_after(region: RegionState, duration: timedelta) -> str:
-    """Return the real time at which `duration` will have passed on the lab clock."""
-    return iso_timestamp(
-        datetime.now(UTC) + timedelta(seconds=region.clock.to_real_seconds(duration.total_seconds()))
-    )
 
 
 class KmsKeyChangeHook(Component):

@@ -27,23 +27,23 @@ from aurora_lab.emulator.controlplane.clusters.snapshots import (
 from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
 from aurora_lab.emulator.controlplane.controllers.failures import describe_failure
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
+from aurora_lab.emulator.controlplane.engines.versions import InstalledVersion
 from aurora_lab.emulator.controlplane.parameters.effects import effective_parameters
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER_SNAPSHOT,
-    INSTANCE,
     Cluster,
     Instance,
     InstancePrivate,
 )
 from aurora_lab.emulator.controlplane.schema.shapes import DBParameterGroupStatus
 from aurora_lab.emulator.controlplane.state.common import major_version
-from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.outages import is_in_failed_zone
 from aurora_lab.emulator.controlplane.state.resource_engine import record_substitute
 from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.dataplane import layout, upgrade_checks, upgrading
 from aurora_lab.emulator.dataplane.layout import volume_major_version
 from aurora_lab.emulator.dataplane.postgresql_plane import as_postgresql_plane
+from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.dataplane.upgrade_checks import (
     find_disk_space_problems,
@@ -109,20 +109,18 @@ def _change_version(
 ) -> bool:
     """Switch the cluster to the new version, and mark all its instances for a restart."""
     engine_upgrade = _load_engine_upgrade(controller, record)
-    if (
-        major_version(record["to"]) != major_version(record["from"])
-        and not engine_upgrade.has_upgraded_volume()
-    ):
+    if _is_major_upgrade(record) and not engine_upgrade.has_upgraded_volume():
         assert writer is not None, "deleting the writer cancels the upgrade"
+        resource_id = writer["DbiResourceId"]
         if is_in_failed_zone(controller.region, writer):
             raise UpgradeAbortedError("the Availability Zone of its writer is down")
-        if controller.is_unresponsive(writer["DbiResourceId"]):
-            controller.plane.kill(writer["DbiResourceId"])
-        if not controller.plane.is_running(writer["DbiResourceId"]):
+        if controller.is_unresponsive(resource_id):
+            controller.plane.kill(resource_id)
+        if not controller.plane.is_running(resource_id):
             # The writer or the region has died. Restart the writer, because `pg_upgrade` needs a clean shutdown.
             start_aurora_instance(controller, cluster, writer)
             return True
-        if controller.missed_last_measurement(writer["DbiResourceId"]):
+        if controller.missed_last_measurement(resource_id):
             return False  # The writer will soon either respond or count as unresponsive.
         if "snapshot" not in record:
             _run_precheck(engine_upgrade, cluster, writer)
@@ -134,20 +132,22 @@ def _change_version(
             return False
         if snapshot is None or snapshot["Status"] != "available":
             raise UpgradeAbortedError(f"the snapshot {record['snapshot']} could not be created")
-        _upgrade_volume(engine_upgrade, cluster, writer["DbiResourceId"], prepared_directory)
+        _upgrade_volume(engine_upgrade, cluster, resource_id, prepared_directory)
     elif writer is not None:
         engine_upgrade.check_minor_upgrade(writer)
         _stop_writer(controller, cluster, writer["DbiResourceId"])
     _record_new_version(controller, cluster, record)
     controller.rebuild_data_plane()
     engine_upgrade.adopt_upgraded_volume()
-    if major_version(record["to"]) != major_version(record["from"]) and (
-        window := controller.plane.backup.archive.restore_window()
-    ):
+    if _is_major_upgrade(record) and (window := controller.plane.backup.archive.restore_window()):
         controller.emit_event(
             format_shrink_message(window[0], "the backup starts over with a new major version")
         )
     return True
+
+
+def _is_major_upgrade(record: Document) -> bool:
+    return major_version(record["to"]) != major_version(record["from"])
 
 
 class EngineUpgrade:
@@ -162,24 +162,32 @@ class EngineUpgrade:
         self.controller = controller
         self.record = record
 
+    @property
+    def _target(self) -> InstalledVersion:
+        return self.controller.region.engines.get_or_install(self.record["to"])
+
+    @property
+    def _servers(self) -> PostgreSqlServers:
+        return as_postgresql_plane(self.controller.plane).servers
+
     def has_upgraded_volume(self) -> bool:
         """Return whether a volume of the new major version exists."""
         return volume_major_version(self.controller.plane.layout.folder) == major_version(self.record["to"])
 
     def find_blockers(self, cluster: Cluster, writer: Instance) -> list[str]:
         """Return the problems that prevent a major upgrade, each as a message that says how to fix it."""
-        controller = self.controller
+        region = self.controller.region
         record = self.record
-        servers = as_postgresql_plane(controller.plane).servers
+        servers = self._servers
         resource_id = writer["DbiResourceId"].lower()
         blockers = find_upgrade_blockers(servers, resource_id)
         if slots := list_logical_slots(servers, resource_id):
             groups: list[DBParameterGroupStatus] = [{"DBParameterGroupName": record["groups"]["instance"]}]
             # The upgrade restarts the writer, so include the parameters that are pending a reboot.
-            private_after_boot: InstancePrivate = {**writer["_lab"], "booted_at": controller.region.now()}
+            private_after_boot: InstancePrivate = {**writer["_lab"], "booted_at": region.now()}
             parameters = effective_parameters(
-                controller.region.store,
-                controller.region.engines.get_or_install(record["to"]).catalogue,
+                region.store,
+                self._target.catalogue,
                 {**cluster, "DBClusterParameterGroup": record["groups"]["cluster"]},
                 {**writer, "DBParameterGroups": groups, "_lab": private_after_boot},
             )
@@ -188,53 +196,40 @@ class EngineUpgrade:
                     f"there are logical replication slots ({', '.join(slots)}): drop them, or specify a "
                     "DBClusterParameterGroupName of the new version that has rds.logical_replication set to 1"
                 )
-        if not controller.region.engines.get_or_install(record["to"]).template.metadata().has_icu:
+        if not self._target.template.metadata().has_icu:
             blockers += find_icu_usage(servers, resource_id)
         if upgrade_checks.uses_lab_postgis(servers, upgrade_checks.list_extensions(servers, resource_id)):
-            blockers += upgrade_checks.try_fetch_postgis(
-                servers, controller.region.engines.get_or_install(record["to"]).runtime
-            )
+            blockers += upgrade_checks.try_fetch_postgis(servers, self._target.runtime)
         return blockers + find_disk_space_problems(servers, servers.layout.data_dir(resource_id))
 
     def check_minor_upgrade(self, writer: Instance) -> None:
         """Check that the new version has all collations in use. Raise UpgradeAbortedError or NotReachableError."""
-        controller = self.controller
-        version = self.record["to"]
         resource_id = writer["DbiResourceId"]
-        if controller.region.engines.get_or_install(
-            version
-        ).template.metadata().has_icu or not controller.plane.is_running(resource_id):
+        if self._target.template.metadata().has_icu or not self.controller.plane.is_running(resource_id):
             return
-        if blockers := find_icu_usage(as_postgresql_plane(controller.plane).servers, resource_id.lower()):
+        if blockers := find_icu_usage(self._servers, resource_id.lower()):
             raise UpgradeAbortedError(
-                f"{'; '.join(blockers)}, and the lab's PostgreSQL {version} has no ICU collations"
+                f"{'; '.join(blockers)}, and the lab's PostgreSQL {self.record['to']} has no ICU collations"
             )
 
     def prepare_data_directory(self) -> Path:
         """Do the work that needs no downtime. Return the new data directory, which is in a separate parent folder."""
-        installation = self.controller.region.engines.get_or_install(self.record["to"])
         # Read the server settings now, so that this doesn't add to the downtime.
-        installation.template.ensure_data_dir()
-        return upgrading.create_target_data_dir(
-            as_postgresql_plane(self.controller.plane).servers, installation.runtime
-        )
+        self._target.template.ensure_data_dir()
+        return upgrading.create_target_data_dir(self._servers, self._target.runtime)
 
     def upgrade_volume(self, cluster: Cluster, resource_id: str, prepared_directory: Path) -> None:
         """Stop the writer, and convert the volume to the new version."""
-        controller = self.controller
-        servers = as_postgresql_plane(controller.plane).servers
-        runtime = controller.region.engines.get_or_install(self.record["to"]).runtime
-        log_folder = _upgrade_log_folder(controller, resource_id)
-        is_canceled = partial(_is_canceled, controller)
-        extensions = upgrade_checks.list_extensions(servers, resource_id.lower())
+        runtime = self._target.runtime  # This may install the version, so it comes before the downtime.
+        extensions = upgrade_checks.list_extensions(self._servers, resource_id.lower())
         self.stop_writer(cluster, resource_id)
         upgrading.run_pg_upgrade(
-            servers,
+            self._servers,
             runtime,
             prepared_directory,
             resource_id.lower(),
-            log_folder,
-            is_canceled=is_canceled,
+            _upgrade_log_folder(self.controller, resource_id),
+            is_canceled=partial(_is_canceled, self.controller),
             extensions=extensions,
         )
 
@@ -296,9 +291,7 @@ def _stop_writer(controller: ClusterController, cluster: Cluster, resource_id: s
     """Stop the writer and mark all instances as `upgrading`, so that only the upgrade restarts them."""
     controller.background.wait_for_all()
     for instance in controller.instances(cluster):
-        controller.region.update_document(
-            INSTANCE, instance["DBInstanceIdentifier"], partial(complete_transition, status="upgrading")
-        )
+        controller.set_instance_status(instance, "upgrading")
     controller.set_serving(resource_id, False)
     controller.plane.stop(resource_id)
 
@@ -366,7 +359,7 @@ def _record_new_version(controller: ClusterController, cluster: Cluster, record:
 
     def set_instance_version(item: Instance) -> None:
         item["EngineVersion"] = record["to"]
-        item["_lab"].update({"restart": True})
+        item["_lab"]["restart"] = True
         if groups:
             item["DBParameterGroups"] = [
                 {"DBParameterGroupName": groups["instance"], "ParameterApplyStatus": "in-sync"}
@@ -374,16 +367,14 @@ def _record_new_version(controller: ClusterController, cluster: Cluster, record:
 
     with controller.region.store.transaction():
         for instance in controller.instances(cluster):
-            controller.region.update_document(
-                INSTANCE, instance["DBInstanceIdentifier"], set_instance_version
-            )
+            controller.update_instance(instance, set_instance_version)
         controller.update_cluster(set_cluster_version)
 
 
 def _abort_upgrade(controller: ClusterController, cluster: Cluster, reason: str) -> None:
     """Record that the upgrade has failed. The cluster keeps its version, and its writer continues or restarts."""
     log.warning("%s was not upgraded: %s", controller.resource_id, reason)
-    emit_rds_event(controller.region, "RDS-EVENT-0174", cluster["DBClusterIdentifier"])
+    controller.emit_rds_event("RDS-EVENT-0174", cluster)
     controller.emit_event(f"The cluster was not upgraded, because {reason}.", "failure")
     controller.update_cluster(lambda item: item["_lab"]["upgrade"].update(failed=reason))
 
@@ -395,12 +386,8 @@ def _finish_upgrade(controller: ClusterController, cluster: Cluster, record: Doc
 
     controller.update_cluster(mark_finished)
     if "failed" not in record:
-        event = (
-            "RDS-EVENT-0173"
-            if major_version(record["to"]) == major_version(record["from"])
-            else "RDS-EVENT-0176"
-        )
-        emit_rds_event(controller.region, event, cluster["DBClusterIdentifier"])
+        event = "RDS-EVENT-0176" if _is_major_upgrade(record) else "RDS-EVENT-0173"
+        controller.emit_rds_event(event, cluster)
 
 
 def _upgrade_log_folder(controller: ClusterController, resource_id: str) -> Path:

@@ -7,21 +7,21 @@ from __future__ import annotations
 
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combination
 from aurora_lab.emulator.controlplane.clusters.documents import load_cluster_instances
 from aurora_lab.emulator.controlplane.clusters.validation import (
     resolve_cluster_parameter_group,
     resolve_instance_parameter_group,
 )
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
+from aurora_lab.emulator.controlplane.parameters.groups import is_default_group
 from aurora_lab.emulator.controlplane.schema.documents import Cluster
-from aurora_lab.emulator.controlplane.state import common as rules
-from aurora_lab.emulator.controlplane.state.common import major_version, parameter_group_family
+from aurora_lab.emulator.controlplane.state.common import major_version
 from aurora_lab.emulator.controlplane.state.deployments import green_engine_version
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.global_databases import find_global_database
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.state.validation import require_not_replica
+from aurora_lab.emulator.controlplane.state.validation import cluster_state_error, require_not_replica
 from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.runtime.versions import parse_version
 
@@ -38,7 +38,7 @@ def resolve_target_version(region: RegionState, cluster: Cluster, params: dict[s
     current = cluster["EngineVersion"]
     if version in (None, current, major_version(current)):
         if params.get("DBInstanceParameterGroupName"):
-            raise rules.invalid_parameter_combination(
+            raise invalid_parameter_combination(
                 "The db-instance-parameter-group-name can only be specified for a major engine version upgrade. "
                 "Otherwise, change the parameter group of each DB instance."
             )
@@ -46,7 +46,7 @@ def resolve_target_version(region: RegionState, cluster: Cluster, params: dict[s
     engine = get_engine(cluster)
     target = engine.resolve_and_install(region.engines, version)
     if parse_version(target) < parse_version(current):
-        raise rules.invalid_parameter_combination(f"Cannot upgrade {engine.name} from {current} to {target}")
+        raise invalid_parameter_combination(f"Cannot upgrade {engine.name} from {current} to {target}")
     return target if target != current else None  # A version may have several names.
 
 
@@ -55,38 +55,39 @@ def build_upgrade_record(
 ) -> Document:
     """Validate an upgrade, and return its versions and parameter groups. Raise AwsError if it isn't possible."""
     current = cluster["EngineVersion"]
-    name = cluster["DBClusterIdentifier"]
     require_not_replica(cluster, "An upgrade")
     if find_global_database(region, cluster) is not None:
-        raise aws_error(
-            "InvalidDBClusterStateFault",
-            f"DB cluster {name} is part of a global cluster, which this local region cannot upgrade: remove it "
+        raise cluster_state_error(
+            cluster,
+            "is part of a global cluster, which this local region cannot upgrade: remove it "
             "from the global cluster first.",
         )
     if not load_cluster_instances(region, cluster):
-        raise aws_error("InvalidDBClusterStateFault", f"DB cluster {name} has no DB instance to upgrade.")
+        raise cluster_state_error(cluster, "has no DB instance to upgrade.")
     green_version = green_engine_version(region, cluster)
     if green_version is not None and parse_version(target_version) > parse_version(green_version):
-        raise aws_error(
-            "InvalidDBClusterStateFault",
-            f"DB cluster {name} is the blue cluster of a blue/green deployment, and can't have a higher engine version "
+        raise cluster_state_error(
+            cluster,
+            f"is the blue cluster of a blue/green deployment, and can't have a higher engine version "
             f"than the green cluster, which has {green_version}.",
         )
     upgrade: Document = {"from": current, "to": target_version, "groups": {}}
     if major_version(target_version) == major_version(current):
         return upgrade
     if not params.get("AllowMajorVersionUpgrade"):
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             "The AllowMajorVersionUpgrade flag must be present when upgrading to a new major version."
         )
-    upgrade["groups"] = {
-        "cluster": _target_cluster_group(
-            region, cluster, target_version, params.get(PARAMETER_GROUP_PARAMS[0])
-        ),
-        "instance": _target_instance_group(
-            region, cluster, target_version, params.get(PARAMETER_GROUP_PARAMS[1])
-        ),
-    }
+    cluster_group, instance_group = map(params.get, PARAMETER_GROUP_PARAMS)
+    if cluster_group is None:
+        _require_default_group(cluster["DBClusterParameterGroup"], "DB cluster parameter group")
+    upgrade["groups"]["cluster"] = resolve_cluster_parameter_group(region, target_version, cluster_group)
+    if instance_group is None:
+        for instance in load_cluster_instances(region, cluster):
+            _require_default_group(
+                instance["DBParameterGroups"][0]["DBParameterGroupName"], "DB instance parameter group"
+            )
+    upgrade["groups"]["instance"] = resolve_instance_parameter_group(region, target_version, instance_group)
     return upgrade
 
 
@@ -117,29 +118,10 @@ def schedule_upgrade(
         cluster["_lab"].pop("upgrade_later", None)
 
 
-def _target_cluster_group(
-    region: RegionState, cluster: Cluster, target_version: str, name: str | None
-) -> str:
-    if name is None:
-        _require_default_group(cluster["DBClusterParameterGroup"], "DB cluster parameter group")
-    return resolve_cluster_parameter_group(region, name, parameter_group_family(target_version))
-
-
-def _target_instance_group(
-    region: RegionState, cluster: Cluster, target_version: str, name: str | None
-) -> str:
-    if name is None:
-        for instance in load_cluster_instances(region, cluster):
-            _require_default_group(
-                instance["DBParameterGroups"][0]["DBParameterGroupName"], "DB instance parameter group"
-            )
-    return resolve_instance_parameter_group(region, target_version, name)
-
-
 def _require_default_group(name: str, group_kind: str) -> None:
     """Raise InvalidParameterCombination for a custom group, since the request must name its replacement."""
-    if not name.startswith("default."):
-        raise rules.invalid_parameter_combination(
+    if not is_default_group(name):
+        raise invalid_parameter_combination(
             f"The current {group_kind} {name} is custom. You must explicitly specify a new {group_kind}, either "
             "default or custom, "
             "for the engine version upgrade."

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.errors import (
+    aws_error,
+    invalid_parameter_combination,
+    invalid_parameter_value,
+)
 from aurora_lab.emulator.controlplane.clusters.master_authentication import validate_master_authentication
 from aurora_lab.emulator.controlplane.clusters.request_rules import (
     CLUSTER_LEVEL_CREATE_PARAMS,
@@ -37,11 +41,31 @@ from aurora_lab.emulator.controlplane.simple_resources.instance_classes import (
 from aurora_lab.emulator.controlplane.simple_resources.option_groups import default_option_group_name
 from aurora_lab.emulator.controlplane.simple_resources.placement import resolve_placement
 from aurora_lab.emulator.controlplane.simple_resources.subnets import get_subnet_group
-from aurora_lab.emulator.controlplane.state import common as rules
-from aurora_lab.emulator.controlplane.state import validation
-from aurora_lab.emulator.controlplane.state.common import availability_zones, parameter_group_family
+from aurora_lab.emulator.controlplane.state.common import (
+    AURORA_POSTGRESQL,
+    availability_zones,
+    parameter_group_family,
+)
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE_STATUSES
+from aurora_lab.emulator.controlplane.state.validation import (
+    EMPTY_VALUES,
+    PROMOTION_TIERS,
+    RETENTION_DAYS,
+    VALID_PORTS,
+    parse_maintenance_window,
+    require_params,
+    require_vpc_networking,
+    unsupported_error,
+    validate_choice,
+    validate_lifecycle_support,
+    validate_network_type,
+    validate_option_group,
+    validate_password,
+    validate_range,
+    validate_serverless_scaling,
+    validate_windows,
+)
 
 MAX_ZONES = 3
 BACKUP_RESOURCE_TYPE = "cluster-auto-backup"
@@ -61,7 +85,7 @@ DELETABLE_INSTANCE_STATUSES = KEY_INACCESSIBLE_STATUSES | {
 def validate_create_cluster(engine: str, params: dict[str, Any]) -> None:
     """Validate the CreateDBCluster parameters that a restore doesn't have, such as the master user. Raise AwsError."""
     if engine in ("postgres", "mysql"):
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             f"A Multi-AZ DB cluster (Engine {engine}) is not offered by this local region. For an Aurora cluster, use "
             "the engine aurora-postgresql or aurora-mysql."
         )
@@ -71,13 +95,9 @@ def validate_create_cluster(engine: str, params: dict[str, Any]) -> None:
     if params.get("MasterUserAuthenticationType") == IAM_DB_AUTH:
         # The database never gets this password. Secondary clusters and restores copy one from every cluster.
         params["MasterUserPassword"] = generate_password()
-    for name in ("MasterUsername", "MasterUserPassword"):
-        if not params.get(name):
-            raise rules.invalid_parameter_value(
-                f"The parameter {name} must be provided and must not be blank."
-            )
+    require_params(params, "MasterUsername", "MasterUserPassword")
     # An unknown engine is refused later.
-    engine_rules = ENGINES.get(engine, ENGINES[rules.AURORA_POSTGRESQL])
+    engine_rules = ENGINES.get(engine, ENGINES[AURORA_POSTGRESQL])
     engine_rules.validate_master_username(params["MasterUsername"])
     if params.get("DatabaseName"):
         engine_rules.validate_database_name(params["DatabaseName"])
@@ -86,16 +106,14 @@ def validate_create_cluster(engine: str, params: dict[str, Any]) -> None:
 def validate_new_cluster_settings(params: dict[str, Any]) -> None:
     """Validate the settings of a cluster that is being created or restored. Raise AwsError."""
     if params.get("EngineMode") not in (None, "provisioned"):
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             f"The engine mode {params['EngineMode']} you requested is currently unavailable."
         )
     if scaling := params.get("ServerlessV2ScalingConfiguration"):
-        validation.validate_serverless_scaling(
-            scaling.get("MinCapacity"), scaling.get("MaxCapacity"), scaling.get("SecondsUntilAutoPause")
-        )
+        validate_serverless_scaling(scaling)
     for item in params.get("TagSpecifications") or ():
         if item.get("ResourceType") != BACKUP_RESOURCE_TYPE:
-            raise rules.invalid_parameter_value(
+            raise invalid_parameter_value(
                 f"Invalid resource type {item.get('ResourceType')} in TagSpecifications: it must be "
                 f"{BACKUP_RESOURCE_TYPE}."
             )
@@ -105,7 +123,7 @@ def validate_new_cluster_settings(params: dict[str, Any]) -> None:
 def validate_modify_cluster(params: dict[str, Any]) -> None:
     """Validate the parts of ModifyDBCluster that don't depend on the cluster. Raise AwsError."""
     if params.get("EngineMode") not in (None, "provisioned"):
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             "The DB engine mode can be modified only from serverless to provisioned."
         )
     MODIFY_CLUSTER.reject_unsupported(without_no_op_values(params))
@@ -114,20 +132,15 @@ def validate_modify_cluster(params: dict[str, Any]) -> None:
 
 def _validate_cluster_values(params: dict[str, Any]) -> None:
     if (password := params.get("MasterUserPassword")) is not None:
-        validation.validate_password(password)
-    validation.validate_range(
-        "BackupRetentionPeriod", params.get("BackupRetentionPeriod"), validation.RETENTION_DAYS
-    )
-    validation.validate_range("Port", params.get("Port"), validation.VALID_PORTS)
-    if (window := params.get("PreferredBackupWindow")) is not None:
-        validation.parse_backup_window(window)
-    if (window := params.get("PreferredMaintenanceWindow")) is not None:
-        validation.parse_maintenance_window(window)
+        validate_password(password)
+    validate_range(params, "BackupRetentionPeriod", RETENTION_DAYS)
+    validate_range(params, "Port", VALID_PORTS)
+    validate_windows(params)
     if params.get("StorageType") not in (None, "aurora", "aurora-iopt1"):
-        raise rules.invalid_parameter_value(
+        raise invalid_parameter_value(
             f"Invalid storage type {params['StorageType']}: it must be aurora or aurora-iopt1."
         )
-    validation.validate_lifecycle_support(params.get("EngineLifecycleSupport"))
+    validate_lifecycle_support(params.get("EngineLifecycleSupport"))
 
 
 def resolve_availability_zones(region: RegionState, requested: Sequence[str] | None) -> list[str]:
@@ -138,7 +151,7 @@ def resolve_availability_zones(region: RegionState, requested: Sequence[str] | N
     available = availability_zones(region.name)
     zone_names = list(requested or ())
     if len(zone_names) > MAX_ZONES:
-        raise rules.invalid_parameter_value(f"You cannot specify more than {MAX_ZONES} availability zones.")
+        raise invalid_parameter_value(f"You cannot specify more than {MAX_ZONES} availability zones.")
     unknown = [zone for zone in zone_names if zone not in available]
     if unknown:
         listed = ", ".join(unknown)
@@ -150,12 +163,10 @@ def resolve_availability_zones(region: RegionState, requested: Sequence[str] | N
     return list(dict.fromkeys([*zone_names, *available]))
 
 
-def validate_network_type(
-    region: RegionState, subnet_group_name: str | None, network_type: str | None
-) -> None:
-    """Also raise DBSubnetGroupNotFoundFault."""
+def validate_network(region: RegionState, subnet_group_name: str | None, network_type: str | None) -> None:
+    """Raise AwsError for a missing subnet group, or an unsupported network type."""
     get_subnet_group(region, subnet_group_name or "default")
-    validation.validate_network_type(network_type)
+    validate_network_type(network_type)
 
 
 def aurora_option_group_name(version: str) -> str:
@@ -163,18 +174,19 @@ def aurora_option_group_name(version: str) -> str:
     return default_option_group_name(version, get_engine(version).name)
 
 
-def resolve_cluster_parameter_group(region: RegionState, name: str | None, family: str) -> str:
-    """Return the group's stored name, or the family's default for None.
+def resolve_cluster_parameter_group(region: RegionState, version: str, name: str | None) -> str:
+    """Return the group's stored name, or the version's default for None.
 
     Raise DBClusterParameterGroupNotFoundFault or InvalidParameterCombination.
     """
+    family = parameter_group_family(version)
     if name is None or name == f"default.{family}":
         return f"default.{family}"
     group = region.store.get(CLUSTER_PARAMETER_GROUP, name.lower())
     if group is None:
         raise aws_error("DBClusterParameterGroupNotFoundFault", f"DBClusterParameterGroup not found: {name}")
     if group["DBParameterGroupFamily"] != family:
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             f"The parameter group {name} with DBParameterGroupFamily {group['DBParameterGroupFamily']} "
             f"can't be used for this cluster. Use a parameter group with DBParameterGroupFamily {family}."
         )
@@ -184,20 +196,20 @@ def resolve_cluster_parameter_group(region: RegionState, name: str | None, famil
 def validate_create_instance(engine: str, class_name: str, params: dict[str, Any]) -> None:
     """Validate the parts of CreateDBInstance that don't depend on the cluster. Raise AwsError."""
     if engine not in AURORA_ENGINE_NAMES:
-        raise validation.unsupported_error(f"A DB instance with engine {engine}")
+        raise unsupported_error(f"A DB instance with engine {engine}")
     if not params.get("DBClusterIdentifier"):
-        raise rules.invalid_parameter_combination(f"DBClusterIdentifier is required for engine {engine}.")
+        raise invalid_parameter_combination(f"DBClusterIdentifier is required for engine {engine}.")
     if params.get("DeletionProtection") is not None:
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             "Deletion Protection can only be applied on the Cluster level, not for individual instances"
         )
-    for name in _present_params(params, CLUSTER_LEVEL_CREATE_PARAMS):
-        raise rules.invalid_parameter_combination(
-            "The requested DB Instance will be a member of a DB Cluster. "
-            f"Set {CLUSTER_LEVEL_CREATE_PARAMS[name]} for the DB Cluster."
-        )
+    for name, setting in CLUSTER_LEVEL_CREATE_PARAMS.items():
+        if params.get(name) not in EMPTY_VALUES:
+            raise invalid_parameter_combination(
+                f"The requested DB Instance will be a member of a DB Cluster. Set {setting} for the DB Cluster."
+            )
     if params.get("MultiAZ"):
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             "MultiAZ is not supported for Aurora: add a reader in another zone instead."
         )
     CREATE_INSTANCE.reject_unsupported(without_no_op_values(params))
@@ -207,11 +219,12 @@ def validate_create_instance(engine: str, class_name: str, params: dict[str, Any
 
 def validate_modify_instance(params: dict[str, Any]) -> None:
     """Validate the parts of ModifyDBInstance that don't depend on the instance. Raise AwsError."""
-    for name in _present_params(params, CLUSTER_LEVEL_MODIFY_PARAMS):
-        raise rules.invalid_parameter_combination(
-            "The specified DB Instance is a member of a cluster. "
-            f"Modify {CLUSTER_LEVEL_MODIFY_PARAMS[name]} for the DB Cluster using the ModifyDbCluster API"
-        )
+    for name, setting in CLUSTER_LEVEL_MODIFY_PARAMS.items():
+        if params.get(name) not in EMPTY_VALUES:
+            raise invalid_parameter_combination(
+                "The specified DB Instance is a member of a cluster. "
+                f"Modify {setting} for the DB Cluster using the ModifyDbCluster API"
+            )
     MODIFY_INSTANCE.reject_unsupported(without_no_op_values(params))
     if params.get("DBInstanceClass") is not None:
         validate_instance_class(params["DBInstanceClass"])
@@ -224,55 +237,42 @@ def validate_instance_against_cluster(region: RegionState, cluster: Cluster, par
     engine = get_engine(cluster)
     engine.validate_supported_params(params)
     if params.get("LicenseModel") not in (None, engine.license):
-        raise rules.invalid_parameter_combination(
-            f"The only license model of {engine.name} is {engine.license}."
-        )
+        raise invalid_parameter_combination(f"The only license model of {engine.name} is {engine.license}.")
     class_name = params.get("DBInstanceClass")
     if class_name is not None and vcpus_and_memory(class_name) is None:
         raise unsupported_class_error(class_name, engine.name, version)
-    require_serverless_configuration(cluster, class_name)
+    if class_name == SERVERLESS_CLASS and "ServerlessV2ScalingConfiguration" not in cluster:
+        raise invalid_parameter_combination(
+            "Set the Serverless v2 scaling configuration on the parent DB cluster "
+            "before creating a Serverless v2 DB instance."
+        )
     monitoring_interval = cluster.get("MonitoringInterval")
     if monitoring_interval and params.get("MonitoringInterval") not in (None, monitoring_interval):
-        raise rules.invalid_parameter_combination(
-            "MonitoringInterval conflicts with cluster level parameter."
-        )
+        raise invalid_parameter_combination("MonitoringInterval conflicts with cluster level parameter.")
     # Accept StorageEncrypted if it matches the cluster. Infrastructure-as-code templates repeat the cluster's setting
     # on its instances, because their linters require it.
     if params.get("StorageEncrypted") not in (None, cluster["StorageEncrypted"]):
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             "The requested DB Instance will be a member of a DB Cluster. Set storage encryption for the DB Cluster."
         )
     storage_type = cluster.get("StorageType", "aurora")
     if params.get("StorageType") not in (None, storage_type):
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             f"Storage type {params['StorageType']} doesn't match the DB Cluster, which uses {storage_type}. "
             "Set the storage type for the DB Cluster."
         )
     for name in ("DBSubnetGroupName", "PubliclyAccessible"):
         if params.get(name):
-            validation.require_vpc_networking(cluster, name)
+            require_vpc_networking(cluster, name)
     subnet_group = params.get("DBSubnetGroupName")
-    validate_network_type(region, subnet_group or cluster.get("DBSubnetGroup"), params.get("NetworkType"))
+    validate_network(region, subnet_group or cluster.get("DBSubnetGroup"), params.get("NetworkType"))
     if subnet_group is not None and subnet_group.lower() != cluster["DBSubnetGroup"].lower():
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             f"The DB subnet group {subnet_group} doesn't match the DB Cluster, which is in {cluster['DBSubnetGroup']}."
         )
-    validation.validate_option_group(params.get("OptionGroupName"), aurora_option_group_name(version))
-    zone = params.get("AvailabilityZone")
-    if zone is not None and zone not in availability_zones(region.name):
-        raise rules.invalid_parameter_value(
-            f"Invalid availability zone {zone}: it must be one of {', '.join(availability_zones(region.name))}."
-        )
+    validate_option_group(params.get("OptionGroupName"), aurora_option_group_name(version))
+    validate_choice("availability zone", params.get("AvailabilityZone"), availability_zones(region.name))
     resolve_placement(region, params, cluster)
-
-
-def require_serverless_configuration(cluster: Cluster, class_name: str | None) -> None:
-    """Raise InvalidParameterCombination for `db.serverless` in a cluster without a Serverless v2 capacity range."""
-    if class_name == SERVERLESS_CLASS and "ServerlessV2ScalingConfiguration" not in cluster:
-        raise rules.invalid_parameter_combination(
-            "Set the Serverless v2 scaling configuration on the parent DB cluster "
-            "before creating a Serverless v2 DB instance."
-        )
 
 
 def validate_instance_class(class_name: str) -> None:
@@ -293,24 +293,22 @@ def resolve_instance_parameter_group(region: RegionState, version: str, name: st
     if group is None:
         raise aws_error("DBParameterGroupNotFoundFault", f"DBParameterGroup not found: {name}")
     if group["DBParameterGroupFamily"] != group_family:
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             f"The parameter group {name} doesn't belong to the family {group_family}."
         )
     return str(group["DBParameterGroupName"])
 
 
-def _present_params(params: Mapping[str, Any], names: Mapping[str, str]) -> list[str]:
-    return [name for name in names if params.get(name) not in validation.EMPTY_VALUES]
-
-
 def _validate_instance_values(params: dict[str, Any]) -> None:
-    validation.validate_range("PromotionTier", params.get("PromotionTier"), validation.PROMOTION_TIERS)
+    validate_range(params, "PromotionTier", PROMOTION_TIERS)
     if (window := params.get("PreferredMaintenanceWindow")) is not None:
-        validation.parse_maintenance_window(window)
-    if params.get("CACertificateIdentifier") not in (None, *AUTHORITY_NAMES):
-        raise aws_error(
-            "CertificateNotFoundFault", f"Certificate not found: {params['CACertificateIdentifier']}"
-        )
+        parse_maintenance_window(window)
+    validate_certificate_authority(params.get("CACertificateIdentifier"))
+
+
+def validate_certificate_authority(name: str | None) -> None:
+    if name not in (None, *AUTHORITY_NAMES):
+        raise aws_error("CertificateNotFoundFault", f"Certificate not found: {name}")
 
 
 def can_delete_instance(region: RegionState, instance: Instance) -> bool:

@@ -12,10 +12,13 @@ from collections.abc import Callable
 from datetime import UTC, datetime
 from functools import partial
 from time import monotonic, time
-from typing import Protocol
 
-from aurora_lab.emulator.controlplane.clusters.backups import DAY_SECONDS, retention_start_time
-from aurora_lab.emulator.controlplane.controllers.background import BackgroundSteps
+from aurora_lab.emulator.controlplane.clusters.backups import (
+    DAY_SECONDS,
+    is_backup_needed_for_restore,
+    retention_start_time,
+)
+from aurora_lab.emulator.controlplane.controllers.controller import Controller
 from aurora_lab.emulator.controlplane.controllers.failures import VOLUME_STEPS
 from aurora_lab.emulator.controlplane.controllers.idle import IDLE_VOLUME_CHECK_SECONDS
 from aurora_lab.emulator.controlplane.controllers.metrics_collector import (
@@ -23,12 +26,10 @@ from aurora_lab.emulator.controlplane.controllers.metrics_collector import (
     volume_dimensions,
 )
 from aurora_lab.emulator.controlplane.engines.mysql import max_volume_bytes
-from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, Cluster
+from aurora_lab.emulator.controlplane.schema.documents import Cluster
 from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL
 from aurora_lab.emulator.controlplane.state.global_databases import secondary_storage_server
-from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.health_check import WalSample
-from aurora_lab.emulator.dataplane.plane import ClusterPlane
 
 SIZE_INTERVAL_SECONDS = 2.0
 """Real seconds between two measurements of a volume's size."""
@@ -38,25 +39,10 @@ NODE_REPAIR_LAB_SECONDS = 10.0
 """Lab seconds after which a destroyed storage node is rebuilt automatically (FACTS 2.3)."""
 
 
-class VolumeOwner(Protocol):
-    """The part of the cluster controller that `VolumeMaintenance` uses."""
-
-    region: RegionState
-    resource_id: str
-    plane: ClusterPlane
-    background: BackgroundSteps
-
-    def current_target(self) -> Cluster | None:
-        """Return the cluster's document."""
-
-    def emit_event(self, message: str, category: str = ...) -> None:
-        """Emit an event for the cluster."""
-
-
 class VolumeMaintenance:
     """Maintains one cluster's storage nodes and backup. Does nothing for a global database's secondary cluster."""
 
-    def __init__(self, controller: VolumeOwner) -> None:
+    def __init__(self, controller: Controller[Cluster]) -> None:
         self._controller = controller
         self._next_size_at = self._next_metric_at = 0.0
         self._started_at = -math.inf
@@ -157,15 +143,11 @@ class VolumeMaintenance:
 
     def _is_backup_in_use(self) -> bool:
         """Return whether a backtrack, or a restore that hasn't exported its image yet, needs this cluster's backup."""
-        region = self._controller.region
-        resource_id = self._controller.resource_id
-        for item in region.store.view(CLUSTER).values():
-            if item["DbClusterResourceId"] == resource_id and item["Status"] == "backtracking":
-                return True
-            image = region.home.bucket / "restores" / item["DbClusterResourceId"].lower()
-            if (item["_lab"].get("restore") or {}).get("resource") == resource_id and not image.exists():
-                return True
-        return False
+        controller = self._controller
+        cluster = controller.current_target()
+        if cluster is not None and cluster["Status"] == "backtracking":
+            return True
+        return is_backup_needed_for_restore(controller.region, controller.resource_id)
 
     def _record_size_metric(self, at: datetime) -> None:
         """Record VolumeBytesUsed with the timestamp `at`, at most once per lab minute."""

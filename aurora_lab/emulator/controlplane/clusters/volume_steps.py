@@ -9,7 +9,12 @@ from functools import partial
 from pathlib import Path
 
 from aurora_lab.emulator.controlplane.clusters.backtracks import BACKTRACK, list_backtracks
-from aurora_lab.emulator.controlplane.clusters.backups import build_retained_backup, delete_backup_documents
+from aurora_lab.emulator.controlplane.clusters.backups import (
+    build_retained_backup,
+    cluster_restore_folder,
+    delete_backup_documents,
+    is_backup_needed_for_restore,
+)
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController
 from aurora_lab.emulator.controlplane.clusters.snapshot_controller import ClusterSnapshotController
 from aurora_lab.emulator.controlplane.controllers.capacity_log import delete_capacity_curves
@@ -20,7 +25,6 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     CLUSTER_SNAPSHOT,
     CUSTOM_ENDPOINT,
-    INSTANCE,
     RETAINED_BACKUP,
     TAGS,
     Cluster,
@@ -70,8 +74,10 @@ def create_volume(
     prepare(controller, controller.current_target() or cluster)
     controller.update_cluster(_finish_creation)
     if restore is not None:
-        controller.region.runtime.remove_tree(_restore_image_folder(controller))
-    emit_rds_event(controller.region, "RDS-EVENT-0170", cluster["DBClusterIdentifier"])
+        controller.region.runtime.remove_tree(
+            cluster_restore_folder(controller.region, controller.resource_id)
+        )
+    controller.emit_rds_event("RDS-EVENT-0170", cluster)
     return True
 
 
@@ -83,9 +89,7 @@ def fail_creation(controller: ClusterController, cluster: Cluster, error: Except
         f"The cluster could not be {verb}: {describe_failure(error, 'a server')}", "failure"
     )
     for instance in controller.instances(cluster):
-        controller.region.update_document(
-            INSTANCE, instance["DBInstanceIdentifier"], partial(complete_transition, status=status)
-        )
+        controller.set_instance_status(instance, status)
     controller.update_cluster(lambda item: _finish_creation(item, status))
 
 
@@ -114,7 +118,7 @@ def _is_deleting(controller: ClusterController) -> bool:
 def delete_cluster(controller: ClusterController, cluster: Cluster) -> bool:
     """Remove a cluster once its instances are gone, its final snapshot is complete, and no restore needs it."""
     region = controller.region
-    store = controller.region.store
+    store = region.store
     resource_id = cluster["DbClusterResourceId"]
     if controller.instances(cluster) or controller.background.is_running("backup"):
         return False
@@ -125,16 +129,8 @@ def delete_cluster(controller: ClusterController, cluster: Cluster) -> bool:
     if final_snapshot is not None and final_snapshot["Status"] == "failed":
         _cancel_deletion(controller, final_snapshot)
         return True
-    for other_cluster in store.all(CLUSTER):
-        # A restore that has its image no longer needs the backup.
-        restores_from_cluster = (other_cluster["_lab"].get("restore") or {}).get("resource") == resource_id
-        if (
-            restores_from_cluster
-            and not _restore_image_folder(controller)
-            .with_name(other_cluster["DbClusterResourceId"].lower())
-            .exists()
-        ):
-            return False
+    if is_backup_needed_for_restore(region, resource_id):
+        return False
     # A cluster whose restore was aborted has no backup yet.
     keep_backup = (
         bool(cluster["_lab"].get("keep_backup"))
@@ -147,7 +143,7 @@ def delete_cluster(controller: ClusterController, cluster: Cluster) -> bool:
             controller.plane.backup.archive_commits(None)
         retained = build_retained_backup(region, cluster)
     controller.plane.delete(keep_backup=keep_backup)
-    region.runtime.remove_tree(_restore_image_folder(controller))
+    region.runtime.remove_tree(cluster_restore_folder(region, resource_id))
     identifier = cluster["DBClusterIdentifier"]
     with store.transaction():
         for endpoint in find_custom_endpoints(store, identifier):
@@ -156,7 +152,7 @@ def delete_cluster(controller: ClusterController, cluster: Cluster) -> bool:
         store.delete(CLUSTER, identifier)
         store.delete(TAGS, cluster["DBClusterArn"])
         store.delete(BILLED_IO, resource_id)
-        for item in list_backtracks(controller, cluster):
+        for item in list_backtracks(controller.region, cluster):
             store.delete(BACKTRACK, item["BacktrackIdentifier"])
         delete_capacity_curves(store, resource_id)
         if retained is None:
@@ -190,10 +186,6 @@ def _finish_creation(cluster: Cluster, status: str = "available") -> None:
     cluster["_lab"].pop("restore", None)
 
 
-def _restore_image_folder(controller: ClusterController) -> Path:
-    return controller.region.home.bucket / "restores" / controller.resource_id.lower()
-
-
 def _prepare_restore_image(
     controller: ClusterController, cluster: Cluster, restore: Document
 ) -> tuple[Path, float | None]:
@@ -209,7 +201,7 @@ def _prepare_restore_image(
             raise BackupError(f"The snapshot {restore['snapshot']} no longer exists.")
         # A copy of an automated snapshot also contains WAL from after the snapshot's time.
         return region.component(ClusterSnapshotController).image_folder(snapshot), snapshot["_lab"].get("at")
-    target = _restore_image_folder(controller)
+    target = cluster_restore_folder(region, controller.resource_id)
     region.runtime.make_folder(target.parent)
     if (source := find_cluster(region.store, restore["resource"])) is not None:
         region.cluster_data_plane(source).export_image(target, until)

@@ -49,6 +49,7 @@ MIN_VCPUS = 0.25
 """The lowest CPU limit. With less, a loaded server couldn't answer the region's queries in time."""
 THROTTLED_FRACTION = 0.9
 """A server that uses this fraction of its CPU limit counts as throttled."""
+ZERO_CAPACITY_STATUSES = KEY_INACCESSIBLE_STATUSES | {"creating", "stopped"}
 
 
 class ServerlessScaler:
@@ -101,8 +102,9 @@ class ServerlessScaler:
             self._last_tick = None
             return
         seconds = self._elapsed_lab_seconds()
+        writer_id = writer["DbiResourceId"] if writer else ""
         # Adjust the writer first, because readers may follow its capacity.
-        for item in sorted(members.values(), key=lambda item: item["DbiResourceId"] != _resource_id(writer)):
+        for item in sorted(members.values(), key=lambda item: item["DbiResourceId"] != writer_id):
             self._adjust_instance(plane, cluster, item, writer, seconds)
         if monotonic() >= self._next_sample:
             self._next_sample = monotonic() + self._region.clock.to_real_seconds(SAMPLE_INTERVAL_LAB_SECONDS)
@@ -138,10 +140,7 @@ class ServerlessScaler:
         )
         after = before
         changes = list[tuple[int, float]]()
-        if is_paused(instance) or instance["DBInstanceStatus"] in KEY_INACCESSIBLE_STATUSES | {
-            "creating",
-            "stopped",
-        }:
+        if is_paused(instance) or instance["DBInstanceStatus"] in ZERO_CAPACITY_STATUSES:
             self._loads.pop(resource_id, None)
             after = CapacityState(0.0)
             changes = [(seconds, 0.0)]
@@ -169,12 +168,11 @@ class ServerlessScaler:
         scaling = cluster.get("ServerlessV2ScalingConfiguration") or {"MinCapacity": 0.5, "MaxCapacity": 1.0}
         writer_acus = None
         if writer is not None and instance["PromotionTier"] in TIERS_SCALED_WITH_WRITER:
-            resource_id = _resource_id(writer)
-            if is_serverless(writer) and resource_id != instance["DbiResourceId"]:
-                writer_acus = self.current_acus(resource_id)
-            elif not is_serverless(writer):
+            if not is_serverless(writer):
                 _, memory = vcpus_and_memory(writer["DBInstanceClass"]) or (0, 0)
                 writer_acus = memory / BYTES_PER_ACU
+            elif writer["DbiResourceId"] != instance["DbiResourceId"]:
+                writer_acus = self.current_acus(writer["DbiResourceId"])
         platform = int(cluster.get("ServerlessV2PlatformVersion") or DEFAULT_PLATFORM_VERSION)
         return serverless.capacity_bounds(
             scaling["MinCapacity"], scaling["MaxCapacity"], writer_acus, platform
@@ -213,10 +211,6 @@ class ServerlessScaler:
             self._statistics,
         ):
             by_resource.pop(resource_id, None)
-
-
-def _resource_id(instance: Instance | None) -> str:
-    return str(instance["DbiResourceId"]) if instance is not None else ""
 
 
 def _vcpu_limit(acus: float) -> float:

@@ -55,8 +55,8 @@ class CapacityLog:
         self._newest: dict[str, Document] = {}
         self._written_until: dict[str, float] = {}
         """By instance, the `until` that was last written to the state file."""
-        for name, document in _stored_documents(store, cluster):
-            self._document_ids.setdefault(document["resource"], []).append(name)
+        for document in _stored_documents(store, cluster):
+            self._document_ids.setdefault(document["resource"], []).append(document["id"])
             self._newest[document["resource"]] = document
             self._written_until[document["resource"]] = document["until"]
 
@@ -139,22 +139,19 @@ class CapacityLog:
 def read_capacity_curves(store: Store, cluster: str) -> list[CapacityCurve]:
     """Return the curves of all current and former instances of the cluster with this resource id."""
     by_instance: dict[str, list[Document]] = {}
-    for _, document in _stored_documents(store, cluster):
+    for document in _stored_documents(store, cluster):
         by_instance.setdefault(document["resource"], []).append(document)
     return [_build_curve(documents) for documents in by_instance.values()]
 
 
 def delete_capacity_curves(store: Store, cluster: str) -> None:
-    for name, _ in _stored_documents(store, cluster):
-        store.delete(CAPACITY_CURVE, name)
+    for document in _stored_documents(store, cluster):
+        store.delete(CAPACITY_CURVE, document["id"])
 
 
-def _stored_documents(store: Store, cluster: str) -> list[tuple[str, Document]]:
-    """Return a cluster's documents with their ids, in chronological order for each instance."""
-    documents: list[tuple[str, Document]] = [
-        (document["id"], document) for document in store.all(CAPACITY_CURVE) if document["cluster"] == cluster
-    ]
-    return documents
+def _stored_documents(store: Store, cluster: str) -> list[Document]:
+    """Return a cluster's documents, in chronological order for each instance."""
+    return [document for document in store.all(CAPACITY_CURVE) if document["cluster"] == cluster]
 
 
 def _build_curve(documents: list[Document]) -> CapacityCurve:

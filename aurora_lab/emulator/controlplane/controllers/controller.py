@@ -17,12 +17,17 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
+from functools import partial
 from time import monotonic
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, TypeVar, Unpack
 
 from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.controlplane.controllers.background import RETRY_DELAY_SECONDS, BackgroundSteps
-from aurora_lab.emulator.controlplane.controllers.failures import VOLUME_STEPS, FailureTracker
+from aurora_lab.emulator.controlplane.controllers.failures import (
+    VOLUME_STEPS,
+    FailureTracker,
+    describe_failure,
+)
 from aurora_lab.emulator.controlplane.controllers.idle import (
     MAX_IDLE_SLEEP_SECONDS,
     MIN_IDLE_SLEEP_SECONDS,
@@ -34,10 +39,18 @@ from aurora_lab.emulator.controlplane.controllers.scheduling import (
     has_stable_status,
     seconds_until_reconcile,
 )
-from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, Cluster, Instance, is_instance
+from aurora_lab.emulator.controlplane.schema.documents import (
+    INSTANCE,
+    Cluster,
+    Instance,
+    InstancePrivate,
+    is_instance,
+)
 from aurora_lab.emulator.controlplane.schema.shapes import DBParameterGroupStatus
 from aurora_lab.emulator.controlplane.simple_resources.instance_classes import is_serverless
 from aurora_lab.emulator.controlplane.state.auto_pause import is_paused, pause_state
+from aurora_lab.emulator.controlplane.state.databases import resource_name
+from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.plane import ClusterPlane
 from aurora_lab.emulator.dataplane.quorum_commit import NoReadQuorumError
@@ -66,6 +79,17 @@ def complete_transition(document: Cluster | Instance, status: str = "available",
     elif document["Status"] != "deleting":
         document["Status"] = status
     document.update(fields)  # type: ignore[typeddict-item]
+
+
+def complete_failover(document: Cluster | Instance) -> None:
+    complete_transition(document)
+    document["_lab"]["failover"] = None
+
+
+def complete_start(document: Cluster | Instance) -> None:
+    complete_transition(document)
+    document.pop("AutomaticRestartTime", None)
+    document["_lab"].pop("recoverable_until", None)
 
 
 class Controller(threading.Thread, ABC, Generic[TargetT]):
@@ -211,9 +235,6 @@ class Controller(threading.Thread, ABC, Generic[TargetT]):
         self.plane.close()
 
     def run(self) -> None:
-        self._run_reconcile_loop()
-
-    def _run_reconcile_loop(self) -> None:
         """Reconcile until the cluster or replication group is deleted, or the region closes."""
         while not self._stopping:
             self._wakeup.clear()
@@ -285,12 +306,47 @@ class Controller(threading.Thread, ABC, Generic[TargetT]):
 
     # Helpers for steps.
 
-    def update_instance(self, instance: Instance, **fields: Any) -> None:
-        self.region.update_document(
-            INSTANCE,
-            instance["DBInstanceIdentifier"],
-            lambda item: item.update(fields),  # type: ignore[typeddict-item]
-        )
+    def update_instance(self, instance: Instance, change: Callable[[Instance], None]) -> None:
+        self.region.update_document(INSTANCE, instance["DBInstanceIdentifier"], change)
+
+    def set_instance_status(self, instance: Instance, status: str = "available", **fields: Any) -> None:
+        """Set the instance's status and `fields`. The status stays if a deletion has been requested meanwhile."""
+        self.update_instance(instance, partial(complete_transition, status=status, **fields))
+
+    def set_instance_private(self, instance: Instance, **private: Unpack[InstancePrivate]) -> None:
+        """Store fields under the instance's `_lab` key."""
+        self.update_instance(instance, lambda item: item["_lab"].update(private))
+
+    def emit_rds_event(self, event_id: str, document: Cluster | Instance, **values: str) -> None:
+        """Emit one of AWS's events about a cluster or an instance."""
+        emit_rds_event(self.region, event_id, resource_name(document), **values)
+
+    def finish_instance_step(
+        self, instance: Instance, event_id: str, change: Callable[[Instance], None] = complete_transition
+    ) -> None:
+        """Change the document and emit the event in one transaction, so that no client sees one without the other."""
+        with self.region.store.transaction():
+            self.update_instance(instance, change)
+            self.emit_rds_event(event_id, instance)
+
+    def fail_instance(self, instance: Instance, error: Exception) -> None:
+        """Give up the creation of an instance, and emit an event with the cause."""
+        cause = describe_failure(error, "Its server").rstrip(".")
+        self.emit_rds_event("RDS-EVENT-0035", instance, state="failed", message=cause)
+        self.set_instance_status(instance, "failed")
+
+    def release_server(self, resource_id: str) -> None:
+        """Take a server out of the endpoints, and don't treat its exit as a crash."""
+        self.set_serving(resource_id, False)
+        self.started_servers.discard(resource_id)
+
+    def stop_server(self, resource_id: str) -> None:
+        self.release_server(resource_id)
+        self.plane.stop(resource_id)
+
+    def is_server_up(self, resource_id: str) -> bool:
+        """Return whether a server is running, and this controller has started or adopted it."""
+        return self.plane.is_running(resource_id) and resource_id in self.started_servers
 
     def cancel_background_step(self, step: str, reader: str | None) -> None:
         """Cancel `step` if it is running. `reader` is the reader that the step creates, or None for a base backup."""

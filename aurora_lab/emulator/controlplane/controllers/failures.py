@@ -22,9 +22,9 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     Instance,
     active_server_id,
     is_instance,
-    is_rds_instance,
     resource_status,
 )
+from aurora_lab.emulator.controlplane.state.databases import controller_id, find_writer
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.quorum_commit import NoReadQuorumError
 from aurora_lab.emulator.dataplane.types import VersionMismatchError
@@ -201,16 +201,11 @@ def _extract_fatal_message(text: str) -> str:
 
 def failure_cause(region: RegionState, document: Cluster | Instance) -> str:
     """Return why an instance, or a cluster's writer, isn't running, or "" if no failure is known."""
-    if not is_instance(document):
-        lookup = region.failure_lookup(document["DbClusterResourceId"])
-        writer = region.store.get(INSTANCE, document["_lab"]["writer"] or "") if lookup else None
-        return lookup(active_server_id(writer) if writer else "") if lookup else ""
-    if is_rds_instance(document):
-        lookup = region.failure_lookup(document["_lab"]["plane"])
-    else:
-        cluster = region.store.get(CLUSTER, document["DBClusterIdentifier"])
-        lookup = region.failure_lookup(cluster["DbClusterResourceId"]) if cluster else None
-    return "" if lookup is None else lookup(active_server_id(document))
+    lookup = region.failure_lookup(controller_id(region.store, document) or "")
+    if lookup is None:
+        return ""
+    instance = document if is_instance(document) else find_writer(region.store, document)
+    return lookup(active_server_id(instance) if instance else "")
 
 
 def displayed_status(region: RegionState, document: Cluster | Instance) -> str:

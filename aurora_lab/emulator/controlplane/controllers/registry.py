@@ -7,7 +7,8 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from aurora_lab.emulator.controlplane.controllers.controller import Controller
-from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, Instance, is_rds_instance
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE, Instance
+from aurora_lab.emulator.controlplane.state.databases import controller_id
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import DocumentChange, Store
 
@@ -75,23 +76,16 @@ class ControllerRegistry:
 
 def instance_controller(region: RegionState, instance: Instance) -> Controller[Any]:
     """Return the controller that manages an Aurora or RDS instance."""
-    if is_rds_instance(instance):
-        return region.component(ControllerRegistry).get_or_start(instance["_lab"]["plane"])
-    cluster = region.store.view(CLUSTER)[instance["DBClusterIdentifier"]]
-    return region.component(ControllerRegistry).get_or_start(cluster["DbClusterResourceId"])
+    resource_id = controller_id(region.store, instance)
+    if resource_id is None:
+        raise KeyError(instance["DBClusterIdentifier"])
+    return region.component(ControllerRegistry).get_or_start(resource_id)
 
 
 def affected_resource_ids(store: Store, change: DocumentChange) -> Iterator[str]:
     """Yield the resource ids of the clusters and replication groups that a changed document belongs to."""
     kind, *states = change
-    for document in states:
-        if document is None:
-            continue
-        if kind == "DBCluster":
-            yield document["DbClusterResourceId"]
-        elif kind == "DBInstance" and is_rds_instance(document):
-            yield document["_lab"]["plane"]
-        elif kind == "DBInstance":
-            cluster = store.view(CLUSTER).get(document["DBClusterIdentifier"])
-            if cluster is not None:
-                yield cluster["DbClusterResourceId"]
+    if kind in (CLUSTER, INSTANCE):
+        for document in filter(None, states):
+            if resource_id := controller_id(store, document):
+                yield resource_id

@@ -20,10 +20,10 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterator, Sequence
 from datetime import UTC, datetime
+from typing import TypeVar
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.api.long_polling import long_poll
-from aurora_lab.emulator.controlplane.controllers.failures import failure_cause
 from aurora_lab.emulator.controlplane.controllers.metrics_collector import SAMPLE_INTERVAL_LAB_SECONDS
 from aurora_lab.emulator.controlplane.schema.documents import (
     Cluster,
@@ -42,6 +42,8 @@ from aurora_lab.emulator.controlplane.state.validation import (
     MINUTES_PER_WEEK,
     parse_maintenance_window,
 )
+
+T = TypeVar("T")
 
 STABLE_STATUSES = KEY_INACCESSIBLE_STATUSES | {"available", "stopped", "failed", "incompatible-restore"}
 MAX_SLEEP_SECONDS = 600.0
@@ -101,19 +103,23 @@ def _seconds_until(iso_time: str, now: datetime) -> float:
     return (datetime.fromisoformat(iso_time) - now).total_seconds()
 
 
+def position_in_window(window: str, now: datetime) -> tuple[int, int]:
+    """Return the minutes since a weekly window such as `sun:10:00-sun:10:30` (UTC) last opened, and its length."""
+    begin, length = parse_maintenance_window(window)
+    minute = now.weekday() * MINUTES_PER_DAY + now.hour * 60 + now.minute
+    return (minute - begin) % MINUTES_PER_WEEK, length
+
+
 def seconds_until_window(window: str, now: datetime) -> float:
     """Return the seconds until a maintenance window opens, or 1 while it is open."""
-    begin, minutes = parse_maintenance_window(window)
-    minute = now.weekday() * MINUTES_PER_DAY + now.hour * 60 + now.minute
-    if (minute - begin) % MINUTES_PER_WEEK < minutes:
-        return 1.0
-    return (begin - minute) % MINUTES_PER_WEEK * 60.0 - now.second
+    elapsed, length = position_in_window(window, now)
+    return 1.0 if elapsed < length else (MINUTES_PER_WEEK - elapsed) * 60.0 - now.second
 
 
-def hold_waiter_until_stable(
-    region: RegionState, find_resources: Callable[[], Sequence[Cluster | Instance]]
-) -> None:
-    """Hold an AWS waiter's call until no resource is in transition, for at most 20 s.
+def hold_waiter(
+    region: RegionState, find_resources: Callable[[], list[T]], is_stable: Callable[[T], bool]
+) -> list[T]:
+    """Return the resources. An AWS waiter's call is held until all of them are stable, for at most 20 s.
 
     A waiter polls only every 30 seconds, so holding the call lets it return as soon as the resource is ready. Other
     calls aren't held, so a learner who describes a new cluster still sees `creating`.
@@ -121,10 +127,9 @@ def hold_waiter_until_stable(
 
     def all_stable() -> bool:
         try:
-            return all(
-                has_stable_status(item) and not failure_cause(region, item) for item in find_resources()
-            )
+            return all(map(is_stable, find_resources()))
         except AwsError:
-            return True  # The resource is gone, and the call itself reports that.
+            return True  # The resource is gone, and the call below reports that.
 
     long_poll(all_stable, region.changed, WAITER_HOLD_SECONDS)
+    return find_resources()

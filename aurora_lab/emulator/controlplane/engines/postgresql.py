@@ -116,13 +116,10 @@ where state = 'active' and backend_type in ('client backend', 'parallel worker')
         def is_at_least(first_minors: Mapping[int, int]) -> bool:
             return major_number > max(first_minors) or minor >= first_minors.get(major_number, minor + 1)
 
+        maximum = 256.0 if is_at_least(MIN_MINOR_FOR_256_ACUS) else 128.0
         return {
             "MinCapacity": 0.0 if is_at_least(MIN_MINOR_FOR_AUTO_PAUSE) else 0.5,
-            "MaxCapacity": 384.0
-            if is_at_least(MIN_MINOR_FOR_384_ACUS)
-            else 256.0
-            if is_at_least(MIN_MINOR_FOR_256_ACUS)
-            else 128.0,
+            "MaxCapacity": 384.0 if is_at_least(MIN_MINOR_FOR_384_ACUS) else maximum,
         }
 
     def volume_template(

@@ -8,7 +8,11 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.errors import (
+    aws_error,
+    invalid_parameter_combination,
+    invalid_parameter_value,
+)
 from aurora_lab.emulator.controlplane.clusters.actions import ClusterActions
 from aurora_lab.emulator.controlplane.clusters.documents import (
     format_cluster,
@@ -21,6 +25,7 @@ from aurora_lab.emulator.controlplane.global_databases.members import (
     add_global_member,
     format_global_database,
     get_global_database,
+    global_cluster_response,
     prepare_global_join,
     require_global_available,
 )
@@ -29,8 +34,6 @@ from aurora_lab.emulator.controlplane.schema.documents import Cluster
 from aurora_lab.emulator.controlplane.schema.shapes import Tag
 from aurora_lab.emulator.controlplane.simple_resources.engines import resolve_engine_version
 from aurora_lab.emulator.controlplane.simple_resources.tags import normalize_tags
-from aurora_lab.emulator.controlplane.state import common as rules
-from aurora_lab.emulator.controlplane.state import validation
 from aurora_lab.emulator.controlplane.state.arns import parse_arn
 from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL, apply_filters
 from aurora_lab.emulator.controlplane.state.component import Actions
@@ -41,7 +44,14 @@ from aurora_lab.emulator.controlplane.state.global_databases import (
 )
 from aurora_lab.emulator.controlplane.state.identity import random_id
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
+from aurora_lab.emulator.controlplane.state.validation import (
+    cluster_state_error,
+    normalize_identifier,
+    require_not_replica,
+    require_vpc_networking,
+    unsupported_error,
+    validate_lifecycle_support,
+)
 from aurora_lab.emulator.controlplane.store import pick_fields
 from aurora_lab.emulator.endpoints import names
 
@@ -76,7 +86,7 @@ class GlobalClusterActions(Actions):
         """Create a global database, either empty or from a cluster in this Region."""
         region = self.region
         identifier = normalize_identifier(GlobalClusterIdentifier, "GlobalClusterIdentifier")
-        validation.validate_lifecycle_support(EngineLifecycleSupport)
+        validate_lifecycle_support(EngineLifecycleSupport)
         params = {
             "Engine": Engine,
             "EngineVersion": EngineVersion,
@@ -96,17 +106,14 @@ class GlobalClusterActions(Actions):
         first_region = region.regions.first
         with region.store.transaction():
             with first_region.store.transaction():
-                if first_region.store.get(GLOBAL_DATABASE, identifier) is not None:
-                    raise aws_error(
-                        "GlobalClusterAlreadyExistsFault", f"Global cluster {identifier} already exists"
-                    )
+                _require_unused_identifier(region, identifier)
                 first_region.store.put(GLOBAL_DATABASE, identifier, global_database)
             if source is not None:
                 add_global_member(
                     region, global_database, _get_source_cluster(region, source["DBClusterArn"])
                 )
         propagate_global_change(region, global_database)
-        return {"GlobalCluster": format_global_database(region, get_global_database(region, identifier))}
+        return global_cluster_response(region, identifier)
 
     def describe_global_clusters(
         self, *, GlobalClusterIdentifier: str | None = None, Filters: list[dict[str, Any]] | None = None
@@ -137,36 +144,33 @@ class GlobalClusterActions(Actions):
         """Rename a global database and its writer endpoint, or set its deletion protection."""
         del AllowMajorVersionUpgrade  # The emulator doesn't upgrade global databases.
         region = self.region
-        first_region = self.region.regions.first
+        first_region = region.regions.first
         global_database = get_global_database(region, GlobalClusterIdentifier)
         require_global_available(global_database)
         if EngineVersion not in (None, global_database["EngineVersion"]):
-            raise validation.unsupported_error("An upgrade of a global cluster")
+            raise unsupported_error("An upgrade of a global cluster")
         old_name = global_database["GlobalClusterIdentifier"]
         new_name = normalize_identifier(NewGlobalClusterIdentifier or old_name, "NewGlobalClusterIdentifier")
         with first_region.store.transaction():
             global_database = get_global_database(region, old_name)
-            if new_name != old_name and first_region.store.get(GLOBAL_DATABASE, new_name) is not None:
-                raise aws_error(
-                    "GlobalClusterAlreadyExistsFault", f"Global cluster {new_name} already exists"
-                )
+            if new_name != old_name:
+                _require_unused_identifier(region, new_name)
             if DeletionProtection is not None:
                 global_database["DeletionProtection"] = DeletionProtection
             first_region.store.delete(GLOBAL_DATABASE, old_name)
             global_database.update(_identifier_fields(region, new_name))
             first_region.store.put(GLOBAL_DATABASE, new_name, global_database)
-        global_database = get_global_database(region, new_name)
         propagate_global_change(region, global_database)
-        return {"GlobalCluster": format_global_database(region, global_database)}
+        return global_cluster_response(region, new_name)
 
     def delete_global_cluster(self, *, GlobalClusterIdentifier: str) -> dict[str, Any]:
         region = self.region
-        first_region = self.region.regions.first
+        first_region = region.regions.first
         global_database = get_global_database(region, GlobalClusterIdentifier)
         identifier = global_database["GlobalClusterIdentifier"]
         response = format_global_database(region, global_database)
         if global_database["DeletionProtection"]:
-            raise rules.invalid_parameter_combination(
+            raise invalid_parameter_combination(
                 "Cannot delete protected Global Cluster, please disable deletion protection and try again."
             )
         if response["GlobalClusterMembers"]:
@@ -183,23 +187,28 @@ def _member_arns(response: dict[str, Any]) -> list[str]:
     return [item["DBClusterArn"] for item in response["GlobalClusterMembers"]]
 
 
+def _require_unused_identifier(region: RegionState, identifier: str) -> None:
+    if region.regions.first.store.get(GLOBAL_DATABASE, identifier) is not None:
+        raise aws_error("GlobalClusterAlreadyExistsFault", f"Global cluster {identifier} already exists")
+
+
 def _resolve_source_cluster(region: RegionState, identifier: str, params: dict[str, Any]) -> Cluster:
     """Return the source cluster of a new global database. Raise AwsError if the request or the cluster is invalid."""
     for parameter, name in SOURCE_CLUSTER_FIELDS.items():
         if params[parameter] is not None:
-            raise rules.invalid_parameter_combination(
+            raise invalid_parameter_combination(
                 f"When creating global cluster from existing db cluster, value for {name} should not be "
                 "specified since it will be inherited from source cluster"
             )
     if parse_arn(identifier) is None:
-        raise rules.invalid_parameter_value(f"Malformed db cluster arn {identifier}")
+        raise invalid_parameter_value(f"Malformed db cluster arn {identifier}")
     return _get_source_cluster(region, identifier)
 
 
 def _validate_standalone_request(region: RegionState, params: dict[str, Any]) -> None:
     """Validate a request for an empty global database, and resolve its engine version. Raise InvalidParameterValue."""
     if not params["Engine"]:
-        raise rules.invalid_parameter_value(
+        raise invalid_parameter_value(
             "When creating standalone global cluster, value for engineName should be specified"
         )
     if params["DatabaseName"]:
@@ -212,15 +221,15 @@ def _get_source_cluster(region: RegionState, identifier: str) -> Cluster:
     """Return the cluster that will become the primary. Raise DBClusterNotFoundFault or InvalidDBClusterStateFault."""
     cluster = get_cluster(region, identifier)
     get_engine(cluster).require_feature("GlobalClusterIdentifier")
-    validation.require_vpc_networking(cluster, "A global cluster")
-    validation.require_not_replica(cluster, "A global cluster")
+    require_vpc_networking(cluster, "A global cluster")
+    require_not_replica(cluster, "A global cluster")
     if "MasterUserSecret" in cluster:
         raise global_database_error()
     require_cluster_available(cluster)
     if find_global_database(region, cluster) is not None:
-        raise aws_error(
-            "InvalidDBClusterStateFault",
-            f"DB cluster {cluster['DBClusterIdentifier']} is already part of a global cluster.",
+        raise cluster_state_error(
+            cluster,
+            "is already part of a global cluster.",
         )
     return cluster
 

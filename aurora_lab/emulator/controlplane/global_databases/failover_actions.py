@@ -7,21 +7,20 @@ from __future__ import annotations
 
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.errors import aws_error, invalid_parameter_combination
 from aurora_lab.emulator.controlplane.clusters.documents import (
     load_cluster_instances,
     require_cluster_available,
 )
 from aurora_lab.emulator.controlplane.global_databases.links import modify_global_database
 from aurora_lab.emulator.controlplane.global_databases.members import (
-    format_global_database,
     get_global_database,
     get_member_by_arn,
     get_member_to_remove,
+    global_cluster_response,
     require_global_available,
 )
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, Cluster
-from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.global_databases import (
@@ -52,9 +51,7 @@ class GlobalFailoverActions(Actions):
     ) -> dict[str, Any]:
         """With AllowDataLoss, promote the target with the data that it has. Otherwise, switch over (FACTS 9.7)."""
         if AllowDataLoss is not None and Switchover is not None:
-            raise rules.invalid_parameter_combination(
-                "AllowDataLoss and Switchover cannot be specified together."
-            )
+            raise invalid_parameter_combination("AllowDataLoss and Switchover cannot be specified together.")
         return self._begin_primary_change(
             GlobalClusterIdentifier, TargetDbClusterIdentifier, allow_data_loss=bool(AllowDataLoss)
         )
@@ -95,11 +92,7 @@ class GlobalFailoverActions(Actions):
 
         modify_global_database(region, global_database, remove_member)
         member_region.wake_cluster(cluster["DBClusterIdentifier"])
-        return {
-            "GlobalCluster": format_global_database(
-                region, get_global_database(region, global_database["GlobalClusterIdentifier"])
-            )
-        }
+        return global_cluster_response(region, global_database["GlobalClusterIdentifier"])
 
     def _begin_primary_change(self, identifier: str, target: str, *, allow_data_loss: bool) -> dict[str, Any]:
         region = self.region
@@ -151,11 +144,7 @@ class GlobalFailoverActions(Actions):
                 region=target_region.name,
             )
         modify_global_database(region, global_database, record_change)
-        return {
-            "GlobalCluster": format_global_database(
-                region, get_global_database(region, global_database["GlobalClusterIdentifier"])
-            )
-        }
+        return global_cluster_response(region, global_database["GlobalClusterIdentifier"])
 
 
 def _set_status(region: RegionState, cluster: Cluster, status: str) -> None:

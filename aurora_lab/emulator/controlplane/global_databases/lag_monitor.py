@@ -14,16 +14,17 @@ from time import monotonic
 from typing import Any
 
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, get_cluster_controller
+from aurora_lab.emulator.controlplane.global_databases.links import get_global_plane
 from aurora_lab.emulator.controlplane.schema.documents import Cluster
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.component import Component
+from aurora_lab.emulator.controlplane.state.databases import is_reader
 from aurora_lab.emulator.controlplane.state.global_databases import (
     GlobalDatabase,
     member_clusters,
     secondary_storage_server,
 )
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.dataplane.global_plane import GlobalPlane
 from aurora_lab.emulator.dataplane.health_check import LagTracker
 from aurora_lab.emulator.dataplane.types import ClusterError
 
@@ -46,10 +47,8 @@ class GlobalLagMonitor:
             controller.background.start("global database", lambda: self._measure(controller, global_database))
 
     def _measure(self, controller: ClusterController, global_database: GlobalDatabase) -> None:
-        plane = controller.plane
-        assert isinstance(plane, GlobalPlane)
         with suppress(ClusterError):
-            writer_lsn, feedback = plane.wal_sender_status()
+            writer_lsn, feedback = get_global_plane(controller).wal_sender_status()
             self._wal_history.record_writer_lsn(writer_lsn)
             regions: list[dict[str, Any]] = []
             instances: list[dict[str, Any]] = []
@@ -71,21 +70,18 @@ class GlobalLagMonitor:
                 instances += _instance_status_rows(get_cluster_controller(region, cluster), cluster, row)
             self._enforce_rpo(controller, [row["rpo"] for row in regions if row["rpo"] >= 0])
             for region, cluster in members:
-                member_plane = region.cluster_data_plane(cluster)
-                assert isinstance(member_plane, GlobalPlane)
+                member_plane = get_global_plane(get_cluster_controller(region, cluster))
                 member_plane.publish_global_status({"regions": regions, "instances": instances})
 
     def _enforce_rpo(self, controller: ClusterController, lags_ms: list[int]) -> None:
         """Block commits while every secondary lags by more than `rds.global_db_rpo` (FACTS 9.12)."""
         cluster = controller.load_cluster()
-        plane = controller.plane
         writer = controller.writer(cluster) if cluster is not None else None
-        assert isinstance(plane, GlobalPlane)
         if writer is None:
             return
         rpo_seconds = writer["_lab"]["parameters"].get("rds.global_db_rpo")
         block_commits = bool(rpo_seconds and lags_ms) and min(lags_ms) > int(rpo_seconds or 0) * 1000
-        if plane.set_commits_blocked(block_commits):
+        if get_global_plane(controller).set_commits_blocked(block_commits):
             controller.emit_event(
                 f"Commits are blocked, because every secondary cluster lags by more than {rpo_seconds} s "
                 "(rds.global_db_rpo)."
@@ -135,7 +131,7 @@ def _instance_status_rows(
             "aws_region": region_row["aws_region"],
             "durable_lsn": region_row["lsn"],
         }
-        if item["DBInstanceIdentifier"] != cluster["_lab"]["writer"]:
+        if is_reader(cluster, item):
             lsn = measurement.lsn if measurement else 0
             lag = (measurement.replica_lag_ms or 0.0) if measurement else 0.0
             row |= {

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, get_cluster_controller
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, REGION, Cluster, find_cluster
 from aurora_lab.emulator.controlplane.state.component import Component
 from aurora_lab.emulator.controlplane.state.global_databases import (
@@ -100,8 +101,7 @@ class ReplicationLinks(Component):
         storage = secondary_storage_server(cluster)
         if storage is None or not self._is_link_up(region, cluster):
             return False
-        plane = region.cluster_data_plane(cluster)
-        assert isinstance(plane, GlobalPlane)
+        plane = get_global_plane(get_cluster_controller(region, cluster))
         with suppress(ClusterError):
             return plane.wal_receiver_status(storage["resource"])[1]
         return False
@@ -126,6 +126,11 @@ class ReplicationLinks(Component):
 
 def get_replication_links(region: RegionState) -> ReplicationLinks:
     return region.regions.first.component(ReplicationLinks)
+
+
+def get_global_plane(controller: ClusterController) -> GlobalPlane:
+    assert isinstance(controller.plane, GlobalPlane)
+    return controller.plane
 
 
 def modify_global_database(
@@ -171,6 +176,4 @@ def _primary_writer_address(region: RegionState, resource_id: str) -> Address | 
     primary_region, primary = member_clusters(region, global_database)[0]
     if primary["DbClusterResourceId"] != global_database["_lab"]["primary"]:
         return None
-    plane = primary_region.cluster_data_plane(primary)
-    assert isinstance(plane, GlobalPlane)
-    return plane.writer_address()
+    return get_global_plane(get_cluster_controller(primary_region, primary)).writer_address()

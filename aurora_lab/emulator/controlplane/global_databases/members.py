@@ -4,13 +4,18 @@ from __future__ import annotations
 
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.errors import (
+    aws_error,
+    invalid_parameter_combination,
+    invalid_parameter_value,
+)
+from aurora_lab.emulator.controlplane.clusters.documents import put_cluster
 from aurora_lab.emulator.controlplane.global_databases.links import get_replication_links
 from aurora_lab.emulator.controlplane.managed_passwords import global_database_error
-from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, IAM_DB_AUTH, INSTANCE, Cluster
-from aurora_lab.emulator.controlplane.state import common as rules
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, IAM_DB_AUTH, Cluster
 from aurora_lab.emulator.controlplane.state.arns import parse_arn, resolve_resource_name
 from aurora_lab.emulator.controlplane.state.common import major_version, public_fields, require_document
+from aurora_lab.emulator.controlplane.state.databases import find_writer
 from aurora_lab.emulator.controlplane.state.global_databases import (
     GLOBAL_DATABASE,
     GlobalDatabase,
@@ -21,6 +26,7 @@ from aurora_lab.emulator.controlplane.state.global_databases import (
 )
 from aurora_lab.emulator.controlplane.state.outages import is_region_down
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import Document
 
 MAX_SECONDARIES = 10
 """The limit on secondary clusters in one global database (FACTS 9.1)."""
@@ -63,7 +69,7 @@ def prepare_global_join(
     global_database = get_global_database(region, name)
     require_global_available(global_database)
     if engine != global_database["Engine"]:
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             f"The engine of global cluster {name} is {global_database['Engine']}, not {engine}."
         )
     clusters = member_clusters(region, global_database)
@@ -87,29 +93,25 @@ def prepare_global_join(
             f"A global cluster can have at most {MAX_SECONDARIES} secondary clusters.",
         )
     if global_database["StorageEncrypted"] and not params.get("KmsKeyId"):
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             "For encrypted cross-region replica, kmsKeyId should be explicitly specified"
         )
     member_region, primary = clusters[0]
     if "MasterUserSecret" in primary:  # Earlier releases allowed it.
         raise global_database_error()
-    writer = member_region.store.get(INSTANCE, primary["_lab"]["writer"] or "")
+    writer = find_writer(member_region.store, primary)
     if is_region_down(member_region) or primary["Status"] != "available" or writer is None:
         raise aws_error(
             "InvalidDBClusterStateFault",
             f"Source cluster: {primary['DBClusterArn']} is in a state which is not valid for physical replication",
         )
-    params.update(
-        {
-            "MasterUsername": primary["MasterUsername"],
-            "MasterUserPassword": primary["_lab"]["master_password"],
-        }
-    )
+    params["MasterUsername"] = primary["MasterUsername"]
+    params["MasterUserPassword"] = primary["_lab"]["master_password"]
     if primary.get("DatabaseName"):
         params["DatabaseName"] = primary["DatabaseName"]
     version = primary["EngineVersion"]
     if params.get("EngineVersion") not in (None, version, major_version(version)):
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             f"The clusters of global cluster {name} have engine version {version}, not {params['EngineVersion']}."
         )
     params["EngineVersion"] = version
@@ -119,11 +121,11 @@ def prepare_global_join(
 def _reject_primary_only_params(params: dict[str, Any]) -> None:
     for parameter, setting in PRIMARY_ONLY_PARAMS.items():
         if params.get(parameter):
-            raise rules.invalid_parameter_combination(
+            raise invalid_parameter_combination(
                 f"Cannot specify {setting} for cross region replication cluster"
             )
     if params.get("MasterUserAuthenticationType") == IAM_DB_AUTH:
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             "Cannot specify the master user authentication type for cross region replication cluster"
         )
 
@@ -131,7 +133,7 @@ def _reject_primary_only_params(params: dict[str, Any]) -> None:
 def _reject_gateway(params: dict[str, Any]) -> None:
     for parameter in ("WithExpressConfiguration", "EnableInternetAccessGateway"):
         if params.get(parameter):
-            raise rules.invalid_parameter_combination(
+            raise invalid_parameter_combination(
                 f"{parameter} can't be combined with GlobalClusterIdentifier: a global cluster requires VPC networking."
             )
 
@@ -142,7 +144,7 @@ def add_global_member(region: RegionState, global_database: GlobalDatabase, clus
     is_primary = global_database["_lab"]["primary"] is None
     storage = None if is_primary else allocate_storage_server(region)
     cluster["_lab"]["global"] = {"id": global_database["GlobalClusterResourceId"], "storage": storage}
-    region.store.put(CLUSTER, cluster["DBClusterIdentifier"], cluster)
+    put_cluster(region, cluster)
 
     def add_member(item: GlobalDatabase) -> None:
         item["_lab"]["members"].append({"region": region.name, "resource": resource_id})
@@ -172,7 +174,7 @@ def get_member_to_remove(
     """Like `get_member_by_arn`, but raise InvalidParameterValue for a non-member, as RemoveFromGlobalCluster does."""
     arn = parse_arn(identifier)
     if arn is None:
-        raise rules.invalid_parameter_value(f"Malformed db cluster arn {identifier}")
+        raise invalid_parameter_value(f"Malformed db cluster arn {identifier}")
     member_region = region.regions.get(arn.region)
     cluster = (
         member_region.store.get(CLUSTER, resolve_resource_name(member_region, "cluster", identifier))
@@ -180,7 +182,7 @@ def get_member_to_remove(
         else None
     )
     if cluster is not None and find_global_database(region, cluster) != global_database:
-        raise rules.invalid_parameter_value(
+        raise invalid_parameter_value(
             f"{identifier} is not found in global cluster {global_database['GlobalClusterIdentifier']}"
         )
     return get_member_by_arn(region, global_database, identifier)
@@ -218,3 +220,8 @@ def format_global_database(region: RegionState, global_database: GlobalDatabase)
             "IsDataLossAllowed": change["loss"],
         }
     return response
+
+
+def global_cluster_response(region: RegionState, identifier: str) -> Document:
+    """Return an action's response, with the global database as it is stored now."""
+    return {"GlobalCluster": format_global_database(region, get_global_database(region, identifier))}

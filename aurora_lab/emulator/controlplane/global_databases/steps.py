@@ -27,21 +27,24 @@ import logging
 from datetime import UTC, datetime
 
 from aurora_lab.common.timeouts import wait_until
-from aurora_lab.emulator.controlplane.clusters import steps as cluster_steps
 from aurora_lab.emulator.controlplane.clusters.backups import delete_backup_documents
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, get_cluster_controller
 from aurora_lab.emulator.controlplane.clusters.failover import choose_failover_target
 from aurora_lab.emulator.controlplane.clusters.snapshot_controller import ClusterSnapshotController
 from aurora_lab.emulator.controlplane.clusters.snapshot_documents import (
     build_cluster_snapshot,
-    new_snapshot_folder_name,
 )
-from aurora_lab.emulator.controlplane.clusters.steps import reconcile_instances
+from aurora_lab.emulator.controlplane.clusters.steps import (
+    reconcile_cluster,
+    reconcile_follower_key,
+    reconcile_instances,
+)
 from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
 from aurora_lab.emulator.controlplane.controllers.failures import failure_cause
 from aurora_lab.emulator.controlplane.global_databases.lag_monitor import get_lag_monitor
 from aurora_lab.emulator.controlplane.global_databases.links import (
     get_global_lag_ms,
+    get_global_plane,
     get_replication_links,
     modify_global_database,
 )
@@ -56,7 +59,7 @@ from aurora_lab.emulator.controlplane.state.global_databases import (
     secondary_storage_server,
 )
 from aurora_lab.emulator.controlplane.state.outages import is_region_down
-from aurora_lab.emulator.dataplane.global_plane import GlobalPlane
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.types import ClusterError, InstanceSpec
 from aurora_lab.emulator.runtime.base import ToolError
 
@@ -75,7 +78,7 @@ FAILOVER_SNAPSHOT_PREFIX = "rds:unplanned-global-failover-"
 def reconcile_cluster_with_global_steps(controller: ClusterController, cluster: Cluster) -> bool:
     """Run the first step that the cluster's global database requires, or else an ordinary step of the cluster."""
     result = _run_global_step(controller, cluster)
-    return cluster_steps.reconcile_cluster(controller, cluster) if result is None else result
+    return reconcile_cluster(controller, cluster) if result is None else result
 
 
 def _run_global_step(controller: ClusterController, cluster: Cluster) -> bool | None:
@@ -93,9 +96,10 @@ def _run_global_step(controller: ClusterController, cluster: Cluster) -> bool | 
     return _reconcile_primary(controller, cluster, global_database)
 
 
-def get_global_plane(controller: ClusterController) -> GlobalPlane:
-    assert isinstance(controller.plane, GlobalPlane)
-    return controller.plane
+def _emit_cluster_event(region: RegionState, event_id: str, cluster: Cluster) -> None:
+    """Emit an event whose text names the cluster and its Region."""
+    identifier = cluster["DBClusterIdentifier"]
+    emit_rds_event(region, event_id, identifier, name=identifier, region=region.name)
 
 
 def storage_server_spec(cluster: Cluster) -> InstanceSpec:
@@ -105,11 +109,16 @@ def storage_server_spec(cluster: Cluster) -> InstanceSpec:
     return InstanceSpec(storage["resource"], storage["resource"], storage["port"])
 
 
-def _finish_removal(controller: ClusterController, cluster: Cluster) -> bool | None:
-    """Finish removing a cluster from its global database, once its writer (if any) runs on the cluster's volume."""
+def is_promoted_writer_starting(controller: ClusterController, cluster: Cluster) -> bool:
+    """Return whether a `promoting` cluster still waits for its writer. It doesn't once the start has failed."""
     writer = controller.writer(cluster)
     is_starting = writer is not None and writer["DBInstanceStatus"] not in ("available", "failed")
-    if is_starting and cluster["Status"] == "promoting" and not failure_cause(controller.region, cluster):
+    return is_starting and cluster["Status"] == "promoting" and not failure_cause(controller.region, cluster)
+
+
+def _finish_removal(controller: ClusterController, cluster: Cluster) -> bool | None:
+    """Finish removing a cluster from its global database, once its writer (if any) runs on the cluster's volume."""
+    if is_promoted_writer_starting(controller, cluster):
         return None
 
     get_global_plane(controller).set_commits_blocked(False)
@@ -126,19 +135,18 @@ def _finish_removal(controller: ClusterController, cluster: Cluster) -> bool | N
 def _reconcile_secondary(
     controller: ClusterController, cluster: Cluster, global_database: GlobalDatabase | None
 ) -> bool | None:
-    cluster_id = cluster["DbClusterResourceId"]
-    change = global_database["_lab"]["change"] if global_database else None
     if global_database is None:
         _promote_secondary(controller, cluster)
         return True
-    if change is not None and change["target"] == cluster_id:
+    change = global_database["_lab"]["change"]
+    if change is not None and change["target"] == cluster["DbClusterResourceId"]:
         if change["phase"] == "waiting":
             return reconcile_instances(controller, cluster)
         _promote_secondary(controller, cluster)
         return True
     if cluster["Status"] == "deleting":
         return None
-    if (result := cluster_steps.reconcile_follower_key(controller, cluster)) is not None:
+    if (result := reconcile_follower_key(controller, cluster)) is not None:
         return result
     return _replicate_from_primary(controller, cluster, global_database) or reconcile_instances(
         controller, cluster
@@ -152,8 +160,7 @@ def _replicate_from_primary(
     region = controller.region
     plane = get_global_plane(controller)
     spec = storage_server_spec(cluster)
-    running = plane.is_running(spec.resource_id)
-    is_up = running and spec.resource_id in controller.started_servers
+    is_up = controller.is_server_up(spec.resource_id)
     if is_up and plane.has_primary(spec.resource_id):
         if not plane.needs_storage_rebuild(spec.resource_id):
             if global_database["_lab"]["change"] is None and cluster["Status"] in ("promoting", "modifying"):
@@ -179,14 +186,18 @@ def _replicate_from_primary(
     created = cluster["Status"] == "creating"
     controller.update_cluster(complete_transition)
     if created:
-        emit_rds_event(region, "RDS-EVENT-0170", cluster["DBClusterIdentifier"])
+        controller.emit_rds_event("RDS-EVENT-0170", cluster)
     _finish_primary_change(controller, cluster, global_database)
     return True
 
 
 def _use_storage_server(controller: ClusterController, cluster: Cluster) -> None:
     controller.watch_server(storage_server_spec(cluster).resource_id)
-    # Make the controller repoint the instances from the previous storage server to this one.
+    repoint_instances(controller, cluster)
+
+
+def repoint_instances(controller: ClusterController, cluster: Cluster) -> None:
+    """Make the controller point the instances at the storage server's new process."""
     for instance in controller.instances(cluster):
         controller.started_servers.discard(instance["DbiResourceId"])
 
@@ -214,10 +225,9 @@ def _promote_secondary(controller: ClusterController, cluster: Cluster) -> None:
 
 def mark_instances_for_restart(controller: ClusterController, cluster: Cluster) -> None:
     for instance in controller.instances(cluster):
-        controller.set_serving(instance["DbiResourceId"], False)
-        controller.started_servers.discard(instance["DbiResourceId"])
+        controller.release_server(instance["DbiResourceId"])
         if instance["DBInstanceStatus"] == "available":
-            controller.update_instance(instance, DBInstanceStatus="rebooting")
+            controller.set_instance_status(instance, "rebooting")
 
 
 def _reconcile_primary(
@@ -237,10 +247,8 @@ def _reconcile_primary(
     if change["phase"] == "waiting":
         return _drain_primary(controller, cluster, global_database)
     # A switchover or failover is promoting its target, and no cluster may accept writes until it has finished.
-    writer = controller.writer(cluster)
-    if change["loss"] and writer is not None and controller.plane.is_running(writer["DbiResourceId"]):
-        controller.set_serving(writer["DbiResourceId"], False)
-        controller.started_servers.discard(writer["DbiResourceId"])
+    if change["loss"] and (writer := controller.running_writer(cluster)):
+        controller.release_server(writer["DbiResourceId"])
         controller.plane.kill(writer["DbiResourceId"])
     return False
 
@@ -251,7 +259,6 @@ def _become_primary(
     """Record the promoted target as the primary, once its writer is available."""
     region = controller.region
     change = global_database["_lab"]["change"]
-    identifier = cluster["DBClusterIdentifier"]
     if change["phase"] == "following":
         return None
     writer = controller.writer(cluster)
@@ -267,9 +274,8 @@ def _become_primary(
 
     controller.update_cluster(complete_transition)
     modify_global_database(region, global_database, set_primary)
-    event = "RDS-EVENT-0238" if change["loss"] else "RDS-EVENT-0184"
-    emit_rds_event(region, event, identifier, name=identifier, region=region.name)
-    emit_rds_event(region, "RDS-EVENT-0397", identifier)
+    _emit_cluster_event(region, "RDS-EVENT-0238" if change["loss"] else "RDS-EVENT-0184", cluster)
+    _emit_cluster_event(region, "RDS-EVENT-0397", cluster)
     return True
 
 
@@ -304,8 +310,7 @@ def _drain_primary(controller: ClusterController, cluster: Cluster, global_datab
     ):
         return _cancel_switchover(controller, cluster, global_database)
     controller.background.wait_for_all()
-    controller.set_serving(resource_id, False)
-    controller.started_servers.discard(resource_id)
+    controller.release_server(resource_id)
     try:
         final_lsn = get_global_plane(controller).stop_writer(
             resource_id, FINAL_WAL_TIMEOUT_SECONDS + 2 * lag_seconds
@@ -320,8 +325,7 @@ def _drain_primary(controller: ClusterController, cluster: Cluster, global_datab
         has_all_wal = False
     if not has_all_wal:
         return _cancel_switchover(controller, cluster, global_database)
-    identifier = cluster["DBClusterIdentifier"]
-    emit_rds_event(region, "RDS-EVENT-0182", identifier, name=identifier, region=region.name)
+    _emit_cluster_event(region, "RDS-EVENT-0182", cluster)
     modify_global_database(
         region, global_database, lambda item: item["_lab"]["change"].update({"phase": "opening"})
     )
@@ -337,9 +341,7 @@ def _cancel_switchover(
     for member_region, member in member_clusters(region, global_database):
         if member["DbClusterResourceId"] in (change["target"], change["old"]):
             member_region.update_document(CLUSTER, member["DBClusterIdentifier"], complete_transition)
-    name = change["name"]
-    region_name = change["region"]
-    emit_rds_event(region, "RDS-EVENT-0186", cluster["DBClusterIdentifier"], name=name, region=region_name)
+    controller.emit_rds_event("RDS-EVENT-0186", cluster, name=change["name"], region=change["region"])
     modify_global_database(region, global_database, _clear_primary_change)
     return True
 
@@ -379,18 +381,16 @@ def _demote_primary(controller: ClusterController, cluster: Cluster, data_lost: 
 def _ensure_failover_snapshot(controller: ClusterController, cluster: Cluster) -> bool:
     """Start a snapshot of the old volume, which has the data lost in the failover. Return whether it has finished."""
     region = controller.region
-    store = controller.region.store
+    store = region.store
     name = cluster["_lab"].get("kept")
     snapshot = store.get(CLUSTER_SNAPSHOT, name or "")
-    if snapshot is None and name is None:
+    if name is None:
         name = f"{FAILOVER_SNAPSHOT_PREFIX}{cluster['DBClusterIdentifier']}-{datetime.now(UTC):%Y-%m-%d-%H-%M-%S}"
         snapshot = build_cluster_snapshot(region, name, cluster, "manual")
-        snapshot["_lab"]["folder"] = new_snapshot_folder_name()
         with store.transaction():
             store.put(CLUSTER_SNAPSHOT, name, snapshot)
-            controller.update_cluster(lambda item: item["_lab"].update({"kept": name}))
-        identifier = cluster["DBClusterIdentifier"]
-        emit_rds_event(region, "RDS-EVENT-0240", identifier, name=identifier, region=region.name)
+            controller.set_cluster_private(kept=name)
+        _emit_cluster_event(region, "RDS-EVENT-0240", cluster)
         region.component(ClusterSnapshotController).wake()
         return False
     return snapshot is None or snapshot["Status"] != "creating"
@@ -402,15 +402,14 @@ def _finish_primary_change(
     """Finish a switchover or failover, now that the old primary replicates from the new one."""
     region = controller.region
     change = global_database["_lab"]["change"]
-    identifier = cluster["DBClusterIdentifier"]
     if cluster["_lab"].get("kept"):
 
         def clear_snapshot_name(item: Cluster) -> None:
             del item["_lab"]["kept"]
 
         controller.update_cluster(clear_snapshot_name)
-        emit_rds_event(region, "RDS-EVENT-0241", identifier, name=identifier, region=region.name)
+        _emit_cluster_event(region, "RDS-EVENT-0241", cluster)
     if change is None or change["old"] != cluster["DbClusterResourceId"] or change["phase"] != "following":
         return
     modify_global_database(region, global_database, _clear_primary_change)
-    emit_rds_event(region, "RDS-EVENT-0185", identifier, name=change["name"], region=change["region"])
+    controller.emit_rds_event("RDS-EVENT-0185", cluster, name=change["name"], region=change["region"])

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from operator import itemgetter
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.errors import aws_error, invalid_parameter_value
 from aurora_lab.emulator.controlplane.parameters.groups import (
     CLUSTER_GROUP,
     INSTANCE_GROUP,
@@ -28,7 +29,6 @@ from aurora_lab.emulator.controlplane.schema.shapes import Tag
 from aurora_lab.emulator.controlplane.state.common import (
     Filters,
     apply_filters,
-    invalid_parameter_value,
     public_fields,
     reject_filters,
 )
@@ -245,4 +245,4 @@ class ParameterActions(Actions):
 
 
 def _filter_by_name(parameters: list[Document], filters: Filters | None) -> list[Document]:
-    return apply_filters(parameters, filters, {"parameter-name": lambda item: item["ParameterName"]})
+    return apply_filters(parameters, filters, {"parameter-name": itemgetter("ParameterName")})

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping
 from functools import lru_cache
 from itertools import pairwise
@@ -255,7 +256,7 @@ def _limit_lock_tables(settings: dict[str, str], overrides: Mapping[str, str]) -
         requested = (
             int(settings[name])
             if name in overrides and name in settings
-            else -(-DEFAULT_TOTAL_LOCKS // connections)
+            else math.ceil(DEFAULT_TOTAL_LOCKS / connections)
         )
         maximum = max(MIN_LOCKS_PER_TRANSACTION, MAX_TOTAL_LOCKS // connections)
         locks = min(max(requested, MIN_LOCKS_PER_TRANSACTION), maximum)

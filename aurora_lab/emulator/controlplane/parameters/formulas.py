@@ -13,11 +13,16 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Callable, Mapping
+from collections import deque
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
+from operator import add, mul, sub, truediv
 
 FUNCTIONS: Mapping[str, Callable[[list[float]], float]] = {"LEAST": min, "GREATEST": max, "SUM": sum}
-TOKEN_PATTERN = re.compile(r"\s*(\d+(?:\.\d+)?|[A-Za-z]+|[-+*/(){},$])")
+OPERATORS: Mapping[str, Callable[[float, float], float]] = {"+": add, "-": sub, "*": mul, "/": truediv}
+TOKEN_PATTERN = re.compile(r"\d+(?:\.\d+)?|[A-Za-z]+|\S")
+END = ""
+"""The token after the last one."""
 
 
 class FormulaError(ValueError):
@@ -44,32 +49,18 @@ def is_formula(value: str) -> bool:
 
 def evaluate_formula(formula: str, host: HostSpec) -> int:
     """Return the result of `formula` on `host`, rounded down. Raises FormulaError."""
-    parser = _FormulaParser(_tokenize(formula), host)
+    parser = _FormulaParser(TOKEN_PATTERN.findall(formula), host)
     try:
         result = parser.parse_formula()
-        parser.expect_end()
+        parser.expect(END)
         return math.floor(result)
     except (ZeroDivisionError, OverflowError, RecursionError, ValueError) as error:
         raise FormulaError(f"cannot evaluate {formula}") from error
 
 
-def _tokenize(formula: str) -> list[str]:
-    tokens: list[str] = []
-    position = 0
-    text = formula.rstrip()
-    while position < len(text):
-        match = TOKEN_PATTERN.match(text, position)
-        if match is None:
-            raise FormulaError(f"cannot parse {formula}")
-        tokens.append(match[1])
-        position = match.end()
-    return tokens
-
-
 class _FormulaParser:
     def __init__(self, tokens: list[str], host: HostSpec) -> None:
-        self._tokens = tokens
-        self._position = 0
+        self._tokens = deque([*tokens, END])
         self._variables: Mapping[str, float] = {
             "DBInstanceClassMemory": host.memory_bytes,
             "DBInstanceVCPU": host.vcpus,
@@ -77,77 +68,53 @@ class _FormulaParser:
         }
 
     def parse_formula(self) -> float:
-        token = self._next_token()
+        token = self._tokens.popleft()
         if token.upper() in FUNCTIONS:
-            self._expect("(")
+            self.expect("(")
             arguments = [self.parse_formula()]
-            while self._peek() == ",":
-                self._next_token()
+            while self._tokens[0] == ",":
+                self._tokens.popleft()
                 arguments.append(self.parse_formula())
-            self._expect(")")
+            self.expect(")")
             return FUNCTIONS[token.upper()](arguments)
         if token == "$":
-            self._expect("{")
+            self.expect("{")
             token = "{"
         if token == "{":
             value = self._parse_sum()
-            self._expect("}")
+            self.expect("}")
             return value
-        return -self.parse_formula() if token == "-" else _parse_number(token)
-
-    def expect_end(self) -> None:
-        if self._peek() is not None:
-            raise FormulaError(f"unexpected token {self._peek()}")
+        return -self.parse_formula() if token == "-" else float(token)
 
     def _parse_sum(self) -> float:
-        value = self._parse_product()
-        while self._peek() in ("+", "-"):
-            value = (
-                value + self._parse_product() if self._next_token() == "+" else value - self._parse_product()
-            )
-        return value
+        return self._parse_operations(("+", "-"), self._parse_product)
 
     def _parse_product(self) -> float:
-        value = self._parse_factor()
-        while self._peek() in ("*", "/"):
-            value = (
-                value * self._parse_factor() if self._next_token() == "*" else value / self._parse_factor()
-            )
+        return self._parse_operations(("*", "/"), self._parse_factor)
+
+    def _parse_operations(self, symbols: Collection[str], parse_operand: Callable[[], float]) -> float:
+        value = parse_operand()
+        while self._tokens[0] in symbols:
+            operator = OPERATORS[self._tokens.popleft()]
+            value = operator(value, parse_operand())
         return value
 
     def _parse_factor(self) -> float:
-        token = self._next_token()
+        token = self._tokens.popleft()
         if token == "log":
-            self._expect("(")
+            self.expect("(")
             value = math.log2(self._parse_sum())
-            self._expect(")")
+            self.expect(")")
             return value
         if token == "(":
             value = self._parse_sum()
-            self._expect(")")
+            self.expect(")")
             return value
         if token in self._variables:
             return self._variables[token]
-        return _parse_number(token)
+        return float(token)
 
-    def _peek(self) -> str | None:
-        return self._tokens[self._position] if self._position < len(self._tokens) else None
-
-    def _next_token(self) -> str:
-        token = self._peek()
-        if token is None:
-            raise FormulaError("unexpected end of formula")
-        self._position += 1
-        return token
-
-    def _expect(self, expected: str) -> None:
-        token = self._next_token()
+    def expect(self, expected: str) -> None:
+        token = self._tokens.popleft()
         if token != expected:
             raise FormulaError(f"expected {expected}, found {token}")
-
-
-def _parse_number(token: str) -> float:
-    try:
-        return float(token)
-    except ValueError:
-        raise FormulaError(f"unexpected token {token}") from None

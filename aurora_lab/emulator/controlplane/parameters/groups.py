@@ -6,7 +6,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.errors import (
+    aws_error,
+    invalid_parameter_combination,
+    invalid_parameter_value,
+)
 from aurora_lab.emulator.controlplane.engines.registry import engines_with_version, get_engine_by_family
 from aurora_lab.emulator.controlplane.parameters.aurora import ENGINE_DEFAULTS, RESERVED_BY_LAB
 from aurora_lab.emulator.controlplane.parameters.catalogue import RDS_LEVEL, postgresql_parameters
@@ -31,15 +35,9 @@ from aurora_lab.emulator.controlplane.simple_resources.engines import (
 )
 from aurora_lab.emulator.controlplane.simple_resources.tags import store_initial_tags
 from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
-from aurora_lab.emulator.controlplane.state.common import (
-    QUOTAS,
-    invalid_parameter_combination,
-    invalid_parameter_value,
-    parameter_group_family,
-    require_document,
-)
+from aurora_lab.emulator.controlplane.state.common import QUOTAS, parameter_group_family, require_document
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
+from aurora_lab.emulator.controlplane.state.validation import normalize_identifier, require_params
 from aurora_lab.emulator.controlplane.store import Document, Kind
 
 MAX_PARAMETERS_PER_REQUEST = 20
@@ -89,10 +87,10 @@ INSTANCE_GROUP: Final = ParameterGroupKind(
 )
 
 
-def versions_by_family(kind: ParameterGroupKind, versions: Iterable[str]) -> dict[str, str]:
-    """Map the families of `versions` to one version each. RDS families have no cluster parameter groups."""
+def version_families(kind: ParameterGroupKind, versions: Iterable[str]) -> set[str]:
+    """Return the parameter group families of `versions`. RDS families have no cluster parameter groups."""
     return {
-        parameter_group_family(version, engine.name): version
+        parameter_group_family(version, engine.name)
         for version in versions
         for engine in engines_with_version(version)
         if engine.is_aurora or not kind.is_cluster
@@ -101,7 +99,7 @@ def versions_by_family(kind: ParameterGroupKind, versions: Iterable[str]) -> dic
 
 def normalize_family_name(region: RegionState, kind: ParameterGroupKind, name: str) -> str:
     """Return the family's stored name. Raises InvalidParameterValue if this region cannot run the family."""
-    if name.lower() not in (families := versions_by_family(kind, _all_versions(region))):
+    if name.lower() not in (families := _available_families(region, kind)):
         raise invalid_parameter_value(
             f"ParameterGroupFamily {name} is not a valid parameter group family in this local region, which has "
             f"only {', '.join(sorted(families))}"
@@ -109,8 +107,8 @@ def normalize_family_name(region: RegionState, kind: ParameterGroupKind, name: s
     return name.lower()
 
 
-def _all_versions(region: RegionState) -> dict[str, None]:
-    return dict.fromkeys(version for _, version in supported_engine_versions(region))
+def _available_families(region: RegionState, kind: ParameterGroupKind) -> set[str]:
+    return version_families(kind, (version for _, version in supported_engine_versions(region)))
 
 
 def family_parameters(
@@ -130,7 +128,7 @@ def list_parameter_groups(region: RegionState, kind: ParameterGroupKind) -> list
     """Return all groups of a kind sorted by name, including the default groups of the versions in use."""
     defaults = [
         build_default_group(region, kind, family_name)
-        for family_name in versions_by_family(kind, engine_versions_in_use(region))
+        for family_name in version_families(kind, engine_versions_in_use(region))
     ]
     return sorted([*defaults, *region.store.all(kind.store_kind)], key=kind.name)
 
@@ -158,10 +156,9 @@ def is_default_group(name: str) -> bool:
 def get_parameter_group(region: RegionState, kind: ParameterGroupKind, name: str) -> ParameterGroup:
     """Return a custom or default group by name or ARN. Raises DBParameterGroupNotFound."""
     group_name = resolve_resource_name(region, kind.arn_kind, name)
-    if is_default_group(group_name) and group_name.removeprefix(DEFAULT_GROUP_PREFIX) in versions_by_family(
-        kind, _all_versions(region)
-    ):
-        return build_default_group(region, kind, group_name.removeprefix(DEFAULT_GROUP_PREFIX))
+    family_name = group_name.removeprefix(DEFAULT_GROUP_PREFIX)
+    if is_default_group(group_name) and family_name in _available_families(region, kind):
+        return build_default_group(region, kind, family_name)
     message = f"{kind.store_kind} not found: {name}"
     return require_document(
         region.store, kind.store_kind, group_name, "DBParameterGroupNotFoundFault", message
@@ -306,11 +303,8 @@ def _require_modifiable(
             f"At most {MAX_PARAMETERS_PER_REQUEST} parameters can be modified in one request, not {len(parameters)}."
         )
     for item in parameters:
-        name = item.get("ParameterName")
-        if not name:
-            raise invalid_parameter_value(
-                "The parameter ParameterName must be provided and must not be blank."
-            )
+        require_params(item, "ParameterName")
+        name = item["ParameterName"]
         if name not in definitions and name.startswith(PREFIXES_ONLY_ON_AWS):
             raise invalid_parameter_value(
                 f"The parameter {name} is not offered by this local region, which lacks its extension."
@@ -331,12 +325,11 @@ def _require_modifiable(
 
 def _validate_tls_versions(values: Mapping[str, str]) -> None:
     """Raise InvalidParameterCombination if the minimum TLS version exceeds the maximum. No server would start."""
-    low, high = (values.get(f"ssl_{end}_protocol_version", "") for end in ("min", "max"))
-    if high and (low or ENGINE_DEFAULTS["ssl_min_protocol_version"]).lower() > high.lower():
+    low = values.get("ssl_min_protocol_version") or ENGINE_DEFAULTS["ssl_min_protocol_version"]
+    high = values.get("ssl_max_protocol_version")
+    if high and low.lower() > high.lower():
         raise invalid_parameter_combination(
-            f"ssl_max_protocol_version {high} is below ssl_min_protocol_version "
-            f"{low or ENGINE_DEFAULTS['ssl_min_protocol_version']}: "
-            "set both to compatible values."
+            f"ssl_max_protocol_version {high} is below ssl_min_protocol_version {low}: set both to compatible values."
         )
 
 

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Final
 from zoneinfo import ZoneInfo
 
+from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_value
 from aurora_lab.emulator.controlplane.parameters.aurora import CLUSTER_LEVEL
 from aurora_lab.emulator.controlplane.parameters.formulas import (
     SAMPLE_HOST,
@@ -18,7 +19,6 @@ from aurora_lab.emulator.controlplane.parameters.formulas import (
     evaluate_formula,
     is_formula,
 )
-from aurora_lab.emulator.controlplane.state.common import invalid_parameter_value
 from aurora_lab.emulator.controlplane.store import Document
 
 BOOLEAN_SPELLINGS: Final[Mapping[str, str]] = {

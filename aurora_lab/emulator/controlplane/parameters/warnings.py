@@ -60,7 +60,7 @@ def parameter_warnings(
     ]
     if culprits and startup > host.memory_bytes:
         values = " and ".join(f"{name} = {requested[name]}" for name in culprits)
-        unit = " shared_buffers counts pages of 8 kB, not bytes." * ("shared_buffers" in culprits)
+        unit = " shared_buffers counts pages of 8 kB, not bytes." if "shared_buffers" in culprits else ""
         yield (
             culprits[0],
             "failure",

@@ -7,13 +7,17 @@ from __future__ import annotations
 
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.errors import (
+    aws_error,
+    invalid_parameter_combination,
+    invalid_parameter_value,
+)
 from aurora_lab.emulator.controlplane.clusters.documents import get_instance
 from aurora_lab.emulator.controlplane.clusters.instance_actions import require_not_deleting
-from aurora_lab.emulator.controlplane.clusters.monitoring import resolve_insights_kms_key
+from aurora_lab.emulator.controlplane.clusters.monitoring import INSIGHTS_KEY_PARAM
 from aurora_lab.emulator.controlplane.controllers.failures import failure_cause
 from aurora_lab.emulator.controlplane.rds_instances import request_rules, storage
-from aurora_lab.emulator.controlplane.rds_instances.documents import format_rds_instance
+from aurora_lab.emulator.controlplane.rds_instances.documents import find_replicas
 from aurora_lab.emulator.controlplane.rds_instances.modifications import RdsInstanceModifyActions
 from aurora_lab.emulator.controlplane.rds_instances.persistence import (
     require_instance_status,
@@ -32,17 +36,13 @@ from aurora_lab.emulator.controlplane.rds_instances.validation import (
 )
 from aurora_lab.emulator.controlplane.rds_instances.windows import resolve_windows
 from aurora_lab.emulator.controlplane.schema.documents import (
-    Cluster,
     Instance,
     find_read_replicas,
-    find_replica_cluster,
     is_rds_instance,
     replica_source,
     resource_status,
 )
 from aurora_lab.emulator.controlplane.simple_resources.option_groups import resolve_option_group_name
-from aurora_lab.emulator.controlplane.state import common as rules
-from aurora_lab.emulator.controlplane.state import validation
 from aurora_lab.emulator.controlplane.state.common import QUOTAS
 from aurora_lab.emulator.controlplane.state.kms_keys import require_accessible_key, resolve_kms_key_param
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
@@ -50,7 +50,11 @@ from aurora_lab.emulator.controlplane.state.statuses import (
     KEY_INACCESSIBLE_RECOVERABLE,
     KEY_INACCESSIBLE_STATUSES,
 )
-from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
+from aurora_lab.emulator.controlplane.state.validation import (
+    normalize_identifier,
+    unsupported_error,
+    validate_final_snapshot_choice,
+)
 
 DELETABLE_STATUSES = (
     "available",
@@ -73,18 +77,11 @@ class RdsInstanceActions(RdsInstanceModifyActions):
         request_rules.CREATE_RULES.reject_unsupported(params)
         identifier = normalize_identifier(DBInstanceIdentifier, "DBInstanceIdentifier")
         validate_create_params(region, params)
-        storage_fields = storage.resolve_storage(params)
-        storage.validate_max_allocated_storage(
-            storage_fields["AllocatedStorage"], params.get("MaxAllocatedStorage")
-        )
+        storage_fields = storage.resolve_new_storage(params)
         params["OptionGroupName"] = resolve_option_group_name(region, params.get("OptionGroupName"))
         resolve_kms_key_param(region, params)
-        resolve_insights_kms_key(region, params)
-        return {
-            "DBInstance": format_rds_instance(
-                region, store_new_rds_instance(region, identifier, params, storage_fields)
-            )
-        }
+        resolve_kms_key_param(region, params, INSIGHTS_KEY_PARAM)
+        return store_new_rds_instance(region, identifier, params, storage_fields)
 
     def create_db_instance_read_replica(
         self, *, DBInstanceIdentifier: str, SourceDBInstanceIdentifier: str | None = None, **params: Any
@@ -95,15 +92,15 @@ class RdsInstanceActions(RdsInstanceModifyActions):
         identifier = normalize_identifier(DBInstanceIdentifier, "DBInstanceIdentifier")
         validate_instance_params(region, params)
         if not SourceDBInstanceIdentifier:
-            raise rules.invalid_parameter_value("The parameter SourceDBInstanceIdentifier must be provided.")
+            raise invalid_parameter_value("The parameter SourceDBInstanceIdentifier must be provided.")
         source = get_instance(region, SourceDBInstanceIdentifier)
         name = source["DBInstanceIdentifier"]
         if not is_rds_instance(source):
-            raise rules.invalid_parameter_combination(
+            raise invalid_parameter_combination(
                 f"{name} is a member of an Aurora cluster: add a reader with create-db-instance instead."
             )
         if replica_source(source) is not None:
-            raise validation.unsupported_error("A read replica of a read replica")
+            raise unsupported_error("A read replica of a read replica")
         require_accessible_key(region, source)
         require_replication_source(region, source)
         if len(find_read_replicas(region.store, name)) >= QUOTAS["ReadReplicasPerMaster"]:
@@ -113,28 +110,21 @@ class RdsInstanceActions(RdsInstanceModifyActions):
             )
         group = source["DBParameterGroups"][0]["DBParameterGroupName"]
         if str(params.get("DBParameterGroupName") or group).lower() != group:
-            raise rules.invalid_parameter_combination(
+            raise invalid_parameter_combination(
                 "A parameter group can't be specified during Read Replica creation for the following DB engine: "
                 "postgres"
             )
         if params.get("KmsKeyId") and not source["StorageEncrypted"]:
-            raise rules.invalid_parameter_combination(
+            raise invalid_parameter_combination(
                 "You cannot create an encrypted Read Replica from an unencrypted DB instance."
             )
         resolve_kms_key_param(region, params)
         params.setdefault("DBInstanceClass", source["DBInstanceClass"])
-        resolve_insights_kms_key(region, params)
+        resolve_kms_key_param(region, params, INSIGHTS_KEY_PARAM)
         if option_group := resolve_option_group_name(region, params.pop("OptionGroupName", None)):
             params["OptionGroupName"] = option_group
-        storage_fields = storage.resolve_storage(params, source)
-        storage.validate_max_allocated_storage(
-            storage_fields["AllocatedStorage"], params.get("MaxAllocatedStorage")
-        )
-        return {
-            "DBInstance": format_rds_instance(
-                region, store_new_rds_instance(region, identifier, params, storage_fields, source=source)
-            )
-        }
+        storage_fields = storage.resolve_new_storage(params, source)
+        return store_new_rds_instance(region, identifier, params, storage_fields, source=source)
 
     def promote_read_replica(
         self,
@@ -178,21 +168,14 @@ class RdsInstanceActions(RdsInstanceModifyActions):
         def delete(instance: Instance) -> None:
             require_not_deleting(instance)
             if instance["DeletionProtection"]:
-                raise rules.invalid_parameter_combination(
+                raise invalid_parameter_combination(
                     "Cannot delete protected DB Instance, please disable deletion protection and try again."
                 )
             _require_promotable_replicas(region, instance)
-            if SkipFinalSnapshot and FinalDBSnapshotIdentifier:
-                raise rules.invalid_parameter_combination(
-                    "FinalDBSnapshotIdentifier cannot be specified when SkipFinalSnapshot is true."
-                )
+            validate_final_snapshot_choice(SkipFinalSnapshot, FinalDBSnapshotIdentifier)
             if replica_source(instance) is not None and FinalDBSnapshotIdentifier:
-                raise rules.invalid_parameter_combination(
+                raise invalid_parameter_combination(
                     "FinalDBSnapshotIdentifier can not be specified when deleting a replica instance."
-                )
-            if not SkipFinalSnapshot and not FinalDBSnapshotIdentifier:
-                raise rules.invalid_parameter_combination(
-                    "FinalDBSnapshotIdentifier is required unless SkipFinalSnapshot is specified."
                 )
             if FinalDBSnapshotIdentifier:
                 require_instance_status(region, instance, "available", "stopped")
@@ -212,7 +195,7 @@ class RdsInstanceActions(RdsInstanceModifyActions):
             require_instance_status(region, instance, "available")
             identifier = instance["DBInstanceIdentifier"]
             if ForceFailover and not instance["MultiAZ"]:
-                raise rules.invalid_parameter_combination(
+                raise invalid_parameter_combination(
                     f"Cannot force failover: {identifier} is not a Multi-AZ DB instance."
                 )
             if ForceFailover and not instance["_lab"]["synchronous"]:
@@ -240,11 +223,7 @@ class RdsInstanceActions(RdsInstanceModifyActions):
         def stop(instance: Instance) -> None:
             _require_rds_instance(instance, "stopping", "stop-db-cluster")
             identifier = instance["DBInstanceIdentifier"]
-            if (
-                replica_source(instance)
-                or find_read_replicas(region.store, identifier)
-                or find_replica_cluster(region.store, instance)
-            ):
+            if replica_source(instance) or find_replicas(region.store, instance):
                 raise aws_error(
                     "InvalidDBInstanceStateFault",
                     f"{identifier} cannot be stopped, because it is a read replica or has read replicas.",
@@ -280,11 +259,9 @@ class RdsInstanceActions(RdsInstanceModifyActions):
 
 def _require_promotable_replicas(region: RegionState, source: Instance) -> None:
     """Deleting a source promotes its replicas, which a replica without its KMS key would keep waiting forever."""
-    cluster = find_replica_cluster(region.store, source)
-    replicas: list[Cluster | Instance] = [*find_read_replicas(region.store, source["DBInstanceIdentifier"])]
     if any(
         "recoverable_until" in replica["_lab"] and resource_status(replica) != "deleting"
-        for replica in (*replicas, *filter(None, [cluster]))
+        for replica in find_replicas(region.store, source)
     ):
         raise aws_error(
             "InvalidDBInstanceStateFault",
@@ -296,6 +273,6 @@ def _require_promotable_replicas(region: RegionState, source: Instance) -> None:
 def _require_rds_instance(instance: Instance, operation: str, alternative: str) -> None:
     """Reject an Aurora instance, because Aurora stops and starts only whole clusters."""
     if not is_rds_instance(instance):
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             f"{instance['Engine']} DB instances are not eligible for {operation}: use {alternative}."
         )

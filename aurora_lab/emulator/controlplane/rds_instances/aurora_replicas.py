@@ -4,10 +4,7 @@ from __future__ import annotations
 
 from aurora_lab.emulator.controlplane.controllers.registry import instance_controller
 from aurora_lab.emulator.controlplane.rds_instances.controller import RdsInstanceController
-from aurora_lab.emulator.controlplane.rds_instances.servers import (
-    start_primary_if_down,
-    update_instance_private_fields,
-)
+from aurora_lab.emulator.controlplane.rds_instances.servers import start_primary_if_down
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     Cluster,
@@ -70,5 +67,5 @@ def drop_stale_slot(controller: RdsInstanceController, source: Instance) -> bool
         drop_slots(controller.region, source)
     except NotReachableError:
         return False
-    update_instance_private_fields(controller, source, stale_slot=False)
+    controller.set_instance_private(source, stale_slot=False)
     return True

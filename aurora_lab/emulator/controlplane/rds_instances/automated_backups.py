@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from datetime import UTC, datetime
+from operator import itemgetter
 from typing import Any, Final
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.clusters.backups import format_restore_window
 from aurora_lab.emulator.controlplane.rds_instances.controller import instance_restore_window
 from aurora_lab.emulator.controlplane.rds_instances.documents import add_derived_instance_fields
 from aurora_lab.emulator.controlplane.rds_instances.snapshots import SNAPSHOT_INSTANCE_FIELDS
 from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, Instance, is_rds_instance
 from aurora_lab.emulator.controlplane.simple_resources.subnets import resource_vpc_id
 from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
-from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
-from aurora_lab.emulator.controlplane.state.common import Filters, apply_filters
+from aurora_lab.emulator.controlplane.state.common import Filters, apply_filters, select_by_fields
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, pick_fields
@@ -27,9 +27,9 @@ BACKUP_FIELDS = (
     "DedicatedLogVolume",
 )
 BACKUP_FILTERS: Final[dict[str, Callable[[Document], Any]]] = {
-    "status": lambda item: item["Status"],
-    "db-instance-id": lambda item: [item["DBInstanceIdentifier"], item["DBInstanceArn"]],
-    "dbi-resource-id": lambda item: [item["DbiResourceId"], item["DBInstanceAutomatedBackupsArn"]],
+    "status": itemgetter("Status"),
+    "db-instance-id": itemgetter("DBInstanceIdentifier", "DBInstanceArn"),
+    "dbi-resource-id": itemgetter("DbiResourceId", "DBInstanceAutomatedBackupsArn"),
 }
 
 
@@ -49,16 +49,13 @@ class AutomatedBackupActions(Actions):
             for item in region.store.all(INSTANCE)
             if is_rds_instance(item) and item["BackupRetentionPeriod"]
         ]
-        for field, value in (
-            ("DbiResourceId", DbiResourceId),
-            (
-                "DBInstanceIdentifier",
-                resolve_resource_name(region, "db", DBInstanceIdentifier) if DBInstanceIdentifier else None,
-            ),
-            ("DBInstanceAutomatedBackupsArn", DBInstanceAutomatedBackupsArn),
-        ):
-            if value is not None:
-                backups = [item for item in backups if item[field].lower() == value.lower()]
+        name = resolve_resource_name(region, "db", DBInstanceIdentifier) if DBInstanceIdentifier else None
+        criteria = {
+            "DbiResourceId": DbiResourceId,
+            "DBInstanceIdentifier": name,
+            "DBInstanceAutomatedBackupsArn": DBInstanceAutomatedBackupsArn,
+        }
+        backups = select_by_fields(backups, criteria)
         requested = DbiResourceId or DBInstanceIdentifier or DBInstanceAutomatedBackupsArn
         if requested is not None and not backups:
             raise aws_error(
@@ -83,11 +80,5 @@ def _format_automated_backup(region: RegionState, instance: Instance) -> Documen
         "VpcId": resource_vpc_id(region, instance),
     }
     if window is not None:
-        # The API truncates times to milliseconds. Add one millisecond, so that the truncated earliest time still lies
-        # inside the restore window.
-        earliest = window[0] + 0.001
-        earliest_time, latest_time = (
-            iso_timestamp(datetime.fromtimestamp(max(boundary, earliest), UTC)) for boundary in window
-        )
-        response["RestoreWindow"] = {"EarliestTime": earliest_time, "LatestTime": latest_time}
+        response["RestoreWindow"] = format_restore_window(window)
     return response

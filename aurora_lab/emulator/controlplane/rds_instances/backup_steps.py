@@ -11,11 +11,9 @@ from aurora_lab.emulator.controlplane.rds_instances.controller import (
     export_image_at_time,
     restore_image_folder,
 )
-from aurora_lab.emulator.controlplane.rds_instances.events import emit_instance_event
 from aurora_lab.emulator.controlplane.rds_instances.servers import start_primary
 from aurora_lab.emulator.controlplane.rds_instances.snapshots import RdsSnapshotController
 from aurora_lab.emulator.controlplane.schema.documents import (
-    INSTANCE,
     INSTANCE_SNAPSHOT,
     Instance,
     active_server_id,
@@ -66,33 +64,28 @@ def finish_restore(controller: RdsInstanceController, instance: Instance) -> Non
     def clear_restore(document: Instance) -> None:
         document["_lab"].pop("restore", None)
 
-    name = instance["DBInstanceIdentifier"]
-    controller.region.update_document(INSTANCE, name, clear_restore)
+    controller.update_instance(instance, clear_restore)
     if "snapshot" in restore:
-        emit_instance_event(controller.region, "RDS-EVENT-0043", name, name=restore["snapshot"])
+        controller.emit_rds_event("RDS-EVENT-0043", instance, name=restore["snapshot"])
     else:
-        emit_instance_event(controller.region, "RDS-EVENT-0019", name, old=restore["name"], new=name)
+        controller.emit_rds_event(
+            "RDS-EVENT-0019", instance, old=restore["name"], new=instance["DBInstanceIdentifier"]
+        )
     controller.region.runtime.remove_tree(restore_image_folder(controller.region, controller.resource_id))
 
 
 def cancel_deletion_if_snapshot_failed(controller: RdsInstanceController, instance: Instance) -> bool:
     """If the final snapshot failed, make the instance available again, emit an event and return True."""
-    name = instance["_lab"].get("final_snapshot")
-    snapshot = controller.region.store.get(INSTANCE_SNAPSHOT, name) if name else None
-    if (
-        snapshot is None
-        or snapshot["Status"] != "failed"
-        or snapshot["DbiResourceId"] != instance["DbiResourceId"]
-    ):
+    if _final_snapshot_status(controller, instance) != "failed":
         return False
+    name = instance["_lab"]["final_snapshot"]
 
     def cancel_deletion(document: Instance) -> None:
         document["DBInstanceStatus"] = "available"
         document["_lab"].pop("final_snapshot", None)
         document["_lab"].pop("is_closed", None)
 
-    controller.region.update_document(INSTANCE, instance["DBInstanceIdentifier"], cancel_deletion)
-    controller.region.publish_changes()
+    controller.update_instance(instance, cancel_deletion)
     controller.emit_event(
         (
             f"The DB instance was not deleted, because its final snapshot {name} failed: see the snapshot's events. "
@@ -108,12 +101,14 @@ def keep_running_for_final_snapshot(controller: RdsInstanceController, instance:
 
     The instance can't be stopped or deleted until the snapshot has finished.
     """
-    name = instance["_lab"].get("final_snapshot")
-    snapshot = controller.region.store.get(INSTANCE_SNAPSHOT, name) if name else None
-    if snapshot is None or snapshot["Status"] != "creating":
+    if _final_snapshot_status(controller, instance) != "creating":
         return False
-    if snapshot["DbiResourceId"] != instance["DbiResourceId"]:
-        return False  # The name now belongs to a later snapshot of another instance.
     if not controller.plane.is_running(active_server_id(instance)):
         start_primary(controller, instance)
     return True
+
+
+def _final_snapshot_status(controller: RdsInstanceController, instance: Instance) -> str | None:
+    snapshot = controller.region.store.get(INSTANCE_SNAPSHOT, instance["_lab"].get("final_snapshot") or "")
+    # The name may now belong to a later snapshot of another instance.
+    return snapshot["Status"] if snapshot and snapshot["DbiResourceId"] == instance["DbiResourceId"] else None

@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 from time import monotonic
 
-from aurora_lab.emulator.controlplane.clusters.backups import retention_start_time
+from aurora_lab.emulator.controlplane.clusters.backups import limit_to_retention, retention_start_time
 from aurora_lab.emulator.controlplane.controllers.controller import Controller, with_boot_time_settings
 from aurora_lab.emulator.controlplane.controllers.idle import IDLE_VOLUME_CHECK_SECONDS
 from aurora_lab.emulator.controlplane.controllers.metrics_collector import CpuUsage
@@ -23,6 +23,7 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     replica_source,
     replication_group_members,
 )
+from aurora_lab.emulator.controlplane.state.databases import find_restores
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.health_check import WalSample
 from aurora_lab.emulator.dataplane.images import BackupError
@@ -101,8 +102,8 @@ class RdsInstanceController(Controller[ReplicationGroup]):
 
     def emit_event(self, message: str, category: str = "notification") -> None:
         """Emit a lab-specific event for the group's first instance."""
-        for instance in (self.current_target() or [])[:1]:
-            self.region.add_event("db-instance", instance["DBInstanceIdentifier"], [category], message)
+        if group := self.current_target():
+            self.region.add_event("db-instance", group[0]["DBInstanceIdentifier"], [category], message)
 
     def maintain_volume(self) -> None:
         """Update the continuous backup in the background. An RDS instance has no storage nodes to maintain."""
@@ -117,9 +118,8 @@ class RdsInstanceController(Controller[ReplicationGroup]):
         """Return whether a new instance still has to export its image from this instance's backup."""
         return any(
             item["DBInstanceStatus"] == "creating"
-            and (item["_lab"].get("restore") or {}).get("resource") == self.resource_id
             and not restore_image_folder(self.region, item["DbiResourceId"]).exists()
-            for item in self.region.store.view(INSTANCE).values()
+            for item in find_restores(self.region.store, INSTANCE, "resource", self.resource_id)
         )
 
     def retain_wal(self, instance: Instance) -> None:
@@ -242,8 +242,4 @@ def instance_restore_window(region: RegionState, instance: Instance) -> tuple[fl
     )
     if not isinstance(controller, RdsInstanceController):
         return None
-    window = controller.backup.archive.restore_window()
-    if window is None:
-        return None
-    earliest = max(window[0], retention_start_time(region, instance))
-    return earliest, max(window[1], earliest)
+    return limit_to_retention(region, instance, controller.backup.archive.restore_window())

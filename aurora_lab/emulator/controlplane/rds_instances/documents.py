@@ -7,7 +7,10 @@ from datetime import UTC, datetime
 from typing import Any
 
 from aurora_lab.emulator.controlplane.clusters.documents import format_security_groups
-from aurora_lab.emulator.controlplane.clusters.instance_documents import format_instance
+from aurora_lab.emulator.controlplane.clusters.instance_documents import (
+    common_instance_fields,
+    format_instance,
+)
 from aurora_lab.emulator.controlplane.clusters.monitoring import (
     set_enhanced_monitoring,
     set_performance_insights,
@@ -23,8 +26,11 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     INSTANCE,
     INSTANCE_SNAPSHOT,
     RDS_POSTGRES,
+    Cluster,
     Instance,
     ServerRef,
+    find_read_replicas,
+    find_replica_cluster,
 )
 from aurora_lab.emulator.controlplane.schema.shapes import OptionGroupMembership
 from aurora_lab.emulator.controlplane.simple_resources.option_groups import default_option_group_name
@@ -38,11 +44,8 @@ from aurora_lab.emulator.controlplane.state.common import public_fields
 from aurora_lab.emulator.controlplane.state.identity import random_id
 from aurora_lab.emulator.controlplane.state.kms_keys import default_kms_key_arn
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.store import pick_fields
-from aurora_lab.emulator.endpoints import names
+from aurora_lab.emulator.controlplane.store import Store, pick_fields
 
-DEFAULT_CA = "rds-ca-rsa2048-g1"
-"""The default certificate authority (FACTS 3.23)."""
 SOURCE_FIELDS = (
     "MasterUsername",
     "DBName",
@@ -66,29 +69,22 @@ def build_rds_instance(
     """Return the document of a new instance in status `creating`. With `source`, it is a read replica."""
     if source is not None:
         params = {**_inherited_params(source), **params}
-    resource_id = f"db-{random_id(26)}"
     multi_az = bool(params.get("MultiAZ"))
     subnet_group = (params.get("DBSubnetGroupName") or DEFAULT_SUBNET_GROUP).lower()
     zone = params.get("AvailabilityZone") or _default_zone(region, subnet_group, source)
-    authority = params.get("CACertificateIdentifier") or DEFAULT_CA
+    is_public = params.get("PubliclyAccessible")
     encrypted = bool(params.get("KmsKeyId") or params.get("StorageEncrypted"))
     port = params.get("Port") or (source["Endpoint"]["Port"] if source else region.default_port)
     version = params.get("EngineVersion") or region.engines.default.version
+    common = common_instance_fields(region, identifier, params, port)
+    resource_id = common["DbiResourceId"]
     document: Instance = {
-        "DBInstanceIdentifier": identifier,
-        "DBInstanceClass": params["DBInstanceClass"],
+        **common,
         "Engine": RDS_POSTGRES,
         "EngineVersion": version,
-        "DBInstanceStatus": "creating",
         "MasterUsername": params.get("MasterUsername", ""),
-        "Endpoint": {
-            "Address": names.instance_endpoint(identifier, region.dns_id, region.name),
-            "Port": port,
-        },
-        "InstanceCreateTime": region.now(),
         # A replica has no backups by default. They can be enabled at promotion (API `PromoteReadReplica`).
-        "BackupRetentionPeriod": _backup_retention_days(params, source),
-        "DBSecurityGroups": [],
+        "BackupRetentionPeriod": 0 if source else 1,
         "VpcSecurityGroups": format_security_groups(params.get("VpcSecurityGroupIds")),
         "DBParameterGroups": [
             {
@@ -104,29 +100,16 @@ def build_rds_instance(
         # Store only the name. The group's subnets are looked up whenever a response is built.
         "DBSubnetGroup": {"DBSubnetGroupName": subnet_group},
         "AvailabilityZone": zone,
-        "PendingModifiedValues": {},
         "MultiAZ": multi_az,
         "AutoMinorVersionUpgrade": params.get("AutoMinorVersionUpgrade", True),
         "LicenseModel": "postgresql-license",
-        "PubliclyAccessible": _is_publicly_accessible(params),
+        # Unless the request says otherwise, only an instance in the default subnet group is public (API).
+        "PubliclyAccessible": subnet_group == DEFAULT_SUBNET_GROUP if is_public is None else is_public,
         "StorageEncrypted": encrypted,
         "StorageEncryptionType": "sse-kms" if encrypted else "none",
-        "DbInstancePort": 0,
-        "DbiResourceId": resource_id,
-        "CACertificateIdentifier": authority,
-        "CertificateDetails": {"CAIdentifier": authority},
-        "DomainMemberships": [],
-        "CopyTagsToSnapshot": bool(params.get("CopyTagsToSnapshot")),
-        "MonitoringInterval": 0,
-        "DBInstanceArn": region.arn("db", identifier),
         "IAMDatabaseAuthenticationEnabled": bool(params.get("EnableIAMDatabaseAuthentication")),
         "DatabaseInsightsMode": "standard",
-        "PerformanceInsightsEnabled": False,
         "DeletionProtection": bool(params.get("DeletionProtection")),
-        "AssociatedRoles": [],
-        "NetworkType": "IPV4",
-        "ActivityStreamStatus": "stopped",
-        "BackupTarget": "region",
         "EngineLifecycleSupport": params.get("EngineLifecycleSupport") or "open-source-rds-extended-support",
         "_lab": {
             "plane": source["_lab"]["plane"] if source else resource_id,
@@ -146,7 +129,7 @@ def build_rds_instance(
     document.update(
         storage_fields
         | resolve_windows(params, source)
-        | pick_fields(params, ("DBName", *STORED_ONLY_PARAMS))
+        | pick_fields(params, ("BackupRetentionPeriod", "DBName", *STORED_ONLY_PARAMS))
     )
     if encrypted:
         document["KmsKeyId"] = params.get("KmsKeyId") or default_kms_key_arn(region)
@@ -204,6 +187,12 @@ def is_backing_up(region: RegionState, instance: Mapping[str, Any]) -> bool:
     )
 
 
+def find_replicas(store: Store, source: Instance) -> list[Cluster | Instance]:
+    """Return an instance's read replicas, and its Aurora read replica if it has one."""
+    cluster = find_replica_cluster(store, source)
+    return [*find_read_replicas(store, source["DBInstanceIdentifier"]), *([cluster] if cluster else [])]
+
+
 def is_optimizing_storage(region: RegionState, instance: Mapping[str, Any]) -> bool:
     """Return whether the instance reports `storage-optimization` after a recent storage change."""
     stored = region.store.view(INSTANCE).get(instance["DBInstanceIdentifier"])
@@ -232,27 +221,12 @@ def _inherited_params(source: Instance) -> dict[str, Any]:
     return params
 
 
-def _is_publicly_accessible(params: Mapping[str, Any]) -> bool:
-    """Return the requested `PubliclyAccessible`. It defaults to True unless a custom subnet group is given (API)."""
-    requested = params.get("PubliclyAccessible")
-    return (
-        (params.get("DBSubnetGroupName") or DEFAULT_SUBNET_GROUP).lower() == DEFAULT_SUBNET_GROUP
-        if requested is None
-        else bool(requested)
-    )
-
-
 def _default_zone(region: RegionState, subnet_group: str, source: Instance | None) -> str:
     return (
         next_availability_zone(region, subnet_group, source["AvailabilityZone"])
         if source
         else usable_zones(region, subnet_group)[0]
     )
-
-
-def _backup_retention_days(params: dict[str, Any], source: Instance | None) -> int:
-    days = params.get("BackupRetentionPeriod")
-    return int(days) if days is not None else 0 if source else 1
 
 
 def allocate_server_id_and_port(region: RegionState) -> ServerRef:

@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from aurora_lab.emulator.controlplane.state import events
-from aurora_lab.emulator.controlplane.state.events import RDS_INSTANCE_EVENTS
+from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 
 MODIFICATION_EVENTS: Final[Mapping[str, tuple[str | None, str]]] = {
@@ -18,16 +17,6 @@ MODIFICATION_EVENTS: Final[Mapping[str, tuple[str | None, str]]] = {
     "no-backups": (None, "RDS-EVENT-0028"),
 }
 """The ids of the start event and the end event, by kind of modification."""
-
-
-def emit_instance_event(region: RegionState, event_id: str, identifier: str, /, **values: str) -> None:
-    """Emit an event of an RDS instance. Events that have no RDS-specific wording use Aurora's (`state/events.py`)."""
-    event = RDS_INSTANCE_EVENTS.get(event_id)
-    if event is None:
-        events.emit_rds_event(region, event_id, identifier, **values)
-        return
-    message = event.text.format(**values)
-    region.add_event(event.source_type, identifier, list(event.categories), message, event_id)
 
 
 def emit_modification_started(region: RegionState, identifier: str, pending: Mapping[str, Any]) -> str:
@@ -45,10 +34,10 @@ def emit_modification_started(region: RegionState, identifier: str, pending: Map
     changes = [name for name, is_requested in requested.items() if is_requested]
     for name in changes:
         if event := MODIFICATION_EVENTS[name][0]:
-            emit_instance_event(region, event, identifier)
+            emit_rds_event(region, event, identifier)
     return " ".join(changes)
 
 
 def emit_modification_finished(region: RegionState, identifier: str, changes: str) -> None:
     for name in changes.split():
-        emit_instance_event(region, MODIFICATION_EVENTS[name][1], identifier)
+        emit_rds_event(region, MODIFICATION_EVENTS[name][1], identifier)

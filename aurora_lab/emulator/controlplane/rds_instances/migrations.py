@@ -9,7 +9,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combination
 from aurora_lab.emulator.controlplane.clusters.actions import store_new_cluster
 from aurora_lab.emulator.controlplane.clusters.documents import format_cluster
 from aurora_lab.emulator.controlplane.clusters.request_rules import (
@@ -19,7 +19,9 @@ from aurora_lab.emulator.controlplane.clusters.request_rules import (
 from aurora_lab.emulator.controlplane.clusters.restores import build_restore_params
 from aurora_lab.emulator.controlplane.clusters.snapshot_documents import new_snapshot_folder_name
 from aurora_lab.emulator.controlplane.rds_instances.controller import export_image_at_time
-from aurora_lab.emulator.controlplane.rds_instances.snapshot_actions import get_db_snapshot
+from aurora_lab.emulator.controlplane.rds_instances.snapshot_actions import (
+    get_usable_db_snapshot,
+)
 from aurora_lab.emulator.controlplane.rds_instances.snapshots import (
     MIGRATIONS_FOLDER,
     RdsSnapshotController,
@@ -27,9 +29,8 @@ from aurora_lab.emulator.controlplane.rds_instances.snapshots import (
 )
 from aurora_lab.emulator.controlplane.schema.documents import ClusterSnapshot, InstanceSnapshot
 from aurora_lab.emulator.controlplane.simple_resources.engines import require_aurora_engine
-from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL, invalid_parameter_combination
+from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL
 from aurora_lab.emulator.controlplane.state.component import Actions
-from aurora_lab.emulator.controlplane.state.kms_keys import require_accessible_key
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
 from aurora_lab.emulator.controlplane.store import pick_fields
@@ -49,14 +50,7 @@ class MigrationActions(Actions):
             raise invalid_parameter_combination(
                 f"A DB snapshot of PostgreSQL cannot be restored as {Engine}."
             )
-        snapshot = get_db_snapshot(region, SnapshotIdentifier)
-        if snapshot["Status"] != "available":
-            raise aws_error(
-                "InvalidDBSnapshotStateFault",
-                f"The snapshot {snapshot['DBSnapshotIdentifier']} is in {snapshot['Status']} state: "
-                "it must be available.",
-            )
-        require_accessible_key(region, snapshot)
+        snapshot = get_usable_db_snapshot(region, SnapshotIdentifier)
         source = _as_cluster_snapshot(snapshot)
         database = snapshot["_lab"]["database"]
         if not params.get("EnableInternetAccessGateway"):

@@ -10,24 +10,27 @@ from collections.abc import Mapping
 from time import time
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.errors import aws_error, invalid_parameter_combination
 from aurora_lab.emulator.controlplane.clusters.actions import listen_on_port
-from aurora_lab.emulator.controlplane.clusters.documents import format_security_groups
+from aurora_lab.emulator.controlplane.clusters.documents import format_security_groups, put_instance
+from aurora_lab.emulator.controlplane.clusters.instance_actions import set_parameter_group
+from aurora_lab.emulator.controlplane.clusters.instance_documents import (
+    require_unused_instance_identifier,
+    set_instance_identifier,
+)
 from aurora_lab.emulator.controlplane.clusters.monitoring import (
+    INSIGHTS_KEY_PARAM,
     merge_log_exports,
-    resolve_insights_kms_key,
     set_enhanced_monitoring,
     set_performance_insights,
 )
 from aurora_lab.emulator.controlplane.rds_instances import storage
 from aurora_lab.emulator.controlplane.rds_instances.documents import (
+    find_replicas,
     next_availability_zone,
     option_group_membership,
 )
-from aurora_lab.emulator.controlplane.rds_instances.events import (
-    emit_instance_event,
-    emit_modification_started,
-)
+from aurora_lab.emulator.controlplane.rds_instances.events import emit_modification_started
 from aurora_lab.emulator.controlplane.rds_instances.persistence import (
     require_instance_status,
     update_rds_instance,
@@ -42,8 +45,6 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     INSTANCE,
     Instance,
     find_read_replicas,
-    find_replica_cluster,
-    move_tags,
     replica_source,
 )
 from aurora_lab.emulator.controlplane.simple_resources.option_groups import resolve_option_group_name
@@ -53,30 +54,28 @@ from aurora_lab.emulator.controlplane.simple_resources.subnets import (
     resource_vpc_id,
     subnet_group_name,
 )
-from aurora_lab.emulator.controlplane.state import common as rules
-from aurora_lab.emulator.controlplane.state import validation
 from aurora_lab.emulator.controlplane.state.common import major_version
 from aurora_lab.emulator.controlplane.state.component import Actions
+from aurora_lab.emulator.controlplane.state.kms_keys import resolve_kms_key_param
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE_STATUSES
-from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
+from aurora_lab.emulator.controlplane.state.validation import (
+    normalize_identifier,
+    require_modification,
+    unsupported_error,
+)
 from aurora_lab.emulator.controlplane.store import pick_fields
-from aurora_lab.emulator.endpoints import names
 
-IMMEDIATE_PARAMS = {
-    "AutoMinorVersionUpgrade": "AutoMinorVersionUpgrade",
-    "CopyTagsToSnapshot": "CopyTagsToSnapshot",
-    "DeletionProtection": "DeletionProtection",
-    "EnableIAMDatabaseAuthentication": "IAMDatabaseAuthenticationEnabled",
-    "EngineLifecycleSupport": "EngineLifecycleSupport",
-    "PromotionTier": "PromotionTier",
-    "PubliclyAccessible": "PubliclyAccessible",
-}
-"""Request parameters that always apply immediately, mapped to the document's field names."""
-DEFERRED_PARAMS = {
-    "DBInstanceClass": "DBInstanceClass",
-    "MultiAZ": "MultiAZ",
-}
+IMMEDIATE_PARAMS = (
+    "AutoMinorVersionUpgrade",
+    "CopyTagsToSnapshot",
+    "DeletionProtection",
+    "EngineLifecycleSupport",
+    "PromotionTier",
+    "PubliclyAccessible",
+)
+"""Request parameters that always apply immediately, and are stored under their own names."""
+DEFERRED_PARAMS = ("DBInstanceClass", "MultiAZ")
 """Parameters that wait for the maintenance window unless ApplyImmediately is set. So do storage changes and renames."""
 
 
@@ -86,17 +85,17 @@ class RdsInstanceModifyActions(Actions):
     ) -> dict[str, Any]:
         region = self.region
         MODIFY_RULES.reject_unsupported(params)
-        resolve_insights_kms_key(region, params)
+        resolve_kms_key_param(region, params, INSIGHTS_KEY_PARAM)
 
         def modify(instance: Instance) -> None:
             _reject_version_change(instance, params.get("EngineVersion"))
             # An instance without its KMS key can still be deleted, so deletion protection may be turned off.
-            if instance["DBInstanceStatus"] not in KEY_INACCESSIBLE_STATUSES or params.keys() - {
-                "DeletionProtection"
-            }:
+            changes_only_protection = params.keys() <= {"DeletionProtection"}
+            if instance["DBInstanceStatus"] not in KEY_INACCESSIBLE_STATUSES or not changes_only_protection:
                 require_instance_status(region, instance, "available")
-            timing = {"ApplyImmediately": ApplyImmediately}
-            validation.require_modification({**params, **timing}, instance["PendingModifiedValues"])
+            require_modification(
+                {**params, "ApplyImmediately": ApplyImmediately}, instance["PendingModifiedValues"]
+            )
             validate_instance_params(region, params)
             _apply_placement_params(region, instance, params)
             if ApplyImmediately:
@@ -109,7 +108,7 @@ class RdsInstanceModifyActions(Actions):
             _change_port(region, instance, params.get("DBPortNumber"))
             if (password := params.get("MasterUserPassword")) is not None:
                 if replica_source(instance) is not None:
-                    raise rules.invalid_parameter_combination(
+                    raise invalid_parameter_combination(
                         "A read replica uses its source's password. Change the password on the source instance."
                     )
                 instance["_lab"]["new_password"] = password
@@ -123,7 +122,7 @@ def _reject_version_change(instance: Instance, version: str | None) -> None:
     """Raise InvalidParameterCombination on a version change: only clusters can be upgraded here."""
     current = instance["EngineVersion"]
     if version not in (None, current, major_version(current)):
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             f"{instance['DBInstanceIdentifier']} has PostgreSQL {current}, and this local region cannot upgrade "
             "RDS instances: "
             f"create one with EngineVersion {version}, and copy the data with pg_dump."
@@ -139,7 +138,9 @@ def _restart_for_new_certificate(instance: Instance, params: Mapping[str, Any]) 
 
 
 def _apply_immediate_params(region: RegionState, instance: Instance, params: Mapping[str, Any]) -> None:
-    instance.update(_params_to_fields(params, IMMEDIATE_PARAMS))
+    instance.update(pick_fields(params, IMMEDIATE_PARAMS))
+    if (iam_enabled := params.get("EnableIAMDatabaseAuthentication")) is not None:
+        instance["IAMDatabaseAuthenticationEnabled"] = iam_enabled
     set_enhanced_monitoring(instance, params)
     set_performance_insights(region, instance, params)
     instance.update(resolve_windows(params, instance))
@@ -149,32 +150,19 @@ def _apply_immediate_params(region: RegionState, instance: Instance, params: Map
     if (logs := params.get("CloudwatchLogsExportConfiguration")) is not None:
         instance["EnabledCloudwatchLogsExports"] = sorted(merge_log_exports(instance, logs))
     if (days := params.get("BackupRetentionPeriod")) is not None:
-        if not days and (
-            find_read_replicas(region.store, instance["DBInstanceIdentifier"])
-            or find_replica_cluster(region.store, instance)
-        ):
-            raise rules.invalid_parameter_combination(
+        if not days and find_replicas(region.store, instance):
+            raise invalid_parameter_combination(
                 "BackupRetentionPeriod cannot be 0 while the instance has read replicas."
             )
         if days and instance["BackupRetentionPeriod"]:
             instance["BackupRetentionPeriod"] = days
 
 
-def _params_to_fields(params: Mapping[str, Any], field_names: Mapping[str, str]) -> Any:
-    """Return the requested values, keyed by the document's field names."""
-    return {field: params[name] for name, field in field_names.items() if params.get(name) is not None}
-
-
 def _apply_group_params(region: RegionState, instance: Instance, params: Mapping[str, Any]) -> None:
-    name = instance["DBInstanceIdentifier"]
     if (requested := params.get("DBParameterGroupName")) is not None:
         group = resolve_parameter_group(region, instance["EngineVersion"], requested)
         if group != instance["DBParameterGroups"][0]["DBParameterGroupName"]:
-            # The new group's parameters take effect at the next reboot (API `ModifyDBInstance`).
-            instance["DBParameterGroups"] = [
-                {"DBParameterGroupName": group, "ParameterApplyStatus": "pending-reboot"}
-            ]
-            emit_instance_event(region, "RDS-EVENT-0011", name, name=group)
+            set_parameter_group(region, instance, group)
     if option_group := resolve_option_group_name(region, params.get("OptionGroupName")):
         instance["OptionGroupMemberships"] = [option_group_membership(option_group)]
 
@@ -184,7 +172,7 @@ def _apply_placement_params(region: RegionState, instance: Instance, params: Map
     subnet_group = str(params.get("DBSubnetGroupName") or "").lower()
     if subnet_group and subnet_group != subnet_group_name(instance):
         if get_subnet_group(region, subnet_group)["VpcId"] != resource_vpc_id(region, instance):
-            raise validation.unsupported_error("Moving a DB instance to another VPC")
+            raise unsupported_error("Moving a DB instance to another VPC")
         raise aws_error(
             "InvalidVPCNetworkStateFault",
             f"You cannot move DB instance {name} to subnet group {subnet_group}. The specified DB subnet group and DB "
@@ -203,15 +191,15 @@ def _merge_pending_values(region: RegionState, instance: Instance, params: Mappi
     """
     pending: dict[str, Any] = {**instance["PendingModifiedValues"]}
     pending.pop("MasterUserPassword", None)
-    pending |= _params_to_fields(params, DEFERRED_PARAMS)
+    pending |= pick_fields(params, DEFERRED_PARAMS)
     if pending.get("MultiAZ") and replica_source(instance) is not None:
-        raise validation.unsupported_error("A Multi-AZ read replica")
+        raise unsupported_error("A Multi-AZ read replica")
     days = params.get("BackupRetentionPeriod")
     if days is not None:
         # Turning backups on or off (a change from or to 0) is deferred (API). Any other change has already been
         # applied by `_apply_immediate_params`, so the last line of this function drops it.
         pending["BackupRetentionPeriod"] = days
-    if any(params.get(name) is not None for name in storage.STORAGE_FIELDS):
+    if pick_fields(params, storage.STORAGE_FIELDS):
         pending_storage = {
             name: pending[name]
             for name in storage.STORAGE_FIELDS
@@ -231,7 +219,9 @@ def _merge_pending_values(region: RegionState, instance: Instance, params: Mappi
         instance["MaxAllocatedStorage"] = max_size
     if (new_identifier := params.get("NewDBInstanceIdentifier")) is not None:
         pending["DBInstanceIdentifier"] = normalize_identifier(new_identifier, "NewDBInstanceIdentifier")
-        _require_unused_identifier(region, instance, pending["DBInstanceIdentifier"])
+        require_unused_instance_identifier(
+            region, pending["DBInstanceIdentifier"], instance["DBInstanceIdentifier"]
+        )
     return {name: value for name, value in pending.items() if instance.get(name) != value}
 
 
@@ -283,21 +273,12 @@ def _change_port(region: RegionState, instance: Instance, port: int | None) -> N
         instance["_lab"]["restart"] = True
 
 
-def _require_unused_identifier(region: RegionState, instance: Instance, new_identifier: str) -> None:
-    if region.store.get(INSTANCE, new_identifier) and new_identifier != instance["DBInstanceIdentifier"]:
-        raise aws_error("DBInstanceAlreadyExistsFault", "DB instance already exists")
-
-
 def _rename_instance(region: RegionState, instance: Instance, new_identifier: str) -> None:
     """Change an instance's identifier, ARN and endpoint, and schedule a restart."""
-    _require_unused_identifier(region, instance, new_identifier)
     old_identifier = instance["DBInstanceIdentifier"]
-    old_arn = instance["DBInstanceArn"]
-    instance["DBInstanceIdentifier"] = new_identifier
-    instance["DBInstanceArn"] = region.arn("db", new_identifier)
-    instance["Endpoint"]["Address"] = names.instance_endpoint(new_identifier, region.dns_id, region.name)
+    require_unused_instance_identifier(region, new_identifier, old_identifier)
+    set_instance_identifier(region, instance, new_identifier)
     instance["_lab"]["restart"] = True
-    move_tags(region.store, old_arn, instance["DBInstanceArn"])
     for replica in find_read_replicas(region.store, old_identifier):
         replica["ReadReplicaSourceDBInstanceIdentifier"] = new_identifier
-        region.store.put(INSTANCE, replica["DBInstanceIdentifier"], replica)
+        put_instance(region, replica)

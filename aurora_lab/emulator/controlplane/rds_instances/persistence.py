@@ -7,7 +7,11 @@ from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.clusters.actions import listen_on_port
-from aurora_lab.emulator.controlplane.clusters.documents import get_instance
+from aurora_lab.emulator.controlplane.clusters.documents import (
+    get_instance,
+    instance_state_error,
+    put_instance,
+)
 from aurora_lab.emulator.controlplane.clusters.instance_actions import validate_instance_name_and_quotas
 from aurora_lab.emulator.controlplane.rds_instances.documents import (
     build_rds_instance,
@@ -21,6 +25,7 @@ from aurora_lab.emulator.controlplane.simple_resources.subnets import subnet_gro
 from aurora_lab.emulator.controlplane.simple_resources.tags import store_initial_tags
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.resource_engine import record_substitute
+from aurora_lab.emulator.controlplane.store import Document
 
 
 def store_new_rds_instance(
@@ -31,8 +36,8 @@ def store_new_rds_instance(
     *,
     source: Instance | None = None,
     restore: dict[str, Any] | None = None,
-) -> Instance:
-    """Store and return a new instance, which its controller then creates.
+) -> Document:
+    """Store a new instance, which its controller then creates, and return the API response.
 
     `restore` describes the backup that its data comes from. Raises DBInstanceAlreadyExistsFault,
     InstanceQuotaExceededFault, and errors for invalid values.
@@ -52,7 +57,7 @@ def store_new_rds_instance(
     region.publish_changes()
     region.wake_controller(instance["_lab"]["plane"])
     region.component(RdsSnapshotController).wake()
-    return instance
+    return {"DBInstance": format_rds_instance(region, instance)}
 
 
 def update_rds_instance(
@@ -67,7 +72,7 @@ def update_rds_instance(
         old_identifier = instance["DBInstanceIdentifier"]
         mutate(instance)
         # Store the new name before deleting the old one, so that the billing ledger treats both as the same instance.
-        region.store.put(INSTANCE, instance["DBInstanceIdentifier"], instance)
+        put_instance(region, instance)
         if instance["DBInstanceIdentifier"] != old_identifier:
             region.store.delete(INSTANCE, old_identifier)
     region.publish_changes()
@@ -85,10 +90,7 @@ def require_instance_status(region: RegionState, instance: Instance, *statuses: 
     if status == "available" and is_backing_up(region, instance):
         status = "backing-up"
     if status not in statuses or instance["_lab"].get("failover"):
-        raise aws_error(
-            "InvalidDBInstanceStateFault",
-            f"Instance {instance['DBInstanceIdentifier']} is in {status} state: it must be {statuses[0]}.",
-        )
+        raise instance_state_error(instance, statuses[0], status)
 
 
 def require_replication_source(region: RegionState, source: Instance) -> None:

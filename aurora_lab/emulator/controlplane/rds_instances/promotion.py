@@ -2,20 +2,18 @@
 
 from __future__ import annotations
 
-from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
+from aurora_lab.emulator.controlplane.controllers.controller import complete_failover, complete_transition
 from aurora_lab.emulator.controlplane.rds_instances.controller import RdsInstanceController
-from aurora_lab.emulator.controlplane.rds_instances.events import emit_instance_event
-from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, Instance, active_server_id
+from aurora_lab.emulator.controlplane.schema.documents import Instance, active_server_id
+from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
 
 
 def promote_read_replica(controller: RdsInstanceController, replica: Instance) -> None:
     """Promote a read replica to a standalone instance. It gets its own controller, which restarts it."""
-    server = active_server_id(replica)
     plane_id = replica["DbiResourceId"]
-    controller.set_serving(server, False)
-    controller.started_servers.discard(server)
+    controller.release_server(active_server_id(replica))
     new_plane = controller.region.build_data_plane(plane_id)
     assert isinstance(new_plane, RdsInstancePlane)
     controller.rds_plane.promote_read_replica(controller.server_spec(replica), new_plane)
@@ -23,32 +21,20 @@ def promote_read_replica(controller: RdsInstanceController, replica: Instance) -
     def mark_promoted(document: Instance) -> None:
         document.pop("ReadReplicaSourceDBInstanceIdentifier", None)
         document["_lab"].update({"plane": plane_id, "promote": False, "follows": None, "restart": False})
-        if document["DBInstanceStatus"] != "deleting":
-            document["DBInstanceStatus"] = "rebooting"
+        complete_transition(document, "rebooting")
 
-    controller.region.update_document(INSTANCE, replica["DBInstanceIdentifier"], mark_promoted)
+    controller.update_instance(replica, mark_promoted)
     controller.region.wake_controller(plane_id)
-
-
-def begin_multi_az_failover(region: RegionState, instance: Instance, *, planned: bool) -> None:
-    """Store a failover record. The controller then promotes the standby."""
-    with region.store.transaction():
-        region.update_document(
-            INSTANCE,
-            instance["DBInstanceIdentifier"],
-            lambda item: record_failover(region, item, planned=planned),
-        )
 
 
 def record_failover(region: RegionState, instance: Instance, *, planned: bool) -> None:
     """Add a failover record to `instance` and emit the start event. The caller stores the document."""
     instance["_lab"]["failover"] = {"planned": planned, "promoted": False}
-    emit_instance_event(region, "RDS-EVENT-0013", instance["DBInstanceIdentifier"])
+    emit_rds_event(region, "RDS-EVENT-0013", instance["DBInstanceIdentifier"])
 
 
 def run_multi_az_failover(controller: RdsInstanceController, instance: Instance) -> bool:
     """Run or resume the recorded failover: promote the standby, then point the endpoint to it."""
-    identifier = instance["DBInstanceIdentifier"]
     record = instance["_lab"]["failover"]
     if not record["promoted"]:
         old_primary = active_server_id(instance)
@@ -60,20 +46,14 @@ def run_multi_az_failover(controller: RdsInstanceController, instance: Instance)
             record["planned"],
         )
         for message in messages:
-            controller.region.add_event("db-instance", identifier, ["failure"], message)
+            controller.region.add_event("db-instance", instance["DBInstanceIdentifier"], ["failure"], message)
         controller.kill_server(old_primary)
-        controller.region.update_document(INSTANCE, identifier, _swap_primary_and_standby)
+        controller.update_instance(instance, _swap_primary_and_standby)
         controller.watch_server(new_primary)
         controller.started_servers.discard(old_primary)
         controller.set_serving(new_primary, True)
 
-    def mark_finished(document: Instance) -> None:
-        complete_transition(document)
-        document["_lab"]["failover"] = None
-
-    with controller.region.store.transaction():
-        controller.region.update_document(INSTANCE, identifier, mark_finished)
-        emit_instance_event(controller.region, "RDS-EVENT-0049", identifier)
+    controller.finish_instance_step(instance, "RDS-EVENT-0049", complete_failover)
     return True
 
 

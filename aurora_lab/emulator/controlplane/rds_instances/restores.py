@@ -5,18 +5,23 @@ from __future__ import annotations
 from datetime import UTC, datetime
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.errors import (
+    aws_error,
+    invalid_parameter_combination,
+    invalid_parameter_value,
+)
 from aurora_lab.emulator.controlplane.clusters.documents import get_instance
 from aurora_lab.emulator.controlplane.engines.registry import ENGINES
 from aurora_lab.emulator.controlplane.rds_instances import storage
 from aurora_lab.emulator.controlplane.rds_instances.controller import instance_restore_window
-from aurora_lab.emulator.controlplane.rds_instances.documents import format_rds_instance
 from aurora_lab.emulator.controlplane.rds_instances.persistence import store_new_rds_instance
 from aurora_lab.emulator.controlplane.rds_instances.request_rules import (
     POINT_IN_TIME_RESTORE_RULES,
     SNAPSHOT_RESTORE_RULES,
 )
-from aurora_lab.emulator.controlplane.rds_instances.snapshot_actions import get_db_snapshot
+from aurora_lab.emulator.controlplane.rds_instances.snapshot_actions import (
+    get_usable_db_snapshot,
+)
 from aurora_lab.emulator.controlplane.rds_instances.snapshots import build_db_snapshot
 from aurora_lab.emulator.controlplane.rds_instances.validation import validate_instance_params
 from aurora_lab.emulator.controlplane.schema.documents import (
@@ -30,7 +35,7 @@ from aurora_lab.emulator.controlplane.schema.documents import (
 from aurora_lab.emulator.controlplane.schema.shapes import Tag
 from aurora_lab.emulator.controlplane.simple_resources.option_groups import resolve_option_group_name
 from aurora_lab.emulator.controlplane.simple_resources.tags import list_tags
-from aurora_lab.emulator.controlplane.state import common as rules
+from aurora_lab.emulator.controlplane.state.clock import parse_request_time
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.kms_keys import require_accessible_key, resolve_kms_key_param
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
@@ -47,18 +52,11 @@ class RdsRestoreActions(Actions):
         SNAPSHOT_RESTORE_RULES.reject_unsupported(params)
         identifier = normalize_identifier(DBInstanceIdentifier, "DBInstanceIdentifier")
         if not DBSnapshotIdentifier:
-            raise rules.invalid_parameter_combination(
+            raise invalid_parameter_combination(
                 "Either DBSnapshotIdentifier or DBClusterSnapshotIdentifier must be specified."
             )
         _validate_restore_params(region, params)
-        snapshot = get_db_snapshot(region, DBSnapshotIdentifier)
-        if snapshot["Status"] != "available":
-            raise aws_error(
-                "InvalidDBSnapshotStateFault",
-                f"The snapshot {snapshot['DBSnapshotIdentifier']} is in {snapshot['Status']} state: "
-                "it must be available.",
-            )
-        require_accessible_key(region, snapshot)
+        snapshot = get_usable_db_snapshot(region, DBSnapshotIdentifier)
         storage_fields = _resolve_restore_storage(params, snapshot)
         instance_params = _merge_snapshot_params(region, params, snapshot)
         private = snapshot["_lab"]
@@ -67,10 +65,7 @@ class RdsRestoreActions(Actions):
             restore["until"] = private["at"]  # A copy of an automated snapshot also has WAL past this time.
         if snapshot["SnapshotType"] == "automated":
             restore |= {"resource": private["plane"], "name": snapshot["DBInstanceIdentifier"]}
-        instance = store_new_rds_instance(
-            region, identifier, instance_params, storage_fields, restore=restore
-        )
-        return {"DBInstance": format_rds_instance(region, instance)}
+        return store_new_rds_instance(region, identifier, instance_params, storage_fields, restore=restore)
 
     def restore_db_instance_to_point_in_time(
         self,
@@ -87,11 +82,11 @@ class RdsRestoreActions(Actions):
         POINT_IN_TIME_RESTORE_RULES.reject_unsupported(params)
         identifier = normalize_identifier(TargetDBInstanceIdentifier, "TargetDBInstanceIdentifier")
         if (RestoreTime is None) == (not UseLatestRestorableTime):
-            raise rules.invalid_parameter_combination(
+            raise invalid_parameter_combination(
                 "Either RestoreTime or UseLatestRestorableTime must be specified."
             )
         if bool(SourceDBInstanceIdentifier) == bool(SourceDbiResourceId):
-            raise rules.invalid_parameter_combination(
+            raise invalid_parameter_combination(
                 "Either SourceDBInstanceIdentifier or SourceDbiResourceId must be specified."
             )
         _validate_restore_params(region, params)
@@ -106,23 +101,22 @@ class RdsRestoreActions(Actions):
         source_snapshot = build_db_snapshot(region, name, source, "")
         instance_params = _merge_snapshot_params(region, params, source_snapshot)
         restore = {"resource": source["_lab"]["plane"], "name": name, "until": until}
-        instance = store_new_rds_instance(
+        return store_new_rds_instance(
             region,
             identifier,
             instance_params,
             _resolve_restore_storage(params, source_snapshot),
             restore=restore,
         )
-        return {"DBInstance": format_rds_instance(region, instance)}
 
 
 def _validate_restore_params(region: RegionState, params: dict[str, Any]) -> None:
     if params.get("Engine") not in (None, RDS_POSTGRES):
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             f"A backup of engine {RDS_POSTGRES} cannot be restored as {params['Engine']}."
         )
     if params.get("DBName"):
-        raise rules.invalid_parameter_value("DBName must be null when Restoring for this Engine.")
+        raise invalid_parameter_value("DBName must be null when Restoring for this Engine.")
     validate_instance_params(region, params)
     resolve_kms_key_param(region, params)
 
@@ -133,7 +127,7 @@ def _get_source_instance(region: RegionState, identifier: str | None, resource_i
             identifier = item["DBInstanceIdentifier"]
     source = get_instance(region, identifier or str(resource_id))
     if not is_rds_instance(source):
-        raise rules.invalid_parameter_value(
+        raise invalid_parameter_value(
             f"{source['DBInstanceIdentifier']} is a member of a cluster: use RestoreDBClusterToPointInTime."
         )
     return source
@@ -141,8 +135,8 @@ def _get_source_instance(region: RegionState, identifier: str | None, resource_i
 
 def _parse_restore_time(region: RegionState, source: Instance, value: datetime | str) -> float:
     """Return RestoreTime in seconds since the epoch. Raise InvalidRestoreFault if it is not restorable."""
-    restore_time = datetime.fromisoformat(value) if isinstance(value, str) else value
-    until = (restore_time if restore_time.tzinfo else restore_time.replace(tzinfo=UTC)).timestamp()
+    restore_time = parse_request_time(value)
+    until = restore_time.timestamp()
     window = instance_restore_window(region, source)
     # The upper limit is now, not the end of the window: the backup catches up within a second or two, and the restore
     # waits for it.
@@ -160,7 +154,7 @@ def _parse_restore_time(region: RegionState, source: Instance, value: datetime |
 def _resolve_restore_storage(params: dict[str, Any], snapshot: InstanceSnapshot) -> Any:
     size = params.get("AllocatedStorage")
     if size is not None and size < snapshot["AllocatedStorage"]:
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             f"Invalid storage size: {size} GiB is less than the snapshot's {snapshot['AllocatedStorage']} GiB."
         )
     return storage.resolve_storage(params, snapshot)

@@ -4,12 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Unpack
 
-from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
 from aurora_lab.emulator.controlplane.parameters.warnings import report_parameters
 from aurora_lab.emulator.controlplane.rds_instances.controller import NO_CLUSTER_GROUP, RdsInstanceController
-from aurora_lab.emulator.controlplane.rds_instances.events import emit_instance_event
 from aurora_lab.emulator.controlplane.schema.documents import (
     INSTANCE,
     Instance,
@@ -48,7 +45,7 @@ def start_replica(controller: RdsInstanceController, instance: Instance) -> bool
     controller.plane.start_reader(spec, controller.server_spec(source))
     _record_boot(controller, booting_instance, spec)
     controller.watch_server(server_id)
-    update_instance_private_fields(controller, instance, follows=active_server_id(source))
+    controller.set_instance_private(instance, follows=active_server_id(source))
     controller.set_serving(server_id, True)
     return True
 
@@ -86,8 +83,7 @@ def _record_boot(controller: RdsInstanceController, booting_instance: Instance, 
     private = booting_instance["_lab"]
     if reload_instance(controller, booting_instance)["_lab"].get("booted_at") != private.get("booted_at"):
         report_parameters(controller.region, None, booting_instance, spec.parameters)
-        update_instance_private_fields(
-            controller,
+        controller.set_instance_private(
             booting_instance,
             booted_at=private["booted_at"],
             booted_groups=private["booted_groups"],
@@ -137,7 +133,7 @@ def start_standby(controller: RdsInstanceController, instance: Instance) -> None
         if active_server_id(document) == server_id:
             document["_lab"]["synchronous"] = True
 
-    controller.region.update_document(INSTANCE, instance["DBInstanceIdentifier"], mark_synchronous)
+    controller.update_instance(instance, mark_synchronous)
 
 
 @contextmanager
@@ -155,47 +151,14 @@ def _reassign_port_on_failure(
             def set_port(document: Instance) -> None:
                 (document["_lab"] if is_primary else document["_lab"]["standby"])["port"] = port
 
-            controller.region.update_document(INSTANCE, instance["DBInstanceIdentifier"], set_port)
+            controller.update_instance(instance, set_port)
         raise
 
 
 def stop_servers(controller: RdsInstanceController, instance: Instance) -> None:
     """Stop an instance's servers cleanly. The primary stops first, so that the standby receives all WAL."""
     for server_id in instance_server_ports(instance):
-        controller.set_serving(server_id, False)
-        controller.started_servers.discard(server_id)
-        controller.plane.stop(server_id)
-
-
-def complete_instance_transition(
-    worker: RdsInstanceController, member: Instance, status: str = "available", **fields: object
-) -> None:
-    """Set the instance's status at the end of a step, unless its deletion has been requested meanwhile."""
-    worker.region.update_document(
-        INSTANCE, member["DBInstanceIdentifier"], lambda item: complete_transition(item, status, **fields)
-    )
-
-
-def finish_with_event(
-    controller: RdsInstanceController,
-    instance: Instance,
-    event: str,
-    status: str = "available",
-    **fields: object,
-) -> None:
-    """Finish a step and emit its event in one transaction, so that no client sees the status without the event."""
-    with controller.region.store.transaction():
-        complete_instance_transition(controller, instance, status, **fields)
-        emit_instance_event(controller.region, event, instance["DBInstanceIdentifier"])
-
-
-def update_instance_private_fields(
-    controller: RdsInstanceController, instance: Instance, **private: Unpack[InstancePrivate]
-) -> None:
-    """Store fields under the instance's `_lab` key."""
-    controller.region.update_document(
-        INSTANCE, instance["DBInstanceIdentifier"], lambda item: item["_lab"].update(private)
-    )
+        controller.stop_server(server_id)
 
 
 def reload_instance(controller: RdsInstanceController, instance: Instance) -> Instance:

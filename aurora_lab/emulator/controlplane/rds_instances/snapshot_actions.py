@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from operator import itemgetter
 from typing import Any
 
+from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_value
 from aurora_lab.emulator.controlplane.clusters.documents import get_instance
 from aurora_lab.emulator.controlplane.clusters.snapshot_documents import new_snapshot_folder_name
-from aurora_lab.emulator.controlplane.rds_instances.events import emit_instance_event
 from aurora_lab.emulator.controlplane.rds_instances.persistence import require_instance_status
 from aurora_lab.emulator.controlplane.rds_instances.request_rules import COPY_SNAPSHOT_RULES
 from aurora_lab.emulator.controlplane.rds_instances.snapshots import (
@@ -19,7 +20,6 @@ from aurora_lab.emulator.controlplane.rds_instances.snapshots import (
 from aurora_lab.emulator.controlplane.schema.documents import (
     INSTANCE,
     INSTANCE_SNAPSHOT,
-    TAGS,
     InstanceSnapshot,
     is_rds_instance,
 )
@@ -27,15 +27,18 @@ from aurora_lab.emulator.controlplane.schema.shapes import Tag
 from aurora_lab.emulator.controlplane.simple_resources.option_groups import resolve_option_group_name
 from aurora_lab.emulator.controlplane.snapshots import (
     INSTANCE_SNAPSHOT_KIND,
+    delete_snapshot_document,
     describe_snapshots,
     format_snapshot_attributes,
     modify_snapshot_sharing,
+    require_available_snapshot,
     require_snapshot,
     require_snapshot_status,
     store_new_snapshot,
 )
-from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state.component import Actions
+from aurora_lab.emulator.controlplane.state.databases import find_restores
+from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.kms_keys import require_accessible_key, resolve_kms_key_param
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
@@ -55,7 +58,7 @@ class RdsSnapshotActions(Actions):
         with region.store.transaction():
             instance = get_instance(region, DBInstanceIdentifier)
             if not is_rds_instance(instance):
-                raise rules.invalid_parameter_value(
+                raise invalid_parameter_value(
                     "The specified instance is a member of a cluster and a snapshot cannot be created directly. "
                     "Please use the CreateDBClusterSnapshot API instead."
                 )
@@ -85,7 +88,7 @@ class RdsSnapshotActions(Actions):
             owner_resource_id=DbiResourceId,
             snapshot_type=SnapshotType,
             filters=Filters,
-            extra_filters={"dbi-resource-id": lambda item: item["DbiResourceId"]},
+            extra_filters={"dbi-resource-id": itemgetter("DbiResourceId")},
         )
         return {"DBSnapshots": [format_db_snapshot(region, item) for item in snapshots]}
 
@@ -107,9 +110,7 @@ class RdsSnapshotActions(Actions):
         )
         option_group = resolve_option_group_name(region, params.get("OptionGroupName"))
         with region.store.transaction():
-            source = get_db_snapshot(region, SourceDBSnapshotIdentifier)
-            require_snapshot_status(INSTANCE_SNAPSHOT_KIND, source, "available")
-            require_accessible_key(region, source)
+            source = get_usable_db_snapshot(region, SourceDBSnapshotIdentifier)
             name = source["DBSnapshotIdentifier"]
             private = source["_lab"]
             copy: InstanceSnapshot = {
@@ -136,7 +137,7 @@ class RdsSnapshotActions(Actions):
                 Tags or None,
                 source["DBSnapshotArn"] if CopyTags else None,
             )
-        emit_instance_event(region, "RDS-EVENT-0196", identifier, name=name, region=region.name)
+        emit_rds_event(region, "RDS-EVENT-0196", identifier, name=name, region=region.name)
         region.component(RdsSnapshotController).wake()
         return {"DBSnapshot": format_db_snapshot(region, copy)}
 
@@ -154,16 +155,15 @@ class RdsSnapshotActions(Actions):
                     f"The snapshot {identifier} is being restored or copied: it cannot be deleted now."
                 )
             response = format_db_snapshot(region, snapshot) | {"Status": "deleted"}
-            region.store.delete(INSTANCE_SNAPSHOT, identifier)
-            region.store.delete(TAGS, snapshot["DBSnapshotArn"])
+            delete_snapshot_document(region, INSTANCE_SNAPSHOT_KIND, snapshot)
         if snapshot["Status"] == "copying":
             source = str(snapshot["_lab"]["copy_of"])
-            emit_instance_event(region, "RDS-EVENT-0190", identifier, name=source, region=region.name)
+            emit_rds_event(region, "RDS-EVENT-0190", identifier, name=source, region=region.name)
         else:
             # Remove the image of a finished snapshot here. The image of an unfinished copy is left to the controller.
             # If the region is killed before that, the controller removes it at the next start.
             region.runtime.remove_tree(region.component(RdsSnapshotController).image_folder(snapshot))
-        emit_instance_event(region, "RDS-EVENT-0041", identifier)
+        emit_rds_event(region, "RDS-EVENT-0041", identifier)
         region.publish_changes()
         return {"DBSnapshot": response}
 
@@ -195,9 +195,15 @@ def get_db_snapshot(region: RegionState, identifier: str) -> InstanceSnapshot:
     return require_snapshot(region, INSTANCE_SNAPSHOT_KIND, identifier)
 
 
+def get_usable_db_snapshot(region: RegionState, identifier: str) -> InstanceSnapshot:
+    """Return a DB snapshot to restore or copy. Raise AwsError unless it is available, and so is its KMS key."""
+    snapshot = require_available_snapshot(region, INSTANCE_SNAPSHOT_KIND, identifier)
+    require_accessible_key(region, snapshot)
+    return snapshot
+
+
 def _is_being_restored_or_copied(region: RegionState, identifier: str) -> bool:
-    restores = [item["_lab"].get("restore") or {} for item in region.store.all(INSTANCE)]
-    copies = [item for item in region.store.all(INSTANCE_SNAPSHOT) if item["Status"] == "copying"]
-    return any(restore.get("snapshot") == identifier for restore in restores) or any(
-        copy["_lab"].get("copy_of") == identifier for copy in copies
+    return bool(find_restores(region.store, INSTANCE, "snapshot", identifier)) or any(
+        item["Status"] == "copying" and item["_lab"].get("copy_of") == identifier
+        for item in region.store.all(INSTANCE_SNAPSHOT)
     )

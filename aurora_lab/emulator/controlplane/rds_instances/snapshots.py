@@ -20,7 +20,6 @@ from aurora_lab.emulator.controlplane.rds_instances.controller import (
     export_image_at_time,
     instance_restore_window,
 )
-from aurora_lab.emulator.controlplane.rds_instances.events import emit_instance_event
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     INSTANCE,
@@ -43,6 +42,8 @@ from aurora_lab.emulator.controlplane.snapshots import (
     store_new_snapshot,
 )
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
+from aurora_lab.emulator.controlplane.state.databases import find_restores
+from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import pick_fields
 from aurora_lab.emulator.dataplane.images import BackupError, ImageManifest, copy_image, create_image
@@ -227,8 +228,8 @@ class RdsSnapshotController(BaseSnapshotController[InstanceSnapshot]):
             take_base_backup(plane, active_server_id(instance), self.image_folder(snapshot))
         with self.region.store.transaction():
             if self.set_final_status(snapshot):
-                emit_instance_event(self.region, event, name)
-                emit_instance_event(self.region, "RDS-EVENT-0002", instance["DBInstanceIdentifier"])
+                emit_rds_event(self.region, event, name)
+                emit_rds_event(self.region, "RDS-EVENT-0002", instance["DBInstanceIdentifier"])
         self.region.wake_controller(instance["_lab"]["plane"])
 
     def _copy_snapshot(self, snapshot: InstanceSnapshot) -> None:
@@ -246,9 +247,12 @@ class RdsSnapshotController(BaseSnapshotController[InstanceSnapshot]):
         elif not target.exists():
             raise BackupError("The source snapshot of the copy no longer exists.")
         if self.set_final_status(snapshot):
-            event_values = {"name": name, "region": self.region.name}
-            emit_instance_event(
-                self.region, "RDS-EVENT-0197", snapshot["DBSnapshotIdentifier"], **event_values
+            emit_rds_event(
+                self.region,
+                "RDS-EVENT-0197",
+                snapshot["DBSnapshotIdentifier"],
+                name=name,
+                region=self.region.name,
             )
 
     def _reconcile_automated(self, instance: Instance) -> None:
@@ -279,16 +283,15 @@ class RdsSnapshotController(BaseSnapshotController[InstanceSnapshot]):
                 store_initial_tags(
                     region, snapshot["DBSnapshotArn"], list_tags(region, instance["DBInstanceArn"])
                 )
-            emit_instance_event(region, "RDS-EVENT-0001", instance["DBInstanceIdentifier"])
-            emit_instance_event(region, "RDS-EVENT-0090", identifier)
+            emit_rds_event(region, "RDS-EVENT-0001", instance["DBInstanceIdentifier"])
+            emit_rds_event(region, "RDS-EVENT-0090", identifier)
         region.publish_changes()
 
 
 def remove_stale_migration_images(region: RegionState) -> None:
     """Remove the images of clusters that have finished restoring, and of requests that never completed."""
-    restores = [item["_lab"].get("restore") or {} for item in region.store.all(CLUSTER)]
     for folder in list_resource_folders(region.home.bucket / MIGRATIONS_FOLDER):
-        in_use = any(restore.get("folder") == f"{MIGRATIONS_FOLDER}/{folder.name}" for restore in restores)
+        in_use = find_restores(region.store, CLUSTER, "folder", f"{MIGRATIONS_FOLDER}/{folder.name}")
         if not in_use and time() - folder.stat().st_mtime > MAX_UNUSED_IMAGE_SECONDS:
             region.runtime.remove_tree(folder)
 
@@ -308,6 +311,6 @@ def store_manual_db_snapshot(
 
 def start_db_snapshot(region: RegionState, snapshot: InstanceSnapshot) -> None:
     """Emit the start events of a stored snapshot, and wake the controller that creates it."""
-    emit_instance_event(region, "RDS-EVENT-0001", snapshot["DBInstanceIdentifier"])
-    emit_instance_event(region, "RDS-EVENT-0040", snapshot["DBSnapshotIdentifier"])
+    emit_rds_event(region, "RDS-EVENT-0001", snapshot["DBInstanceIdentifier"])
+    emit_rds_event(region, "RDS-EVENT-0040", snapshot["DBSnapshotIdentifier"])
     region.component(RdsSnapshotController).wake()

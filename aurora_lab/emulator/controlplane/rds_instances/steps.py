@@ -37,7 +37,6 @@ from functools import partial
 
 from aurora_lab.emulator.controlplane.clusters.maintenance import is_maintenance_window_open
 from aurora_lab.emulator.controlplane.clusters.volume_steps import VOLUME_RETRY_LIMIT_SECONDS
-from aurora_lab.emulator.controlplane.controllers.failures import describe_failure
 from aurora_lab.emulator.controlplane.rds_instances.aurora_replicas import (
     drop_stale_slot,
     promote_before_deletion,
@@ -53,21 +52,19 @@ from aurora_lab.emulator.controlplane.rds_instances.controller import (
     ReplicationGroup,
     restore_image_folder,
 )
-from aurora_lab.emulator.controlplane.rds_instances.documents import allocate_server_id_and_port
-from aurora_lab.emulator.controlplane.rds_instances.events import (
-    emit_instance_event,
-    emit_modification_finished,
+from aurora_lab.emulator.controlplane.rds_instances.documents import (
+    allocate_server_id_and_port,
+    find_replicas,
 )
+from aurora_lab.emulator.controlplane.rds_instances.events import emit_modification_finished
 from aurora_lab.emulator.controlplane.rds_instances.modifications import apply_pending_modifications
 from aurora_lab.emulator.controlplane.rds_instances.parameter_steps import sync_parameter_groups
 from aurora_lab.emulator.controlplane.rds_instances.promotion import (
-    begin_multi_az_failover,
     promote_read_replica,
+    record_failover,
     run_multi_az_failover,
 )
 from aurora_lab.emulator.controlplane.rds_instances.servers import (
-    complete_instance_transition,
-    finish_with_event,
     is_server_zone_up,
     reload_instance,
     start_primary,
@@ -76,7 +73,6 @@ from aurora_lab.emulator.controlplane.rds_instances.servers import (
     start_servers,
     start_standby,
     stop_servers,
-    update_instance_private_fields,
 )
 from aurora_lab.emulator.controlplane.rds_instances.snapshots import RdsSnapshotController
 from aurora_lab.emulator.controlplane.rds_instances.stopping import (
@@ -95,7 +91,7 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     instance_server_ports,
     replica_source,
 )
-from aurora_lab.emulator.controlplane.store import Document
+from aurora_lab.emulator.controlplane.state.events import RDS_INSTANCE_EVENTS, emit_rds_event
 from aurora_lab.emulator.dataplane.images import BackupError
 from aurora_lab.emulator.runtime.cancellation import cancel_when
 
@@ -144,10 +140,7 @@ def _end_creation(
         return True
     if not controller.failures.is_unrecoverable(error, VOLUME_RETRY_LIMIT_SECONDS, background_step):
         return False
-    name = instance["DBInstanceIdentifier"]
-    reason = describe_failure(error, "Its server").rstrip(".")
-    emit_instance_event(controller.region, "RDS-EVENT-0035", name, state="failed", message=reason)
-    complete_instance_transition(controller, instance, "failed")
+    controller.fail_instance(instance, error)
     return True
 
 
@@ -166,7 +159,7 @@ def _try_create(controller: RdsInstanceController, instance: Instance) -> bool:
         if _is_deleting(controller, instance):
             return True
         controller.emit_event(f"The DB instance could not be restored: {error}", "failure")
-        complete_instance_transition(controller, instance, "incompatible-restore")
+        controller.set_instance_status(instance, "incompatible-restore")
         return True
     if not controller.plane.is_running(server_id):
         controller.rds_plane.set_synchronous_standby(server_id, None)
@@ -176,7 +169,7 @@ def _try_create(controller: RdsInstanceController, instance: Instance) -> bool:
         start_standby(controller, reload_instance(controller, instance))
     controller.retain_wal(instance)
     finish_restore(controller, instance)
-    finish_with_event(controller, instance, "RDS-EVENT-0005")
+    controller.finish_instance_step(instance, "RDS-EVENT-0005")
     return True
 
 
@@ -188,8 +181,8 @@ def _create_replica(controller: RdsInstanceController, instance: Instance) -> No
             raise
         return
     if has_started:
-        emit_instance_event(controller.region, "RDS-EVENT-0046", instance["DBInstanceIdentifier"])
-        finish_with_event(controller, instance, "RDS-EVENT-0005")
+        controller.emit_rds_event("RDS-EVENT-0046", instance)
+        controller.finish_instance_step(instance, "RDS-EVENT-0005")
 
 
 def _delete_instance(controller: RdsInstanceController, instance: Instance) -> bool:
@@ -229,24 +222,18 @@ def _delete_instance(controller: RdsInstanceController, instance: Instance) -> b
         region.store.delete(INSTANCE, identifier)
         region.store.delete(TAGS, instance["DBInstanceArn"])
     region.publish_changes()
-    emit_instance_event(region, "RDS-EVENT-0003", identifier)
+    emit_rds_event(region, "RDS-EVENT-0003", identifier)
     return True
 
 
 def _close_to_clients(controller: RdsInstanceController, instance: Instance) -> None:
     """End all sessions for good, so that the final snapshot and the replicas get every acknowledged commit."""
-    store = controller.region.store
-    is_data_kept = (
-        instance["_lab"].get("final_snapshot")
-        or find_replica_cluster(store, instance)
-        or find_read_replicas(store, instance["DBInstanceIdentifier"])
-    )
+    is_data_kept = instance["_lab"].get("final_snapshot") or find_replicas(controller.region.store, instance)
     if instance["_lab"].get("is_closed") or not is_data_kept:
         return
     stop_servers(controller, instance)  # A clean stop waits until the replicas have the WAL.
-    update_instance_private_fields(controller, instance, is_closed=True)
+    controller.set_instance_private(instance, is_closed=True)
     # The primary starts again for the snapshot, so no cached DNS answer may lead to it.
-    controller.region.publish_changes()
     controller.region.frontend.resolver.flush_cache()
     controller.region.component(RdsSnapshotController).wake()
 
@@ -254,13 +241,12 @@ def _close_to_clients(controller: RdsInstanceController, instance: Instance) -> 
 def _reboot_instance(controller: RdsInstanceController, instance: Instance) -> bool:
     if instance["_lab"]["failover"]:
         return run_multi_az_failover(controller, instance)
-    identifier = instance["DBInstanceIdentifier"]
     if instance["_lab"].get("restart"):
         stop_servers(controller, instance)
-        emit_instance_event(controller.region, "RDS-EVENT-0004", identifier)
-        update_instance_private_fields(controller, instance, restart=False)
+        controller.emit_rds_event("RDS-EVENT-0004", instance)
+        controller.set_instance_private(instance, restart=False)
     start_servers(controller, instance)
-    finish_with_event(controller, instance, "RDS-EVENT-0006")
+    controller.finish_instance_step(instance, "RDS-EVENT-0006")
     return True
 
 
@@ -271,35 +257,31 @@ def _modify_instance(controller: RdsInstanceController, instance: Instance) -> b
         return True
     if (password := private.get("new_password")) is not None:
         controller.plane.set_password(active_server_id(instance), instance["MasterUsername"], password)
-        update_instance_private_fields(controller, instance, master_password=password, new_password=None)
-        controller.update_instance(
-            instance, PendingModifiedValues=_pending_without_password(controller, instance)
-        )
-        emit_instance_event(controller.region, "RDS-EVENT-0016", instance["DBInstanceIdentifier"])
+        controller.set_instance_private(instance, master_password=password, new_password=None)
+        controller.update_instance(instance, _clear_pending_password)
+        # Aurora has an event with the same id, whose source is a cluster.
+        RDS_INSTANCE_EVENTS["RDS-EVENT-0016"].emit(controller.region, instance["DBInstanceIdentifier"])
     if private.get("restart"):
         stop_servers(controller, instance)
-        update_instance_private_fields(controller, instance, restart=False)
+        controller.set_instance_private(instance, restart=False)
     if instance["MultiAZ"] and not private["standby"]:
-        update_instance_private_fields(
-            controller, instance, standby=allocate_server_id_and_port(controller.region)
-        )
+        controller.set_instance_private(instance, standby=allocate_server_id_and_port(controller.region))
     elif not instance["MultiAZ"] and (standby := private["standby"]):
         controller.rds_plane.set_synchronous_standby(active_server_id(instance), None)
         controller.plane.remove(standby["resource"], keep_volume=False)
         controller.started_servers.discard(standby["resource"])
-        update_instance_private_fields(controller, instance, standby=None, synchronous=False)
+        controller.set_instance_private(instance, standby=None, synchronous=False)
     instance = reload_instance(controller, instance)
     start_servers(controller, instance)
     if changes := private.get("change"):
         emit_modification_finished(controller.region, instance["DBInstanceIdentifier"], changes)
-        update_instance_private_fields(controller, instance, change=None)
-    complete_instance_transition(controller, instance)
+        controller.set_instance_private(instance, change=None)
+    controller.set_instance_status(instance)
     return True
 
 
-def _pending_without_password(controller: RdsInstanceController, instance: Instance) -> Document:
-    pending = reload_instance(controller, instance)["PendingModifiedValues"]
-    return {name: value for name, value in pending.items() if name != "MasterUserPassword"}
+def _clear_pending_password(instance: Instance) -> None:
+    instance["PendingModifiedValues"].pop("MasterUserPassword", None)
 
 
 def _reconcile_available(controller: RdsInstanceController, instance: Instance) -> bool:
@@ -334,14 +316,14 @@ def _reconcile_primary(controller: RdsInstanceController, instance: Instance) ->
     standby = private["standby"]["resource"] if private["standby"] else ""
     standby_ready = controller.plane.is_running(standby) and not controller.has_server_failed(standby)
     if private["synchronous"] and standby_ready and is_server_zone_up(controller, instance, standby):
-        begin_multi_az_failover(controller.region, instance, planned=False)
+        controller.update_instance(instance, partial(record_failover, controller.region, planned=False))
         return True
     if not is_server_zone_up(controller, instance, server_id):
         # The primary's disk is in the failed AZ, and no other AZ has a usable copy.
         return False
     controller.kill_server(server_id)
     start_primary(controller, instance)
-    emit_instance_event(controller.region, "RDS-EVENT-0006", instance["DBInstanceIdentifier"])
+    controller.emit_rds_event("RDS-EVENT-0006", instance)
     return True
 
 
@@ -353,13 +335,12 @@ def _reconcile_standby(controller: RdsInstanceController, instance: Instance) ->
     if private["synchronous"] and controller.has_server_failed(standby):
         # Commits must not wait for an unresponsive standby, so the primary continues without it.
         log.warning("the standby of %s has failed; rebuilding it", instance["DBInstanceIdentifier"])
-        update_instance_private_fields(controller, instance, synchronous=False)
+        controller.set_instance_private(instance, synchronous=False)
         controller.rds_plane.set_synchronous_standby(active_server_id(instance), None)
         controller.kill_server(standby)
         return True
-    if (private["synchronous"] and standby in controller.started_servers) or not is_server_zone_up(
-        controller, instance, standby
-    ):
+    is_streaming = private["synchronous"] and standby in controller.started_servers
+    if is_streaming or not is_server_zone_up(controller, instance, standby):
         return False
     return controller.background.start(standby, lambda: start_standby(controller, instance))
 
@@ -376,10 +357,6 @@ def _reconcile_replica(controller: RdsInstanceController, instance: Instance) ->
     if not is_server_zone_up(controller, instance, server_id):
         return False
     has_current_upstream = instance["_lab"].get("follows") == active_server_id(source)
-    if (
-        has_current_upstream
-        and server_id in controller.started_servers
-        and controller.plane.is_running(server_id)
-    ):
+    if has_current_upstream and controller.is_server_up(server_id):
         return False
     return controller.background.start(server_id, lambda: start_replica(controller, instance))

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping
 from datetime import timedelta
 from time import time
 from typing import Any
 
+from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combination, invalid_parameter_value
 from aurora_lab.emulator.controlplane.schema.documents import Instance
-from aurora_lab.emulator.controlplane.state import common as rules
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import pick_fields
 
 STORAGE_GIB_RANGES = {
     "gp2": range(20, 65537),
@@ -47,11 +49,11 @@ def resolve_storage(params: Mapping[str, Any], current: Mapping[str, Any] | None
     )
     size = params.get("AllocatedStorage") or previous.get("AllocatedStorage", 0)
     if storage_type not in STORAGE_GIB_RANGES:
-        raise rules.invalid_parameter_value(
+        raise invalid_parameter_value(
             f"Invalid storage type {storage_type}. Valid types: {', '.join(STORAGE_GIB_RANGES)}."
         )
     if size not in STORAGE_GIB_RANGES[storage_type]:
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             f"Invalid storage size for engine name postgres and storage type {storage_type}: {size}. "
             f"It must be from {STORAGE_GIB_RANGES[storage_type].start} to "
             f"{STORAGE_GIB_RANGES[storage_type].stop - 1} GiB."
@@ -63,31 +65,36 @@ def resolve_storage(params: Mapping[str, Any], current: Mapping[str, Any] | None
     if storage_type == "gp3":
         return fields | _gp3_performance(size, iops, throughput, inherited)
     if throughput:
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             f"You can't specify storage throughput for storage type {storage_type}."
         )
     if storage_type not in MAX_IOPS_PER_GIB:
         if iops:
-            raise rules.invalid_parameter_combination(
+            raise invalid_parameter_combination(
                 f"Invalid iops value for engine name postgres and storage type {storage_type}: {iops}"
             )
         return fields
     iops = iops or inherited.get("Iops")
     if not iops:
-        raise rules.invalid_parameter_combination(
-            f"The storage type {storage_type} requires iops to be specified."
-        )
+        raise invalid_parameter_combination(f"The storage type {storage_type} requires iops to be specified.")
     if not MIN_IOPS_PER_GIB <= iops / size <= MAX_IOPS_PER_GIB[storage_type]:
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             f"Invalid iops to storage (GB) ratio for engine name postgres and storage type {storage_type}: "
             f"{iops / size:.4f}"
         )
     return fields | {"Iops": iops}
 
 
+def resolve_new_storage(params: Mapping[str, Any], source: Instance | None = None) -> Any:
+    """Like `resolve_storage`, but also validate the new instance's MaxAllocatedStorage."""
+    fields = resolve_storage(params, source)
+    validate_max_allocated_storage(fields["AllocatedStorage"], params.get("MaxAllocatedStorage"))
+    return fields
+
+
 def resolve_storage_change(instance: Mapping[str, Any], params: Mapping[str, Any]) -> Any:
     """Return the storage fields after a modification. Raises the same errors as `resolve_storage`."""
-    requested = {name: params[name] for name in STORAGE_FIELDS if params.get(name) is not None}
+    requested = pick_fields(params, STORAGE_FIELDS)
     if size := requested.get("AllocatedStorage"):
         requested["AllocatedStorage"] = _increased_size(instance["AllocatedStorage"], size)
     provisioned = requested.get("StorageType", instance["StorageType"]) in MAX_IOPS_PER_GIB
@@ -96,7 +103,7 @@ def resolve_storage_change(instance: Mapping[str, Any], params: Mapping[str, Any
         and len({"AllocatedStorage", "Iops"} & requested.keys()) == 1
         and "StorageType" not in requested
     ):
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             "You must specify both the storage size and iops when modifying the storage size or iops on a DB instance "
             "that has iops."
         )
@@ -109,16 +116,18 @@ def _increased_size(current_gib: int, requested_gib: int) -> int:
     Raises InvalidParameterCombination if the size would shrink.
     """
     if requested_gib < current_gib:
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             f"Invalid storage size: {requested_gib} GiB is less than the current {current_gib} GiB."
         )
-    return current_gib if requested_gib == current_gib else max(requested_gib, -(-current_gib * 11 // 10))
+    return (
+        current_gib if requested_gib == current_gib else max(requested_gib, math.ceil(current_gib * 11 / 10))
+    )
 
 
 def require_no_recent_storage_change(region: RegionState, instance: Instance) -> None:
     """Raise InvalidParameterCombination if the storage was changed too recently to change again."""
     if storage_changed_within(region, instance, MIN_STORAGE_CHANGE_INTERVAL):
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             "You can't currently modify the storage of this DB instance because the previous storage change is being "
             "optimized."
         )
@@ -134,9 +143,9 @@ def validate_max_allocated_storage(size: int, limit: int | None) -> None:
     if limit is None:
         return
     if limit <= size:
-        raise rules.invalid_parameter_combination("Max storage size must be greater than storage size")
+        raise invalid_parameter_combination("Max storage size must be greater than storage size")
     if limit * 10 < size * 11:
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             "The maximum allocated storage must be increased by at least 10 percent."
         )
 
@@ -151,7 +160,7 @@ def _gp3_performance(
     """
     if size < MIN_STRIPED_GIB:
         if iops or throughput:
-            raise rules.invalid_parameter_combination(
+            raise invalid_parameter_combination(
                 "You can't specify IOPS or storage throughput for engine postgres and a storage size less than "
                 f"{MIN_STRIPED_GIB}."
             )
@@ -161,7 +170,7 @@ def _gp3_performance(
         ("Iops", "StorageThroughput"), (iops, throughput), GP3_STRIPED_BASELINE, strict=True
     ):
         if requested and requested < baseline:
-            raise rules.invalid_parameter_combination(
+            raise invalid_parameter_combination(
                 f"Invalid {name} for engine name postgres and storage type gp3: {requested}. The minimum is {baseline}."
             )
         result[name] = requested or max(current.get(name, 0), baseline)

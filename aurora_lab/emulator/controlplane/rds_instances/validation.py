@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combination
+from aurora_lab.emulator.controlplane.clusters.validation import validate_certificate_authority
 from aurora_lab.emulator.controlplane.engines.registry import ENGINES
 from aurora_lab.emulator.controlplane.parameters.groups import INSTANCE_GROUP, get_parameter_group
 from aurora_lab.emulator.controlplane.schema.documents import RDS_POSTGRES
-from aurora_lab.emulator.controlplane.simple_resources.certificates import AUTHORITY_NAMES
 from aurora_lab.emulator.controlplane.simple_resources.instance_classes import (
     RDS_CLASSES,
     SERVERLESS_CLASS,
@@ -17,10 +17,19 @@ from aurora_lab.emulator.controlplane.simple_resources.instance_classes import (
     unsupported_class_error,
 )
 from aurora_lab.emulator.controlplane.simple_resources.subnets import get_subnet_group
-from aurora_lab.emulator.controlplane.state import common as rules
-from aurora_lab.emulator.controlplane.state import validation
 from aurora_lab.emulator.controlplane.state.common import availability_zones, parameter_group_family
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.state.validation import (
+    PROMOTION_TIERS,
+    VALID_PORTS,
+    require_params,
+    unsupported_error,
+    validate_choice,
+    validate_lifecycle_support,
+    validate_network_type,
+    validate_password,
+    validate_range,
+)
 
 VALID_RETENTION_DAYS = range(36)
 """0 turns backups off, which an Aurora cluster doesn't allow (API `CreateDBInstance.BackupRetentionPeriod`)."""
@@ -31,17 +40,13 @@ VALID_PASSWORD_LENGTHS = range(8, 129)
 def validate_create_params(region: RegionState, params: dict[str, Any]) -> None:
     """Raise AwsError for an invalid CreateDBInstance request. Also resolves `params["EngineVersion"]`."""
     if params.get("DBClusterIdentifier"):
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             "The engine name requested for your DB Instance (postgres) doesn't match the engine name of your "
             "DB Cluster (aurora-postgresql)."
         )
-    for name in ("MasterUsername", "MasterUserPassword", "AllocatedStorage"):
-        if not params.get(name):
-            raise rules.invalid_parameter_value(
-                f"The parameter {name} must be provided and must not be blank."
-            )
+    require_params(params, "MasterUsername", "MasterUserPassword", "AllocatedStorage")
     if params.get("KmsKeyId") and not params.get("StorageEncrypted"):
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             "KmsKeyId can't be specified for an unencrypted DB instance: also specify StorageEncrypted."
         )
     ENGINES[RDS_POSTGRES].validate_master_username(params["MasterUsername"])
@@ -61,22 +66,18 @@ def validate_instance_params(region: RegionState, params: Mapping[str, Any]) -> 
     if instance_class is not None and instance_class not in RDS_CLASSES:
         raise unknown_class_error(instance_class)
     if (password := params.get("MasterUserPassword")) is not None:
-        validation.validate_password(password, VALID_PASSWORD_LENGTHS)
-    validation.validate_range(
-        "BackupRetentionPeriod", params.get("BackupRetentionPeriod"), VALID_RETENTION_DAYS
-    )
-    validation.validate_range("Port", params.get("Port"), validation.VALID_PORTS)
-    validation.validate_range("DBPortNumber", params.get("DBPortNumber"), validation.VALID_PORTS)
-    validation.validate_range("PromotionTier", params.get("PromotionTier"), validation.PROMOTION_TIERS)
+        validate_password(password, VALID_PASSWORD_LENGTHS)
+    validate_range(params, "BackupRetentionPeriod", VALID_RETENTION_DAYS)
+    validate_range(params, "Port", VALID_PORTS)
+    validate_range(params, "DBPortNumber", VALID_PORTS)
+    validate_range(params, "PromotionTier", PROMOTION_TIERS)
     _validate_placement(region, params)
     if params.get("LicenseModel") not in (None, "postgresql-license"):
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             "RDS for PostgreSQL supports only one license model: postgresql-license."
         )
-    validation.validate_lifecycle_support(params.get("EngineLifecycleSupport"))
-    authority = params.get("CACertificateIdentifier")
-    if authority is not None and authority not in AUTHORITY_NAMES:
-        raise aws_error("CertificateNotFoundFault", f"Certificate not found: {authority}")
+    validate_lifecycle_support(params.get("EngineLifecycleSupport"))
+    validate_certificate_authority(params.get("CACertificateIdentifier"))
     ENGINES[RDS_POSTGRES].validate_log_types(
         params.get("EngineVersion", ""), params.get("EnableCloudwatchLogsExports") or ()
     )
@@ -86,18 +87,15 @@ def _validate_placement(region: RegionState, params: Mapping[str, Any]) -> None:
     """Validate the Availability Zone, the network settings and the backup target."""
     zone = params.get("AvailabilityZone")
     if zone is not None and params.get("MultiAZ"):
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             "Requesting a specific availability zone is not valid for Multi-AZ instances."
         )
-    if zone is not None and zone not in availability_zones(region.name):
-        raise rules.invalid_parameter_value(
-            f"Invalid availability zone {zone}: use one of {', '.join(availability_zones(region.name))}."
-        )
+    validate_choice("availability zone", zone, availability_zones(region.name))
     if params.get("DBSubnetGroupName"):
         get_subnet_group(region, params["DBSubnetGroupName"])
-    validation.validate_network_type(params.get("NetworkType"))
+    validate_network_type(params.get("NetworkType"))
     if params.get("BackupTarget") not in (None, "region"):
-        raise validation.unsupported_error(f"BackupTarget {params['BackupTarget']}")
+        raise unsupported_error(f"BackupTarget {params['BackupTarget']}")
 
 
 def resolve_parameter_group(region: RegionState, version: str, name: str | None = None) -> str:
@@ -108,7 +106,7 @@ def resolve_parameter_group(region: RegionState, version: str, name: str | None 
     family_name = parameter_group_family(version, RDS_POSTGRES)
     group = get_parameter_group(region, INSTANCE_GROUP, name or f"default.{family_name}")
     if group["DBParameterGroupFamily"] != family_name:
-        raise rules.invalid_parameter_combination(
+        raise invalid_parameter_combination(
             f"The Parameter Group {group['DBParameterGroupName']} with DBParameterGroupFamily "
             f"{group['DBParameterGroupFamily']} cannot be used for this instance. Please use a Parameter Group with "
             f"DBParameterGroupFamily {family_name}"

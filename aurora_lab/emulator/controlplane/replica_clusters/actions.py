@@ -11,15 +11,16 @@ from aurora_lab.emulator.controlplane.api.errors import (
 )
 from aurora_lab.emulator.controlplane.clusters.actions import ClusterActions
 from aurora_lab.emulator.controlplane.clusters.documents import (
+    edit_cluster,
     format_cluster,
     get_cluster,
     get_instance,
+    put_cluster,
     require_cluster_available,
 )
 from aurora_lab.emulator.controlplane.rds_instances.aurora_replicas import source_server
 from aurora_lab.emulator.controlplane.rds_instances.persistence import require_replication_source
 from aurora_lab.emulator.controlplane.schema.documents import (
-    CLUSTER,
     IAM_DB_AUTH,
     Instance,
     find_replica_cluster,
@@ -36,7 +37,7 @@ from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL, maj
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.global_databases import allocate_storage_server
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.state.validation import unsupported_error
+from aurora_lab.emulator.controlplane.state.validation import cluster_state_error, unsupported_error
 from aurora_lab.emulator.dataplane.types import NotReachableError
 from aurora_lab.emulator.runtime.versions import parse_version
 
@@ -66,29 +67,22 @@ class ReplicaClusterActions(Actions):
                 "source": source["DbiResourceId"],
                 "storage": allocate_storage_server(region),
             }
-            region.store.put(CLUSTER, cluster["DBClusterIdentifier"], cluster)
+            put_cluster(region, cluster)
         return {"DBCluster": format_cluster(region, cluster)}
 
     def promote_read_replica_db_cluster(self, *, DBClusterIdentifier: str) -> dict[str, Any]:
         """End replication, and make the cluster's oldest instance its writer."""
         region = self.region
-        with region.store.transaction():
-            cluster = get_cluster(region, DBClusterIdentifier)
-            name = cluster["DBClusterIdentifier"]
+        with edit_cluster(region, DBClusterIdentifier) as cluster:
             if not is_replica_cluster(cluster):
                 advice = (
                     " To promote a secondary cluster, remove it from its global cluster."
                     if "global" in cluster["_lab"]
                     else ""
                 )
-                raise aws_error(
-                    "InvalidDBClusterStateFault", f"DB cluster {name} is not a read replica.{advice}"
-                )
+                raise cluster_state_error(cluster, f"is not a read replica.{advice}")
             require_cluster_available(cluster)
             cluster["Status"] = "promoting"
-            region.store.put(CLUSTER, name, cluster)
-        region.publish_changes()
-        region.wake_cluster(name)
         return {"DBCluster": format_cluster(region, cluster)}
 
 

@@ -33,14 +33,15 @@ from aurora_lab.emulator.controlplane.clusters.steps import (
 )
 from aurora_lab.emulator.controlplane.clusters.volume_steps import VOLUME_RETRY_LIMIT_SECONDS, fail_creation
 from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
-from aurora_lab.emulator.controlplane.controllers.failures import failure_cause
 from aurora_lab.emulator.controlplane.controllers.metrics_collector import (
     SAMPLE_INTERVAL_LAB_SECONDS,
     instance_dimensions,
 )
+from aurora_lab.emulator.controlplane.global_databases.links import get_global_plane
 from aurora_lab.emulator.controlplane.global_databases.steps import (
-    get_global_plane,
+    is_promoted_writer_starting,
     mark_instances_for_restart,
+    repoint_instances,
     storage_server_spec,
 )
 from aurora_lab.emulator.controlplane.rds_instances.aurora_replicas import (
@@ -49,7 +50,6 @@ from aurora_lab.emulator.controlplane.rds_instances.aurora_replicas import (
     source_server,
 )
 from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, Cluster
-from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.global_databases import secondary_storage_server
 from aurora_lab.emulator.controlplane.state.outages import is_in_failed_zone, is_region_down
 from aurora_lab.emulator.dataplane.connections import Address
@@ -98,9 +98,7 @@ def reconcile_replica_cluster(controller: ClusterController, cluster: Cluster) -
         return _finish_promotion(controller, cluster) or reconcile_cluster(controller, cluster)
     if cluster["Status"] == "deleting":
         if not controller.instances(cluster):
-            controller.background.wait_for_all()
-            get_global_plane(controller).remove_storage_server(storage_server_spec(cluster).resource_id)
-            _release_slot(controller, cluster)
+            _remove_storage(controller, cluster)
         return reconcile_cluster(controller, cluster)
     if cluster["_lab"]["replica"].get("detached"):
         _promote_storage(controller, cluster)
@@ -118,12 +116,16 @@ def reconcile_replica_cluster(controller: ClusterController, cluster: Cluster) -
 
 def _abandon_creation(controller: ClusterController, cluster: Cluster, error: Exception) -> None:
     """Mark the cluster as failed, and unlink it, so that the source keeps no WAL for it and can be deleted."""
-    controller.background.wait_for_all()
-    get_global_plane(controller).remove_storage_server(storage_server_spec(cluster).resource_id)
-    _release_slot(controller, cluster)
+    _remove_storage(controller, cluster)
     with controller.region.store.transaction():
         fail_creation(controller, cluster, error)
         controller.update_cluster(_unlink)
+
+
+def _remove_storage(controller: ClusterController, cluster: Cluster) -> None:
+    controller.background.wait_for_all()
+    get_global_plane(controller).remove_storage_server(storage_server_spec(cluster).resource_id)
+    _release_slot(controller, cluster)
 
 
 def _unlink(cluster: Cluster) -> None:
@@ -138,7 +140,7 @@ def _follow_source(controller: ClusterController, cluster: Cluster) -> bool:
         return True
     if monotonic() >= replication.next_poll_at:
         replication.next_poll_at = monotonic() + POLL_SECONDS
-        controller.background.start("replica lag", lambda: _poll_source(controller, cluster, replication))
+        controller.background.start("replica lag", partial(_poll_source, controller, cluster, replication))
     if cluster["Status"] == "promoting":
         return _detach_when_caught_up(controller, cluster, replication)
     return reconcile_instances(controller, cluster)
@@ -150,7 +152,7 @@ def _replicate(controller: ClusterController, cluster: Cluster, replication: _Re
     plane = get_global_plane(controller)
     spec = storage_server_spec(cluster)
     source = source_server(region, source_instance(region, cluster))
-    is_up = plane.is_running(spec.resource_id) and spec.resource_id in controller.started_servers
+    is_up = controller.is_server_up(spec.resource_id)
     try:
         address = source.address()
         needs_rebuild = is_up and plane.needs_storage_rebuild(spec.resource_id)
@@ -162,7 +164,7 @@ def _replicate(controller: ClusterController, cluster: Cluster, replication: _Re
             return False
         controller.watch_server(spec.resource_id)
         replication.address = None
-        _repoint_instances(controller, cluster)
+        repoint_instances(controller, cluster)
         return True
     if needs_rebuild:
         controller.emit_event("The replica can no longer follow its source, and is being copied again.")
@@ -174,18 +176,10 @@ def _replicate(controller: ClusterController, cluster: Cluster, replication: _Re
     replication.standby_may_have_slot = True
     replication.source_history.reset()
     if needs_rebuild or not is_up:
-        _repoint_instances(controller, cluster)
+        repoint_instances(controller, cluster)
     if cluster["Status"] == "creating":
-        with region.store.transaction():
-            controller.update_cluster(complete_transition)
-            emit_rds_event(region, "RDS-EVENT-0170", cluster["DBClusterIdentifier"])
+        controller.finish_cluster_step(cluster, "RDS-EVENT-0170", complete_transition)
     return True
-
-
-def _repoint_instances(controller: ClusterController, cluster: Cluster) -> None:
-    """Make the controller point the instances at the storage server's new process."""
-    for instance in controller.instances(cluster):
-        controller.started_servers.discard(instance["DbiResourceId"])
 
 
 def _poll_source(controller: ClusterController, cluster: Cluster, replication: _Replication) -> None:
@@ -299,9 +293,7 @@ def _finish_promotion(controller: ClusterController, cluster: Cluster) -> bool:
 
     `promoting` refuses the calls that repair or delete a cluster, so it must not outlast a failure.
     """
-    writer = controller.writer(cluster)
-    is_starting = writer is not None and writer["DBInstanceStatus"] not in ("available", "failed")
-    if is_starting and cluster["Status"] == "promoting" and not failure_cause(controller.region, cluster):
+    if is_promoted_writer_starting(controller, cluster):
         return False
 
     def mark_standalone(item: Cluster) -> None:

@@ -12,7 +12,6 @@ converted to lab time when the bill is computed. After a kill, the time until th
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Any, Final
 
 from aurora_lab.emulator.controlplane.schema.documents import (
@@ -131,7 +130,12 @@ class BillingLedger:
             "storage": [],
         }
         before = dict(entry, storage=list(entry["storage"]))
-        entry.update(_cluster_billing_fields(identifier, cluster))
+        entry.update(
+            cluster=identifier,
+            retention_days=cluster["BackupRetentionPeriod"],
+            engine_version=cluster["EngineVersion"],
+            support=cluster["EngineLifecycleSupport"],
+        )
         if not entry["storage"] or entry["storage"][-1][1] != storage:
             entry["storage"].append([iso_timestamp(), storage])
         if entry != before:
@@ -160,12 +164,3 @@ class BillingLedger:
                     "end": None,
                 },
             )
-
-
-def _cluster_billing_fields(identifier: str, cluster: Mapping[str, Any]) -> dict[str, Any]:
-    return {
-        "cluster": identifier,
-        "retention_days": cluster["BackupRetentionPeriod"],
-        "engine_version": cluster["EngineVersion"],
-        "support": cluster["EngineLifecycleSupport"],
-    }

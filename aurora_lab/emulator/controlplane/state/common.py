@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Final, TypeVar
 
 from aurora_lab.emulator.controlplane.api.errors import (
@@ -11,13 +11,15 @@ from aurora_lab.emulator.controlplane.api.errors import (
     invalid_parameter_value,
 )
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
-from aurora_lab.emulator.controlplane.state.arns import parse_arn
+from aurora_lab.emulator.controlplane.state.arns import parse_arn, resolve_resource_name
+from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
 from aurora_lab.emulator.controlplane.store import Kind, Store
 
 __all__ = ["invalid_parameter_combination", "invalid_parameter_value"]
 
 T = TypeVar("T")
+M = TypeVar("M", bound=Mapping[str, Any])
 AURORA_POSTGRESQL = "aurora-postgresql"
 ZONE_LETTERS = ("a", "b", "c")
 """Suffixes of a Region's Availability Zones. A volume's six copies span three zones (FACTS 1.2, 1.4)."""
@@ -75,6 +77,14 @@ def require_document(store: Store, kind: Kind[T], name: str, fault_name: str, me
     return document
 
 
+def require_resource(region: RegionState, kind: Kind[T], arn_kind: str, identifier: str) -> T:
+    """Return the resource with this identifier or ARN, or raise the not-found error that is named after its kind."""
+    document = region.store.get(kind, resolve_resource_name(region, arn_kind, identifier))
+    if document is None:
+        raise aws_error(f"{kind}NotFoundFault", f"{kind} {identifier} not found.")
+    return document
+
+
 def parameter_group_family(engine_version: str, engine: str | None = None) -> str:
     """Return a family such as `aurora-postgresql17`. `engine` defaults to the version's Aurora engine."""
     return f"{engine or get_engine(engine_version).name}{major_version(engine_version)}"
@@ -118,6 +128,15 @@ def _validate_filter_values(name: str, values: Sequence[str]) -> None:
             arn = parse_arn(value)
             type_matches = arn is not None and (arn.service, arn.kind) == ("rds", IDENTIFIER_FILTERS[name])
             normalize_identifier(arn.name if arn and type_matches else value, f"Filter: {name}")
+
+
+def select_by_fields(documents: Iterable[M], criteria: Mapping[str, str | None]) -> list[M]:
+    """Return the documents whose fields have these values, ignoring case. None matches any value."""
+    selected = list(documents)
+    for name, value in criteria.items():
+        if value is not None:
+            selected = [item for item in selected if str(item.get(name)).lower() == value.lower()]
+    return selected
 
 
 def add_filter_value(filters: Filters | None, name: str, value: str) -> Filters:

@@ -38,9 +38,6 @@ class Reconciler(threading.Thread):
             self.join(timeout=JOIN_TIMEOUT_SECONDS)
 
     def run(self) -> None:
-        self._run_reconcile_loop()
-
-    def _run_reconcile_loop(self) -> None:
         """Reconcile until the region closes. Retry a failed pass after `retry_seconds`."""
         last_error = ""
         while not self._stopping:

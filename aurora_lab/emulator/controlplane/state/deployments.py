@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Any, Final, TypedDict
 
-from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.schema.documents import Cluster, find_cluster
 from aurora_lab.emulator.controlplane.schema.shapes import BlueGreenDeployment
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.state.validation import cluster_state_error
 from aurora_lab.emulator.controlplane.store import Kind
 from aurora_lab.emulator.runtime.versions import parse_version
 
@@ -56,9 +56,9 @@ def find_deployment(region: RegionState, cluster: Cluster) -> Deployment | None:
 def require_no_deployment(region: RegionState, cluster: Cluster) -> None:
     """Raise InvalidDBClusterStateFault if the cluster is in a deployment, and so can't be stopped or started."""
     if (deployment := find_deployment(region, cluster)) is not None:
-        raise aws_error(
-            "InvalidDBClusterStateFault",
-            f"DB cluster {cluster['DBClusterIdentifier']} belongs to the blue/green deployment "
+        raise cluster_state_error(
+            cluster,
+            f"belongs to the blue/green deployment "
             f"{deployment['BlueGreenDeploymentName']}, and can't be stopped or started.",
         )
 

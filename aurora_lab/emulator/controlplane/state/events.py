@@ -30,25 +30,33 @@ def emit_rds_event(region: RegionState, event_id: str, identifier: str, /, **val
 
     Do nothing if AWS's text for the event is unknown.
     """
-    event = AURORA_EVENTS.get(event_id) or MULTI_AZ_EVENTS.get(event_id)
-    if event is not None:
-        message = event.text.format(**values)
-        region.add_event(event.source_type, identifier, list(event.categories), message, event_id)
+    if (
+        event := AURORA_EVENTS.get(event_id)
+        or MULTI_AZ_EVENTS.get(event_id)
+        or RDS_INSTANCE_EVENTS.get(event_id)
+    ):
+        event.emit(region, identifier, **values)
 
 
 @dataclass(frozen=True, slots=True)
 class EventTemplate:
     """The source type, categories and text of one RDS event id."""
 
+    id: str
     source_type: str
     categories: tuple[str, ...]
     text: str
     """A template for `str.format`."""
 
+    def emit(self, region: RegionState, identifier: str, /, **values: str) -> None:
+        region.add_event(
+            self.source_type, identifier, list(self.categories), self.text.format(**values), self.id
+        )
+
 
 def _load_events(table: str) -> Mapping[str, EventTemplate]:
     return {
-        event_id: EventTemplate(source_type, tuple(categories.split(", ")), text)
+        event_id: EventTemplate(event_id, source_type, tuple(categories.split(", ")), text)
         for source_type, by_category in _TABLES[table].items()
         for categories, texts in by_category.items()
         for event_id, text in texts.items()

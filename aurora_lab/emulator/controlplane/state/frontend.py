@@ -10,6 +10,7 @@ from collections import deque
 from collections.abc import Callable, Collection
 from datetime import datetime
 from itertools import islice
+from operator import itemgetter
 
 from aurora_lab.emulator.controlplane.state.auto_pause import PausedInstances
 from aurora_lab.emulator.controlplane.state.clock import LabClock, iso_timestamp
@@ -72,7 +73,7 @@ class ConnectionLog:
         """Return the time, host name and instance of each connection to `host` (default: all), oldest first."""
         with self._lock:
             # A connection that waited for a paused instance is appended after later ones, so sort by time.
-            entries = sorted(self._entries, key=lambda entry: entry[0])
+            entries = sorted(self._entries, key=itemgetter(0))
         host_filter = normalize_host(host) if host else None
         return [
             {"at": at, "host": name, "instance": instance}

@@ -14,12 +14,12 @@ from typing import Any, Final, TypedDict
 
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
-    INSTANCE,
     Cluster,
     Instance,
     find_cluster,
 )
 from aurora_lab.emulator.controlplane.schema.shapes import GlobalCluster
+from aurora_lab.emulator.controlplane.state.databases import find_writer
 from aurora_lab.emulator.controlplane.state.identity import LOWERCASE_ALNUM, random_id
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind, Store
@@ -47,8 +47,7 @@ GLOBAL_DATABASE: Final = Kind[GlobalDatabase]("GlobalCluster")
 
 def global_membership(cluster: Cluster) -> Document | None:
     """Return the cluster's role in its global database, or None if it belongs to none."""
-    member: Document | None = cluster["_lab"].get("global")
-    return member
+    return cluster["_lab"].get("global")
 
 
 def secondary_storage_server(cluster: Cluster) -> Document | None:
@@ -152,17 +151,17 @@ def global_dns_records(region: RegionState) -> dict[str, Record]:
         primary = global_database["_lab"]["primary"]
         cluster = find_cluster(region.store, primary) if primary else None
         if cluster is not None:
-            writer = region.store.view(INSTANCE).get(cluster["_lab"]["writer"] or "")
-            targets = [
-                Target(item["DBInstanceIdentifier"], "127.0.0.1", item["_lab"]["port"])
-                for item in [writer]
-                if item
-            ]
+            writer = find_writer(region.store, cluster)
+            targets = (
+                (Target(writer["DBInstanceIdentifier"], "127.0.0.1", writer["_lab"]["port"]),)
+                if writer
+                else ()
+            )
             no_target_reason = (
                 f"the primary cluster of global database {global_database['GlobalClusterIdentifier']} has no "
                 "writer"
             )
             records[global_database["Endpoint"]] = Record(
-                global_database["Endpoint"], tuple(targets), no_target_reason
+                global_database["Endpoint"], targets, no_target_reason
             )
     return records

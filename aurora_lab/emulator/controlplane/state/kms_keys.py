@@ -72,11 +72,14 @@ def has_inaccessible_key(region: RegionState, document: EncryptableDocument) -> 
     return key is not None and key.state != ENABLED
 
 
-def resolve_kms_key_param(region: RegionState, params: Any) -> None:
-    """Replace `params["KmsKeyId"]`, if given, with the key's ARN. Raises KMSKeyNotAccessibleFault."""
-    name = params.get("KmsKeyId")
-    if not name:
-        return
+def resolve_kms_key_param(region: RegionState, params: Any, field: str = "KmsKeyId") -> None:
+    """Replace the key in `params[field]`, if given, with its ARN. Raises KMSKeyNotAccessibleFault."""
+    if name := params.get(field):
+        params[field] = resolve_kms_key(region, name)
+
+
+def resolve_kms_key(region: RegionState, name: str) -> str:
+    """Return the ARN of a key that can encrypt a new resource. Raises KMSKeyNotAccessibleFault."""
     key = find_kms_key(region, name)
     if key is None or key.state != ENABLED:
         raise _key_not_accessible_error(f"The specified KMS key [{name}]")
@@ -84,7 +87,7 @@ def resolve_kms_key_param(region: RegionState, params: Any) -> None:
         raise aws_error(
             "KMSKeyNotAccessibleFault", f"The specified KMS key [{name}] is not a symmetric encryption key."
         )
-    params["KmsKeyId"] = key.arn
+    return key.arn
 
 
 def require_accessible_key(region: RegionState, source: EncryptableDocument) -> None:

@@ -1,4 +1,4 @@
-"""The statuses of a cluster whose KMS key can't be used. Controllers and billing share them."""
+"""The statuses of a cluster that has failed, or whose KMS key can't be used."""
 
 from __future__ import annotations
 
@@ -7,3 +7,6 @@ KEY_INACCESSIBLE_RECOVERABLE = "inaccessible-encryption-credentials-recoverable"
 KEY_INACCESSIBLE = "inaccessible-encryption-credentials"
 """The key wasn't restored in time. Only the cluster's backups remain."""
 KEY_INACCESSIBLE_STATUSES = frozenset({KEY_INACCESSIBLE_RECOVERABLE, KEY_INACCESSIBLE})
+
+FAILED_STATUSES = ("failed", "incompatible-restore")
+"""The statuses of a cluster that has no volume and will never get one."""

@@ -6,7 +6,7 @@ Each violation raises an AWS error.
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import (
@@ -78,6 +78,12 @@ def unsupported_error(feature: str) -> AwsError:
     return invalid_parameter_combination(f"{feature} is not offered by this local region.")
 
 
+def cluster_state_error(cluster: Cluster, problem: str = "") -> AwsError:
+    """Build an InvalidDBClusterStateFault. `problem` follows the cluster's name, and by default gives its status."""
+    problem = problem or f"is in {cluster['Status']} state: it must be available."
+    return aws_error("InvalidDBClusterStateFault", f"DB cluster {cluster['DBClusterIdentifier']} {problem}")
+
+
 def require_modification(params: Mapping[str, Any], pending: Mapping[str, Any]) -> None:
     """Raise InvalidParameterCombination if a Modify request has no changes and applies no pending ones.
 
@@ -110,6 +116,18 @@ def require_not_replica(cluster: Cluster, feature: str) -> None:
         )
 
 
+def validate_final_snapshot_choice(skip: bool, name: str | None) -> None:
+    """Raise InvalidParameterCombination unless a deletion either skips its final snapshot or names it."""
+    if skip and name:
+        raise invalid_parameter_combination(
+            "FinalDBSnapshotIdentifier cannot be specified when SkipFinalSnapshot is true."
+        )
+    if not skip and not name:
+        raise invalid_parameter_combination(
+            "FinalDBSnapshotIdentifier is required unless SkipFinalSnapshot is specified."
+        )
+
+
 def require_volume(cluster: Cluster, feature: str) -> None:
     """Raise InvalidParameterCombination for a global database's secondary cluster.
 
@@ -129,11 +147,25 @@ def require_vpc_networking(cluster: Cluster, feature: str) -> None:
         )
 
 
-def validate_range(name: str, value: int | None, allowed: range) -> None:
+def validate_range(params: Mapping[str, Any], name: str, allowed: range) -> None:
+    value = params.get(name)
     if value is not None and value not in allowed:
         raise invalid_parameter_value(
             f"Invalid value {value} for parameter {name}: it must be from {allowed.start} to {allowed.stop - 1}."
         )
+
+
+def validate_choice(subject: str, value: object, choices: Sequence[object]) -> None:
+    if value not in (None, *choices):
+        raise invalid_parameter_value(
+            f"Invalid {subject} {value}: it must be one of {', '.join(map(str, choices))}."
+        )
+
+
+def require_params(params: Mapping[str, Any], *names: str) -> None:
+    for name in names:
+        if not params.get(name):
+            raise invalid_parameter_value(f"The parameter {name} must be provided and must not be blank.")
 
 
 def validate_password(password: str, lengths: range = PASSWORD_LENGTHS) -> None:
@@ -179,31 +211,39 @@ def parse_maintenance_window(window: str) -> tuple[int, int]:
     return begin, minutes
 
 
+def validate_windows(params: Mapping[str, Any]) -> None:
+    """Raise InvalidParameterValue if a requested backup or maintenance window is malformed."""
+    if (window := params.get("PreferredBackupWindow")) is not None:
+        parse_backup_window(window)
+    if (window := params.get("PreferredMaintenanceWindow")) is not None:
+        parse_maintenance_window(window)
+
+
 def choose_windows(backup: str | None, maintenance: str | None) -> tuple[str, str]:
     """Return a new resource's backup and maintenance windows, replacing None with a default that doesn't overlap.
 
     Raises InvalidParameterValue if a window is malformed or the two overlap.
     """
-    hours = [f"{hour:02}:00-{hour:02}:30" for hour in range(24)]
-    backup_candidates = [backup] if backup else hours[DEFAULT_BACKUP_HOUR:] + hours[:DEFAULT_BACKUP_HOUR]
-    maintenance_hours = hours[DEFAULT_MAINTENANCE_HOUR:] + hours[:DEFAULT_MAINTENANCE_HOUR]
+    backup_hours = [(DEFAULT_BACKUP_HOUR + delay) % 24 for delay in range(24)]
+    maintenance_hours = [(DEFAULT_MAINTENANCE_HOUR + delay) % 24 for delay in range(24)]
+    backup_candidates = [backup] if backup else [f"{hour:02}:00-{hour:02}:30" for hour in backup_hours]
     maintenance_candidates = (
-        [maintenance] if maintenance else [f"sun:{hour[:6]}sun:{hour[6:]}" for hour in maintenance_hours]
+        [maintenance] if maintenance else [f"sun:{hour:02}:00-sun:{hour:02}:30" for hour in maintenance_hours]
     )
     for backup_window in backup_candidates:
         for maintenance_window in maintenance_candidates:
-            if not _windows_overlap(backup_window, maintenance_window):
+            if not windows_overlap(backup_window, maintenance_window):
                 return backup_window, maintenance_window.lower()
     raise invalid_parameter_value("The backup window and maintenance window must not overlap.")
 
 
-def _windows_overlap(backup: str, maintenance: str) -> bool:
+def windows_overlap(backup: str, maintenance: str) -> bool:
     """Return whether either window starts inside the other."""
     (daily_start, daily_length) = parse_backup_window(backup)
     (weekly_start, weekly_length) = parse_maintenance_window(maintenance)
-    return (daily_start - weekly_start) % MINUTES_PER_DAY < weekly_length or (
-        weekly_start - daily_start
-    ) % MINUTES_PER_DAY < daily_length
+    backup_starts_inside = (daily_start - weekly_start) % MINUTES_PER_DAY < weekly_length
+    maintenance_starts_inside = (weekly_start - daily_start) % MINUTES_PER_DAY < daily_length
+    return backup_starts_inside or maintenance_starts_inside
 
 
 def validate_lifecycle_support(name: str | None) -> None:
@@ -215,10 +255,7 @@ def validate_lifecycle_support(name: str | None) -> None:
 
 def validate_network_type(requested: str | None) -> None:
     """Raise InvalidParameterValue for an unknown type, and NetworkTypeNotSupported for any but IPV4."""
-    if requested not in (None, *NETWORK_TYPES):
-        raise invalid_parameter_value(
-            f"Invalid network type {requested}: it must be one of {', '.join(NETWORK_TYPES)}."
-        )
+    validate_choice("network type", requested, NETWORK_TYPES)
     if requested not in (None, "IPV4"):
         raise aws_error(
             "NetworkTypeNotSupported",
@@ -233,10 +270,10 @@ def validate_option_group(name: str | None, default: str) -> None:
         raise aws_error("OptionGroupNotFoundFault", f"Specified OptionGroupName: {name} not found.")
 
 
-def validate_serverless_scaling(
-    minimum: float | None, maximum: float | None, auto_pause_seconds: int | None
-) -> None:
+def validate_serverless_scaling(scaling: Mapping[str, Any]) -> None:
     """Raise InvalidParameterValue for an invalid Serverless v2 scaling configuration (FACTS 5.1–5.3, 5.14)."""
+    minimum = scaling.get("MinCapacity")
+    maximum = scaling.get("MaxCapacity")
     if minimum is None or maximum is None:
         raise invalid_parameter_value(
             "ServerlessV2ScalingConfiguration needs both MinCapacity and MaxCapacity."
@@ -254,9 +291,9 @@ def validate_serverless_scaling(
         raise invalid_parameter_value(
             f"Serverless v2 minimum capacity {minimum:g} is greater than the maximum {maximum:g}."
         )
-    if auto_pause_seconds is not None:
+    if scaling.get("SecondsUntilAutoPause") is not None:
         if minimum != 0:
             raise invalid_parameter_value(
                 "SecondsUntilAutoPause can only be specified when minimum capacity is 0"
             )
-        validate_range("SecondsUntilAutoPause", auto_pause_seconds, range(300, 86401))
+        validate_range(scaling, "SecondsUntilAutoPause", range(300, 86401))

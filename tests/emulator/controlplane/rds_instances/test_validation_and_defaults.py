@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
-from aurora_lab.emulator.controlplane.rds_instances.windows import windows_overlap
+from aurora_lab.emulator.controlplane.state.validation import windows_overlap
 from support.fakes.rds_instances import FakeRdsRegion, start_fake_rds_region
 from support.waiting import eventually
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combination
 from aurora_lab.emulator.controlplane.parameters.formulas import (
     FormulaError,
     HostSpec,
@@ -12,7 +13,6 @@ from aurora_lab.emulator.controlplane.parameters.formulas import (
 )
 from aurora_lab.emulator.controlplane.parameters.mysql.table import load_parameter_table
 from aurora_lab.emulator.controlplane.parameters.parameter import BOOLEAN_SPELLINGS, Parameter
-from aurora_lab.emulator.controlplane.state.common import invalid_parameter_combination
 
 DEFAULT_CHARACTER_SET = "utf8mb4"
 DERIVED_CHARACTER_SETS = (

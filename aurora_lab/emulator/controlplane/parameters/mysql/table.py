@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import tomllib
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
@@ -47,25 +47,19 @@ def load_parameter_table() -> ParameterTable:
 
 def mysql_parameters(family: str, level: str) -> dict[str, Parameter]:
     """Return a family's parameters by name. `level` is `cluster` or `instance`."""
+    table = load_parameter_table()
     is_80 = family.endswith("8.0")
-    excluded, defaults = (
-        (load_parameter_table().added_in_84, {})
-        if is_80
-        else (frozenset[str](), load_parameter_table().defaults_in_84)
-    )
+    excluded = table.added_in_84 if is_80 else ()
+    defaults = {} if is_80 else table.defaults_in_84
     return {
         name: replace(item, value=defaults[name], source="system") if name in defaults else item
-        for name, item in load_parameter_table().parameters.items()
+        for name, item in table.parameters.items()
         if level in item.levels and name not in excluded
     }
 
 
 def _build_parameter(row: Mapping[str, Any], lists: Mapping[str, Any], *, cluster_only: bool) -> Parameter:
-    fields = dict(_parameter_fields(row))
+    fields = {name: value for name, value in row.items() if name != "most"}
     if str(fields.get("allowed", "")).startswith("@"):
         fields["allowed"] = ",".join(lists[fields["allowed"][1:]])
     return Parameter(**fields, levels=CLUSTER_LEVEL if cluster_only else BOTH_LEVELS)
-
-
-def _parameter_fields(row: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
-    return ((name, value) for name, value in row.items() if name != "most")
