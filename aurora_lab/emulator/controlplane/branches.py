@@ -46,7 +46,7 @@ from aurora_lab.emulator.controlplane.state.identity import LOWERCASE_ALNUM, ran
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.statuses import FAILED_STATUSES
 from aurora_lab.emulator.controlplane.state.validation import require_not_replica
-from aurora_lab.emulator.controlplane.store import pick_fields
+from aurora_lab.emulator.controlplane.store import Document, pick_fields
 
 FIELDS_FROM_CLUSTER = (
     "DBClusterParameterGroup",
@@ -114,7 +114,7 @@ def branch_expiry_time(region: RegionState, branch: Branch) -> datetime:
     return datetime.fromisoformat(branch["BranchCreateTime"]) + lifetime
 
 
-def format_branch(region: RegionState, branch: Branch) -> dict[str, Any]:
+def format_branch(region: RegionState, branch: Branch) -> Document:
     """Return the branch as the API describes it."""
     private = branch["_lab"]
     cluster = region.store.get(CLUSTER, private["cluster"])
@@ -242,7 +242,7 @@ class BranchActions(Actions):
         TtlSeconds: int | None = None,
         ScalingConfiguration: dict[str, Any] | None = None,
         Tags: Sequence[Tag] | None = None,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Start creating a branch of a cluster or of another branch. Raises BranchQuotaExceededFault and others."""
         region = self.region
         if not BRANCH_NAME_PATTERN.fullmatch(BranchName):
@@ -289,7 +289,7 @@ class BranchActions(Actions):
         DBClusterIdentifier: str | None = None,
         Filters: Filters | None = None,
         **_: object,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Describe one branch, a cluster's branches, or all branches."""
         region = self.region
         root = get_cluster(region, DBClusterIdentifier) if DBClusterIdentifier else None
@@ -318,7 +318,7 @@ class BranchActions(Actions):
             )
         }
 
-    def delete_branch(self, *, BranchName: str, DBClusterIdentifier: str) -> dict[str, Any]:
+    def delete_branch(self, *, BranchName: str, DBClusterIdentifier: str) -> Document:
         """Delete a branch. Raises InvalidBranchStateFault if other branches were created from it."""
         region = self.region
         with region.store.transaction():

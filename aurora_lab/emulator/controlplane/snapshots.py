@@ -34,7 +34,7 @@ from aurora_lab.emulator.controlplane.state.common import (
 from aurora_lab.emulator.controlplane.state.kms_keys import is_aws_managed_key
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.validation import validate_choice
-from aurora_lab.emulator.controlplane.store import Kind
+from aurora_lab.emulator.controlplane.store import Document, Kind
 
 S = TypeVar("S", ClusterSnapshot, InstanceSnapshot)
 
@@ -169,7 +169,7 @@ def delete_snapshot_document(region: RegionState, kind: SnapshotKind[S], snapsho
         region.store.delete(TAGS, kind.arn(snapshot))
 
 
-def format_snapshot(region: RegionState, kind: SnapshotKind[S], snapshot: S) -> dict[str, Any]:
+def format_snapshot(region: RegionState, kind: SnapshotKind[S], snapshot: S) -> Document:
     return {**public_fields(snapshot), "TagList": list_tags(region, kind.arn(snapshot))}
 
 
@@ -235,7 +235,7 @@ def _has_snapshot_type(snapshot: S, snapshot_type: str) -> bool:
     return snapshot["SnapshotType"] == snapshot_type
 
 
-def format_snapshot_attributes(kind: SnapshotKind[S], snapshot: S) -> dict[str, Any]:
+def format_snapshot_attributes(kind: SnapshotKind[S], snapshot: S) -> Document:
     shared = {"AttributeName": "restore", "AttributeValues": list(snapshot["_lab"]["shared_with"])}
     result = {f"{kind.api_prefix}Identifier": kind.name(snapshot), f"{kind.api_prefix}Attributes": [shared]}
     return {f"{kind.api_prefix}AttributesResult": result}
@@ -249,7 +249,7 @@ def modify_snapshot_sharing(
     *,
     to_add: Sequence[str] | None,
     to_remove: Sequence[str] | None,
-) -> dict[str, Any]:
+) -> Document:
     """Change the accounts that a manual snapshot is shared with (FACTS 11.6). The lab has no other accounts."""
     if attribute != "restore":
         raise invalid_parameter_value(f"Invalid attribute name {attribute}: it must be restore.")

@@ -157,7 +157,7 @@ class TaggingProvider(Actions):
         TagsPerPage: int | None = None,
         ResourceTypeFilters: Sequence[str] = (),
         ResourceARNList: Sequence[str] = (),
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Return the resources that have or had tags, ordered by ARN."""
         paged = PaginationToken or ResourcesPerPage or TagsPerPage
         if ResourceARNList and (TagFilters or ResourceTypeFilters or paged):
@@ -190,28 +190,28 @@ class TaggingProvider(Actions):
             "PaginationToken": str(end) if end < len(resources) else "",
         }
 
-    def get_tag_keys(self) -> dict[str, Any]:
+    def get_tag_keys(self) -> Document:
         return {"TagKeys": sorted({key for _, tags in tagged_resources(self.region, ()) for key in tags})}
 
-    def get_tag_values(self, *, Key: str) -> dict[str, Any]:
+    def get_tag_values(self, *, Key: str) -> Document:
         return {
             "TagValues": sorted({tags[Key] for _, tags in tagged_resources(self.region, ()) if Key in tags})
         }
 
-    def list_required_tags(self) -> dict[str, Any]:
+    def list_required_tags(self) -> Document:
         """Return an empty list. Required tags come from an organization's tag policies, and the lab has none."""
         return {"RequiredTags": []}
 
-    def tag_resources(self, *, ResourceARNList: Sequence[str], Tags: Mapping[str, str]) -> dict[str, Any]:
+    def tag_resources(self, *, ResourceARNList: Sequence[str], Tags: Mapping[str, str]) -> Document:
         """Add or change tags. The response lists the resources for which that failed."""
         return _apply_to_each(ResourceARNList, lambda arn: tag_arn(self.region, arn, dict(Tags)))
 
-    def untag_resources(self, *, ResourceARNList: Sequence[str], TagKeys: Sequence[str]) -> dict[str, Any]:
+    def untag_resources(self, *, ResourceARNList: Sequence[str], TagKeys: Sequence[str]) -> Document:
         """Remove tags. The response lists the resources for which that failed."""
         return _apply_to_each(ResourceARNList, lambda arn: untag_arn(self.region, arn, TagKeys))
 
 
-def _apply_to_each(arns: Sequence[str], change: Callable[[str], None]) -> dict[str, Any]:
+def _apply_to_each(arns: Sequence[str], change: Callable[[str], None]) -> Document:
     failed = {}
     for arn in arns:
         try:

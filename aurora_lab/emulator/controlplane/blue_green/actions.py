@@ -37,6 +37,7 @@ from aurora_lab.emulator.controlplane.state.databases import find_writer
 from aurora_lab.emulator.controlplane.state.deployments import BLUE_GREEN
 from aurora_lab.emulator.controlplane.state.global_databases import find_global_database
 from aurora_lab.emulator.controlplane.state.validation import require_not_replica
+from aurora_lab.emulator.controlplane.store import Document
 
 VALID_TIMEOUT_SECONDS = range(30, 3601)
 """The range of SwitchoverTimeout (FACTS 16.14)."""
@@ -76,7 +77,7 @@ class BlueGreenActions(Actions):
         TargetDBClusterParameterGroupName: str | None = None,
         Tags: Sequence[Tag] | None = None,
         **params: Any,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Start a deployment. Raises SourceClusterNotSupportedFault, and the errors of an upgrade."""
         region = self.region
         CREATE_DEPLOYMENT_RULES.reject_unsupported(params)
@@ -111,7 +112,7 @@ class BlueGreenActions(Actions):
 
     def describe_blue_green_deployments(
         self, *, BlueGreenDeploymentIdentifier: str | None = None, Filters: Filters | None = None, **_: Any
-    ) -> dict[str, Any]:
+    ) -> Document:
         region = self.region
         if BlueGreenDeploymentIdentifier:
             deployments = [get_deployment(region, BlueGreenDeploymentIdentifier)]
@@ -131,7 +132,7 @@ class BlueGreenActions(Actions):
 
     def switchover_blue_green_deployment(
         self, *, BlueGreenDeploymentIdentifier: str, SwitchoverTimeout: int = DEFAULT_TIMEOUT_SECONDS
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Switch over to the green cluster. Raises InvalidBlueGreenDeploymentStateFault."""
         if SwitchoverTimeout not in VALID_TIMEOUT_SECONDS:
             raise invalid_parameter_value(
@@ -145,7 +146,7 @@ class BlueGreenActions(Actions):
 
     def delete_blue_green_deployment(
         self, *, BlueGreenDeploymentIdentifier: str, DeleteTarget: bool = False
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Delete a deployment, optionally with its green cluster. Raises InvalidBlueGreenDeploymentStateFault."""
         region = self.region
         with region.store.transaction():

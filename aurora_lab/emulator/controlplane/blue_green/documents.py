@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE, Cluster, find_cluster
 from aurora_lab.emulator.controlplane.simple_resources.tags import list_tags
 from aurora_lab.emulator.controlplane.state.common import public_fields, require_document
@@ -41,7 +39,7 @@ def build_deployment(region: RegionState, name: str, blue: Cluster, green_spec: 
     }
 
 
-def format_deployment(region: RegionState, deployment: Deployment) -> dict[str, Any]:
+def format_deployment(region: RegionState, deployment: Deployment) -> Document:
     """Return a deployment in the API's format, with the current ARNs of its members."""
     private = deployment["_lab"]
     clusters = {item["DbClusterResourceId"]: item["DBClusterArn"] for item in region.store.all(CLUSTER)}

@@ -74,7 +74,7 @@ from aurora_lab.emulator.controlplane.simple_resources.engines import resolve_en
 from aurora_lab.emulator.controlplane.simple_resources.placement import resolve_placement
 from aurora_lab.emulator.controlplane.simple_resources.subnets import DEFAULT_SUBNET_GROUP, subnet_group_name
 from aurora_lab.emulator.controlplane.simple_resources.tags import store_initial_tags
-from aurora_lab.emulator.controlplane.state.common import QUOTAS
+from aurora_lab.emulator.controlplane.state.common import QUOTAS, Filters
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.databases import find_writer
 from aurora_lab.emulator.controlplane.state.deployments import require_no_deployment
@@ -111,7 +111,7 @@ CLUSTER_FILTERS: dict[str, Callable[[Cluster], Any]] = {
 class ClusterActions(Actions):
     """The API actions for Aurora DB clusters."""
 
-    def create_db_cluster(self, *, DBClusterIdentifier: str, Engine: str, **params: Any) -> dict[str, Any]:
+    def create_db_cluster(self, *, DBClusterIdentifier: str, Engine: str, **params: Any) -> Document:
         """Create a cluster with a volume and two endpoints, but no instances (FACTS 1.26).
 
         With express configuration, also create its writer.
@@ -136,14 +136,14 @@ class ClusterActions(Actions):
         self,
         *,
         DBClusterIdentifier: str | None = None,
-        Filters: list[dict[str, Any]] | None = None,
+        Filters: Filters | None = None,
         **_: object,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Describe all clusters, or one by identifier or ARN."""
         clusters = describe_databases(self.region, CLUSTER, DBClusterIdentifier, Filters, CLUSTER_FILTERS)
         return {"DBClusters": [format_cluster(self.region, item) for item in clusters]}
 
-    def modify_db_cluster(self, *, DBClusterIdentifier: str, **params: Any) -> dict[str, Any]:
+    def modify_db_cluster(self, *, DBClusterIdentifier: str, **params: Any) -> Document:
         """Modify a cluster at once. Without ApplyImmediately, a new name, version or network stays pending.
 
         See the API reference for `ModifyDBCluster` and `ClusterPendingModifiedValues`.
@@ -213,11 +213,11 @@ class ClusterActions(Actions):
         region.component(PasswordRotator).wake()
         return {"DBCluster": format_cluster(region, cluster)}
 
-    def stop_db_cluster(self, *, DBClusterIdentifier: str) -> dict[str, Any]:
+    def stop_db_cluster(self, *, DBClusterIdentifier: str) -> Document:
         """Stop all instances, and keep the volume (FACTS 1.28)."""
         return self._begin_start_or_stop(DBClusterIdentifier, ("available",), "stopping")
 
-    def start_db_cluster(self, *, DBClusterIdentifier: str) -> dict[str, Any]:
+    def start_db_cluster(self, *, DBClusterIdentifier: str) -> Document:
         """Start a cluster that is stopped, or whose KMS key is enabled again (FACTS 11.17)."""
         return self._begin_start_or_stop(
             DBClusterIdentifier, ("stopped", KEY_INACCESSIBLE_RECOVERABLE), "starting"
@@ -225,7 +225,7 @@ class ClusterActions(Actions):
 
     def _begin_start_or_stop(
         self, identifier: str, allowed_statuses: tuple[str, ...], new_status: str
-    ) -> dict[str, Any]:
+    ) -> Document:
         region = self.region
         with edit_cluster(region, identifier) as cluster:
             require_no_deployment(region, cluster)
@@ -250,7 +250,7 @@ class ClusterActions(Actions):
 
     def failover_db_cluster(
         self, *, DBClusterIdentifier: str, TargetDBInstanceIdentifier: str | None = None
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Promote the named reader, or else the best one by promotion tier (FACTS 7.6, 4.9)."""
         region = self.region
         with region.store.transaction():

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 from operator import itemgetter
-from typing import Any, Final
+from typing import Final
 from uuid import uuid4
 
 from aurora_lab.emulator.controlplane.api.errors import (
@@ -59,7 +59,7 @@ class BacktrackActions(Actions):
         BacktrackTo: datetime,
         Force: bool = False,
         UseEarliestTimeOnPointInTimeUnavailable: bool = False,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Rewind a cluster to a time within its backtrack window. This closes all connections."""
         region = self.region
         with edit_cluster(region, DBClusterIdentifier) as cluster:
@@ -117,7 +117,7 @@ class BacktrackActions(Actions):
         BacktrackIdentifier: str | None = None,
         Filters: Filters | None = None,
         **_: object,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Describe a cluster's backtracks, newest first."""
         cluster = get_cluster(self.region, DBClusterIdentifier)
         records = [

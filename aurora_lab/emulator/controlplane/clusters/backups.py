@@ -134,7 +134,7 @@ def format_automated_backup(region: RegionState, cluster: Cluster) -> Document:
     return {**format_retained_backup(region, build_retained_backup(region, cluster)), "Status": status}
 
 
-def format_retained_backup(region: RegionState, backup: RetainedBackup) -> dict[str, Any]:
+def format_retained_backup(region: RegionState, backup: RetainedBackup) -> Document:
     """Return a deleted cluster's backup as the API's DBClusterAutomatedBackup structure."""
     return {**public_fields(backup), "TagList": list_tags(region, backup["DBClusterAutomatedBackupsArn"])}
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from aurora_lab.emulator.controlplane.api.errors import aws_error, invalid_parameter_combination
 from aurora_lab.emulator.controlplane.clusters.backups import (
     BACKUP_FILTERS,
@@ -33,7 +31,7 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     RetainedBackup,
 )
 from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
-from aurora_lab.emulator.controlplane.state.common import apply_filters, select_by_fields
+from aurora_lab.emulator.controlplane.state.common import Filters, apply_filters, select_by_fields
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.databases import find_restores
 from aurora_lab.emulator.controlplane.state.global_databases import find_global_database
@@ -45,6 +43,7 @@ from aurora_lab.emulator.controlplane.state.validation import (
     require_not_replica,
     validate_final_snapshot_choice,
 )
+from aurora_lab.emulator.controlplane.store import Document
 
 FINAL_SNAPSHOT_STATUSES = frozenset({"available", "failing-over"})
 """Cluster statuses in which a final snapshot can be taken."""
@@ -69,7 +68,7 @@ class ClusterDeletionActions(Actions):
         FinalDBSnapshotIdentifier: str | None = None,
         DeleteAutomatedBackups: bool = True,
         DeleteDBInstances: bool = False,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Delete a cluster. Without DeleteDBInstances, its instances must be deleted or `deleting` (FACTS 11.5)."""
         region = self.region
         snapshot: ClusterSnapshot | None = None
@@ -125,8 +124,8 @@ class ClusterDeletionActions(Actions):
         *,
         DbClusterResourceId: str | None = None,
         DBClusterIdentifier: str | None = None,
-        Filters: list[dict[str, Any]] | None = None,
-    ) -> dict[str, Any]:
+        Filters: Filters | None = None,
+    ) -> Document:
         """Describe the continuous backups of all clusters, including deleted ones."""
         region = self.region
         backups = [format_automated_backup(region, item) for item in region.store.all(CLUSTER)]
@@ -143,7 +142,7 @@ class ClusterDeletionActions(Actions):
             raise _backup_not_found_error(identifier)
         return {"DBClusterAutomatedBackups": apply_filters(backups, Filters, BACKUP_FILTERS)}
 
-    def delete_db_cluster_automated_backup(self, *, DbClusterResourceId: str) -> dict[str, Any]:
+    def delete_db_cluster_automated_backup(self, *, DbClusterResourceId: str) -> Document:
         """Remove a deleted cluster's backup, identified by the cluster's resource id or the backup's ARN."""
         region = self.region
         with region.store.transaction():

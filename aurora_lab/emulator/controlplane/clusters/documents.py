@@ -46,7 +46,7 @@ from aurora_lab.emulator.controlplane.state.identity import random_id
 from aurora_lab.emulator.controlplane.state.kms_keys import default_kms_key_arn
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.validation import cluster_state_error
-from aurora_lab.emulator.controlplane.store import Kind, mutable_copy
+from aurora_lab.emulator.controlplane.store import Document, Kind, mutable_copy
 from aurora_lab.emulator.endpoints import names
 
 IO_OPTIMIZED_COOLDOWN = timedelta(days=30)
@@ -180,7 +180,7 @@ def set_serverless_scaling(document: Cluster, scaling: dict[str, Any]) -> None:
     document["ServerlessV2PlatformVersion"] = DEFAULT_PLATFORM_VERSION
 
 
-def format_cluster(region: RegionState, cluster: Cluster) -> dict[str, Any]:
+def format_cluster(region: RegionState, cluster: Cluster) -> Document:
     """Return a cluster as the API's DBCluster structure."""
     response = public_fields(cluster) | {"Status": displayed_status(region, cluster)}
     instances = cluster_members(region.store, cluster["DBClusterIdentifier"])

@@ -29,6 +29,7 @@ from aurora_lab.emulator.controlplane.simple_resources.tags import store_initial
 from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
 from aurora_lab.emulator.controlplane.state.common import (
     QUOTAS,
+    Filters,
     apply_filters,
     public_fields,
     require_resource,
@@ -38,6 +39,7 @@ from aurora_lab.emulator.controlplane.state.global_databases import secondary_st
 from aurora_lab.emulator.controlplane.state.identity import random_id
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
+from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.endpoints import names
 
 CUSTOM_ENDPOINT_TYPES = ("READER", "WRITER", "ANY")
@@ -63,7 +65,7 @@ class ClusterEndpointActions(Actions):
         StaticMembers: list[str] | None = None,
         ExcludedMembers: list[str] | None = None,
         Tags: Sequence[Tag] | None = None,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Create a custom endpoint with either a static member list or an exclusion list."""
         region = self.region
         identifier = normalize_identifier(DBClusterEndpointIdentifier, "DBClusterEndpointIdentifier")
@@ -106,9 +108,9 @@ class ClusterEndpointActions(Actions):
         *,
         DBClusterIdentifier: str | None = None,
         DBClusterEndpointIdentifier: str | None = None,
-        Filters: list[dict[str, Any]] | None = None,
+        Filters: Filters | None = None,
         **_: object,
-    ) -> dict[str, Any]:
+    ) -> Document:
         region = self.region
         clusters = (
             [get_cluster(region, DBClusterIdentifier)] if DBClusterIdentifier else region.store.all(CLUSTER)
@@ -134,7 +136,7 @@ class ClusterEndpointActions(Actions):
         EndpointType: str | None = None,
         StaticMembers: list[str] | None = None,
         ExcludedMembers: list[str] | None = None,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Change an endpoint's type or members. Open connections aren't affected (FACTS 3.15)."""
         region = self.region
         with region.store.transaction():
@@ -149,7 +151,7 @@ class ClusterEndpointActions(Actions):
         region.publish_changes()
         return {**public_fields(endpoint), "Status": "modifying"}
 
-    def delete_db_cluster_endpoint(self, *, DBClusterEndpointIdentifier: str) -> dict[str, Any]:
+    def delete_db_cluster_endpoint(self, *, DBClusterEndpointIdentifier: str) -> Document:
         region = self.region
         with region.store.transaction():
             endpoint = _get_custom_endpoint(region, DBClusterEndpointIdentifier)

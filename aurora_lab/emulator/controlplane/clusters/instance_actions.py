@@ -53,7 +53,7 @@ from aurora_lab.emulator.controlplane.simple_resources.engines import (
     require_same_version,
 )
 from aurora_lab.emulator.controlplane.simple_resources.tags import store_initial_tags
-from aurora_lab.emulator.controlplane.state.common import MAX_READERS, QUOTAS
+from aurora_lab.emulator.controlplane.state.common import MAX_READERS, QUOTAS, Filters
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.global_databases import (
@@ -68,7 +68,7 @@ from aurora_lab.emulator.controlplane.state.validation import (
     normalize_identifier,
     require_aurora_modification,
 )
-from aurora_lab.emulator.controlplane.store import pick_fields
+from aurora_lab.emulator.controlplane.store import Document, pick_fields
 
 STORED_ONLY_PARAMS = (
     "PromotionTier",
@@ -106,7 +106,7 @@ class InstanceActions(Actions):
 
     def create_db_instance(
         self, *, DBInstanceIdentifier: str, DBInstanceClass: str, Engine: str, **params: Any
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Add an instance to a cluster. The first one becomes the writer, and all others become readers."""
         region = self.region
         identifier = normalize_identifier(DBInstanceIdentifier, "DBInstanceIdentifier")
@@ -161,16 +161,16 @@ class InstanceActions(Actions):
         self,
         *,
         DBInstanceIdentifier: str | None = None,
-        Filters: list[dict[str, Any]] | None = None,
+        Filters: Filters | None = None,
         **_: object,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Describe all instances, or one by identifier or ARN."""
         instances = describe_databases(self.region, INSTANCE, DBInstanceIdentifier, Filters, INSTANCE_FILTERS)
         return {"DBInstances": [format_instance(self.region, item) for item in instances]}
 
     def modify_db_instance(
         self, *, DBInstanceIdentifier: str, ApplyImmediately: bool | None = None, **params: Any
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Modify an instance. Some values apply at once, others with ApplyImmediately or in its maintenance window."""
         region = self.region
         validate_modify_instance(params)
@@ -211,7 +211,7 @@ class InstanceActions(Actions):
         SkipFinalSnapshot: bool = False,
         FinalDBSnapshotIdentifier: str | None = None,
         **_: object,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Delete an instance, and keep the volume. A writer with readers fails over first."""
         # An Aurora instance has no snapshots or backups of its own, so there are none to keep or remove.
         del SkipFinalSnapshot
@@ -240,7 +240,7 @@ class InstanceActions(Actions):
             instance["DBInstanceStatus"] = "deleting"
         return {"DBInstance": format_instance(region, instance)}
 
-    def reboot_db_instance(self, *, DBInstanceIdentifier: str, ForceFailover: bool = False) -> dict[str, Any]:
+    def reboot_db_instance(self, *, DBInstanceIdentifier: str, ForceFailover: bool = False) -> Document:
         """Restart an instance in place, which applies static parameters. Aurora has no ForceFailover (FACTS 7.7)."""
         region = self.region
         if ForceFailover:

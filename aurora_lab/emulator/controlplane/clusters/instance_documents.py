@@ -35,7 +35,7 @@ from aurora_lab.emulator.controlplane.state.common import public_fields
 from aurora_lab.emulator.controlplane.state.identity import random_id
 from aurora_lab.emulator.controlplane.state.outages import zone_outages
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.store import pick_fields
+from aurora_lab.emulator.controlplane.store import Document, pick_fields
 from aurora_lab.emulator.endpoints import names
 
 DEFAULT_CA = "rds-ca-rsa2048-g1"
@@ -163,7 +163,7 @@ def require_unused_instance_identifier(region: RegionState, identifier: str, cur
         raise aws_error("DBInstanceAlreadyExistsFault", "DB instance already exists")
 
 
-def format_instance(region: RegionState, instance: Instance) -> dict[str, Any]:
+def format_instance(region: RegionState, instance: Instance) -> Document:
     """Return an Aurora or RDS instance as the API's DBInstance structure."""
     response = public_fields(instance) | {"DBInstanceStatus": displayed_status(region, instance)}
     if instance["DBInstanceStatus"] == "creating":

@@ -71,7 +71,7 @@ class ClusterRestoreActions(Actions):
 
     def restore_db_cluster_from_snapshot(
         self, *, DBClusterIdentifier: str, SnapshotIdentifier: str, Engine: str, **params: Any
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Create a cluster from a manual or automated snapshot."""
         region = self.region
         RESTORE_FROM_SNAPSHOT.reject_unsupported(without_no_op_values(params))
@@ -105,7 +105,7 @@ class ClusterRestoreActions(Actions):
         RestoreToTime: datetime | str | None = None,
         UseLatestRestorableTime: bool = False,
         **params: Any,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Create a cluster from another cluster's data at a point in time, or as a clone (FACTS 11.2, 11.4, 11.8)."""
         region = self.region
         RESTORE_TO_POINT_IN_TIME.reject_unsupported(without_no_op_values(params))

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error, invalid_parameter_value
 from aurora_lab.emulator.controlplane.clusters.documents import (
@@ -13,6 +12,7 @@ from aurora_lab.emulator.controlplane.clusters.documents import (
 from aurora_lab.emulator.controlplane.schema.shapes import DBClusterRole
 from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL
 from aurora_lab.emulator.controlplane.state.component import Actions
+from aurora_lab.emulator.controlplane.store import Document
 
 MAX_ROLES = 5
 """The quota "IAM roles per DB cluster"."""
@@ -22,7 +22,7 @@ _ROLE_ARN = re.compile(r"arn:aws[a-z-]*:iam::\d{12}:role/\S+")
 class ClusterRoleActions(Actions):
     def add_role_to_db_cluster(
         self, *, DBClusterIdentifier: str, RoleArn: str, FeatureName: str = ""
-    ) -> dict[str, Any]:
+    ) -> Document:
         with edit_cluster(self.region, DBClusterIdentifier) as cluster:
             name = cluster["DBClusterIdentifier"]
             roles = cluster["AssociatedRoles"]
@@ -53,7 +53,7 @@ class ClusterRoleActions(Actions):
 
     def remove_role_from_db_cluster(
         self, *, DBClusterIdentifier: str, RoleArn: str, FeatureName: str = ""
-    ) -> dict[str, Any]:
+    ) -> Document:
         with edit_cluster(self.region, DBClusterIdentifier) as cluster:
             name = cluster["DBClusterIdentifier"]
             roles = cluster["AssociatedRoles"]

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_value, region_down_error
 from aurora_lab.emulator.controlplane.clusters.documents import get_cluster, require_cluster_available
@@ -32,6 +31,7 @@ from aurora_lab.emulator.controlplane.snapshots import (
     store_new_snapshot,
 )
 from aurora_lab.emulator.controlplane.state.arns import parse_arn
+from aurora_lab.emulator.controlplane.state.common import Filters
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.databases import find_restores
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
@@ -39,6 +39,7 @@ from aurora_lab.emulator.controlplane.state.kms_keys import require_accessible_k
 from aurora_lab.emulator.controlplane.state.outages import is_region_down
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.validation import normalize_identifier, require_volume
+from aurora_lab.emulator.controlplane.store import Document
 
 
 class ClusterSnapshotActions(Actions):
@@ -46,7 +47,7 @@ class ClusterSnapshotActions(Actions):
 
     def create_db_cluster_snapshot(
         self, *, DBClusterSnapshotIdentifier: str, DBClusterIdentifier: str, Tags: Sequence[Tag] | None = None
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Start a snapshot that contains every commit before this call."""
         region = self.region
         identifier = normalize_identifier(DBClusterSnapshotIdentifier, "DBClusterSnapshotIdentifier")
@@ -64,11 +65,11 @@ class ClusterSnapshotActions(Actions):
         DBClusterIdentifier: str | None = None,
         DBClusterSnapshotIdentifier: str | None = None,
         SnapshotType: str | None = None,
-        Filters: list[dict[str, Any]] | None = None,
+        Filters: Filters | None = None,
         DbClusterResourceId: str | None = None,
         IncludeShared: bool = False,
         IncludePublic: bool = False,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Describe all snapshots, those of one cluster, or a single one."""
         del IncludeShared, IncludePublic  # They add other accounts' snapshots, and the lab has one account.
         region = self.region
@@ -96,7 +97,7 @@ class ClusterSnapshotActions(Actions):
         Tags: Sequence[Tag] | None = None,
         PreSignedUrl: str | None = None,
         SourceRegion: str | None = None,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Copy a manual or automated snapshot, optionally with another KMS key (FACTS 11.13).
 
         The source may be the ARN of a snapshot in another Region.
@@ -132,7 +133,7 @@ class ClusterSnapshotActions(Actions):
         region.component(ClusterSnapshotController).wake()
         return {"DBClusterSnapshot": format_snapshot(region, CLUSTER_SNAPSHOT_KIND, copy)}
 
-    def delete_db_cluster_snapshot(self, *, DBClusterSnapshotIdentifier: str) -> dict[str, Any]:
+    def delete_db_cluster_snapshot(self, *, DBClusterSnapshotIdentifier: str) -> Document:
         """Delete a manual snapshot, or cancel an unfinished copy. Clusters restored from it aren't affected."""
         region = self.region
         arn = get_cluster_snapshot(region, DBClusterSnapshotIdentifier)["DBClusterSnapshotArn"]
@@ -156,7 +157,7 @@ class ClusterSnapshotActions(Actions):
         region.publish_changes()
         return {"DBClusterSnapshot": response}
 
-    def describe_db_cluster_snapshot_attributes(self, *, DBClusterSnapshotIdentifier: str) -> dict[str, Any]:
+    def describe_db_cluster_snapshot_attributes(self, *, DBClusterSnapshotIdentifier: str) -> Document:
         return format_snapshot_attributes(
             CLUSTER_SNAPSHOT_KIND, get_cluster_snapshot(self.region, DBClusterSnapshotIdentifier)
         )
@@ -168,7 +169,7 @@ class ClusterSnapshotActions(Actions):
         AttributeName: str,
         ValuesToAdd: list[str] | None = None,
         ValuesToRemove: list[str] | None = None,
-    ) -> dict[str, Any]:
+    ) -> Document:
         return modify_snapshot_sharing(
             self.region,
             CLUSTER_SNAPSHOT_KIND,

@@ -35,7 +35,7 @@ from aurora_lab.emulator.controlplane.schema.shapes import Tag
 from aurora_lab.emulator.controlplane.simple_resources.engines import resolve_engine_version
 from aurora_lab.emulator.controlplane.simple_resources.tags import normalize_tags
 from aurora_lab.emulator.controlplane.state.arns import parse_arn
-from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL, apply_filters
+from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL, Filters, apply_filters
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.global_databases import (
     GLOBAL_DATABASE,
@@ -52,7 +52,7 @@ from aurora_lab.emulator.controlplane.state.validation import (
     unsupported_error,
     validate_lifecycle_support,
 )
-from aurora_lab.emulator.controlplane.store import pick_fields
+from aurora_lab.emulator.controlplane.store import Document, pick_fields
 from aurora_lab.emulator.endpoints import names
 
 SOURCE_CLUSTER_FIELDS = {
@@ -82,7 +82,7 @@ class GlobalClusterActions(Actions):
         EngineLifecycleSupport: str | None = None,
         DatabaseName: str | None = None,
         StorageEncrypted: bool | None = None,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Create a global database, either empty or from a cluster in this Region."""
         region = self.region
         identifier = normalize_identifier(GlobalClusterIdentifier, "GlobalClusterIdentifier")
@@ -116,8 +116,8 @@ class GlobalClusterActions(Actions):
         return global_cluster_response(region, identifier)
 
     def describe_global_clusters(
-        self, *, GlobalClusterIdentifier: str | None = None, Filters: list[dict[str, Any]] | None = None
-    ) -> dict[str, Any]:
+        self, *, GlobalClusterIdentifier: str | None = None, Filters: Filters | None = None
+    ) -> Document:
         """Describe all global databases, or one by identifier. Every Region gives the same answer."""
         region = self.region
         if GlobalClusterIdentifier is not None:
@@ -140,7 +140,7 @@ class GlobalClusterActions(Actions):
         DeletionProtection: bool | None = None,
         EngineVersion: str | None = None,
         AllowMajorVersionUpgrade: bool = False,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Rename a global database and its writer endpoint, or set its deletion protection."""
         del AllowMajorVersionUpgrade  # The emulator doesn't upgrade global databases.
         region = self.region
@@ -163,7 +163,7 @@ class GlobalClusterActions(Actions):
         propagate_global_change(region, global_database)
         return global_cluster_response(region, new_name)
 
-    def delete_global_cluster(self, *, GlobalClusterIdentifier: str) -> dict[str, Any]:
+    def delete_global_cluster(self, *, GlobalClusterIdentifier: str) -> Document:
         region = self.region
         first_region = region.regions.first
         global_database = get_global_database(region, GlobalClusterIdentifier)
@@ -183,7 +183,7 @@ class GlobalClusterActions(Actions):
         return {"GlobalCluster": {**response, "Status": "deleting"}}
 
 
-def _member_arns(response: dict[str, Any]) -> list[str]:
+def _member_arns(response: Document) -> list[str]:
     return [item["DBClusterArn"] for item in response["GlobalClusterMembers"]]
 
 
@@ -278,7 +278,7 @@ class GlobalAwareClusterActions(ClusterActions):
         Engine: str,
         GlobalClusterIdentifier: str | None = None,
         **params: Any,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Create a cluster. If it joins a global database, it inherits settings from the primary."""
         region = self.region
         create_cluster = super().create_db_cluster

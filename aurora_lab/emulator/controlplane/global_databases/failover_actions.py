@@ -5,8 +5,6 @@ They only store the request. The clusters' controllers carry it out (see `steps.
 
 from __future__ import annotations
 
-from typing import Any
-
 from aurora_lab.emulator.controlplane.api.errors import aws_error, invalid_parameter_combination
 from aurora_lab.emulator.controlplane.clusters.documents import (
     load_cluster_instances,
@@ -30,12 +28,13 @@ from aurora_lab.emulator.controlplane.state.global_databases import (
 )
 from aurora_lab.emulator.controlplane.state.outages import is_region_down
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
+from aurora_lab.emulator.controlplane.store import Document
 
 
 class GlobalFailoverActions(Actions):
     def switchover_global_cluster(
         self, *, GlobalClusterIdentifier: str, TargetDbClusterIdentifier: str
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Make a secondary cluster the primary, without data loss (FACTS 9.6)."""
         return self._begin_primary_change(
             GlobalClusterIdentifier, TargetDbClusterIdentifier, allow_data_loss=False
@@ -48,7 +47,7 @@ class GlobalFailoverActions(Actions):
         TargetDbClusterIdentifier: str,
         AllowDataLoss: bool | None = None,
         Switchover: bool | None = None,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """With AllowDataLoss, promote the target with the data that it has. Otherwise, switch over (FACTS 9.7)."""
         if AllowDataLoss is not None and Switchover is not None:
             raise invalid_parameter_combination("AllowDataLoss and Switchover cannot be specified together.")
@@ -58,7 +57,7 @@ class GlobalFailoverActions(Actions):
 
     def remove_from_global_cluster(
         self, *, GlobalClusterIdentifier: str, DbClusterIdentifier: str
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Detach a cluster. A secondary cluster becomes independent, and accepts writes (FACTS 9.9)."""
         region = self.region
         global_database = get_global_database(region, GlobalClusterIdentifier)
@@ -94,7 +93,7 @@ class GlobalFailoverActions(Actions):
         member_region.wake_cluster(cluster["DBClusterIdentifier"])
         return global_cluster_response(region, global_database["GlobalClusterIdentifier"])
 
-    def _begin_primary_change(self, identifier: str, target: str, *, allow_data_loss: bool) -> dict[str, Any]:
+    def _begin_primary_change(self, identifier: str, target: str, *, allow_data_loss: bool) -> Document:
         region = self.region
         global_database = get_global_database(region, identifier)
         require_global_available(global_database)

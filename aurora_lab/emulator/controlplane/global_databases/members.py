@@ -188,7 +188,7 @@ def get_member_to_remove(
     return get_member_by_arn(region, global_database, identifier)
 
 
-def format_global_database(region: RegionState, global_database: GlobalDatabase) -> dict[str, Any]:
+def format_global_database(region: RegionState, global_database: GlobalDatabase) -> Document:
     """Return a global database as the API's GlobalCluster structure."""
     response = public_fields(global_database)
     clusters = member_clusters(region, global_database)

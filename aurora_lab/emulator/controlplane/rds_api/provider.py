@@ -47,6 +47,7 @@ from aurora_lab.emulator.controlplane.simple_resources.subnets import SubnetGrou
 from aurora_lab.emulator.controlplane.simple_resources.tags import TagActions
 from aurora_lab.emulator.controlplane.state.arns import parse_arn
 from aurora_lab.emulator.controlplane.state.component import Actions, Component
+from aurora_lab.emulator.controlplane.store import Document
 
 STANDALONE_ACTION_CLASSES: Final = (
     GlobalAwareClusterActions,
@@ -77,7 +78,7 @@ STANDALONE_ACTION_CLASSES: Final = (
 class SharedActions(Actions):
     """The actions that Aurora and RDS for PostgreSQL share. Each delegates to the product that owns the resource."""
 
-    def create_db_cluster(self, *, ReplicationSourceIdentifier: str = "", **params: Any) -> dict[str, Any]:
+    def create_db_cluster(self, *, ReplicationSourceIdentifier: str = "", **params: Any) -> Document:
         """Create an Aurora cluster, which may be a read replica of an RDS instance."""
         if ReplicationSourceIdentifier:
             return ReplicaClusterActions(self.region).create_db_cluster(
@@ -85,13 +86,13 @@ class SharedActions(Actions):
             )
         return GlobalAwareClusterActions(self.region).create_db_cluster(**params)
 
-    def create_db_instance(self, *, Engine: str, **params: Any) -> dict[str, Any]:
+    def create_db_instance(self, *, Engine: str, **params: Any) -> Document:
         """Create an RDS instance with its own storage, or an instance of an Aurora cluster."""
         if Engine == RDS_POSTGRES:
             return RdsInstanceActions(self.region).create_db_instance(**params)
         return InstanceActions(self.region).create_db_instance(Engine=Engine, **params)
 
-    def describe_db_instances(self, **params: Any) -> dict[str, Any]:
+    def describe_db_instances(self, **params: Any) -> Document:
         """Describe instances.
 
         A call from an AWS waiter is also held open (a long poll) while a requested instance is being backed up or its
@@ -117,17 +118,17 @@ class SharedActions(Actions):
             ]
         }
 
-    def modify_db_instance(self, *, DBInstanceIdentifier: str, **params: Any) -> dict[str, Any]:
+    def modify_db_instance(self, *, DBInstanceIdentifier: str, **params: Any) -> Document:
         return self._actions_for(DBInstanceIdentifier).modify_db_instance(
             DBInstanceIdentifier=DBInstanceIdentifier, **params
         )
 
-    def delete_db_instance(self, *, DBInstanceIdentifier: str, **params: Any) -> dict[str, Any]:
+    def delete_db_instance(self, *, DBInstanceIdentifier: str, **params: Any) -> Document:
         return self._actions_for(DBInstanceIdentifier).delete_db_instance(
             DBInstanceIdentifier=DBInstanceIdentifier, **params
         )
 
-    def reboot_db_instance(self, *, DBInstanceIdentifier: str, ForceFailover: bool = False) -> dict[str, Any]:
+    def reboot_db_instance(self, *, DBInstanceIdentifier: str, ForceFailover: bool = False) -> Document:
         return self._actions_for(DBInstanceIdentifier).reboot_db_instance(
             DBInstanceIdentifier=DBInstanceIdentifier, ForceFailover=ForceFailover
         )
@@ -136,11 +137,11 @@ class SharedActions(Actions):
         is_rds = is_rds_instance(get_instance(self.region, identifier))
         return RdsInstanceActions(self.region) if is_rds else InstanceActions(self.region)
 
-    def describe_orderable_db_instance_options(self, *, Engine: str, **params: Any) -> dict[str, Any]:
+    def describe_orderable_db_instance_options(self, *, Engine: str, **params: Any) -> Document:
         actions_class = RdsOrderableActions if Engine == RDS_POSTGRES else OrderableOptionActions
         return actions_class(self.region).describe_orderable_db_instance_options(Engine=Engine, **params)
 
-    def restore_db_cluster_from_snapshot(self, *, SnapshotIdentifier: str, **params: Any) -> dict[str, Any]:
+    def restore_db_cluster_from_snapshot(self, *, SnapshotIdentifier: str, **params: Any) -> Document:
         """Restore from a cluster snapshot or, by its ARN, from a DB snapshot (API `SnapshotIdentifier`)."""
         arn = parse_arn(SnapshotIdentifier)
         actions_class = (

@@ -55,6 +55,7 @@ from aurora_lab.emulator.controlplane.state.validation import (
     unsupported_error,
     validate_final_snapshot_choice,
 )
+from aurora_lab.emulator.controlplane.store import Document
 
 DELETABLE_STATUSES = (
     "available",
@@ -70,7 +71,7 @@ DELETABLE_STATUSES = (
 class RdsInstanceActions(RdsInstanceModifyActions):
     def create_db_instance(
         self, *, DBInstanceIdentifier: str, DBInstanceClass: str, **params: Any
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Create an instance with its own storage and, with MultiAZ, a standby (FACTS 4.1, 4.6)."""
         region = self.region
         params["DBInstanceClass"] = DBInstanceClass
@@ -85,7 +86,7 @@ class RdsInstanceActions(RdsInstanceModifyActions):
 
     def create_db_instance_read_replica(
         self, *, DBInstanceIdentifier: str, SourceDBInstanceIdentifier: str | None = None, **params: Any
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Create an asynchronous, readable copy of an instance (FACTS 4.5)."""
         region = self.region
         request_rules.CREATE_REPLICA_RULES.reject_unsupported(params)
@@ -133,7 +134,7 @@ class RdsInstanceActions(RdsInstanceModifyActions):
         BackupRetentionPeriod: int = 1,
         PreferredBackupWindow: str | None = None,
         **params: Any,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Promote a read replica to a standalone instance, with the data that it has received so far."""
         region = self.region
         request_rules.PROMOTE_RULES.reject_unsupported(params)
@@ -161,7 +162,7 @@ class RdsInstanceActions(RdsInstanceModifyActions):
         SkipFinalSnapshot: bool = False,
         FinalDBSnapshotIdentifier: str | None = None,
         **_ignored: object,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Delete an instance, optionally after a final snapshot. Its read replicas are promoted."""
         region = self.region
 
@@ -187,7 +188,7 @@ class RdsInstanceActions(RdsInstanceModifyActions):
 
         return update_rds_instance(region, DBInstanceIdentifier, delete)
 
-    def reboot_db_instance(self, *, DBInstanceIdentifier: str, ForceFailover: bool = False) -> dict[str, Any]:
+    def reboot_db_instance(self, *, DBInstanceIdentifier: str, ForceFailover: bool = False) -> Document:
         """Restart in place or, with ForceFailover, by a failover to the standby (Multi-AZ only)."""
         region = self.region
 
@@ -212,7 +213,7 @@ class RdsInstanceActions(RdsInstanceModifyActions):
 
     def stop_db_instance(
         self, *, DBInstanceIdentifier: str, DBSnapshotIdentifier: str | None = None, **params: Any
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Stop an instance, optionally after a snapshot, and keep its storage.
 
         Read replicas and their sources can't be stopped.
@@ -235,7 +236,7 @@ class RdsInstanceActions(RdsInstanceModifyActions):
 
         return update_rds_instance(region, DBInstanceIdentifier, stop)
 
-    def start_db_instance(self, *, DBInstanceIdentifier: str, **params: Any) -> dict[str, Any]:
+    def start_db_instance(self, *, DBInstanceIdentifier: str, **params: Any) -> Document:
         request_rules.START_RULES.reject_unsupported(params)
 
         def start(instance: Instance) -> None:

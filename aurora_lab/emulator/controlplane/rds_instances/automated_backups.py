@@ -67,7 +67,7 @@ class AutomatedBackupActions(Actions):
 def _format_automated_backup(region: RegionState, instance: Instance) -> Document:
     instance_fields = add_derived_instance_fields(region, instance)
     window = instance_restore_window(region, instance)
-    response: dict[str, Any] = pick_fields(instance_fields, BACKUP_FIELDS)
+    response: Document = pick_fields(instance_fields, BACKUP_FIELDS)
     response |= {
         "DBInstanceAutomatedBackupsArn": region.arn(
             "auto-backup", f"ab-{instance['DbiResourceId'].lower().removeprefix('db-')}"

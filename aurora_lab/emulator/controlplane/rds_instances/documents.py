@@ -44,7 +44,7 @@ from aurora_lab.emulator.controlplane.state.common import public_fields
 from aurora_lab.emulator.controlplane.state.identity import random_id
 from aurora_lab.emulator.controlplane.state.kms_keys import default_kms_key_arn
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.store import Store, pick_fields
+from aurora_lab.emulator.controlplane.store import Document, Store, pick_fields
 
 SOURCE_FIELDS = (
     "MasterUsername",
@@ -144,11 +144,11 @@ def build_rds_instance(
     return document
 
 
-def format_rds_instance(region: RegionState, instance: Instance) -> dict[str, Any]:
+def format_rds_instance(region: RegionState, instance: Instance) -> Document:
     return add_derived_instance_fields(region, format_instance(region, instance))
 
 
-def add_derived_instance_fields(region: RegionState, response: Any) -> dict[str, Any]:
+def add_derived_instance_fields(region: RegionState, response: Any) -> Document:
     """Add the derived status, the restorable time and the subnet group to an instance's API response.
 
     Also fill in defaults for fields that older releases did not store.

@@ -33,14 +33,14 @@ from aurora_lab.emulator.controlplane.state.common import AURORA_POSTGRESQL
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
-from aurora_lab.emulator.controlplane.store import pick_fields
+from aurora_lab.emulator.controlplane.store import Document, pick_fields
 from aurora_lab.emulator.dataplane.images import copy_image
 
 
 class MigrationActions(Actions):
     def restore_db_cluster_from_snapshot(
         self, *, DBClusterIdentifier: str, SnapshotIdentifier: str, Engine: str, **params: Any
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Create a cluster with the data of an RDS DB instance."""
         region = self.region
         RESTORE_FROM_SNAPSHOT.reject_unsupported(without_no_op_values(params))

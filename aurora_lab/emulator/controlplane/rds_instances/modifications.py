@@ -64,7 +64,7 @@ from aurora_lab.emulator.controlplane.state.validation import (
     require_modification,
     unsupported_error,
 )
-from aurora_lab.emulator.controlplane.store import pick_fields
+from aurora_lab.emulator.controlplane.store import Document, pick_fields
 
 IMMEDIATE_PARAMS = (
     "AutoMinorVersionUpgrade",
@@ -82,7 +82,7 @@ DEFERRED_PARAMS = ("DBInstanceClass", "MultiAZ")
 class RdsInstanceModifyActions(Actions):
     def modify_db_instance(
         self, *, DBInstanceIdentifier: str, ApplyImmediately: bool = False, **params: Any
-    ) -> dict[str, Any]:
+    ) -> Document:
         region = self.region
         MODIFY_RULES.reject_unsupported(params)
         resolve_kms_key_param(region, params, INSIGHTS_KEY_PARAM)

@@ -60,9 +60,7 @@ def store_new_rds_instance(
     return {"DBInstance": format_rds_instance(region, instance)}
 
 
-def update_rds_instance(
-    region: RegionState, identifier: str, mutate: Callable[[Instance], None]
-) -> dict[str, Any]:
+def update_rds_instance(region: RegionState, identifier: str, mutate: Callable[[Instance], None]) -> Document:
     """Apply `mutate` to an instance in a transaction, wake its controller, and return the API response.
 
     `mutate` may change the identifier.

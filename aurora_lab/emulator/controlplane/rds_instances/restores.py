@@ -41,12 +41,13 @@ from aurora_lab.emulator.controlplane.state.kms_keys import require_accessible_k
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.resource_engine import copied_version
 from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
+from aurora_lab.emulator.controlplane.store import Document
 
 
 class RdsRestoreActions(Actions):
     def restore_db_instance_from_db_snapshot(
         self, *, DBInstanceIdentifier: str, DBSnapshotIdentifier: str | None = None, **params: Any
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Create an instance with the snapshot's databases, master user and password."""
         region = self.region
         SNAPSHOT_RESTORE_RULES.reject_unsupported(params)
@@ -76,7 +77,7 @@ class RdsRestoreActions(Actions):
         RestoreTime: datetime | str | None = None,
         UseLatestRestorableTime: bool | None = None,
         **params: Any,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Create an instance with the data that the source had at a point in time."""
         region = self.region
         POINT_IN_TIME_RESTORE_RULES.reject_unsupported(params)

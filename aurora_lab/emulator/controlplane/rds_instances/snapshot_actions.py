@@ -36,12 +36,14 @@ from aurora_lab.emulator.controlplane.snapshots import (
     require_snapshot_status,
     store_new_snapshot,
 )
+from aurora_lab.emulator.controlplane.state.common import Filters
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.databases import find_restores
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.kms_keys import require_accessible_key, resolve_kms_key_param
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
+from aurora_lab.emulator.controlplane.store import Document
 
 MAX_NAME_LENGTH = 255
 
@@ -51,7 +53,7 @@ class RdsSnapshotActions(Actions):
 
     def create_db_snapshot(
         self, *, DBSnapshotIdentifier: str, DBInstanceIdentifier: str, Tags: Sequence[Tag] | None = None
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Start a snapshot that contains every transaction committed before the call."""
         region = self.region
         identifier = normalize_identifier(DBSnapshotIdentifier, "DBSnapshotIdentifier", MAX_NAME_LENGTH)
@@ -74,10 +76,10 @@ class RdsSnapshotActions(Actions):
         DBInstanceIdentifier: str | None = None,
         DBSnapshotIdentifier: str | None = None,
         SnapshotType: str | None = None,
-        Filters: list[dict[str, Any]] | None = None,
+        Filters: Filters | None = None,
         DbiResourceId: str | None = None,
         **_: object,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """List all snapshots, those of an instance, or a single one. No other account shares snapshots here."""
         region = self.region
         snapshots = describe_snapshots(
@@ -101,7 +103,7 @@ class RdsSnapshotActions(Actions):
         CopyTags: bool = False,
         Tags: Sequence[Tag] | None = None,
         **params: Any,
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Copy a snapshot, optionally encrypting it with another KMS key."""
         region = self.region
         COPY_SNAPSHOT_RULES.reject_unsupported(params)
@@ -141,7 +143,7 @@ class RdsSnapshotActions(Actions):
         region.component(RdsSnapshotController).wake()
         return {"DBSnapshot": format_db_snapshot(region, copy)}
 
-    def delete_db_snapshot(self, *, DBSnapshotIdentifier: str) -> dict[str, Any]:
+    def delete_db_snapshot(self, *, DBSnapshotIdentifier: str) -> Document:
         """Delete a snapshot, or cancel a copy in progress. Instances restored from it are not affected."""
         region = self.region
         with region.store.transaction():
@@ -167,7 +169,7 @@ class RdsSnapshotActions(Actions):
         region.publish_changes()
         return {"DBSnapshot": response}
 
-    def describe_db_snapshot_attributes(self, *, DBSnapshotIdentifier: str) -> dict[str, Any]:
+    def describe_db_snapshot_attributes(self, *, DBSnapshotIdentifier: str) -> Document:
         return format_snapshot_attributes(
             INSTANCE_SNAPSHOT_KIND, get_db_snapshot(self.region, DBSnapshotIdentifier)
         )
@@ -179,7 +181,7 @@ class RdsSnapshotActions(Actions):
         AttributeName: str,
         ValuesToAdd: list[str] | None = None,
         ValuesToRemove: list[str] | None = None,
-    ) -> dict[str, Any]:
+    ) -> Document:
         return modify_snapshot_sharing(
             self.region,
             INSTANCE_SNAPSHOT_KIND,

@@ -10,7 +10,6 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 from time import time
-from typing import Any
 
 from aurora_lab.common.home_layout import list_resource_folders
 from aurora_lab.emulator.controlplane.clusters.backups import is_automated_snapshot_due
@@ -45,7 +44,7 @@ from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.databases import find_restores
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.store import pick_fields
+from aurora_lab.emulator.controlplane.store import Document, pick_fields
 from aurora_lab.emulator.dataplane.images import BackupError, ImageManifest, copy_image, create_image
 from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
 from aurora_lab.emulator.dataplane.types import ClusterError
@@ -116,7 +115,7 @@ def build_db_snapshot(
     return snapshot
 
 
-def format_db_snapshot(region: RegionState, snapshot: InstanceSnapshot) -> dict[str, Any]:
+def format_db_snapshot(region: RegionState, snapshot: InstanceSnapshot) -> Document:
     response = format_snapshot(region, INSTANCE_SNAPSHOT_KIND, snapshot)
     # Only cluster snapshots may report `copying`. Terraform gives up on a DB snapshot with that status.
     return response | {"Status": "creating"} if snapshot["Status"] == "copying" else response

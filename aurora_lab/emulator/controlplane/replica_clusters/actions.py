@@ -38,6 +38,7 @@ from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.global_databases import allocate_storage_server
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.validation import cluster_state_error, unsupported_error
+from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.dataplane.types import NotReachableError
 from aurora_lab.emulator.runtime.versions import parse_version
 
@@ -49,7 +50,7 @@ EXCLUSIVE_PARAMS = ("GlobalClusterIdentifier", "WithExpressConfiguration", "Enab
 class ReplicaClusterActions(Actions):
     def create_db_cluster(
         self, *, DBClusterIdentifier: str, Engine: str, ReplicationSourceIdentifier: str, **params: Any
-    ) -> dict[str, Any]:
+    ) -> Document:
         """Create a read-only cluster that replicates from an RDS instance. It has no instances yet."""
         region = self.region
         source = _get_source(region, ReplicationSourceIdentifier)
@@ -70,7 +71,7 @@ class ReplicaClusterActions(Actions):
             put_cluster(region, cluster)
         return {"DBCluster": format_cluster(region, cluster)}
 
-    def promote_read_replica_db_cluster(self, *, DBClusterIdentifier: str) -> dict[str, Any]:
+    def promote_read_replica_db_cluster(self, *, DBClusterIdentifier: str) -> Document:
         """End replication, and make the cluster's oldest instance its writer."""
         region = self.region
         with edit_cluster(region, DBClusterIdentifier) as cluster:

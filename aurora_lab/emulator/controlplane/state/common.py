@@ -14,7 +14,7 @@ from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.state.arns import parse_arn, resolve_resource_name
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.validation import normalize_identifier
-from aurora_lab.emulator.controlplane.store import Kind, Store
+from aurora_lab.emulator.controlplane.store import Document, Kind, Store
 
 __all__ = ["invalid_parameter_combination", "invalid_parameter_value"]
 
@@ -64,7 +64,7 @@ MAX_READERS: Final = 15
 """The maximum number of readers per cluster (FACTS 1.1, 6.2)."""
 
 
-def public_fields(document: Mapping[str, Any]) -> dict[str, Any]:
+def public_fields(document: Mapping[str, Any]) -> Document:
     """Return the document without its private `_lab` field."""
     return {key: value for key, value in document.items() if key != "_lab"}
 

@@ -76,7 +76,7 @@ def storage_server_ports(store: Store) -> dict[str, int]:
     return {item["resource"]: int(item["port"]) for item in servers if item is not None}
 
 
-def allocate_storage_server(region: RegionState) -> dict[str, Any]:
+def allocate_storage_server(region: RegionState) -> Document:
     """Return a resource id and a free port for a new storage server. Raises NoFreePortError."""
     return {
         "resource": f"{STORAGE_SERVER_PREFIX}{random_id(16, LOWERCASE_ALNUM)}",
