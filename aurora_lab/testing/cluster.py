@@ -82,9 +82,13 @@ class ProgramCluster:
     def rds(self) -> Any:
         return aws_client(self.home)
 
+    def describe(self) -> dict[str, Any]:
+        """Return the cluster's entry in DescribeDBClusters."""
+        return dict(self.rds.describe_db_clusters(DBClusterIdentifier=self.name)["DBClusters"][0])
+
     @cached_property
     def _description(self) -> dict[str, Any]:
-        return dict(self.rds.describe_db_clusters(DBClusterIdentifier=self.name)["DBClusters"][0])
+        return self.describe()
 
     @property
     def endpoint(self) -> str:

@@ -44,9 +44,8 @@ class EndpointResolver:
         The result isn't cached, because a recreated cluster gets different ports.
         """
         with suppress(RegionError):
-            if (ports := fetch_port_redirects(self.home, REQUEST_TIMEOUT_SECONDS).get(name)) and str(
-                port
-            ) == str(ports[0]):
+            ports = fetch_port_redirects(self.home, REQUEST_TIMEOUT_SECONDS).get(name)
+            if ports and str(port) == str(ports[0]):
                 return ports[1]
         return port
 

@@ -77,7 +77,8 @@ class WriteProbe:
             with suppress(*self._errors), closing(self._open_session()) as session:
                 for _ in session:
                     self.success_times.append(time.time())
-                    self.up_since = self.up_since if self.is_up else self.last_success
+                    if not self.is_up:
+                        self.up_since = self.last_success
                     self.is_up = True
                     if self._stop.wait(self._interval):
                         return

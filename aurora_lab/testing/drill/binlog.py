@@ -203,10 +203,7 @@ class BinlogRecorder(Recorder):
 
     @cached_property
     def _mysqlbinlog_path(self) -> Path:
-        (description,) = self._cluster.rds.describe_db_clusters(DBClusterIdentifier=self._cluster.name)[
-            "DBClusters"
-        ]
-        return ensure_mysql_binaries(description["EngineVersion"]).path("mysqlbinlog")
+        return ensure_mysql_binaries(self._cluster.describe()["EngineVersion"]).path("mysqlbinlog")
 
     def _read_events(self) -> list[RowEvent]:
         """Read any new part of the binlog and return all events so far. May raise RegionError."""

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field
 
+from aurora_lab.common.home import Home
 from aurora_lab.emulator.client import client
 from aurora_lab.testing.cluster import MYSQL, ProgramCluster
 from aurora_lab.testing.drill.recorder import TRANSACTION_WAIT_SECONDS, Recorder
@@ -208,16 +209,22 @@ def _kill_readers(context: IncidentContext) -> Iterator[None]:
 
 def _delay_readers(context: IncidentContext) -> Iterator[None]:
     context.require_readers()
-    home = context.cluster.home
-    original_lag = client.region_status(home)["replica_lag_ms"]
     if context.has_reader_session():
         context.note = (
             "However, it reads from readers, where its latest writes were missing for a while. Where that "
             "matters, read from the writer."
         )
-    try:
-        client.call_lab_api(home, "replica-lag", {"milliseconds": REPLICA_LAG_MS})
+    with replica_lag(context.cluster.home, REPLICA_LAG_MS):
         time.sleep(FAULT_HOLD_SECONDS)
+        yield
+
+
+@contextmanager
+def replica_lag(home: Home, milliseconds: int) -> Iterator[None]:
+    """Set the lag of all readers in the region while the block runs."""
+    original_lag = client.region_status(home)["replica_lag_ms"]
+    try:
+        client.call_lab_api(home, "replica-lag", {"milliseconds": milliseconds})
         yield
     finally:
         client.call_lab_api(home, "replica-lag", {"milliseconds": original_lag})
@@ -225,9 +232,7 @@ def _delay_readers(context: IncidentContext) -> Iterator[None]:
 
 def _upgrade_minor_version(context: IncidentContext) -> Iterator[None]:
     cluster = context.cluster
-    current_version = cluster.rds.describe_db_clusters(DBClusterIdentifier=cluster.name)["DBClusters"][0][
-        "EngineVersion"
-    ]
+    current_version = cluster.describe()["EngineVersion"]
     (version_info,) = cluster.rds.describe_db_engine_versions(
         Engine="aurora-postgresql", EngineVersion=current_version
     )["DBEngineVersions"]
@@ -245,11 +250,11 @@ def _upgrade_minor_version(context: IncidentContext) -> Iterator[None]:
         DBClusterIdentifier=cluster.name, EngineVersion=targets[-1], ApplyImmediately=True
     )
 
-    def is_upgraded() -> bool:
-        description = cluster.rds.describe_db_clusters(DBClusterIdentifier=cluster.name)["DBClusters"][0]
-        return bool(description["EngineVersion"] == targets[-1])
-
-    cluster.wait_for(is_upgraded, f"{cluster.name} has version {targets[-1]}", UPGRADE_TIMEOUT_SECONDS)
+    cluster.wait_for(
+        lambda: cluster.describe()["EngineVersion"] == targets[-1],
+        f"{cluster.name} has version {targets[-1]}",
+        UPGRADE_TIMEOUT_SECONDS,
+    )
     yield
 
 
@@ -257,7 +262,7 @@ def _switch_over_blue_green(context: IncidentContext) -> Iterator[None]:
     """Switch over to a green cluster, and afterwards delete the blue cluster's instances."""
     cluster = context.cluster
     rds = context.cluster.rds
-    source = rds.describe_db_clusters(DBClusterIdentifier=cluster.name)["DBClusters"][0]["DBClusterArn"]
+    source = cluster.describe()["DBClusterArn"]
     try:
         response = rds.create_blue_green_deployment(
             BlueGreenDeploymentName=f"{cluster.name}-green", Source=source

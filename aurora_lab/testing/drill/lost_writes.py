@@ -102,15 +102,13 @@ class ConfirmedKeys:
             for write in confirmed_writes
             for key in _key_spellings(write.key)
         }
-        matches = Counter(
-            (table, name)
-            for table, name, _ in dict.fromkeys(
-                (row.table, name, str(value))
-                for row in rows
-                for name, value in (row.after or row.before).items()
-                if self.is_confirmed(row.table, value)
-            )
+        confirmed_values = dict.fromkeys(
+            (row.table, name, str(value))
+            for row in rows
+            for name, value in (row.after or row.before).items()
+            if self.is_confirmed(row.table, value)
         )
+        matches = Counter((table, name) for table, name, _ in confirmed_values)
         # Another column, such as a quantity, may equal a few of the keys.
         self._columns = dict(column for column, _ in reversed(matches.most_common()))
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from contextlib import ExitStack, closing, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, suppress
 from copy import copy
 from dataclasses import replace
 from itertools import count
@@ -23,7 +23,7 @@ from aurora_lab.testing.connection_env import (
     build_database_url,
     build_program_environment,
 )
-from aurora_lab.testing.drill.incidents import UNSUPPORTED_INCIDENTS, UnsupportedIncidentError
+from aurora_lab.testing.drill.incidents import UNSUPPORTED_INCIDENTS, UnsupportedIncidentError, replica_lag
 from aurora_lab.testing.drill.recorder import Recorder, RefusalCounter
 from aurora_lab.testing.drill.recorder_factory import create_recorder
 from aurora_lab.testing.leasing.lease import Lease
@@ -113,16 +113,9 @@ class LocalLease(Lease):
         with self._outage(downtime):
             self._cluster.inject_fault("instance", self._cluster.writer_and_readers()[0], "kill")
 
-    @contextmanager
-    def lag(self, milliseconds: int) -> Iterator[None]:
+    def lag(self, milliseconds: int) -> AbstractContextManager[None]:
         self._require_supported("lag")
-        home = self._cluster.home
-        original_lag = client.region_status(self._cluster.home)["replica_lag_ms"]
-        client.call_lab_api(home, "replica-lag", {"milliseconds": milliseconds})
-        try:
-            yield
-        finally:
-            client.call_lab_api(home, "replica-lag", {"milliseconds": original_lag})
+        return replica_lag(self._cluster.home, milliseconds)
 
     @contextmanager
     def keep_old_names(self) -> Iterator[None]:

@@ -128,7 +128,7 @@ def test_upgrade_takes_newest_minor_version_and_is_skipped_without_one(cluster: 
         {"EngineVersion": version, "IsMajorVersionUpgrade": version == "18.1"}
         for version in ("17.9", "17.10", "18.1")
     ]
-    cluster.rds.describe_db_clusters.return_value = {"DBClusters": [{"EngineVersion": "17.5"}]}
+    cluster.describe.return_value = {"EngineVersion": "17.5"}
     cluster.rds.describe_db_engine_versions.return_value = {
         "DBEngineVersions": [{"ValidUpgradeTarget": targets}]
     }
