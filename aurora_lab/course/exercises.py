@@ -260,13 +260,18 @@ def load_lesson(path: Path) -> Lesson:
     exercises = {item.id: accept_old_notebooks(item) for item in ordered}
     if len(exercises) != len(ordered):
         raise CheckLoadError(f"{path} defines an exercise twice.")
-    cell_seconds = float(modules[0].get("CELL_SECONDS", 0.0))
-    setup_cell = str(modules[0].get("BEGIN", ""))
-    mysql = bool(modules[0].get("MYSQL"))
-    terraform = bool(modules[0].get("TERRAFORM"))
-    max_scale = float(modules[0].get("MAX_SCALE", math.inf))
-    names = (tuple(modules[0].get(name, ())) for name in ("GIVEN_NAMES", "ASKED_NAMES"))
-    return Lesson(ordered[0].lesson, exercises, setup_cell, cell_seconds, mysql, terraform, max_scale, *names)
+    settings = modules[0]
+    return Lesson(
+        ordered[0].lesson,
+        exercises,
+        setup_cell=str(settings.get("BEGIN", "")),
+        cell_seconds=float(settings.get("CELL_SECONDS", 0.0)),
+        needs_mysql=bool(settings.get("MYSQL")),
+        needs_terraform=bool(settings.get("TERRAFORM")),
+        max_scale=float(settings.get("MAX_SCALE", math.inf)),
+        given_names=tuple(settings.get("GIVEN_NAMES", ())),
+        asked_names=tuple(settings.get("ASKED_NAMES", ())),
+    )
 
 
 class _NoBytecodeLoader(importlib.machinery.SourceFileLoader):

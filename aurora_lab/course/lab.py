@@ -10,7 +10,6 @@ import contextlib
 import functools
 import os
 import re
-import sys
 from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime
 from itertools import pairwise
@@ -32,7 +31,7 @@ from aurora_lab.course.display.cards import (
 )
 from aurora_lab.course.display.error_advice import error_code, is_already_exists_error, may_be_outage
 from aurora_lab.course.display.outage_advice import outage_rows
-from aurora_lab.course.display.output import print_line
+from aurora_lab.course.display.output import ipython_shell, print_line
 from aurora_lab.course.display.retry_advice import build_already_exists_card, retry_rows
 from aurora_lab.course.facts import UnknownFactError, load_facts
 from aurora_lab.course.formats.editions import select_edition_of_file
@@ -187,8 +186,10 @@ class Lab(LabHelpers, MySqlHelpers):
     def hint(self, exercise: str) -> Card:
         """Show the next hint of an exercise. Once all have been shown, show the last one again."""
         metadata = self._exercise_metadata(exercise)
-        title = f"{metadata['id']} {metadata['title']}"
-        rows = [self._next_hint(metadata, self._lesson_record(exercise))]
+        title = f"{exercise} {metadata['title']}"
+        number = self._lesson_record(exercise).advance_hint(exercise, metadata["hints"])
+        hint = self._checker.request(op="hint", exercise=exercise, number=number)["hint"]
+        rows = [(f"Hint {number + 1} of {metadata['hints']}", hint)]
         if self._open_edition(exercise).edition:
             rows.append(("Note", EARLIER_EDITION_NOTICE))
         return Card(Status.INFO, title, tuple(rows))
@@ -297,11 +298,8 @@ class Lab(LabHelpers, MySqlHelpers):
             "In the lab's JupyterLab, the console opens beside this notebook.",
             (("", "Anywhere else, run `aurora-lab console` in a terminal."),),
         )
-        if (shell := _ipython_shell()) is None:
-            return card
         # page_plugins.js reacts to this. Transient data isn't saved, so reopening the notebook opens nothing.
-        shell.display_pub.publish(card.mime_bundle(), transient={"aurora_lab_console": {"page": page}})
-        return DisplayedCard(card.status, card.title, card.rows)
+        return _display_now(card, transient={"aurora_lab_console": {"page": page}})
 
     @_card_instead_of_error
     def bill(self, cluster: str, since: datetime | None = None) -> ClusterBill | Card:
@@ -322,11 +320,7 @@ class Lab(LabHelpers, MySqlHelpers):
         `kind` is instance, az, storage-node, region, network or dns. `action` is kill, pause, cut, destroy, keep or
         undo. A notebook displays the card immediately, even if the call isn't the cell's last line.
         """
-        card: Card = self._inject_fault(kind, name, action, cluster)
-        if (shell := _ipython_shell()) is None:
-            return card
-        shell.display_pub.publish(card.mime_bundle())
-        return DisplayedCard(card.status, card.title, card.rows)
+        return _display_now(self._inject_fault(kind, name, action, cluster))
 
     @_card_instead_of_error
     def _inject_fault(
@@ -354,7 +348,7 @@ class Lab(LabHelpers, MySqlHelpers):
     @_card_instead_of_error
     def resume(self, lesson: str = "") -> Card:
         """After a kernel restart, restore the lesson's definitions up to the current exercise."""
-        return resume_lesson(self._home, lesson, _ipython_shell())
+        return resume_lesson(self._home, lesson, ipython_shell())
 
     @_card_instead_of_error
     def set_up(self, exercise: str, *, delete_clusters: bool = False) -> Card:
@@ -366,7 +360,7 @@ class Lab(LabHelpers, MySqlHelpers):
         self._exercise_metadata(exercise)
         if is_being_graded(self._home):
             return Card(Status.INFO, "The grader does the exercises in order, so there is nothing to set up.")
-        if (shell := _ipython_shell()) is None:
+        if (shell := ipython_shell()) is None:
             raise CourseError(
                 f"`lab.set_up` only works in a notebook. In a terminal, run `aurora-lab {exercise}`."
             )
@@ -445,7 +439,7 @@ class Lab(LabHelpers, MySqlHelpers):
 
     def record_evidence(self, *_: object) -> None:
         """Record the evidence variables after a cell, for checks that run outside the notebook."""
-        for metadata in self._metadata.values():
+        for exercise, metadata in self._metadata.items():
             values = {
                 name: value
                 for name in metadata["variables"]
@@ -453,10 +447,10 @@ class Lab(LabHelpers, MySqlHelpers):
             }
             with contextlib.suppress(InvalidEvidenceError, OSError):
                 evidence = {name: to_json_evidence(value, name) for name, value in values.items()}
-                record = self._lesson_record(metadata["id"])
-                recorded = record.entry(metadata["id"]).get("evidence", {}) if evidence else {}
+                record = self._lesson_record(exercise)
+                recorded = record.entry(exercise).get("evidence", {}) if evidence else {}
                 if any(recorded.get(name) != value for name, value in evidence.items()):
-                    record.record_evidence(metadata["id"], evidence)
+                    record.record_evidence(exercise, evidence)
 
     def _follow_cells(self, shell: Any) -> None:
         """Register what the lab does before and after each cell."""
@@ -532,45 +526,44 @@ class Lab(LabHelpers, MySqlHelpers):
     def _passed_card(
         self, metadata: Mapping[str, Any], record: LessonRecord, verdict: Mapping[str, Any]
     ) -> Card:
+        exercise = metadata["id"]
         rows = [("Seen", verdict["seen"])]
         details: list[tuple[str, str]] = []
-        entry = record.entry(metadata["id"])
+        entry = record.entry(exercise)
         if metadata["why"] and not entry.get("revealed"):
-            predicted = entry.get("prediction")
+            *details, outcome, why = self._reveal_prediction(metadata, record)
+            rows.append(outcome)
             # Who predicted correctly needs no explanation, so it is one click away.
-            collapsed = ("Question", "Why") if predicted == metadata["right"] else ("Question",)
-            for row in self._reveal_prediction(metadata, record):
-                (details if row[0] in collapsed else rows).append(row)
-        rows += self._lesson_progress_rows(metadata["id"].partition(".")[0])
+            (details if entry.get("prediction") == metadata["right"] else rows).append(why)
+        rows.append(("Lesson", self._describe_lesson_progress(exercise.partition(".")[0])))
         return Card(
             Status.PASS,
-            format_passed_title(metadata["id"], metadata["title"]),
+            format_passed_title(exercise, metadata["title"]),
             tuple(rows),
             (("", "More about the prediction"), *details) if details else (),
             passed=True,
         )
 
     def _reveal_prediction(self, metadata: Mapping[str, Any], record: LessonRecord) -> list[tuple[str, str]]:
-        """Return the prediction's rows. A wrong one is kept, in this edition's words, for the end of the path."""
-        predicted = record.entry(metadata["id"]).get("prediction")
-        rows = _prediction_rows(self._open_edition(metadata["id"]), metadata, predicted)
-        if predicted not in (None, metadata["right"]):
-            record.record_surprise(metadata["id"], " ".join(text for label, text in rows if label != "Why"))
-        return rows
+        """Return the rows of the question (if it is known), the outcome and the explanation.
 
-    def _lesson_progress_rows(self, lesson: str) -> list[tuple[str, str]]:
-        """Return card rows that say how much of a lesson is done, and what is next."""
+        A wrong prediction is kept, in this edition's words, for the end of the path.
+        """
+        exercise = metadata["id"]
+        predicted = record.entry(exercise).get("prediction")
+        rows = _prediction_rows(self._open_edition(exercise), metadata, predicted)
+        if predicted not in (None, metadata["right"]):
+            record.record_surprise(exercise, " ".join(text for _, text in rows))
+        return [*rows, ("Why", metadata["why"])]
+
+    def _describe_lesson_progress(self, lesson: str) -> str:
+        """Say how much of a lesson is done, and what is next."""
         progress = ProgressLog(self._home)
         catalog = self._read_learner_catalog()
         matching = (entry for entry in catalog if entry.number == lesson)
         known = tuple(name for name in self._metadata if name.startswith(f"{lesson}."))
         entry = next(matching, None) or CatalogEntry(lesson, "", 0, known, Path())
-        return [
-            (
-                "Lesson",
-                format_lesson_progress(entry, progress.solved_exercises(), catalog, progress.chosen_path()),
-            )
-        ]
+        return format_lesson_progress(entry, progress.solved_exercises(), catalog, progress.chosen_path())
 
     def _read_cells(self, exercise: str) -> list[Any]:
         """Return the cells of the exercise's lesson, as they were handed out."""
@@ -587,65 +580,61 @@ class Lab(LabHelpers, MySqlHelpers):
     def _failed_card(
         self, metadata: Mapping[str, Any], record: LessonRecord, verdict: Mapping[str, Any]
     ) -> Card:
-        failure = self._cell_log.failure_rows(metadata["id"])
+        exercise = metadata["id"]
+        mistake = verdict["name"]
+        is_judged = mistake not in MISTAKES_WITHOUT_RETRY
+        failure = self._cell_log.failure_rows(exercise)
         rows = [*failure]
         # It goes without saying that an answer which stopped has stored no result.
-        if verdict["name"] != "no-answer" or "Your answer" not in dict(failure):
+        if mistake != "no-answer" or not self._cell_log.answer_failure(exercise):
             rows += [("Seen", verdict["seen"]), ("Expected", verdict["expected"])]
-        exercise = metadata["id"]
         entries = record.entries()
+        own = entries.get(exercise, {})
         order = _exercises_in_order(exercise.partition(".")[0], [exercise, *entries])
         index = order.index(exercise)
-        before, after = (
-            [entries.get(name, {}) for name in part] for part in (order[:index], order[index + 1 :])
-        )
+        before = [entries.get(name, {}) for name in order[:index]]
+        after = [entries.get(name, {}) for name in order[index + 1 :]]
         # A check's explanation assumes that the answer ran to its end.
         why = verdict.get("diagnosis" if failure else "explanation")
         blanks = [f"`{name}`" for name in metadata["variables"] if self._namespace().get(name) is ...]
-        if blanks and verdict["name"] == "no-answer" and not failure:
+        if blanks and mistake == "no-answer" and not failure:
             why = f"Replace the `...` in {' and '.join(blanks)} with your answer."
         if why:
             rows.append(("Why", why))
         rows += outage_rows(self._home, verdict.get("databases"), self._cell_log.intended_faults())
-        if (
-            not failure
-            and "passed" in entries.get(exercise, {})
-            and any("passed" in entry for entry in after)
-        ):
+        if not failure and "passed" in own and any("passed" in entry for entry in after):
             rows.append(("Note", LATER_EXERCISE_NOTICE))
         if self._namespace() and self._missing_imports(exercise):
             rows.append(("Note", "This kernel lacks the lesson's definitions. `lab.resume()` restores them."))
-        if verdict["name"] not in MISTAKES_WITHOUT_RETRY:
-            rows += self._retry_rows(exercise, record.entry(exercise).get("tries", 0))
+        if is_judged:
+            rows += self._retry_rows(exercise, own.get("tries", 0))
         # Where creating the cluster is the task, a missing cluster is one of the exercise's own mistakes.
         is_cluster_gone = (
-            verdict["name"] == "no-cluster"
+            mistake == "no-cluster"
             and "no-cluster" not in metadata["mistakes"]
             and any("passed" in entry for entry in before)
         )
         # Offer the hint without showing it, so that learners can think first.
-        if verdict["name"] not in MISTAKES_WITHOUT_RETRY and not is_cluster_gone:
-            all_seen = record.entry(metadata["id"]).get("hints", 0) >= metadata["hints"]
-            no_more_hints = f"You've seen all the hints. {self._solution_instructions(metadata['id'])}"
-            rows.append(("Hint", no_more_hints if all_seen else self._format_hint_offer(metadata["id"])))
+        if is_judged and not is_cluster_gone:
+            all_seen = own.get("hints", 0) >= metadata["hints"]
+            no_more_hints = f"You've seen all the hints. {self._solution_instructions(exercise)}"
+            rows.append(("Hint", no_more_hints if all_seen else self._format_hint_offer(exercise)))
         is_out_of_order = (
             any(entry.keys() & {"passed", "tries"} for entry in after)
             or any("set_up" in entry for entry in before)
             or is_cluster_gone
-            or (verdict["name"] != REGION_GONE and ReplayRecord(self._home).has_solved(exercise))
+            or (mistake != REGION_GONE and ReplayRecord(self._home).has_solved(exercise))
         )
-        if is_out_of_order and self._can_set_up(exercise) and "passed" not in entries.get(exercise, {}):
+        if is_out_of_order and self._can_set_up(exercise) and "passed" not in own:
             offer = f'If other exercises have changed what this one needs, `lab.set_up("{exercise}")` restores it.'
             rows.append(("Out of order?", offer))
-        outcome = (
-            "fails now, but you solved it earlier" if "passed" in record.entry(metadata["id"]) else "not yet"
-        )
-        return Card(Status.FAIL, f"{metadata['id']} {metadata['title']}: {outcome}", tuple(rows))
+        outcome = "fails now, but you solved it earlier" if "passed" in own else "not yet"
+        return Card(Status.FAIL, f"{exercise} {metadata['title']}: {outcome}", tuple(rows))
 
     def _retry_rows(self, exercise: str, failures: int) -> list[tuple[str, str]]:
         if os.environ.get(CHECK_MODE_ENV_VAR) == "raise":
             return []  # The advice is for the learner's own region, and a grader's is temporary.
-        shell = _ipython_shell()
+        shell = ipython_shell()
         marks = [cell_mark(cell) for cell in self._read_cells(exercise) if cell.cell_type == "code"]
         return retry_rows(
             can_undo=bool(shell) and can_undo(shell),
@@ -665,11 +654,6 @@ class Lab(LabHelpers, MySqlHelpers):
 
     def _solution_instructions(self, exercise: str, /) -> str:
         return f"To see a solution, run `aurora-lab watch {exercise.partition('.')[0]}` in a terminal."
-
-    def _next_hint(self, metadata: Mapping[str, Any], record: LessonRecord) -> tuple[str, str]:
-        number = record.advance_hint(metadata["id"], metadata["hints"])
-        hint = self._checker.request(op="hint", exercise=metadata["id"], number=number)
-        return (f"Hint {number + 1} of {metadata['hints']}", hint["hint"])
 
 
 def _prediction_rows(
@@ -692,11 +676,7 @@ def _prediction_rows(
         outcome = f"You chose {describe(predicted)}, but the answer is {answer}."
     else:
         outcome = f"The answer is {answer}."
-    return [
-        *([("Question", question)] if question else []),
-        ("Prediction", outcome),
-        ("Why", metadata["why"]),
-    ]
+    return [*([("Question", question)] if question else []), ("Prediction", outcome)]
 
 
 def _exercises_in_order(lesson: str, recorded: Iterable[str]) -> list[str]:
@@ -707,21 +687,23 @@ def _exercises_in_order(lesson: str, recorded: Iterable[str]) -> list[str]:
     return [*listed, *sorted(set(recorded) - set(listed), key=lambda name: (len(name), name))]
 
 
-def _ipython_shell() -> Any:
-    """Return the running IPython shell, or None."""
-    ipython = sys.modules.get("IPython")
-    return None if ipython is None else ipython.get_ipython()
+def _display_now(card: Card, **options: Any) -> Card:
+    """Display a card in the notebook, if there is one. Return a card that the notebook won't display again."""
+    if (shell := ipython_shell()) is None:
+        return card
+    shell.display_pub.publish(card.mime_bundle(), **options)
+    return DisplayedCard(card.status, card.title, card.rows)
 
 
 def _notebook_variables() -> Mapping[str, Any]:
     """Return the notebook's variables, or {} outside a notebook."""
-    shell = _ipython_shell()
+    shell = ipython_shell()
     return {} if shell is None else dict(shell.user_ns)
 
 
 def _run_cell(source: str) -> None:
     """Run the body of a cell in the notebook."""
-    shell = _ipython_shell()
+    shell = ipython_shell()
     if shell is not None:
         shell.run_cell(source).raise_error()
 
@@ -740,7 +722,7 @@ def connect() -> Lab:
     except OSError as error:
         print_to_stderr(f"The lab's home {home.folder} cannot be used: {error}")
     lab = Lab(home, _notebook_variables, checker)
-    shell = _ipython_shell()
+    shell = ipython_shell()
     if shell is not None:
         from aurora_lab.course.kernel.ipython_setup import configure_ipython  # noqa: PLC0415 - needs IPython
 

@@ -122,7 +122,7 @@ def test_editor_without_undo_is_told_to_start_over_after_three_failures(
     notebook, monkeypatch, transformers, advice
 ):
     shell = None if transformers is None else SimpleNamespace(ast_transformers=transformers)
-    monkeypatch.setattr("aurora_lab.course.lab._ipython_shell", lambda: shell)
+    monkeypatch.setattr("aurora_lab.course.lab.ipython_shell", lambda: shell)
     rows = [dict(notebook.lab.check("99.1").rows).get("To retry", "") for _ in range(3)]
     assert rows[:2] == ["", ""]
     assert advice in rows[2]
@@ -133,7 +133,7 @@ def test_with_undo_a_card_says_how_to_retry_only_if_other_cells_have_to_run(
     notebook, monkeypatch, exercise, has_cells_between
 ):
     shell = SimpleNamespace(ast_transformers=[SimpleNamespace(before_cell=None)])
-    monkeypatch.setattr("aurora_lab.course.lab._ipython_shell", lambda: shell)
+    monkeypatch.setattr("aurora_lab.course.lab.ipython_shell", lambda: shell)
     monkeypatch.setitem(EXERCISE_INFO, "id", exercise)
     for _ in range(3):
         assert ("To retry" in dict(notebook.lab.check(exercise).rows)) is has_cells_between
@@ -527,13 +527,13 @@ def test_console_is_a_plain_card_and_only_transient_data_asks_to_open_it(
     notebook: FakeNotebook, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     shell = Mock()
-    monkeypatch.setattr("aurora_lab.course.lab._ipython_shell", lambda: shell)
+    monkeypatch.setattr("aurora_lab.course.lab.ipython_shell", lambda: shell)
     assert "no page 'maps'. Choose one of databases, map" in repr(notebook.lab.console("maps"))
     card = notebook.lab.console("map")
     shell.display_pub.publish.assert_called_once_with(
         card.mime_bundle(), transient={"aurora_lab_console": {"page": "map"}}
     )
-    monkeypatch.setattr("aurora_lab.course.lab._ipython_shell", lambda: None)
+    monkeypatch.setattr("aurora_lab.course.lab.ipython_shell", lambda: None)
     assert repr(notebook.lab.console()) == repr(card)
     assert "run `aurora-lab console` in a terminal" in repr(card)
     assert list(tmp_path.iterdir()) == [], "nothing was started"

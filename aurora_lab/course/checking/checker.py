@@ -169,7 +169,7 @@ class CheckerClient:
             self._stop_process()
 
     def _send_and_receive(self, line: str) -> dict[str, Any]:
-        for attempt in (1, 2):
+        for _ in range(2):
             process = self._ensure_process()
             assert process.stdin is not None
             try:
@@ -186,8 +186,6 @@ class CheckerClient:
             if reply:
                 return dict(json.loads(reply))
             self._stop_process()
-            if attempt == 2:
-                break
         raise CheckerUnavailableError(
             "The checker process exited unexpectedly, twice. Restart the kernel and run the check again."
         )

@@ -16,7 +16,8 @@ from IPython.core.inputtransformer2 import TransformerManager
 
 from aurora_lab.course.exercises import Lesson
 from aurora_lab.course.formats import notebooks
-from aurora_lab.course.formats.lesson_source import GIVEN, strip_solution_markers
+from aurora_lab.course.formats.editions import read_answers
+from aurora_lab.course.formats.lesson_source import GIVEN
 from aurora_lab.course.formats.notebooks import Notebook
 from aurora_lab.course.kernel.definitions import cell_definitions, only_computes
 from aurora_lab.course.places import CourseError, CoursePaths
@@ -77,7 +78,7 @@ def plan_replay(
 
     The answers are those of `learner_notebook`, or else the solutions. `only_needed` applies `Exercise.needs`.
     """
-    answers = _read_answers(learner_notebook or notebooks.read(paths.solved_notebook_path(lesson.id)))
+    answers = read_answers(learner_notebook or notebooks.read(paths.solved_notebook_path(lesson.id)))
     sections = split_into_sections(notebooks.read(paths.notebook_path(lesson.id)))
     if exercise not in sections:
         raise CourseError(f"Lesson {lesson.id} has no exercise {exercise}.")
@@ -135,16 +136,6 @@ def _find_section_start(cells: Sequence[Notebook]) -> int:
         if matches := [index for index, text in enumerate(prose) if re.search(pattern, text, re.MULTILINE)]:
             return choose(matches)
     return 0
-
-
-def _read_answers(notebook: Notebook) -> dict[str, str]:
-    answers: dict[str, str] = {}
-    for cell in notebook.cells:
-        mark = notebooks.cell_mark(cell)
-        if cell.cell_type == "code" and mark.get("role") == "answer":
-            # A pasted copy has the same mark.
-            answers.setdefault(mark.get("exercise", ""), strip_solution_markers(cell.source))
-    return answers
 
 
 def _code_cells(sections: Mapping[str, list[Notebook]], answers: Mapping[str, str]) -> Iterator[ReplayCell]:

@@ -19,7 +19,7 @@ from aurora_lab.course.formats.editions import select_edition_of_file
 from aurora_lab.course.kernel.definitions import Transform, cell_definitions, execute_definitions
 from aurora_lab.course.kernel.kernel_guard import find_notebook_name
 from aurora_lab.course.places import CourseError, find_places
-from aurora_lab.course.records.lesson_record import LessonRecord
+from aurora_lab.course.records.lesson_record import LessonRecord, latest_lesson
 
 MAX_LISTED_NAMES = 12
 
@@ -85,11 +85,9 @@ def _notebook_lesson(notebook: Path) -> str:
 
 def _most_recent_lesson(home: Home) -> str:
     """Return the lesson that the learner worked on last. Raise CourseError if there is none."""
-    records = (home.folder / "course").glob("lesson-[0-9][0-9].json")
-    newest = max(records, key=lambda path: path.stat().st_mtime, default=None)
-    if newest is None:
+    if not (lesson := latest_lesson([home])):
         raise CourseError('There is no record of your work yet. Name the lesson: `lab.resume("05")`.')
-    return newest.stem.removeprefix("lesson-")
+    return lesson
 
 
 def _format_names(variable_names: list[str]) -> str:

@@ -99,6 +99,11 @@ class DisplayedCard(Card):
         """Display nothing, so that the card doesn't appear twice if it is the cell's result."""
 
 
+def notice(text: str, status: Status = Status.INFO) -> Card:
+    """Return a card that is one paragraph, without a title."""
+    return Card(status, "", (("", text),))
+
+
 def format_passed_title(exercise: str, title: str) -> str:
     return f"{exercise} {title}: passed"
 

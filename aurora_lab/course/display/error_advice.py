@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable
 from subprocess import CalledProcessError
 from typing import Any
 
-from aurora_lab.course.display.cards import Card, Status
+from aurora_lab.course.display.cards import Card, Status, notice
 from aurora_lab.course.display.error_causes import find_option_cause, find_python_cause, find_script_cause
 
 MAX_MESSAGE_LENGTH = 200
@@ -131,7 +131,7 @@ def advise(
     if is_script_error(error):
         return None  # Its traceback has the cause.
     cause = find_python_cause(error, source) if error else _find_unreported_cause(source)
-    return Card(Status.INFO, "", (("", cause),)) if cause else None
+    return notice(cause) if cause else None
 
 
 def _is_defined_elsewhere(name: str | None, source: str, notebook_cells: Iterable[str]) -> bool:

@@ -6,6 +6,8 @@ from collections.abc import Iterable, Sequence
 from numbers import Number
 from typing import Any
 
+from aurora_lab.common.wording import pluralize
+
 MAX_DISPLAYED_ROWS = 50
 
 
@@ -29,7 +31,7 @@ class Rows(list[tuple[Any, ...]]):
             max([len(name), *(len(_format_value(row[index])) for row in shown)])
             for index, name in enumerate(self.columns)
         ]
-        count = f"{len(self)} row{'' if len(self) == 1 else 's'}"
+        count = pluralize(len(self), "row")
         return "\n".join(
             [
                 _format_line(self.columns, widths),

@@ -17,7 +17,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
@@ -90,8 +90,9 @@ def merge_answers(submission: Notebook, lesson: Notebook) -> list[ExerciseBlock]
     """Return the cells to run for a submission, grouped by exercise."""
     learner_code = _learner_code_by_slot(submission, lesson)
     outputs = {
-        str(notebooks.cell_mark(cell).get("id") or cell.get("id")): read_stored_output(cell)
-        for cell in _code_cells(submission)
+        notebooks.lesson_cell_id(cell): read_stored_output(cell)
+        for cell in submission.cells
+        if cell.cell_type == "code"
     }
     blocks = [ExerciseBlock("")]
     for mark, cell in code_and_headings(lesson):
@@ -216,7 +217,3 @@ def read_stored_output(cell: Notebook) -> str:
     with suppress(AttributeError, KeyError, TypeError):
         return format_outputs(cell.get("outputs") or ())
     return ""
-
-
-def _code_cells(notebook: Notebook) -> Iterator[Notebook]:
-    return (cell for cell in notebook.cells if cell.cell_type == "code")

@@ -82,9 +82,7 @@ def match_cells(submission: Notebook, lesson: Notebook) -> Iterator[tuple[Mark, 
     """
     lesson_cells = [(mark, normalize_source(cell.source)) for mark, cell in code_and_headings(lesson)]
     index_by_id = {str(mark["id"]): index for index, (mark, _) in enumerate(lesson_cells)}
-    missing_ids = index_by_id.keys() - {
-        str(notebooks.cell_mark(cell).get("id") or cell.get("id")) for cell in submission.cells
-    }
+    missing_ids = index_by_id.keys() - {notebooks.lesson_cell_id(cell) for cell in submission.cells}
     current = -1
     seen = set[int]()
     previous = None

@@ -39,7 +39,7 @@ def select_edition(paths: CoursePaths, lesson: str, notebook: Notebook) -> Cours
     if len(editions) == 1:
         return paths
     cells = [cell for cell in notebook.cells if cell.cell_type == "code"]
-    submitted = {str(notebooks.cell_mark(cell).get("id") or cell.get("id")) for cell in cells}
+    submitted = {notebooks.lesson_cell_id(cell) for cell in cells}
     submitted |= {normalize_source(cell.source) for cell in cells}
 
     metadata = notebook.metadata.get("aurora_lab")
@@ -74,13 +74,20 @@ def select_edition_of_file(paths: CoursePaths, lesson: str, path: Path) -> Cours
     return paths
 
 
+def read_answers(notebook: Notebook) -> dict[str, str]:
+    answers: dict[str, str] = {}
+    for cell in notebook.cells:
+        mark = notebooks.cell_mark(cell)
+        if cell.cell_type == "code" and mark.get("role") == "answer":
+            # A pasted copy has the same mark.
+            answers.setdefault(mark.get("exercise", ""), strip_solution_markers(cell.source))
+    return answers
+
+
 def read_solution(edition: CoursePaths, exercise: str) -> str:
     """Return the solved answer cell of an exercise, or "" if there is none. Raise CourseError or NotebookError."""
-    for cell in notebooks.read(edition.solved_notebook_path(exercise.partition(".")[0])).cells:
-        mark = notebooks.cell_mark(cell)
-        if (mark.get("role"), mark.get("exercise")) == ("answer", exercise):
-            return strip_solution_markers(cell.source)
-    return ""
+    solved = notebooks.read(edition.solved_notebook_path(exercise.partition(".")[0]))
+    return read_answers(solved).get(exercise, "")
 
 
 def archive_edition(paths: CoursePaths, name: str, lessons: Sequence[str]) -> None:

@@ -168,6 +168,11 @@ def cell_mark(cell: Notebook) -> dict[str, Any]:
     return dict(metadata)
 
 
+def lesson_cell_id(cell: Notebook) -> str:
+    """Return the id that a cell had in its lesson. Editors may replace the cell's own id, but keep its mark."""
+    return str(cell_mark(cell).get("id") or cell.get("id"))
+
+
 def set_checkpoint_answer(cell: Any, answer: str) -> None:
     """Put a solution into a learner's cell, and record that it came from a checkpoint."""
     cell.source = answer

@@ -5,11 +5,10 @@ from __future__ import annotations
 import re
 from contextlib import suppress
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Any
 
 from aurora_lab.course.display.error_advice import describe_error
-from aurora_lab.course.kernel.kernel_guard import find_notebook_name
+from aurora_lab.course.kernel.kernel_guard import find_notebook_name, possible_paths
 from aurora_lab.course.kernel.rerun.lesson_cells import LessonCell, LessonCells
 
 ONLY_LOOKS = re.compile(
@@ -90,10 +89,15 @@ class CellLog:
         self._attempts.clear()
         self._last_failure = ""
 
+    def answer_failure(self, exercise: str) -> str:
+        """Return how the latest run of the exercise's answer failed, or ""."""
+        attempt = self._attempts.get(exercise)
+        return attempt.failure if attempt else ""
+
     def failure_rows(self, exercise: str) -> list[tuple[str, str]]:
         """Return a card's row about the error of the exercise's answer, or else of the last cell."""
-        if (attempt := self._attempts.get(exercise)) and attempt.failure:
-            return [("Your answer", attempt.failure)]
+        if failure := self.answer_failure(exercise):
+            return [("Your answer", failure)]
         return [("Your last cell", self._last_failure)] if self._last_failure else []
 
     def is_answer_only_work(self, exercise: str) -> bool:
@@ -107,9 +111,7 @@ class CellLog:
 
     def _identify(self, shell: Any, source: str) -> LessonCell | None:
         if self._lesson_cells is None:
-            name = find_notebook_name(shell.user_ns)
-            # Older Jupyter servers give the name relative to their root folder.
-            for path in (Path(name), Path(Path(name).name)):
+            for path in possible_paths(find_notebook_name(shell.user_ns)):
                 with suppress(OSError, ValueError):
                     self._lesson_cells = self._lesson_cells or LessonCells(path.absolute())
         if self._lesson_cells is None or not hasattr(shell, "get_parent"):

@@ -76,6 +76,11 @@ def find_notebook_name(variables: Mapping[str, Any]) -> str:
     return str(variables.get("__vsc_ipynb_file__") or os.environ.get("JPY_SESSION_NAME", ""))
 
 
+def possible_paths(notebook_name: str) -> tuple[Path, Path]:
+    """Return where the named notebook may be. Older Jupyter servers give the name relative to their root folder."""
+    return Path(notebook_name), Path(Path(notebook_name).name)
+
+
 def _explain_errors(shell: Any) -> None:
     """Add advice to errors, if a person is at this kernel. Graders and nbval don't name their notebook."""
     if notebook_name := find_notebook_name(shell.user_ns):
@@ -88,7 +93,7 @@ def _explain_errors(shell: Any) -> None:
 def _start_cell_runner(shell: Any) -> Any:
     """Return a new `CellRunner`, or None if no person is running a lesson in this kernel."""
     name = find_notebook_name(shell.user_ns)
-    path = next((path for path in (Path(name), Path(Path(name).name)) if is_lesson_notebook(path)), None)
+    path = next((path for path in possible_paths(name) if is_lesson_notebook(path)), None)
     if path is None or not hasattr(shell, "get_parent"):
         return None
     from aurora_lab.common.home import Home, default_home  # noqa: PLC0415
@@ -118,11 +123,8 @@ def _is_running_lesson(shell: Any, source: str) -> bool:
 
 @cache
 def _is_lesson_by_name(name: str) -> bool | None:
-    """Return whether the named notebook is a lesson, or None if it doesn't exist, such as after a rename.
-
-    Older Jupyter servers give the name relative to their root folder.
-    """
-    paths = (Path(name), Path(Path(name).name))
+    """Return whether the named notebook is a lesson, or None if it doesn't exist, such as after a rename."""
+    paths = possible_paths(name)
     return next(
         (is_lesson_notebook(path) for path in paths if path.suffix == ".ipynb" and path.is_file()), None
     )

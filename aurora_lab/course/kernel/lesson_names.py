@@ -8,7 +8,7 @@ from typing import Any
 
 from aurora_lab.common.changes import Holding
 from aurora_lab.common.home import DEFAULT_REGION, Home
-from aurora_lab.course.display.cards import Card, Status
+from aurora_lab.course.display.cards import Card, Status, notice
 from aurora_lab.course.exercises import Lesson, load_lesson
 from aurora_lab.course.places import CourseError, CoursePaths
 from aurora_lab.emulator.client import client
@@ -57,7 +57,7 @@ def hand_over(home: Home, paths: CoursePaths, number: str, names: Collection[str
             "Nothing of yours has such a name. An instance or an endpoint goes with its cluster, so name that."
         )
     text = f"Lesson {lesson.id} now has {list_holdings(given)}. Run its cell again."
-    return Card(Status.INFO, "", (("", text),))
+    return notice(text)
 
 
 def taken_card(lesson: str, taken: Sequence[Holding]) -> Card:
@@ -89,7 +89,7 @@ def leftovers_card(exercise: str, own: Sequence[Holding]) -> Card:
         f"An earlier try of this lesson has left {list_holdings(own)}. To start from scratch, run "
         f'`lab.set_up("{exercise}")`'
     )
-    return Card(Status.INFO, "", (("", text),))
+    return notice(text)
 
 
 def list_holdings(holdings: Sequence[Holding]) -> str:

@@ -23,7 +23,7 @@ from aurora_lab.common.home import Home
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.overview.review import read_prediction
 from aurora_lab.course.places import CatalogEntry, find_places, read_catalog
-from aurora_lab.course.records.lesson_record import LessonRecord
+from aurora_lab.course.records.lesson_record import LessonRecord, latest_lesson, list_records
 from aurora_lab.course.shift.record import ShiftRecord, load_recent_shift
 from aurora_lab.emulator.client.client import RegionError, begin_stopping_region
 
@@ -178,8 +178,7 @@ def _all_homes(folder: Path) -> dict[str, Home]:
 
 def current_lesson(learners: Iterable[Home], entries: Sequence[CatalogEntry]) -> str:
     """Return the lesson that any learner worked on last, or else the first lesson."""
-    records = [(path.stat().st_mtime, path.stem) for home in learners for path in _record_paths(home)]
-    return max(records)[1].removeprefix("lesson-") if records else entries[0].number
+    return latest_lesson(learners) or entries[0].number
 
 
 def select_lesson(requested: str, learners: Iterable[Home], entries: Sequence[CatalogEntry]) -> CatalogEntry:
@@ -321,18 +320,10 @@ def _predictions_by_exercise(
     return {exercise: dict(sorted(counts.items())) for exercise, counts in by_exercise.items() if counts}
 
 
-def _record_paths(home: Home) -> list[Path]:
-    return list((home.folder / "course").glob("lesson-[0-9][0-9].json"))
-
-
-def _has_activity(home: Home, record: Path) -> bool:
-    return LessonRecord(home, record.stem.removeprefix("lesson-")).has_activity()
-
-
 def _read_learner_status(name: str, home: Home, lesson: str, entry: CatalogEntry | None) -> LearnerStatus:
     record = LessonRecord(home, lesson)
     attempts = {exercise: _parse_attempts(entry) for exercise, entry in sorted(record.entries().items())}
-    mtimes = [path.stat().st_mtime for path in _record_paths(home) if _has_activity(home, path)]
+    mtimes = [other.path.stat().st_mtime for other in list_records(home) if other.has_activity()]
     idle_seconds = max(0.0, time.time() - max(mtimes)) if mtimes else None
     passed = [exercise for exercise, summary in attempts.items() if summary.passed]
     is_done = entry is not None and bool(entry.exercises) and not entry.unsolved_required(passed)
@@ -349,8 +340,8 @@ def _read_learner_status(name: str, home: Home, lesson: str, entry: CatalogEntry
 def _read_attempt_times(home: Home) -> tuple[float, ...]:
     """Return the time of each exercise's first pass and last failure. The records keep no others."""
     times = []
-    for path in _record_paths(home):
-        for entry in LessonRecord(home, path.stem.removeprefix("lesson-")).entries().values():
+    for record in list_records(home):
+        for entry in record.entries().values():
             last = entry.get("last")
             for timestamp in (entry.get("passed"), last.get("at") if isinstance(last, dict) else None):
                 with suppress(ValueError, OverflowError):

@@ -13,7 +13,8 @@ from pathlib import Path
 from random import Random
 
 from aurora_lab.common.home import Home
-from aurora_lab.course.exercises import Prediction, load_lesson
+from aurora_lab.common.wording import pluralize
+from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.facts import strip_emphasis
 from aurora_lab.course.formats.notebooks import cell_mark, read
 from aurora_lab.course.places import CatalogEntry, CoursePaths
@@ -71,7 +72,7 @@ def load_question(paths: CoursePaths, exercise: str) -> Question:
         prediction.question or _parse_question_text(text),
         dict(_parse_options(text)),
         prediction.right,
-        _clean_explanation(prediction),
+        OMITTED_MARKUP.sub("", prediction.why),
     )
 
 
@@ -106,10 +107,6 @@ def _parse_question_text(prose: str) -> str:
 def _parse_options(prose: str) -> Iterator[tuple[str, str]]:
     for letter, option in OPTION.findall(prose):
         yield letter, " ".join(OMITTED_MARKUP.sub("", option).partition("\n\n")[0].split())
-
-
-def _clean_explanation(prediction: Prediction) -> str:
-    return OMITTED_MARKUP.sub("", prediction.why)
 
 
 class ReviewSchedule:
@@ -175,4 +172,4 @@ def format_due_count(count: int) -> str:
         return ""
     minutes = max(1, round(min(count, MAX_QUESTIONS_PER_REVIEW) * SECONDS_PER_QUESTION / 60))
     subject = "1 question is" if count == 1 else f"{count} questions are"
-    return f"{subject} due, {minutes} minute{'s' if minutes > 1 else ''}"
+    return f"{subject} due, {pluralize(minutes, 'minute')}"

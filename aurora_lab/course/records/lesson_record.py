@@ -5,7 +5,8 @@ from __future__ import annotations
 import inspect
 import json
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from decimal import Decimal
 from numbers import Integral, Real
 from pathlib import Path
@@ -61,6 +62,7 @@ class LessonRecord:
     """A learner's work on one lesson. It is stored in the region's home, next to the state that it refers to."""
 
     def __init__(self, home: Home, lesson: str) -> None:
+        self.lesson = lesson
         self.path = home.folder / "course" / f"lesson-{lesson}.json"
 
     def entry(self, exercise: str) -> dict[str, Any]:
@@ -80,48 +82,50 @@ class LessonRecord:
 
     def record_prediction(self, exercise: str, letter: str) -> str:
         """Record a prediction unless there already is one. Return the one that counts."""
-        return str(self._update_entry(exercise, lambda entry: entry.setdefault("prediction", letter)))
+        with self._edit(exercise) as entry:
+            return str(entry.setdefault("prediction", letter))
 
     def record_reveal(self, exercise: str) -> None:
         """Record that the answer to the prediction has been shown."""
-        self._update_entry(exercise, lambda entry: entry.update(revealed=True))
+        with self._edit(exercise) as entry:
+            entry["revealed"] = True
 
     def record_surprise(self, exercise: str, text: str) -> None:
-        self._update_entry(exercise, lambda entry: entry.update(surprise=text))
+        with self._edit(exercise) as entry:
+            entry["surprise"] = text
 
     def record_evidence(self, exercise: str, evidence: Mapping[str, Any]) -> None:
-        self._update_entry(exercise, lambda entry: entry.setdefault("evidence", {}).update(evidence))
+        with self._edit(exercise) as entry:
+            entry.setdefault("evidence", {}).update(evidence)
 
     def record_failure(self, exercise: str, mistake: str, seen: str = "") -> None:
-        def increment_failures(entry: dict[str, Any]) -> None:
+        with self._edit(exercise) as entry:
             entry["tries"] = entry.get("tries", 0) + 1
             entry["mistakes"] = Counter(entry.get("mistakes", {})) + Counter([mistake])
             entry["last"] = {"mistake": mistake, "at": iso_timestamp(), "seen": seen}
 
-        self._update_entry(exercise, increment_failures)
-
     def record_pass(self, exercise: str, seen: str = "") -> None:
         """Record the time of the first pass, and what the check saw at the latest one."""
-        self._update_entry(
-            exercise, lambda entry: entry.update(passed=entry.get("passed", iso_timestamp()), seen=seen)
-        )
+        with self._edit(exercise) as entry:
+            entry.setdefault("passed", iso_timestamp())
+            entry["seen"] = seen
 
     def record_outside_work(self, exercise: str, changes: Sequence[Change]) -> None:
         """Record what had been done outside the notebook at a pass, so that the next exercise isn't blamed for it."""
-        self._update_entry(exercise, lambda entry: entry.update(outside=list(changes)))
+        with self._edit(exercise) as entry:
+            entry["outside"] = list(changes)
 
     def record_set_up(self, exercise: str) -> None:
         """Record that the region was taken back to the start of this exercise."""
-        self._update_entry(exercise, lambda entry: entry.update(set_up=iso_timestamp()))
+        with self._edit(exercise) as entry:
+            entry["set_up"] = iso_timestamp()
 
     def advance_hint(self, exercise: str, hint_count: int) -> int:
         """Count a request for a hint, and return the index of the hint to show."""
 
-        def increment_hints(entry: dict[str, Any]) -> int:
+        with self._edit(exercise) as entry:
             entry["hints"] = min(int(entry.get("hints", 0)) + 1, hint_count)
             return int(entry["hints"]) - 1
-
-        return int(self._update_entry(exercise, increment_hints))
 
     def failure_count(self, exercise: str) -> int:
         count = self.entry(exercise).get("tries", 0)
@@ -130,11 +134,9 @@ class LessonRecord:
     def reset_exercise(self, exercise: str) -> None:
         """Clear an exercise's record, except for its prediction."""
 
-        def clear(entry: dict[str, Any]) -> None:
+        with self._edit(exercise) as entry:
             for name in set(entry) - {"prediction"}:
                 del entry[name]
-
-        self._update_entry(exercise, clear)
 
     def archive(self, timestamp: str) -> Path | None:
         """Rename the record, so that the lesson starts over. Return the new path, or None if there is no record."""
@@ -145,7 +147,9 @@ class LessonRecord:
             return None
         return archived
 
-    def _update_entry(self, exercise: str, change: Any) -> Any:
+    @contextmanager
+    def _edit(self, exercise: str) -> Iterator[dict[str, Any]]:
+        """Yield an exercise's entry, and then save it."""
         self.path.parent.mkdir(parents=True, exist_ok=True)
         # A notebook and `aurora-lab watch` may both write.
         with FileLock(self.path.with_suffix(".lock"), timeout=LOCK_TIMEOUT_SECONDS):
@@ -153,9 +157,8 @@ class LessonRecord:
             entry = entries.get(exercise)
             if not isinstance(entry, dict):
                 entry = entries[exercise] = {}
-            result = change(entry)
+            yield entry
             write_atomically(self.path, json.dumps(entries, indent=1), fsync=True)
-        return result
 
     def _read(self) -> dict[str, Any]:
         try:
@@ -164,3 +167,16 @@ class LessonRecord:
             # Start over if the record is unreadable. Its exercises can be checked again against the region.
             return {}
         return entries if isinstance(entries, dict) else {}
+
+
+def list_records(home: Home) -> list[LessonRecord]:
+    paths = (home.folder / "course").glob("lesson-[0-9][0-9].json")
+    return [LessonRecord(home, path.stem.removeprefix("lesson-")) for path in paths]
+
+
+def latest_lesson(homes: Iterable[Home]) -> str:
+    """Return the lesson that was worked on last in any of these homes, or ""."""
+    changes = [
+        (record.path.stat().st_mtime, record.lesson) for home in homes for record in list_records(home)
+    ]
+    return max(changes)[1] if changes else ""

@@ -47,12 +47,15 @@ def may_need_rollback(rerun: Rerun) -> bool:
     return rerun.had_effects or depends_on_region
 
 
+def can_roll_back(preview: Preview) -> bool:
+    return preview.has_copy and not preview.obstacles
+
+
 def decide(rerun: Rerun, preview: Preview) -> Action:
     if not may_need_rollback(rerun) or not _has_something_to_undo(rerun, preview):
         return Action.RUN_IN_PLACE
-    is_possible = preview.has_copy and not preview.obstacles
     if rerun.is_confirmed or not _needs_consent(rerun, preview):
-        return Action.ROLL_BACK if is_possible else Action.RUN_WITHOUT_UNDO
+        return Action.ROLL_BACK if can_roll_back(preview) else Action.RUN_WITHOUT_UNDO
     return Action.SKIP if rerun.is_first_cell and preview.has_databases else Action.ASK
 
 

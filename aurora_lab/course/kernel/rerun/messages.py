@@ -6,7 +6,8 @@ from collections.abc import Mapping, Sequence
 
 from aurora_lab.common.changes import UNREADABLE, Change, Preview, Verb
 from aurora_lab.common.home import DEFAULT_REGION
-from aurora_lab.course.display.cards import Card, Status
+from aurora_lab.course.display.cards import Card, Status, notice
+from aurora_lab.course.kernel.rerun.decision import can_roll_back
 from aurora_lab.course.kernel.rerun.lesson_cells import LessonCell
 
 MAX_LISTED = 5
@@ -56,10 +57,6 @@ _REASONS = {
 }
 
 
-def notice(text: str, status: Status = Status.INFO) -> Card:
-    return Card(status, "", (("", text),))
-
-
 def undone_card(cell: LessonCell, preview: Preview, *, has_later_runs: bool) -> Card:
     effects = _list_undoing(preview.changes, past=True)
     text = (
@@ -75,7 +72,7 @@ def undone_card(cell: LessonCell, preview: Preview, *, has_later_runs: bool) -> 
 
 
 def question_card(cell: LessonCell, later: Sequence[str], preview: Preview, *, is_skipped: bool) -> Card:
-    if not preview.has_copy or preview.obstacles:
+    if not can_roll_back(preview):
         rows = (
             ("Why", explain_refusal(preview)),
             *([("To start over", f'`lab.set_up("{cell.exercise}")`')] if cell.exercise else ()),

@@ -20,7 +20,7 @@ from IPython.core.error import InputRejected
 
 from aurora_lab.common.changes import Preview
 from aurora_lab.common.home import Home
-from aurora_lab.course.display.cards import Card, Status
+from aurora_lab.course.display.cards import Card, Status, notice
 from aurora_lab.course.exercises import Lesson
 from aurora_lab.course.kernel.console_calls import forget_calls_since
 from aurora_lab.course.kernel.definitions import only_computes
@@ -31,6 +31,7 @@ from aurora_lab.course.kernel.rerun import kernel_state, messages
 from aurora_lab.course.kernel.rerun.decision import (
     Action,
     Rerun,
+    can_roll_back,
     decide,
     is_sent_by_editor,
     may_need_rollback,
@@ -56,10 +57,9 @@ class Question:
     is_run_all: bool
 
     def covers(self, cell: LessonCell, preview: Preview) -> bool:
-        was_possible = self.preview.has_copy and not self.preview.obstacles
-        is_possible = preview.has_copy and not preview.obstacles
+        is_unchanged = can_roll_back(self.preview) == can_roll_back(preview)
         has_new_losses = not set(preview.losses) <= set(self.preview.losses)
-        return cell.id == self.cell_id and was_possible == is_possible and not has_new_losses
+        return cell.id == self.cell_id and is_unchanged and not has_new_losses
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,9 +122,8 @@ class CellRunner:
             return ast.Module([], [])
         if self._history.active is not None and self._history.active.run.role == "answer":
             for scenario in kernel_state.find_scenarios(self._shell.user_ns):
-                if (new_ids := scenario._new_process_ids()) and (
-                    replaced := replace_process_ids(node, new_ids)
-                ):
+                new_ids = scenario._new_process_ids()
+                if new_ids and (replaced := replace_process_ids(node, new_ids)):
                     self._show(messages.process_ids_card(replaced))
         return node
 
@@ -144,21 +143,17 @@ class CellRunner:
             self._follow_region()
             if cell is not None:
                 self._prepare(cell, info.raw_cell, is_run_all=is_run_all)
-            elif not self._has_resumed and (
-                runs := self._history.read()
-            ):  # A check or a prediction comes first.
+            elif not self._has_resumed and (runs := self._history.read()):
+                # A check or a prediction comes first.
                 connect_to_region(self._home, os.environ)
                 self._history.resume(runs)
                 self._has_resumed = True
-            if (
-                cell is None
-            ):  # The learner may have solved the exercise in a terminal, and is now checking it.
+            if cell is None:
+                # The learner may have solved the exercise in a terminal, and is now checking it.
                 with suppress(RegionError):
                     self._names.claim()
         except KeyboardInterrupt:
-            self._refusal = Refusal(
-                messages.notice("You interrupted the lab before this cell began. Run it again.")
-            )
+            self._refusal = Refusal(notice("You interrupted the lab before this cell began. Run it again."))
         except (RegionError, OSError) as error:
             self._warn(str(error))
 
@@ -264,7 +259,7 @@ class CellRunner:
         if problem := self._history.begin(cell, source, runs, **options):
             self._warn(messages.COPY_PROBLEMS[problem])
         elif self._status_display and not had_status:
-            self._show_status(messages.notice(messages.COPIED))
+            self._show_status(notice(messages.COPIED))
 
     def _after_cell(self, result: Any) -> None:
         if result is None or self._depth == 0:  # an empty cell has no pre_run_cell
@@ -284,10 +279,10 @@ class CellRunner:
     def _warn(self, reason: str) -> None:
         if reason not in self._shown_warnings or self._status_display:
             self._shown_warnings.add(reason)
-            self._show_status(messages.notice(f"The lab won't be able to undo this cell. {reason}"))
+            self._show_status(notice(f"The lab won't be able to undo this cell. {reason}"))
 
     def _show_progress(self, text: str) -> None:
-        self._show_status(messages.notice(text, Status.PENDING))
+        self._show_status(notice(text, Status.PENDING))
 
     def _show_status(self, card: Card) -> None:
         is_update = bool(self._status_display)
