@@ -376,8 +376,7 @@ class RealAws:
             self.remove_resources(inventory, unnamed, lesson, seconds)
             return
         self._previewed_keys = keys
-        for line in (*inventory.format_lines(), *self.unowned_resource_hints(inventory, unnamed, lesson)):
-            self._print(line)
+        self._print_inventory(inventory, unnamed, lesson)
         scope = "your resources and those without an owner" if unnamed else "your resources"
         self._print(
             f"Nothing has been deleted yet, and billing continues. Run this cell again to delete {scope}."
@@ -400,8 +399,7 @@ class RealAws:
                 to_delete, seconds
             )
             inventory = self.take_inventory(lesson)
-        for line in (*inventory.format_lines(), *self.unowned_resource_hints(inventory, unnamed, lesson)):
-            self._print(line)
+        self._print_inventory(inventory, unnamed, lesson)
         inventory.require_complete()
         if inventory.mine:
             return
@@ -442,6 +440,10 @@ class RealAws:
             for deployment in self._prune_deployments(inventory, lesson)
             if (deployment.region, deployment.person) not in listed
         ]
+
+    def _print_inventory(self, inventory: Inventory, unnamed: bool, lesson: str | None) -> None:
+        for line in (*inventory.format_lines(), *self.unowned_resource_hints(inventory, unnamed, lesson)):
+            self._print(line)
 
     def _record_deployment(self, lesson: str) -> None:
         if self.profile is None:

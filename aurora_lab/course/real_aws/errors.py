@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from botocore import exceptions
 from botocore.exceptions import BotoCoreError, ClientError
 
+from aurora_lab.course.display.output import WithoutTraceback
 from aurora_lab.course.real_aws.credentials import original_environment
 from aurora_lab.emulator.client import launchers
 
@@ -39,15 +40,12 @@ CREDENTIALS_ERRORS = (
     exceptions.ConfigNotFound,
     exceptions.ProfileNotFound,
 )
+NOT_FOUND_SUFFIXES = ("NotFound", "NotFoundFault")
 ACCESS_DENIED_CODES = frozenset({"AccessDenied", "AccessDeniedException", "UnauthorizedOperation"})
 
 
-class RealAwsError(Exception):
+class RealAwsError(WithoutTraceback, Exception):
     """Real AWS can't be used, or resources remain there. The message says what to do."""
-
-    def _render_traceback_(self) -> list[str]:
-        """Make IPython show the message without a traceback."""
-        return [str(self)]
 
 
 class CredentialsError(RealAwsError):

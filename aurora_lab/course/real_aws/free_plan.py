@@ -11,6 +11,7 @@ from typing import Any
 
 from botocore.exceptions import BotoCoreError, ClientError
 
+from aurora_lab.course.display.error_advice import error_code
 from aurora_lab.course.real_aws.errors import RealAwsError
 from aurora_lab.course.real_aws.plan import EXPRESS_ITEM, LessonPlan
 
@@ -32,7 +33,7 @@ def is_on_free_plan(create_client: Callable[[str, str], Any]) -> bool | None:
         response = create_client(SERVICE, SERVICE_REGION).get_account_plan_state()
     except ClientError as error:
         # Accounts that predate the plans have none.
-        return False if error.response["Error"]["Code"] == "ResourceNotFoundException" else None
+        return False if error_code(error) == "ResourceNotFoundException" else None
     except BotoCoreError:
         return None
     return bool(response["accountPlanType"] == "FREE")
@@ -51,4 +52,4 @@ def adapt_to_free_plan(plan: LessonPlan) -> LessonPlan:
 
 
 def is_free_plan_error(error: BaseException | None) -> bool:
-    return isinstance(error, ClientError) and error.response["Error"].get("Code") == RESTRICTION_ERROR_CODE
+    return error is not None and error_code(error) == RESTRICTION_ERROR_CODE

@@ -11,6 +11,7 @@ from typing import Any
 
 from botocore.exceptions import BotoCoreError, ClientError
 
+from aurora_lab.course.display.error_advice import error_code
 from aurora_lab.course.real_aws.costs import format_total_cost
 from aurora_lab.course.real_aws.errors import INVALID_CREDENTIALS_CODES, RealAwsError, to_real_aws_error
 from aurora_lab.course.real_aws.owners import Owner
@@ -173,8 +174,7 @@ def _failed_region_warnings(
     refused = [
         region
         for region, error in errors.items()
-        if isinstance(error, ClientError)
-        and error.response["Error"]["Code"] in (*INVALID_CREDENTIALS_CODES, "OptInRequired")
+        if error_code(error) in (*INVALID_CREDENTIALS_CODES, "OptInRequired")
     ]
     if unreachable := [region for region in errors if region not in refused]:
         yield (

@@ -14,6 +14,7 @@ from typing import Any, Final
 
 from botocore.exceptions import ClientError
 
+from aurora_lab.course.display.error_advice import error_code
 from aurora_lab.course.real_aws.errors import ACCESS_DENIED_CODES
 
 COMMON_ACTIONS: Final = (
@@ -72,8 +73,12 @@ class Principal:
     account: str
     region: str
 
+    @property
+    def partition(self) -> str:
+        return self.arn.split(":")[1]
+
     def resource_arn(self, service: str, name: str) -> str:
-        return f"arn:{self.arn.split(':')[1]}:{service}:{self.region}:{self.account}:{name}"
+        return f"arn:{self.partition}:{service}:{self.region}:{self.account}:{name}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,7 +105,7 @@ def check_access(
     try:
         results = list(_simulate_policies(create_client("iam"), principal, actions, cluster, tags))
     except ClientError as error:
-        if error.response["Error"]["Code"] not in SIMULATOR_UNAVAILABLE_CODES:
+        if error_code(error) not in SIMULATOR_UNAVAILABLE_CODES:
             raise
         return _probe_access(create_client, principal, actions)
     denied: set[str] = set()
@@ -143,7 +148,7 @@ def _sample_resource_arn(action: str, principal: Principal, cluster: str) -> str
         return principal.resource_arn(service, f"key/{uuid.uuid4()}")
     if service == "iam":
         role = f"role/aws-service-role/{RDS_SERVICE}/AWSServiceRoleForRDS"
-        return f"arn:{principal.arn.split(':')[1]}:iam::{principal.account}:{role}"
+        return f"arn:{principal.partition}:iam::{principal.account}:{role}"
     if "DBInstance" in operation:
         return principal.resource_arn("rds", f"db:{cluster}-1")
     if operation in ("DescribeAvailabilityZones", "DescribeDBEngineVersions", "DescribeEvents"):
@@ -160,9 +165,9 @@ def _policy_source_arn(iam: Any, principal: Principal) -> str:
     try:
         return str(iam.get_role(RoleName=role)["Role"]["Arn"])
     except ClientError as error:
-        if error.response["Error"]["Code"] not in ACCESS_DENIED_CODES:
+        if error_code(error) not in ACCESS_DENIED_CODES:
             raise
-        return f"arn:{principal.arn.split(':')[1]}:iam::{principal.account}:role/{role}"
+        return f"arn:{principal.partition}:iam::{principal.account}:role/{role}"
 
 
 def _probe_access(
@@ -192,7 +197,7 @@ def _probe_access(
         try:
             probes[action](create_client(action.partition(":")[0]))
         except ClientError as error:
-            if error.response["Error"]["Code"] in ACCESS_DENIED_CODES:
+            if error_code(error) in ACCESS_DENIED_CODES:
                 denied.add(action)
     # KMS may answer "not found" before it evaluates any policy.
     verified = probes.keys() - {"kms:DescribeKey"}

@@ -9,6 +9,7 @@ from typing import Any
 
 from botocore.exceptions import ClientError
 
+from aurora_lab.course.display.error_advice import error_code
 from aurora_lab.course.real_aws.errors import ACCESS_DENIED_CODES
 from aurora_lab.course.real_aws.permissions import AccessReport
 
@@ -38,7 +39,7 @@ def check_default_vpc(
     try:
         problem = _find_vpc_problem(create_client, region, options)
     except ClientError as error:
-        if error.response["Error"]["Code"] not in ACCESS_DENIED_CODES:
+        if error_code(error) not in ACCESS_DENIED_CODES:
             raise
         return PreflightFindings(
             warnings=(
@@ -71,7 +72,7 @@ def _find_vpc_problem(create_client: Callable[[str], Any], region: str, options:
     try:
         groups = create_client("rds").describe_db_subnet_groups(DBSubnetGroupName="default")["DBSubnetGroups"]
     except ClientError as error:
-        if error.response["Error"]["Code"] != "DBSubnetGroupNotFoundFault":
+        if error_code(error) != "DBSubnetGroupNotFoundFault":
             raise
         return ""  # RDS creates it with the first database.
     if stale := [group["VpcId"] for group in groups if group["VpcId"] != vpc]:

@@ -9,8 +9,9 @@ from typing import Any, Final
 
 from botocore.exceptions import ClientError
 
+from aurora_lab.course.display.error_advice import error_code
 from aurora_lab.course.real_aws.costs import Cost, estimate_cost
-from aurora_lab.course.real_aws.errors import ACCESS_DENIED_CODES
+from aurora_lab.course.real_aws.errors import ACCESS_DENIED_CODES, NOT_FOUND_SUFFIXES
 from aurora_lab.course.real_aws.resource_kinds import (
     BACKUP,
     CLUSTER,
@@ -63,17 +64,11 @@ class Resource:
         """A key that is unique within the account."""
         return self.region, self.kind.title, self.name
 
-    @property
-    def deletion_order(self) -> int:
-        """Resources with the same value are deleted together, lowest value first."""
-        return RESOURCE_KINDS.index(self.kind)
-
 
 @dataclass(frozen=True, slots=True)
 class DeniedKind:
     """A resource kind that the caller isn't allowed to list in a Region."""
 
-    region: str
     kind: ResourceKind
     reason: str
     """The operation and AWS's error code."""
@@ -183,7 +178,7 @@ class _RegionScanner:
                     if item.get("EndpointType", "CUSTOM") == "CUSTOM" and not _is_default_group(item, kind):
                         yield item
         except ClientError as error:
-            if not (self._skip_unknown and error.response["Error"]["Code"] == "NotImplemented"):
+            if not (self._skip_unknown and error_code(error) == "NotImplemented"):
                 self._record_denial(kind, error)
 
     def _fetch_tags(self, kind: ResourceKind, item: Mapping[str, Any]) -> list[dict[str, str]]:
@@ -194,16 +189,16 @@ class _RegionScanner:
         try:
             return list(self._rds.list_tags_for_resource(ResourceName=item[kind.arn_field])["TagList"])
         except ClientError as error:
-            if not error.response["Error"]["Code"].endswith(("NotFound", "NotFoundFault")):
+            if not error_code(error).endswith(NOT_FOUND_SUFFIXES):
                 self._record_denial(kind, error)
             return []  # deleted since it was listed, or access is denied
 
     def _record_denial(self, kind: ResourceKind, error: ClientError) -> None:
         """Record a missing permission, which hides only this kind of resource. Re-raise all other errors."""
-        code = error.response["Error"]["Code"]
+        code = error_code(error)
         if code not in ACCESS_DENIED_CODES:
             raise error
-        self._denied[kind] = DeniedKind(self._region, kind, f"{error.operation_name}: {code}")
+        self._denied[kind] = DeniedKind(kind, f"{error.operation_name}: {code}")
 
 
 def _is_default_group(item: Mapping[str, Any], kind: ResourceKind) -> bool:

@@ -52,7 +52,7 @@ def open_aws_session(profile: str | None, region: str, config_dir: str = "~/.aws
                 "configure` "
                 "in a shell of your own, or name another profile."
             )
-        if not isinstance(credentials, RefreshableCredentials) and credentials.access_key == DUMMY_KEY:
+        if _is_dummy(credentials):
             raise CredentialsError(
                 f"The credentials for {_describe_credentials_source(profile)} are the lab's dummy keys, which "
                 "no AWS account has: "
@@ -85,11 +85,7 @@ def open_lab_session(info: RegionInfo) -> boto3.Session:
 
 def validate_keys_for_endpoint(session: boto3.Session, endpoint_url: str | None) -> None:
     """Raise RealAwsError unless dummy keys go to a loopback endpoint, or real keys go to AWS."""
-    credentials = session.get_credentials()
-    is_dummy = (
-        not isinstance(credentials, RefreshableCredentials)
-        and getattr(credentials, "access_key", "") == DUMMY_KEY
-    )
+    is_dummy = _is_dummy(session.get_credentials())
     if endpoint_url is None and is_dummy:
         raise RealAwsError("The lab's dummy keys are not sent to AWS: name a profile of your own.")
     if endpoint_url is not None and not (is_dummy and urlsplit(endpoint_url).hostname in LOOPBACK_HOSTS):
@@ -97,6 +93,14 @@ def validate_keys_for_endpoint(session: boto3.Session, endpoint_url: str | None)
             f"Keys are not sent to {endpoint_url}: real keys go only to AWS, and the lab's dummy keys only to "
             "this machine."
         )
+
+
+def _is_dummy(credentials: object) -> bool:
+    # Reading a refreshable key would fetch it.
+    return (
+        not isinstance(credentials, RefreshableCredentials)
+        and getattr(credentials, "access_key", "") == DUMMY_KEY
+    )
 
 
 def _validate_profile(session: botocore.session.Session, profile: str | None) -> None:

@@ -15,8 +15,14 @@ from botocore.exceptions import BotoCoreError, ClientError, HTTPClientError, SSL
 from botocore.exceptions import ConnectionError as ClientConnectionError
 
 from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.course.display.error_advice import error_code
 from aurora_lab.course.real_aws.costs import format_total_cost
-from aurora_lab.course.real_aws.errors import CredentialsError, RealAwsError, to_real_aws_error
+from aurora_lab.course.real_aws.errors import (
+    NOT_FOUND_SUFFIXES,
+    CredentialsError,
+    RealAwsError,
+    to_real_aws_error,
+)
 from aurora_lab.course.real_aws.resource_kinds import (
     CLUSTER,
     ENDPOINT,
@@ -24,15 +30,13 @@ from aurora_lab.course.real_aws.resource_kinds import (
     GROUP_KINDS,
     INSTANCE,
     RESOURCE_KINDS,
-    ResourceKind,
 )
-from aurora_lab.course.real_aws.resources import RegionScan, Resource, find_resources
+from aurora_lab.course.real_aws.resources import Resource, find_resources
 
 TEARDOWN_STALL_SECONDS = 1800.0
 POLL_SECONDS = 15.0
 """AWS takes minutes to delete a resource, and throttles frequent requests."""
 MAX_BACKOFF_FACTOR = 8
-NOT_FOUND_SUFFIXES = ("NotFound", "NotFoundFault")
 INVALID_STATE_SUFFIXES = ("State", "StateFault")
 """Error code suffixes for resources that can't be deleted yet, because they are changing or in use."""
 THROTTLING_CODES = ("Throttl", "RequestLimitExceeded", "TooManyRequests", "SlowDown")
@@ -42,7 +46,7 @@ MIN_SERVER_ERROR_STATUS = 500
 
 def is_transient_error(error: BotoCoreError | ClientError) -> bool:
     if isinstance(error, ClientError):
-        code = error.response["Error"].get("Code", "")
+        code = error_code(error)
         status = error.response.get("ResponseMetadata", {}).get("HTTPStatusCode", 0)
         return any(fragment in code for fragment in THROTTLING_CODES) or status >= MIN_SERVER_ERROR_STATUS
     return isinstance(error, ClientConnectionError | HTTPClientError) and not isinstance(error, SSLError)
@@ -70,8 +74,6 @@ class Teardown:
         """Resources that AWS refuses to delete, for a reason that waiting won't fix."""
         self._shared_clusters: set[tuple[str, str]] = set()
         """The (Region, name) of clusters that contain another person's resource."""
-        self._failed_rounds = 0
-        """The number of consecutive rounds with a transient failure."""
 
     def delete_resources(
         self, confirmed: Collection[Resource], seconds: float = TEARDOWN_STALL_SECONDS
@@ -82,6 +84,7 @@ class Teardown:
         """
         timeout = StallTimeout(seconds)
         remaining = list(confirmed)
+        failed_rounds = 0  # in a row
         while remaining:
             failed = False
             try:
@@ -91,7 +94,7 @@ class Teardown:
                     frozenset((resource.key, resource.status) for resource in remaining)
                 ):
                     break
-                for region in {resource.region: None for resource in deletable}:
+                for region in dict.fromkeys(resource.region for resource in deletable):
                     failed |= self._delete_next_kind(
                         [resource for resource in deletable if resource.region == region]
                     )
@@ -100,8 +103,8 @@ class Teardown:
                     raise self._aborted_error(remaining, error) from error
                 self._print_once(f"{to_real_aws_error(error)} Retrying automatically.")
                 failed = True
-            self._failed_rounds = self._failed_rounds + 1 if failed else 0
-            time.sleep(self._poll_seconds * min(2**self._failed_rounds, MAX_BACKOFF_FACTOR))
+            failed_rounds = failed_rounds + 1 if failed else 0
+            time.sleep(self._poll_seconds * min(2**failed_rounds, MAX_BACKOFF_FACTOR))
         if remaining:
             raise RealAwsError(self._format_failure(remaining))
 
@@ -110,7 +113,8 @@ class Teardown:
 
         Owners are compared too, because a colleague may have created a resource with the same name in the meantime.
         """
-        kinds = {resource.kind for resource in confirmed} | {ENDPOINT, INSTANCE, CLUSTER}
+        wanted = {resource.kind for resource in confirmed} | {ENDPOINT, INSTANCE, CLUSTER}
+        kinds = [kind for kind in RESOURCE_KINDS if kind in wanted]
         owners = {resource.key: resource.owner for resource in confirmed}
         cluster_owners = {
             (resource.region, resource.name): resource.owner
@@ -119,10 +123,9 @@ class Teardown:
         }
         remaining = []
         self._shared_clusters.clear()
-        for region in {resource.region: None for resource in confirmed}:
-            for resource in self._scan_region(
-                region, [kind for kind in RESOURCE_KINDS if kind in kinds]
-            ).resources:
+        for region in dict.fromkeys(resource.region for resource in confirmed):
+            scan = find_resources(self._clients[region], region, None, self._on_lab, kinds)
+            for resource in scan.resources:
                 if resource.owner in (
                     owners.get(resource.key),
                     cluster_owners.get((region, resource.cluster)),
@@ -132,15 +135,12 @@ class Teardown:
                     self._shared_clusters.add((region, resource.cluster))
         return remaining
 
-    def _scan_region(self, region: str, kinds: list[ResourceKind]) -> RegionScan:
-        return find_resources(self._clients[region], region, None, self._on_lab, kinds)
-
     def _delete_next_kind(self, remaining: list[Resource]) -> bool:
         """Delete the resources of one Region that are next in order. Return whether a call failed transiently."""
         rds = self._clients[remaining[0].region]
         failed = self._remove_blockers(rds, remaining)
         for resource in remaining:
-            if resource.deletion_order == remaining[0].deletion_order and resource.status != "deleting":
+            if resource.kind is remaining[0].kind and resource.status != "deleting":
                 failed |= self._delete(rds, resource)
         return failed
 
@@ -193,7 +193,7 @@ class Teardown:
         try:
             action(**params)
         except (BotoCoreError, ClientError) as error:
-            code = error.response["Error"]["Code"] if isinstance(error, ClientError) else ""
+            code = error_code(error)
             if code.endswith(NOT_FOUND_SUFFIXES):
                 return False
             converted = to_real_aws_error(error)

@@ -137,13 +137,12 @@ def _draw_break_even_chart(comparison: BreakEven) -> Iterator[str]:
     # Move overlapping labels apart.
     label_offset = max(0.0, 15 - float((optimized_cost - fixed) / max_cost) * CHART_HEIGHT)
     lines = (
-        ("Standard", fixed, fixed + max_spend),
-        ("I/O-Optimized", optimized_cost, optimized_cost),
+        ("Standard", fixed, fixed + max_spend, "", label_offset),
+        ("I/O-Optimized", optimized_cost, optimized_cost, " stroke-dasharray='7 4'", 0.0),
     )
-    for name, first, last in lines:
+    for name, first, last, dashes, offset in lines:
         (x1, y1) = to_point(Fraction(0), first)
         (x2, y2) = to_point(max_spend, last)
-        dashes = " stroke-dasharray='7 4'" if name != "Standard" else ""
         yield (
             f"<line x1='{x1:.1f}' y1='{y1:.1f}' x2='{x2:.1f}' y2='{y2:.1f}' stroke='{TEXT_COLOR}' stroke-width='2.5'"
             f"{dashes}/>"
@@ -151,7 +150,7 @@ def _draw_break_even_chart(comparison: BreakEven) -> Iterator[str]:
         yield svg_text(x2 + 6, y2 + 4, name, 12, TEXT_COLOR)
         yield svg_text(
             LEFT_MARGIN - 10,
-            y1 + 4 + label_offset * (name == "Standard"),
+            y1 + 4 + offset,
             format_money(first),
             12,
             DIM_TEXT_COLOR,

@@ -5,24 +5,20 @@ from __future__ import annotations
 from dataclasses import dataclass
 from datetime import datetime
 from fractions import Fraction
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, Home
+from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, Home, RegionInfo
 from aurora_lab.course.views.bill_picture import bill_mime_bundle
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.metering import (
     CloudWatchMetrics,
     MeteredUsage,
-    MetricSource,
     measure_cluster_usage,
 )
 from aurora_lab.models.billing import Bill, bill
 from aurora_lab.models.break_even import BreakEven, compute_break_even
 from aurora_lab.models.money import format_money, format_price
 from aurora_lab.models.price_book import PriceBook
-
-if TYPE_CHECKING:
-    from aurora_lab.common.home import RegionInfo
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,20 +50,18 @@ def compute_cluster_bill(
     cluster: str,
     book: PriceBook,
     *,
-    metrics: MetricSource | None = None,
     since: datetime | None = None,
     last_hours: Fraction | None = None,
 ) -> ClusterBill:
     """Price a cluster's usage at `book`'s prices, even if the cluster was deleted.
 
-    `since` is a time on the real clock, and `last_hours` is in lab hours. `metrics` defaults to the region's
-    CloudWatch. Raises RegionError, UnknownClusterError, PriceBookError.
+    `since` is a time on the real clock, and `last_hours` is in lab hours.
+    Raises RegionError, UnknownClusterError, PriceBookError.
     """
     ledger = client.call_lab_api(home, "ledger")
-    if metrics is None:
-        info = home.info()
-        assert info is not None, "the region has just responded"
-        metrics = CloudWatchMetrics(_create_cloudwatch_client(info))
+    info = home.info()
+    assert info is not None, "the region has just responded"
+    metrics = CloudWatchMetrics(_create_cloudwatch_client(info))
     metered = measure_cluster_usage(
         ledger,
         metrics,

@@ -9,13 +9,13 @@ from __future__ import annotations
 
 import atexit
 import os
-import sys
 import threading
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from datetime import datetime
 from typing import Any
 
+from aurora_lab.course.display.output import ipython_shell
 from aurora_lab.course.views.cluster_map import ClusterMap, render_map, select_resources
 from aurora_lab.course.views.failover_player import player_state
 from aurora_lab.course.views.map_frames import STOPPED, Frame, FrameSequence
@@ -177,9 +177,9 @@ class LiveMapManager:
 
 def can_show_widgets() -> bool:
     """Return whether this process is a notebook's kernel, and live maps aren't turned off."""
-    ipython = sys.modules.get("IPython")
-    shell = None if ipython is None else ipython.get_ipython()
-    return getattr(shell, "kernel", None) is not None and os.environ.get(MAP_MODE_ENV_VAR) != "still"
+    return (
+        getattr(ipython_shell(), "kernel", None) is not None and os.environ.get(MAP_MODE_ENV_VAR) != "still"
+    )
 
 
 def _now() -> datetime:

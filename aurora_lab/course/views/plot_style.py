@@ -14,7 +14,6 @@ NEUTRAL = "#6b6b6b"
 COLORS = (GOOD, BAD, "#009e73", "#cc79a7", "#e69f00", "#56b4e9")
 """From Okabe and Ito's palette for color-blind readers."""
 LINE_STYLES = ("-", "--", "-.", ":", (0, (5, 1, 1, 1, 1, 1)), (0, (8, 2)))
-HATCHES = ("", "///", "...", "xxx", "\\\\\\", "ooo")
 WIDTH_INCHES = 8.0
 LABEL_BOX = {"boxstyle": "round,pad=0.25", "facecolor": "white", "edgecolor": "none", "alpha": 0.85}
 

@@ -261,7 +261,7 @@ def _draw_endpoint(layout: _ClusterLayout, number: int, endpoint: EndpointRoute,
     label = endpoint.label
     target = endpoint.target_text
     if len(label) > chars_that_fit(width - 12, 13, bold=True):
-        label = label.removesuffix(" endpoint").removeprefix("custom: ")
+        label = endpoint.name
     if len(endpoint.instances) > 1 and len(target) + 2 > chars_that_fit(width - 12, 12):
         target = f"{len(endpoint.instances)} instances"
     return (
@@ -285,12 +285,10 @@ def _draw_highlight(rect: Rect, radius: int) -> str:
 
 def _instance_text(item: LiveState, box_width: float, map_width: int) -> _BoxText:
     """Return a box's text. In a failover's step, a "note" replaces the connections, which weren't recorded."""
-    lines = [
-        f"{item['role']}, {text_map.instance_status(item)}",
-        text_map.format_tier_and_class(item),
-        item["note"] if "note" in item else text_map.format_connections_and_lag(item),
-    ]
-    if "note" not in item and map_width >= WIDTH and len(lines[2]) > chars_that_fit(box_width - 20, 12):
+    lines = text_map.instance_lines(item)
+    if "note" in item:
+        lines[2] = item["note"]
+    elif map_width >= WIDTH and len(lines[2]) > chars_that_fit(box_width - 20, 12):
         lines[2] = text_map.format_connections_and_lag(item, short=True)
     return _fit_box_text(str(item["id"]), lines, box_width, map_width)
 
@@ -424,7 +422,7 @@ def _draw_volume_frame(top: float, height: float, map_width: int, *, has_lost_qu
 def _draw_storage_node(node: LiveState, left: float, top: float, width: float) -> str:
     is_healthy = node["state"] == text_map.IN_SYNC
     state = str(node["state"])
-    symbol = "✓" if is_healthy else "…" if state in text_map.TRANSIENT_NODE_STATES else "✗"
+    symbol = text_map.node_symbol(node)
     line = (
         f"stroke='{NEUTRAL_COLOR}'"
         if is_healthy
@@ -449,12 +447,11 @@ def _draw_rds_instances(
     """Draw each RDS instance and standby in its AZ. An instance's box names the target of its endpoint."""
     boxes_by_zone: dict[str, list[tuple[str, list[str], str, bool]]] = {zone: [] for zone in zones}
     for item in rds_instances:
-        targets = ", ".join(item.get("leads_to") or ()) or "nothing"
         lines = [
             f"{text_map.format_rds_role(item)}, {text_map.instance_status(item)}",
             f"{item.get('storage_gib', '?')} GiB dedicated, {item.get('class', '')}",
             text_map.format_connections_and_lag(item),
-            f"endpoint → {targets}",
+            f"endpoint → {text_map.format_rds_target(item)}",
         ]
         role = READER if item.get("source") else WRITER
         boxes_by_zone.setdefault(str(item["az"]), []).append(
@@ -467,7 +464,7 @@ def _draw_rds_instances(
                 "not readable",
                 "no endpoint",
             ]
-            is_healthy = standby_lines[0] == "synchronous"
+            is_healthy = text_map.is_running(standby) and bool(standby["synchronous"])
             boxes_by_zone.setdefault(str(standby["az"]), []).append(
                 (f"standby of {item['id']}", standby_lines, STANDBY, is_healthy)
             )

@@ -52,12 +52,14 @@ def _render_cluster(cluster: LiveState, zones: Sequence[str], width: int) -> lis
     )
     endpoints = Table.grid(padding=(0, 1))
     for endpoint in text_map.endpoint_routes(cluster):
-        endpoints.add_row(
-            Text(f"  {endpoint.label}", ROLE_STYLES.get(endpoint.kind, "magenta")),
-            Text(f"──▶ {endpoint.target_text}", ROLE_STYLES.get(endpoint.kind, "magenta")),
-        )
+        style = ROLE_STYLES.get(endpoint.kind, "magenta")
+        endpoints.add_row(Text(f"  {endpoint.label}", style), Text(f"──▶ {endpoint.target_text}", style))
     boxes = {
-        zone: [_render_instance(item) for item in cluster["instances"] if item["az"] == zone]
+        zone: [
+            _render_box(item["role"], item["id"], text_map.instance_lines(item))
+            for item in cluster["instances"]
+            if item["az"] == zone
+        ]
         for zone in zones
     }
     causes = [
@@ -94,19 +96,6 @@ def _render_zone_panels(boxes: dict[str, list[Any]], width: int, empty_message: 
     return grid
 
 
-def _render_instance(item: LiveState) -> Text:
-    role = str(item["role"])
-    return _render_box(
-        role,
-        str(item["id"]),
-        [
-            f"{role}, {text_map.instance_status(item)}",
-            text_map.format_tier_and_class(item),
-            text_map.format_connections_and_lag(item),
-        ],
-    )
-
-
 def _render_box(role: str, name: str, lines: Sequence[str]) -> Text:
     details = "".join(f"\n  {line}" for line in lines)
     return Text.assemble((f"{ROLE_SYMBOLS[role]} {name}", ROLE_STYLES[role]), details)
@@ -115,7 +104,9 @@ def _render_box(role: str, name: str, lines: Sequence[str]) -> Text:
 def _render_volume(volume: LiveState, zones: Sequence[str], width: int) -> RenderableType:
     boxes = {
         zone: [
-            Text(f"{_node_symbol(node)} {node['id']} {node['state']}{text_map.format_node_scl(node, ', ')}")
+            Text(
+                f"{text_map.node_symbol(node)} {node['id']} {node['state']}{text_map.format_node_scl(node, ', ')}"
+            )
             for node in volume["nodes"]
             if node["az"] == zone
         ]
@@ -135,27 +126,16 @@ def _render_volume(volume: LiveState, zones: Sequence[str], width: int) -> Rende
     return Group(summary, _render_zone_panels(boxes, width, "no storage node"))
 
 
-def _node_symbol(node: LiveState) -> str:
-    return (
-        "✓"
-        if node["state"] == text_map.IN_SYNC
-        else "…"
-        if node["state"] in text_map.TRANSIENT_NODE_STATES
-        else "✗"
-    )
-
-
 def _render_rds_instances(
     rds_instances: Sequence[LiveState], zones: Sequence[str], width: int
 ) -> RenderableType:
     boxes: dict[str, list[Any]] = {zone: [] for zone in zones}
     for item in rds_instances:
-        targets = ", ".join(item.get("leads_to") or ()) or "nothing"
         lines = [
             f"{text_map.format_rds_role(item)}, {text_map.instance_status(item)}",
             f"own storage, {item.get('class', '')}",
             text_map.format_connections_and_lag(item),
-            f"endpoint ──▶ {targets}",
+            f"endpoint ──▶ {text_map.format_rds_target(item)}",
         ]
         boxes.setdefault(str(item["az"]), []).append(
             _render_box(READER if item.get("source") else WRITER, str(item["id"]), lines)

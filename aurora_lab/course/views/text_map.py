@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
 
+from aurora_lab.common.wording import pluralize
 from aurora_lab.models.quorum import AURORA_QUORUM
 
 LiveState = Mapping[str, Any]
@@ -20,6 +21,7 @@ UP_TO_DATE_NODE_STATES = frozenset({IN_SYNC, IDLE, "starting"})
 """States of a storage node that has missed no WAL."""
 TRANSIENT_NODE_STATES = frozenset({IDLE, "starting", "catching-up"})
 """States of a storage node that is not in sync and has no fault."""
+MAX_RECENT_LINES = 5
 WRITE_QUORUM_LABEL = f"write quorum ({AURORA_QUORUM.write} of {AURORA_QUORUM.copies})"
 READ_QUORUM_LABEL = f"read quorum ({AURORA_QUORUM.read} of {AURORA_QUORUM.copies})"
 
@@ -30,8 +32,13 @@ class EndpointRoute:
 
     kind: str
     """`writer`, `reader` or `custom`."""
-    label: str
+    name: str
+    """`cluster`, `reader`, or a custom endpoint's identifier."""
     instances: tuple[str, ...]
+
+    @property
+    def label(self) -> str:
+        return f"custom: {self.name}" if self.kind == CUSTOM else f"{self.name} endpoint"
 
     @property
     def target_text(self) -> str:
@@ -43,12 +50,10 @@ def endpoint_routes(cluster: LiveState) -> list[EndpointRoute]:
     """Return a cluster's endpoints, without instance endpoints, whose targets never change."""
     targets = cluster.get("leads_to") or {}
     return [
-        EndpointRoute(WRITER, "cluster endpoint", tuple(targets.get(WRITER) or ())),
-        EndpointRoute(READER, "reader endpoint", tuple(targets.get(READER) or ())),
+        EndpointRoute(WRITER, "cluster", tuple(targets.get(WRITER) or ())),
+        EndpointRoute(READER, "reader", tuple(targets.get(READER) or ())),
         *(
-            EndpointRoute(
-                CUSTOM, f"custom: {first_dns_label(item['endpoint'])}", tuple(item.get("leads_to") or ())
-            )
+            EndpointRoute(CUSTOM, first_dns_label(item["endpoint"]), tuple(item.get("leads_to") or ()))
             for item in cluster.get("custom") or ()
         ),
     ]
@@ -63,14 +68,17 @@ def format_lsn(lsn: object) -> str:
     return f"{lsn >> 32:X}/{lsn & 0xFFFFFFFF:X}" if isinstance(lsn, int) else "-"
 
 
+def is_running(item: LiveState) -> bool:
+    return bool(item.get("server", "running") == "running")
+
+
 def instance_status(item: LiveState) -> str:
     """Return an instance's status. If it is "available" but paused or not running, say that instead."""
-    server = item.get("server", "running")
     pause = (item.get("serverless") or {}).get("pause")
     if item["status"] == "available" and pause:
         return str(pause)
-    if item["status"] == "available" and server != "running":
-        return f"server {server}"
+    if item["status"] == "available" and not is_running(item):
+        return f"server {item['server']}"
     return str(item["status"])
 
 
@@ -93,7 +101,7 @@ def unique_problems(items: Iterable[LiveState]) -> list[str]:
 def format_connections_and_lag(item: LiveState, short: bool = False) -> str:
     """Format an instance's connection count and, for a reader, its lag."""
     count = int(item.get("connections") or 0)
-    connections = f"{count} conn." if short else f"{count} connection{'' if count == 1 else 's'}"
+    connections = f"{count} conn." if short else pluralize(count, "connection")
     lag = item.get("lag_ms")
     return (
         connections if lag is None or item.get("role") == WRITER else f"{connections}, lag {format_lag(lag)}"
@@ -118,6 +126,15 @@ def format_tier_and_class(item: LiveState) -> str:
     elif item.get("class"):
         parts.append(str(item["class"]))
     return ", ".join(parts)
+
+
+def instance_lines(item: LiveState) -> list[str]:
+    """Return the lines of an instance's box: its status, its size and its load."""
+    return [
+        f"{item['role']}, {instance_status(item)}",
+        format_tier_and_class(item),
+        format_connections_and_lag(item),
+    ]
 
 
 def is_idle_or_starting(volume: LiveState) -> bool:
@@ -184,6 +201,12 @@ def format_volume_lsns(volume: LiveState) -> str:
     return f"log complete to VCL {format_lsn(volume['vcl'])}, durable to VDL {format_lsn(volume['vdl'])}"
 
 
+def node_symbol(node: LiveState) -> str:
+    if node["state"] == IN_SYNC:
+        return "✓"
+    return "…" if node["state"] in TRANSIENT_NODE_STATES else "✗"
+
+
 def format_node_scl(node: LiveState, prefix: str = "") -> str:
     """Format the LSN up to which a storage node has WAL without gaps, or return "" if it has none yet."""
     return f"{prefix}SCL {format_lsn(node['scl'])}" if node["scl"] else ""
@@ -191,6 +214,11 @@ def format_node_scl(node: LiveState, prefix: str = "") -> str:
 
 def format_rds_role(item: LiveState) -> str:
     return f"replica of {item['source']}" if item.get("source") else "primary"
+
+
+def format_rds_target(item: LiveState) -> str:
+    """Format what an RDS instance's endpoint resolves to."""
+    return ", ".join(item.get("leads_to") or ()) or "nothing"
 
 
 def format_event(event: LiveState) -> str:
@@ -241,13 +269,13 @@ def render_text_map(
     return "\n\n".join("\n".join(part) for part in parts)
 
 
-def recent_activity(state: LiveState, limit: int = 5) -> list[tuple[str, list[str]]]:
+def recent_activity(state: LiveState) -> list[tuple[str, list[str]]]:
     """Return (heading, lines) for the latest events and connections, omitting empty sections."""
     sections = [
-        ("Events", [format_event(item) for item in (state.get("events") or [])[-limit:]]),
+        ("Events", [format_event(item) for item in (state.get("events") or [])[-MAX_RECENT_LINES:]]),
         (
             "Recent connections",
-            [format_connection(item) for item in (state.get("connections") or [])[-limit:]],
+            [format_connection(item) for item in (state.get("connections") or [])[-MAX_RECENT_LINES:]],
         ),
     ]
     return [(title, lines) for title, lines in sections if lines]
@@ -264,7 +292,7 @@ def _cluster_lines(cluster: LiveState) -> list[str]:
     if not cluster["instances"]:
         lines.append("  no instance")
     for route in endpoint_routes(cluster):
-        name = route.label.replace("custom: ", "custom endpoint ")
+        name = f"custom endpoint {route.name}" if route.kind == CUSTOM else route.label
         lines.append(f"  the {name} points to {route.target_text}")
     if cluster["instances"]:
         lines.append("  an instance endpoint always points to its own instance")
@@ -298,7 +326,7 @@ def _rds_instance_lines(rds_instances: Sequence[LiveState]) -> list[str]:
         lines.append(
             f"  {item['id']:<20} {role:<7} {item['az']:<12} {instance_status(item)}, {format_connections_and_lag(item)}"
         )
-        lines.append(f"    its endpoint points to {', '.join(item.get('leads_to') or ()) or 'nothing'}")
+        lines.append(f"    its endpoint points to {format_rds_target(item)}")
         lines += [f"    {cause}" for cause in unique_problems([item])]
         if standby := item.get("standby"):
             lines.append(f"    standby in {standby['az']}: {format_standby_state(standby)}, not readable")
@@ -306,6 +334,6 @@ def _rds_instance_lines(rds_instances: Sequence[LiveState]) -> list[str]:
 
 
 def format_standby_state(standby: LiveState) -> str:
-    if standby.get("server", "running") != "running":
+    if not is_running(standby):
         return f"server {standby['server']}"
     return "synchronous" if standby["synchronous"] else "being created"
