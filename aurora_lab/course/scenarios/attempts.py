@@ -9,6 +9,8 @@ from typing import Any
 
 import psycopg
 
+from aurora_lab.course.scenarios.waiting import is_permanent_error
+
 INCIDENT_DELAY_SECONDS = 0.5
 """How long the client runs undisturbed before the incident."""
 RECOVERED_ATTEMPTS = 40
@@ -65,16 +67,21 @@ class ReconnectingClient:
         self._session: Any = None
         self.last_error: Exception | None = None
 
-    def attempt_query(self) -> str:
-        """Run the query once. Return the error message, or "" on success."""
+    def attempt_query(self, values: Any = None) -> str:
+        """Run the query once, with `values` instead of its own if given. Return the error message, or "" on success."""
         try:
             self._session = self._session or self._connect()
-            self._session.execute(self._query, self._values)
+            self._session.execute(self._query, values or self._values)
         except psycopg.Error as error:
             self.close()
             self.last_error = error
             return summarize_error(error)
         return ""
+
+    def raise_if_misconfigured(self) -> None:
+        """Raise the last error if it was caused by the client's settings or its SQL, so that a retry can't help."""
+        if self.last_error and is_permanent_error(self.last_error):
+            raise self.last_error
 
     def close(self) -> None:
         if self._session:

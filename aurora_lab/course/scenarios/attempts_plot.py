@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from aurora_lab.common.wording import pluralize
 from aurora_lab.course.scenarios.attempts import Attempts
 from aurora_lab.course.views import plot_style
 
@@ -88,7 +89,7 @@ def describe_downtime(attempts: Attempts) -> str:
     failed = sum(bool(error) for _, error in attempts)
     if not failed:
         return f"no errors, longest wait: {attempts.downtime:.1f} s"
-    return f"downtime: {attempts.downtime:.1f} s, {failed} failed attempt{'s' * (failed > 1)}"
+    return f"downtime: {attempts.downtime:.1f} s, {pluralize(failed, 'failed attempt')}"
 
 
 def thin_out(times: Iterable[float], distance: float) -> list[float]:

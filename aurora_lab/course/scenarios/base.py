@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
+import psycopg
+
 from aurora_lab.course.scenarios.cluster import LabCluster
+from aurora_lab.course.scenarios.waiting import ProgressProbe, cluster_progress_probe
 
 
 class Scenario:
@@ -13,6 +16,26 @@ class Scenario:
     def __init__(self, cluster: LabCluster) -> None:
         self.cluster = cluster
         """The cluster that the scenario runs on."""
+
+    @property
+    def _host(self) -> str:
+        """The cluster endpoint."""
+        return str(self.cluster.describe()["Endpoint"])
+
+    def _instance_host(self, name: str = "") -> str:
+        """Return an instance's own endpoint, by default the writer's."""
+        return str(self.cluster.instances()[name or self.cluster.writer()]["Endpoint"]["Address"])
+
+    def _connect(self, host: str = "", *, autocommit: bool = True, **options: Any) -> psycopg.Connection[Any]:
+        """Connect as `$PGUSER`, by default to the cluster endpoint."""
+        return psycopg.connect(host=host or self._host, autocommit=autocommit, **options)
+
+    def _rows(self, query: str, *values: Any) -> list[tuple[Any, ...]]:
+        """Run a query that returns rows on the writer."""
+        return self.cluster.query(query, *values) or []
+
+    def _progress_probe(self) -> ProgressProbe:
+        return cluster_progress_probe(self.cluster.rds, self.cluster.name)
 
     # The hooks of `kernel/rerun/`. They are private so that learners don't see them in `help()`.
 

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from contextlib import closing
+from functools import partial
 from threading import Event, Thread
 from time import monotonic
 
 import psycopg
 
-from aurora_lab.course.scenarios.attempts import summarize_error
+from aurora_lab.course.scenarios.attempts import ReconnectingClient
 
 INSERT_SQL = """insert into orders (id, product_id, customer, price)
     select %(id)s, id, 'web', price from products where id = 1 + %(id)s %% 5 on conflict do nothing"""
@@ -55,23 +57,14 @@ class Checkout:
         conninfo = psycopg.conninfo.make_conninfo(
             host=self.host, connect_timeout=CONNECT_TIMEOUT_SECONDS, application_name="shop", **self.login
         )
-        session = None
-        while not self._stopping.is_set():
-            try:
-                session = session or psycopg.connect(conninfo, autocommit=True)
-                session.execute(INSERT_SQL, {"id": self.next_order})
-            except psycopg.Error as error:
-                self.last_error = summarize_error(error)
-                if session is not None:
-                    session.close()
-                session = None
-            else:
-                self.last_error = ""
-                self.next_order += 1
-                if (times := self.confirmed_at) is not None:
-                    times.append(monotonic())
-            self._stopping.wait(
-                NORMAL_PAUSE_SECONDS if self.confirmed_at is None else MEASURING_PAUSE_SECONDS
-            )
-        if session is not None:
-            session.close()
+        connect = partial(psycopg.connect, conninfo, autocommit=True)
+        with closing(ReconnectingClient(connect, INSERT_SQL)) as client:
+            while not self._stopping.is_set():
+                self.last_error = client.attempt_query({"id": self.next_order})
+                if not self.last_error:
+                    self.next_order += 1
+                    if (times := self.confirmed_at) is not None:
+                        times.append(monotonic())
+                self._stopping.wait(
+                    NORMAL_PAUSE_SECONDS if self.confirmed_at is None else MEASURING_PAUSE_SECONDS
+                )

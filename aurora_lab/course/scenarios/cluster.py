@@ -126,7 +126,7 @@ class LabCluster:
 
         Keyword arguments are passed to CreateDBCluster. An existing cluster is left unchanged.
         """
-        if not self.rds.describe_db_clusters(Filters=self.filters)["DBClusters"]:
+        if not self._status():
             login = {
                 "MasterUsername": "PGUSER",
                 "MasterUserPassword": "PGPASSWORD",
@@ -140,7 +140,7 @@ class LabCluster:
                 **{name: os.environ[variable] for name, variable in login.items()},
                 **params,
             )
-        self.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.name)
+        self._wait_for_available_status()
 
     def add_instance(
         self,
@@ -152,19 +152,20 @@ class LabCluster:
         wait: bool = True,
     ) -> None:
         """Add an instance with CreateDBInstance, and wait until it is available. The default name is CLUSTER-1."""
+        name = name or f"{self.name}-1"
         params: Document = {"AvailabilityZone": zone} if zone else {}
         if tier is not None:
             params["PromotionTier"] = tier
-        self.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.name)
+        self._wait_for_available_status()
         self.rds.create_db_instance(
-            DBInstanceIdentifier=name or f"{self.name}-1",
+            DBInstanceIdentifier=name,
             DBClusterIdentifier=self.name,
             DBInstanceClass=size,
             Engine=self.describe()["Engine"],
             **params,
         )
         if wait:
-            wait_until_available(self.rds, name or f"{self.name}-1")
+            wait_until_available(self.rds, name)
 
     def delete_instances(self, *names: str) -> None:
         """Delete instances one by one with DeleteDBInstance, and wait until they are gone."""
@@ -182,7 +183,7 @@ class LabCluster:
         if reason := describe_lost_read_quorum(Home(default_home()), self.name):
             raise StillWaitingError(reason)
         is_global = wait_for_global_sync(self.rds, cluster)
-        self.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.name)
+        self._wait_for_available_status()
         if instances := self.instances():
             self.rds.get_waiter("db_instance_available").wait(Filters=self.filters)
         if is_global or cluster["Engine"] == MYSQL_ENGINE:
@@ -190,6 +191,9 @@ class LabCluster:
         elif instances and SERVERLESS_CLASS not in {item["DBInstanceClass"] for item in instances.values()}:
             # This is skipped for serverless instances, because a connection would wake a paused one.
             self._wait_until_writer_reachable()
+
+    def _wait_for_available_status(self) -> None:
+        self.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.name)
 
     def _wait_until_writer_reachable(self) -> None:
         """Connect to the cluster endpoint until that succeeds or fails with a permanent error.
@@ -242,14 +246,13 @@ class LabCluster:
         Raise StillWaitingError on a timeout.
         """
         self.describe()  # A deleted cluster has no metrics to wait for.
-        cloudwatch = self.client("cloudwatch")
         since = since or datetime.now(UTC)
         initial_count: int | None = None
         points: list[Document] = []
 
         def pending_reason() -> str:
             nonlocal initial_count, points
-            points = cloudwatch.get_metric_statistics(
+            points = self.cloudwatch.get_metric_statistics(
                 Namespace="AWS/RDS",
                 MetricName=name,
                 Dimensions=[{"Name": "DBClusterIdentifier", "Value": self.name}],
@@ -297,7 +300,7 @@ class LabCluster:
             return
         if wait_for_global_sync(self.rds, clusters[0]):
             leave_global_database(self.rds, clusters[0])
-            self.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.name)
+            self._wait_for_available_status()
         progress = cluster_progress_probe(self.rds, self.name)
         upgrading = f"{self.name} is being upgraded. It will be deleted as soon as the upgrade finishes."
         wait_while(lambda: upgrading if self._status() == "upgrading" else "", CREATE_SECONDS, progress)

@@ -6,8 +6,6 @@ import os
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-import psycopg
-
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.base import Scenario
@@ -52,12 +50,8 @@ class DrillScenario(Scenario):
     def _record_cuts(self, cuts: RandomCuts) -> None:
         """Record whether the program recovered from each cut. The check can't tell from the program's rows."""
         query = "insert into trials (seed, ended) values (%s, case when %s then clock_timestamp() end)"
-        login = {
-            "host": self.cluster.describe()["Endpoint"],
-            "dbname": DRILL_DATABASE,
-            **self.cluster.managed_password_params(self.cluster.describe()),
-        }
-        with psycopg.connect(**login) as session:
+        login = self.cluster.managed_password_params(self.cluster.describe())
+        with self._connect(autocommit=False, dbname=DRILL_DATABASE, **login) as session:
             session.execute(CREATE_TRIALS_SQL)
             session.cursor().executemany(query, list(cuts.passed_by_seed.items()))
 

@@ -59,7 +59,7 @@ class NotebookCluster(ProgramCluster):
     @property
     def port(self) -> int:
         """A learner may have chosen another port than the region's."""
-        return int(self.rds.describe_db_clusters(DBClusterIdentifier=self.name)["DBClusters"][0]["Port"])
+        return int(self.describe()["Port"])
 
     def endpoint_addresses(self) -> dict[str, str]:
         """Return the address of each endpoint, by host name."""
@@ -74,7 +74,7 @@ class NotebookCluster(ProgramCluster):
 
     def execute_as_admin(self, instance: str, sql: str, *values: Any) -> list[list[Any]]:
         """Run a statement on one instance, and return its rows."""
-        if require_region_info(self.home).token:
+        if self.has_superuser:
             return super().execute_as_admin(instance, sql, *values)
         description = self.rds.describe_db_instances(DBInstanceIdentifier=instance)["DBInstances"][0]
         try:

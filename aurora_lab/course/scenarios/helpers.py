@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import closing, contextmanager
+from functools import partial
 from threading import Event, Thread
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import psycopg
 from botocore.exceptions import ClientError
@@ -21,6 +22,7 @@ from aurora_lab.course.display.cards import Card, DisplayedCard, Status
 from aurora_lab.course.display.outage_advice import outage_rows
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.display.rows import Rows
+from aurora_lab.course.scenarios.attempts import ReconnectingClient
 from aurora_lab.course.scenarios.lesson_11 import Sale, Sell, run_conflict_trials
 from aurora_lab.course.scenarios.load_plot import show_database_load
 from aurora_lab.course.scenarios.replays import replay_trial
@@ -28,11 +30,8 @@ from aurora_lab.course.scenarios.shown_calls import create_client
 from aurora_lab.course.scenarios.unreachable_hosts import failed_zones, find_lasting_cause
 from aurora_lab.course.scenarios.waiting import is_permanent_error, query_with_retry, wait_while
 
-if TYPE_CHECKING:
-    from psycopg import Connection
-
-
 ZONES = ("us-west-2a", "us-west-2b", "us-west-2c")
+INSERT_ORDER = "insert into orders values (%s) on conflict do nothing"
 HINT_AFTER_SECONDS = 20.0
 """How long an instance may be `creating` before the wait suggests a cause."""
 QUERY_RETRY_SECONDS = 30.0
@@ -122,13 +121,13 @@ class LabHelpers:
 
     def wait_until_available(self, *instances: str) -> None:
         """Wait until DB instances are available. Print the reason for waiting, and give up within a minute."""
-        rds = _rds_client()
+        rds = create_client("rds")
         for name in instances:
             wait_until_available(rds, name)
 
     def delete_instances(self, *instances: str) -> None:
         """Delete DB instances without a final snapshot, and wait until they and their DNS records are gone."""
-        rds = _rds_client()
+        rds = create_client("rds")
         for name in instances:
             self.wait_until_available(name)
             rds.delete_db_instance(DBInstanceIdentifier=name, SkipFinalSnapshot=True)
@@ -160,8 +159,8 @@ class LabHelpers:
         longest = 0.0
         waiting_since = time.monotonic()
         timeout = StallTimeout(patience)
-        with ExitStack() as stack:
-            session: Connection[Any] | None = None
+        connect = partial(psycopg.connect, host=host, autocommit=True)
+        with closing(ReconnectingClient(connect, INSERT_ORDER)) as client:
             incident_thread: Thread | None = None
             for number in range(first, last + 1):
                 if incident and number == (first + last) // 2:
@@ -172,26 +171,19 @@ class LabHelpers:
                     # pause doesn't count toward the longest wait.
                     incident_thread.join()
                     waiting_since = time.monotonic()
-                while True:
-                    try:
-                        session = session or stack.enter_context(
-                            closing(psycopg.connect(host=host, autocommit=True))
+                while client.attempt_query([number]):
+                    error = client.last_error
+                    # During its own incident, the wait is the experiment.
+                    if not incident_thread and (cause := find_lasting_cause(host)):
+                        _print_with_outages(f"Order {number} wasn't confirmed. {cause}")
+                        return None
+                    if is_permanent_error(error) or timeout.expired(str(error)):
+                        waited = time.monotonic() - waiting_since
+                        _print_with_outages(
+                            f"Order {number} still wasn't confirmed after {waited:.1f} s. {error}"
                         )
-                        session.execute("insert into orders values (%s) on conflict do nothing", [number])
-                        break
-                    except psycopg.Error as error:
-                        session = None
-                        # During its own incident, the wait is the experiment.
-                        if not incident_thread and (cause := find_lasting_cause(host)):
-                            _print_with_outages(f"Order {number} wasn't confirmed. {cause}")
-                            return None
-                        if is_permanent_error(error) or timeout.expired(str(error)):
-                            waited = time.monotonic() - waiting_since
-                            _print_with_outages(
-                                f"Order {number} still wasn't confirmed after {waited:.1f} s. {error}"
-                            )
-                            return None
-                        time.sleep(0.1)
+                        return None
+                    time.sleep(0.1)
                 longest = max(longest, time.monotonic() - waiting_since)
                 waiting_since = time.monotonic()
                 timeout = StallTimeout(patience)
@@ -255,10 +247,10 @@ class LabHelpers:
 def wait_until_available(rds: Any, name: str) -> None:
     """Wait until a DB instance is available, printing the reason. Raise StillWaitingError on a timeout."""
     started_at = time.monotonic()
-    is_new = _describe_instance(rds, name)["DBInstanceStatus"] == "creating"
+    is_new = describe_instance(rds, name)["DBInstanceStatus"] == "creating"
 
     def pending_reason() -> str:
-        instance = _describe_instance(rds, name)
+        instance = describe_instance(rds, name)
         status = instance["DBInstanceStatus"]
         instance_zone = instance.get("AvailabilityZone")
         if status == "available":
@@ -305,17 +297,13 @@ def _find_fault_error(fault: str) -> str:
     if not name:
         return f'A fault needs both a kind and a name, such as "instance shop-1", not "{fault}".'
     instances = [
-        item["DBInstanceIdentifier"] for item in _rds_client().describe_db_instances()["DBInstances"]
+        item["DBInstanceIdentifier"] for item in create_client("rds").describe_db_instances()["DBInstances"]
     ]
     if kind == "instance" and name.split()[0] not in instances:
         return f"There is no instance {name}. The instances are: {', '.join(instances)}."
     return ""
 
 
-def _rds_client() -> Any:
-    return create_client("rds")
-
-
-def _describe_instance(rds: Any, name: str) -> dict[str, Any]:
+def describe_instance(rds: Any, name: str) -> dict[str, Any]:
     instance: dict[str, Any] = rds.describe_db_instances(DBInstanceIdentifier=name)["DBInstances"][0]
     return instance

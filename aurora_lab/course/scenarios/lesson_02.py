@@ -4,8 +4,12 @@ from __future__ import annotations
 
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.base import Scenario
-from aurora_lab.course.scenarios.global_database import Document
-from aurora_lab.course.scenarios.helpers import QUERY_RETRY_SECONDS, ZONES, wait_until_available
+from aurora_lab.course.scenarios.helpers import (
+    QUERY_RETRY_SECONDS,
+    ZONES,
+    describe_instance,
+    wait_until_available,
+)
 from aurora_lab.course.scenarios.waiting import query_with_retry
 
 PRIMARY = "rds-shop"
@@ -29,14 +33,14 @@ class TwoShopsScenario(Scenario):
             # After an outage, the status alone doesn't show that a server is back.
             self._query(name, "select 1")
             wait_until_available(self.cluster.rds, name)
-        zone = str(self._describe(PRIMARY)["AvailabilityZone"])
+        zone = str(describe_instance(self.cluster.rds, PRIMARY)["AvailabilityZone"])
         neighbors = [name for name, instance in instances.items() if instance["AvailabilityZone"] == zone]
         if not neighbors:
             raise LookupError(f"{self.cluster.name} has no instance in {zone}. Add one, and run this again.")
         self.cluster.fail_over(neighbors[0])
         for name in (PRIMARY, neighbors[0]):
             self._query(name, "delete from orders where id > 300")
-        if "ReadReplicaSourceDBInstanceIdentifier" not in self._describe(REPLICA):
+        if "ReadReplicaSourceDBInstanceIdentifier" not in describe_instance(self.cluster.rds, REPLICA):
             self._recreate_replica()
         wait_until_available(self.cluster.rds, REPLICA)
         print_line(f"Both writers are in {zone}.")
@@ -57,12 +61,6 @@ class TwoShopsScenario(Scenario):
             DBInstanceIdentifier=REPLICA, SourceDBInstanceIdentifier=PRIMARY, AvailabilityZone=REPLICA_ZONE
         )
 
-    def _describe(self, name: str) -> Document:
-        instance: Document = self.cluster.rds.describe_db_instances(DBInstanceIdentifier=name)["DBInstances"][
-            0
-        ]
-        return instance
-
     def _query(self, instance: str, sql: str) -> None:
-        host = self._describe(instance)["Endpoint"]["Address"]
+        host = describe_instance(self.cluster.rds, instance)["Endpoint"]["Address"]
         query_with_retry(lambda: {"host": host}, sql, (), QUERY_RETRY_SECONDS)

@@ -9,8 +9,6 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-import psycopg
-
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.base import Scenario
@@ -102,7 +100,7 @@ class StorageScenario(Scenario):
     def time_commits(self, name: str, seconds: float = 3.0) -> None:
         """Commit rows to the table `pace` as fast as possible, and record under `name` how long each one takes."""
         points = self._runs[name] = []
-        with psycopg.connect(host=self.cluster.describe()["Endpoint"], autocommit=True) as session:
+        with self._connect() as session:
             session.execute("delete from pace where series = %s", [name])
             started_at = time.monotonic()
             while (at := time.monotonic() - started_at) < seconds:

@@ -53,7 +53,8 @@ def _clip_to_lead(steps: Sequence[tuple[float, float]], interval_minutes: float)
     early_rise: list[tuple[float, float]] = []
     while len(before) > 1 and before[-1][0] > -interval_minutes and before[-1][1] > before[-2][1] > 0:
         early_rise.insert(0, (0.0, before.pop()[1]))
-    first = [(-LEAD_MINUTES, acus) for at, acus in before if at <= -LEAD_MINUTES][-1:]
+    earlier = [acus for at, acus in before if at <= -LEAD_MINUTES]
+    first = [(-LEAD_MINUTES, earlier[-1])] if earlier else []
     lead = [step for step in before if step[0] > -LEAD_MINUTES]
     return [*first, *lead, *early_rise, *(step for step in steps if step[0] >= 0)]
 
@@ -92,7 +93,7 @@ class ServerlessScenario(Scenario):
 
         The queries take `seconds`, and are repeated until an instance has scaled up.
         """
-        host = host or self.cluster.describe()["Endpoint"]
+        host = host or self._host
         query = BURN_CPU_SQL.format(seconds=seconds).encode()
         started_at = datetime.now(UTC)
 
@@ -107,9 +108,7 @@ class ServerlessScenario(Scenario):
 
         try:
             with ExitStack() as stack:
-                sessions = [
-                    stack.enter_context(psycopg.connect(host=host, autocommit=True)) for _ in range(clients)
-                ]
+                sessions = [stack.enter_context(self._connect(host)) for _ in range(clients)]
                 executor = stack.enter_context(ThreadPoolExecutor(clients))
                 started_at = datetime.now(UTC)  # connecting can take seconds, and isn't part of the load
                 reason = poll_while_pending(run_queries, SCALE_UP_SECONDS)
@@ -121,7 +120,7 @@ class ServerlessScenario(Scenario):
 
     def run_load(self, host: str = "", seconds: float = 8.0) -> datetime:
         """Run `generate_load`, and record it in the table `rush` for the checks. Return the start time."""
-        host = host or self.cluster.describe()["Endpoint"]
+        host = host or self._host
         self.cluster.query(
             "create table if not exists rush (began timestamptz, ended timestamptz, asked text)"
         )
@@ -140,7 +139,7 @@ class ServerlessScenario(Scenario):
 
     async def _connect_and_give_up(self) -> str:
         writer = self.cluster.writer()
-        host = self.cluster.describe()["Endpoint"]
+        host = self._host
         event_count = len(self.cluster.events(writer))
         started_at = datetime.now(UTC)
         attempt = asyncio.create_task(psycopg.AsyncConnection.connect(host=host))
@@ -352,7 +351,7 @@ class ServerlessScenario(Scenario):
     def _list_lasting_clients(self, instance: Mapping[str, Any]) -> str:
         """Return the names of the programs that stay connected to an instance, or "" if there are none."""
         try:
-            with psycopg.connect(host=instance["Endpoint"]["Address"], autocommit=True) as session:
+            with self._connect(instance["Endpoint"]["Address"]) as session:
                 return poll_while_pending(
                     lambda: ", ".join(name for (name,) in session.execute(CLIENTS_SQL)),
                     DISCONNECT_SECONDS,

@@ -13,6 +13,7 @@ from typing import Any
 import psycopg
 
 from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.common.wording import pluralize
 from aurora_lab.course.display.output import overwrite_line, print_line
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.cluster import LabCluster
@@ -47,7 +48,7 @@ class AutoScalingScenario(Scenario):
             self.pool.pop().close()
         host = self.cluster.describe()["ReaderEndpoint"]
         while len(self.pool) < count:
-            self.pool.append(psycopg.connect(host=host, autocommit=True))
+            self.pool.append(self._connect(host))
             time.sleep(self.cluster.dns_ttl())  # so that the next connection gets a new DNS answer
 
     def _after_rollback(self, _clients: None) -> None:
@@ -58,7 +59,7 @@ class AutoScalingScenario(Scenario):
         for index, broken in enumerate(self.pool):
             broken.close()
             name = self._instance_by_connection.get(broken, "")
-            self.pool[index] = psycopg.connect(host=hosts.get(name) or hosts[next(readers)], autocommit=True)
+            self.pool[index] = self._connect(hosts.get(name) or hosts[next(readers)])
 
     def count_connections(self) -> dict[str, int]:
         """Return the number of the pool's connections on each instance."""
@@ -178,7 +179,7 @@ class AutoScalingScenario(Scenario):
         state = self._read_scaling_state(riding)
         limit = state.find_limit(number)
         if limit:
-            print_line(f"Auto scaling won't get to {_format_readers(number)}: {limit.reason}.")
+            print_line(f"Auto scaling won't get to {pluralize(number, 'reader')}: {limit.reason}.")
             if limit.readers == len(state.readers):
                 minutes = min(minutes, UNCHANGED_MINUTES)
             else:
@@ -225,7 +226,7 @@ class AutoScalingScenario(Scenario):
             if change_minutes
             else ""
         )
-        print_line(f"{_format_readers(count)}{times}")
+        print_line(f"{pluralize(count, 'reader')}{times}")
         if not stable_polls and not (limit and count == limit.readers):
             print_line(f"After {minute:.0f} minutes, {_explain_unfinished_scaling(count, number)}")
         return round(change_minutes[-1], 1) if change_minutes else 0
@@ -252,10 +253,6 @@ class AutoScalingScenario(Scenario):
     def autoscaling(self) -> Any:
         """The Application Auto Scaling client of the cluster's Region."""
         return self.cluster.client("application-autoscaling")
-
-
-def _format_readers(count: int) -> str:
-    return f"{count} reader{'' if count == 1 else 's'}"
 
 
 def _explain_unfinished_scaling(count: int, expected: int) -> str:

@@ -14,6 +14,7 @@ import psycopg
 
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.common.wording import pluralize
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.places import CourseError
 from aurora_lab.course.scenarios import attempts_plot
@@ -32,8 +33,6 @@ from aurora_lab.course.scenarios.helpers import ZONES
 from aurora_lab.course.scenarios.trials import ConnectionCutScenario
 from aurora_lab.course.scenarios.waiting import (
     REPORT_AFTER_SECONDS,
-    cluster_progress_probe,
-    is_permanent_error,
     poll_while_pending,
 )
 from aurora_lab.emulator.client.client import call_lab_api
@@ -159,7 +158,7 @@ class FailoverScenario(Scenario):
 
     def _build_connect(self, settings: Mapping[str, Any] | None) -> Callable[[], Any]:
         """Return a function that connects with these settings. Raise ValueError if the lab's own are invalid."""
-        endpoint = self.cluster.describe()["Endpoint"]
+        endpoint = self._host
         params = {"host": endpoint, **(settings or {})}
         host = params.pop("host")
         cache_seconds = params.pop("dns_cache_seconds", 0)
@@ -176,7 +175,7 @@ class FailoverScenario(Scenario):
         def connect() -> Any:
             nonlocal cached_writer, expires_at
             if cache_seconds > 0 and time.monotonic() > expires_at:
-                cached_writer = self.cluster.instances()[self.cluster.writer()]["Endpoint"]["Address"]
+                cached_writer = self._instance_host()
                 expires_at = time.monotonic() + cache_seconds
             names = ",".join(cached_writer if name == endpoint else name for name in hosts)
             return psycopg.connect(**{"autocommit": True, **params, "host": names})
@@ -212,7 +211,7 @@ class FailoverScenario(Scenario):
         poll_while_pending(
             lambda: reason if incident_timer.is_alive() else "",
             INCIDENT_STALL_SECONDS,
-            cluster_progress_probe(self.cluster.rds, self.cluster.name),
+            self._progress_probe(),
         )
         self.cluster.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.cluster.name)
         attempts.faults = tuple(injected_faults[earlier_fault_count:])
@@ -231,7 +230,7 @@ class FailoverScenario(Scenario):
         incident_at = time.monotonic() + INCIDENT_DELAY_SECONDS
         no_error_deadline = incident_at + NO_ERROR_SECONDS
         timeout = StallTimeout(INCIDENT_DELAY_SECONDS + OUTAGE_STALL_SECONDS)
-        progress = cluster_progress_probe(self.cluster.rds, self.cluster.name)
+        progress = self._progress_probe()
         timeout.expired(progress())
         quiet_since = time.monotonic()
         reported = set[str]()
@@ -241,8 +240,8 @@ class FailoverScenario(Scenario):
                     break
                 no_error_deadline = now + 1.0  # on a busy machine, the incident may only be starting
             error = client.attempt_query()
-            if not attempts and client.last_error and is_permanent_error(client.last_error):
-                raise client.last_error
+            if not attempts:
+                client.raise_if_misconfigured()
             if not (error and has_failed):  # a hang before the first error isn't a series of failures
                 quiet_since = time.monotonic()
             elif error not in reported and time.monotonic() > quiet_since + REPORT_AFTER_SECONDS:
@@ -271,7 +270,7 @@ class FailoverScenario(Scenario):
         self.cluster.query("create table ticket (car integer, paid text default 'later')")
         for car, is_sent in IS_COMMIT_SENT_BY_CAR.items():
             self.cluster.wait_until_available()
-            session = psycopg.connect(host=self.cluster.describe()["Endpoint"])
+            session = self._connect(autocommit=False)
             session.execute("insert into ticket values (%s, 'at the gate')", [car])
             if is_sent:
                 self.lose_commit_ack(commit, session, car)
@@ -301,8 +300,8 @@ class FailoverScenario(Scenario):
             else:
                 take(*payment)
         self.cluster.wait_until_available()
-        ((rows,),) = self.cluster.query("select count(*) from ledger") or [(0,)]
-        print_line(f"{rows} {'row' if rows == 1 else 'rows'} for {len(payments)} payments.")
+        ((rows,),) = self._rows("select count(*) from ledger")
+        print_line(f"{pluralize(rows, 'row')} for {len(payments)} payments.")
         ConnectionCutScenario(self.cluster).run_trials(
             lambda number: take(f"trial {number}", payments[0][1]),
             "select count(*) from ledger where customer = 'trial ' || %s",
@@ -353,8 +352,7 @@ def _require_first_success(client: ReconnectingClient) -> None:
 
     def pending_reason() -> str:
         error = client.attempt_query()
-        if error and client.last_error and is_permanent_error(client.last_error):
-            raise client.last_error
+        client.raise_if_misconfigured()
         return error
 
     if poll_while_pending(pending_reason, FIRST_PAYMENT_SECONDS) and client.last_error:

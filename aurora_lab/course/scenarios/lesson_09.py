@@ -7,9 +7,7 @@ from fractions import Fraction
 from math import isfinite
 from pathlib import Path
 from random import Random
-from typing import Any, NamedTuple
-
-import psycopg
+from typing import NamedTuple
 
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.course.display.cards import Card, Status
@@ -139,9 +137,6 @@ class CostScenario(Scenario):
             print_line(f"{reason} To keep waiting, run this cell again.")
         used.setdefault("db.r6g.xlarge", 0.0)
         return used | {name: round(1_000_000 * used.get(name, 0)) for name in IO_LINES}
-
-    def _connect(self) -> psycopg.Connection[Any]:
-        return psycopg.connect(host=self.cluster.describe()["Endpoint"], autocommit=True)
 
     def _billed_quantities(self) -> dict[str, float]:
         quantities: dict[str, float] = {}

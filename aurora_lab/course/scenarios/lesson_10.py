@@ -16,7 +16,7 @@ from botocore.exceptions import ClientError
 
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.common.timeouts import wait_until
-from aurora_lab.course.display.output import print_line
+from aurora_lab.course.display.output import WithoutTraceback, print_line
 from aurora_lab.course.scenarios.cluster import QUERY_RETRY_SECONDS, LabCluster
 from aurora_lab.course.scenarios.faults import inject_fault
 from aurora_lab.course.scenarios.waiting import query_with_retry
@@ -45,12 +45,10 @@ SATURDAY_SALES = 30
 UNREPLICATED_SALES = 8
 
 
-class ScenarioError(Exception):
+class ScenarioError(WithoutTraceback, Exception):
     """The scenario can't run with these arguments or in this state. The message says what to do."""
 
-    def _render_traceback_(self) -> list[str]:
-        """Make IPython show the message without a traceback."""
-        return [f"\x1b[31mNot now\x1b[0m: {self}"]
+    heading = "Not now"
 
 
 class GlobalShopScenario:
@@ -98,11 +96,8 @@ class GlobalShopScenario:
                     receipts.append(self._sell(host, fan))
 
         def count_stored(endpoint: str) -> int:
-            return int(
-                _query(
-                    endpoint, "select count(*) from sales where fan = %s and seat = any(%s)", fan, receipts
-                )[0][0]
-            )
+            query = "select count(*) from sales where fan = %s and seat = any(%s)"
+            return int(_query(endpoint, query, fan, receipts)[0][0])
 
         with _high_replication_lag(), ThreadPoolExecutor(1) as pool:
             selling = pool.submit(sell_until_closed)
@@ -393,7 +388,7 @@ def _wait_for_attempts(clients: Sequence[SalesClient]) -> None:
 
 
 def _query(host: str, statements: str, *values: Any) -> list[tuple[Any, ...]]:
-    return query_with_retry(lambda: {"host": host}, statements, values, QUERY_RETRY_SECONDS) or []
+    return query_with_retry(lambda: {"host": host}, statements, values, QUERY_RETRY_SECONDS)
 
 
 def _describe_global_cluster(cluster: LabCluster) -> dict[str, Any]:

@@ -19,7 +19,7 @@ import psycopg
 from psycopg.errors import SerializationFailure
 
 from aurora_lab.common.timeouts import StallTimeout
-from aurora_lab.course.display.output import overwrite_line, print_line
+from aurora_lab.course.display.output import WithoutTraceback, overwrite_line, print_line
 from aurora_lab.course.scenarios.replays import format_steps, register_replay
 
 Sale = Callable[[Any, str], object]
@@ -66,12 +66,8 @@ endlessly.
 """
 
 
-class EndlessRetryError(BaseException):
+class EndlessRetryError(WithoutTraceback, BaseException):
     """Stops a `sell` that keeps retrying after its commit. `except Exception` doesn't catch it."""
-
-    def _render_traceback_(self) -> list[str]:
-        """Make IPython show the message without a traceback."""
-        return [str(self)]
 
 
 class ConflictTrials:
@@ -173,9 +169,10 @@ def run_conflict_trials(sell: Sell, sale: Sale, connect: Callable[..., Any]) -> 
     with closing(ConflictTrials(sell, sale, connect)) as trials:
         for seed in SEEDS:
             problem = trials.run_trial(seed)
-            total = total + 1
-            passed = passed + (not problem)
-            if problem:
+            total += 1
+            if not problem:
+                passed += 1
+            else:
                 first_failure = first_failure or (seed, problem)
             overwrite_line(f"{passed} of {total} trials passed.")
             if timeout.expired():

@@ -13,7 +13,6 @@ from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 from itertools import cycle, pairwise
 from threading import Event, Thread
-from typing import Any
 
 from aurora_lab.common.timeouts import wait_until
 from aurora_lab.course.display.output import print_line
@@ -182,9 +181,6 @@ class BikeRentalScenario(Scenario):
     def _pending_report_reason(self) -> str:
         latest = self._rows("select taken_by from report order by at desc limit 1")
         return "" if latest == [(self.cluster.writer(),)] else "The new writer has no report yet."
-
-    def _rows(self, query: str, *values: Any) -> list[tuple[Any, ...]]:
-        return self.cluster.query(query, *values) or []
 
 
 def _send_reports(report: SendReport, number: int, stop: Event, errors: list[tuple[int, str]]) -> None:

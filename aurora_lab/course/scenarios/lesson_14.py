@@ -107,22 +107,13 @@ class FlowerShopScenario(Scenario):
     def create_proxy(self) -> str:
         """Create an RDS proxy for the cluster, with this shell's login in a secret. Return the proxy's host name."""
         login = {"username": os.environ["PGUSER"], "password": os.environ["PGPASSWORD"]}
-        existing = [
-            item
-            for item in self.cluster.rds.describe_db_proxies()["DBProxies"]
-            if item["DBProxyName"] == self.cluster.name
-        ]
-        if not existing:
+        if not self._has_proxy():
             secret = self.cluster.client("secretsmanager").create_secret(
                 Name=f"{self.cluster.name}-login-{time.time_ns()}", SecretString=json.dumps(login)
             )
             # A proxy has to be in its cluster's VPC.
-            (cluster,) = self.cluster.rds.describe_db_clusters(DBClusterIdentifier=self.cluster.name)[
-                "DBClusters"
-            ]
-            groups = self.cluster.rds.describe_db_subnet_groups(DBSubnetGroupName=cluster["DBSubnetGroup"])[
-                "DBSubnetGroups"
-            ]
+            group = self.cluster.describe()["DBSubnetGroup"]
+            groups = self.cluster.rds.describe_db_subnet_groups(DBSubnetGroupName=group)["DBSubnetGroups"]
             self.cluster.rds.create_db_proxy(
                 DBProxyName=self.cluster.name,
                 EngineFamily="POSTGRESQL",
@@ -182,10 +173,8 @@ class FlowerShopScenario(Scenario):
         if errors:
             print_line(f"{name}: {_format_error_counts(errors)}")
             return
-        rows: list[tuple[Any, ...]] = (
-            self.cluster.query("select count(distinct backend) from visits where name = %s", name) or []
-        )
-        print_line(f"{name}: {CLIENTS} clients used {rows[0][0]} database connections.")
+        ((used,),) = self._rows("select count(distinct backend) from visits where name = %s", name)
+        print_line(f"{name}: {CLIENTS} clients used {used} database connections.")
 
     def count_live_connections(self, sessions: Sequence[Any]) -> int:
         """Return how many of these connections still work, and record it for the check. Duplicates count once."""
@@ -242,20 +231,21 @@ class FlowerShopScenario(Scenario):
 
     def tear_down(self) -> None:
         """Delete the proxy and its secret, if they exist, and the cluster with its instances."""
-        for item in self.cluster.rds.describe_db_proxies()["DBProxies"]:
-            if item["DBProxyName"] == self.cluster.name:
-                self.cluster.rds.delete_db_proxy(DBProxyName=self.cluster.name)
+        if self._has_proxy():
+            self.cluster.rds.delete_db_proxy(DBProxyName=self.cluster.name)
         secrets = self.cluster.client("secretsmanager")
         with suppress(secrets.exceptions.ResourceNotFoundException):
             secrets.delete_secret(SecretId=f"{self.cluster.name}-proxy", ForceDeleteWithoutRecovery=True)
         self.cluster.delete()
 
+    def _has_proxy(self) -> bool:
+        proxies = self.cluster.rds.describe_db_proxies()["DBProxies"]
+        return any(item["DBProxyName"] == self.cluster.name for item in proxies)
+
     def _send_customers(
         self, sell: Callable[[int], object], name: str, customers: int, moved_to: str | None = None
     ) -> None:
-        # Use the writer's instance endpoint, because the cluster endpoint's DNS record may be stale.
-        host = self.cluster.instances()[self.cluster.writer()]["Endpoint"]["Address"]
-        first = self._record_rush(host, name, customers, moved_to)
+        first = self._record_rush(name, customers, moved_to)
         errors: Counter[str] = Counter()
         _pool_errors.listen()
         with ThreadPoolExecutor(CONCURRENT_CUSTOMERS) as executor:
@@ -282,11 +272,12 @@ class FlowerShopScenario(Scenario):
         if _pool_errors.errors and any("get a connection" in error for error in errors):
             print_line(f"  The pool couldn't connect: {_pool_errors.errors[-1]}")
 
-    def _record_rush(self, host: str, name: str, customers: int, moved_to: str | None) -> int:
+    def _record_rush(self, name: str, customers: int, moved_to: str | None) -> int:
         """Record a rush, and return the number of its first order."""
         query = """insert into rushes (name, first, last, moved_to)
           select %s, coalesce(max(last), 0) + 1, coalesce(max(last), 0) + %s, %s from rushes returning first"""
-        with psycopg.connect(host=host, autocommit=True) as session:
+        # Use the writer's instance endpoint, because the cluster endpoint's DNS record may be stale.
+        with self._connect(self._instance_host()) as session:
             ((first,),) = session.execute(query, [name, customers, moved_to]).fetchall()
         return int(first)
 

@@ -11,9 +11,8 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from threading import Event
-
-import psycopg
 
 from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.course.display.output import print_line
@@ -27,7 +26,7 @@ from aurora_lab.course.scenarios.attempts import (
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.global_database import Document
-from aurora_lab.course.scenarios.waiting import cluster_progress_probe, is_permanent_error, wait_while
+from aurora_lab.course.scenarios.waiting import wait_while
 
 CHANGE_SECONDS = 110.0
 """Stall timeout for a change to the cluster or to its blue/green deployment."""
@@ -104,7 +103,8 @@ class ParcelDepotScenario(Scenario):
             self.cluster.query(statement, *((hours, PARCELS) if "%s" in statement else ()))
         self.cluster.query("create database customs")
         for statement in CUSTOMS_SCHEMA_SQL:
-            self._execute("customs", statement)
+            with self._connect(dbname="customs") as session:
+                session.execute(statement.encode())
 
     @contextmanager
     def measure(self, label: str, cluster: LabCluster | None = None) -> Iterator[Attempts]:
@@ -268,12 +268,11 @@ class ParcelDepotScenario(Scenario):
     def _scan_parcels(self, belt: str) -> Iterator[Attempts]:
         """Insert scans in a thread, from shortly before the block until the cluster has recovered from its change."""
         self.cluster.wait_until_available()
-        host = self.cluster.describe()["Endpoint"]
         client = ReconnectingClient(
-            lambda: psycopg.connect(host=host, autocommit=True, connect_timeout=5), INSERT_SCAN_SQL, belt
+            partial(self._connect, self._host, connect_timeout=5), INSERT_SCAN_SQL, belt
         )
-        if client.attempt_query() and client.last_error and is_permanent_error(client.last_error):
-            raise client.last_error
+        client.attempt_query()
+        client.raise_if_misconfigured()
         attempts = Attempts()
         changed = Event()
         aborted = Event()
@@ -325,7 +324,7 @@ class ParcelDepotScenario(Scenario):
         wait_while(
             pending_reason,
             CHANGE_SECONDS,
-            cluster_progress_probe(self.cluster.rds, self.cluster.name),
+            self._progress_probe(),
             advice,
             **options,
         )
@@ -348,12 +347,6 @@ class ParcelDepotScenario(Scenario):
             PreferredMaintenanceWindow=f"{_weekday_name(maintenance)}:{maintenance:%H:%M}-{_weekday_name(end)}:{end:%H:%M}",
             PreferredBackupWindow=f"{backup:%H:%M}-{backup + WINDOW_LENGTH:%H:%M}",
         )
-
-    def _execute(self, database: str, statement: str) -> None:
-        with psycopg.connect(
-            host=self.cluster.describe()["Endpoint"], dbname=database, autocommit=True
-        ) as session:
-            session.execute(statement.encode())
 
 
 def _current_task(deployment: Document) -> str:

@@ -11,8 +11,6 @@ from functools import partial
 from random import Random
 from typing import Any
 
-import psycopg
-
 from aurora_lab.common.timeouts import load_factor, wait_until
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.base import Scenario
@@ -161,12 +159,11 @@ class PizzeriaScenario(Scenario):
 
     def wait_for_autovacuum(self) -> None:
         """Wait while autovacuum freezes the old databases, unless the abandoned slot still holds it back."""
-        query = self.cluster.query
 
         def count_old() -> int:
-            return sum(age >= AGED_TRANSACTIONS for _, age in query(DATABASE_AGES_SQL) or ())
+            return sum(age >= AGED_TRANSACTIONS for _, age in self._rows(DATABASE_AGES_SQL))
 
-        if not query("select 1 from pg_replication_slots where slot_name = %s", ABANDONED_SLOT):
+        if not self._rows("select 1 from pg_replication_slots where slot_name = %s", ABANDONED_SLOT):
             print_line("Waiting for autovacuum.")
             wait_until(lambda: not count_old(), AUTOVACUUM_STALL_SECONDS, 0.5, count_old)
 
@@ -198,7 +195,7 @@ class PizzeriaScenario(Scenario):
                 )
                 continue
             try:
-                with psycopg.connect(host=self._host, autocommit=True) as session:
+                with self._connect() as session:
                     dry_run_work(type(workloads[0])(function, Random(0)), session)
             except Exception as error:  # the learner's function may raise anything
                 print_line(f"{name}: the old version keeps running, because the new one fails.")
@@ -210,7 +207,7 @@ class PizzeriaScenario(Scenario):
 
     def print_query(self, query: str) -> None:
         """Run a query on the writer, and print the result as a table."""
-        with psycopg.connect(host=self._host, autocommit=True) as session:
+        with self._connect() as session:
             cursor = session.execute(query.encode())
             names = [column.name for column in cursor.description or ()]
             rows = [
@@ -265,10 +262,6 @@ class PizzeriaScenario(Scenario):
             if program.process_ids and program.is_alive()
         }
 
-    @property
-    def _host(self) -> str:
-        return str(self.cluster.describe()["Endpoint"])
-
     def _start_programs(
         self, number: int, seed: int, functions: dict[str, Callable[..., Any]], *, keep_settings: bool = False
     ) -> list[Program]:
@@ -304,7 +297,7 @@ class PizzeriaScenario(Scenario):
 
     def _recreate_schema(self, factory: ProgramFactory, *, keep_settings: bool) -> None:
         """Create the users and fresh tables. In incident 1, omit the index on the culprit's lookup column."""
-        with psycopg.connect(host=self._host) as session:
+        with self._connect(autocommit=False) as session:
             session.execute("select set_config('lab.password', %s, true)", [os.environ["PGPASSWORD"]])
             session.execute(CREATE_USERS_SQL.encode())
             if not keep_settings:

@@ -97,9 +97,7 @@ class AuctionScenario(Scenario):
             for statement in AUCTION_SCHEMA_SQL:
                 self.cluster.query(statement, *((LOTS,) if "%s" in statement else ()))
         last_instance = max(self.cluster.instances())
-        if last_instance not in {
-            item["DBParameterGroupName"] for item in self._parameter_groups(last_instance)
-        }:
+        if last_instance not in self._parameter_groups(last_instance):
             major = self.cluster.describe()["EngineVersion"].partition(".")[0]
             self.cluster.rds.create_db_parameter_group(
                 DBParameterGroupName=last_instance,
@@ -132,7 +130,7 @@ class AuctionScenario(Scenario):
 
         if has_too_many_fresh_reads(count_fresh_reads(), CUSTOMERS):
             print_line(BUSY_MACHINE_MESSAGE)
-            with self._connect(self.cluster.writer()) as writer, self._block_reader_replay(writer):
+            with self._connect_to_instance() as writer, self._block_reader_replay(writer):
                 count_fresh_reads()
 
     def take_bids(self, page: Callable[[str, int], Any], name: str = "evening") -> None:
@@ -155,7 +153,7 @@ class AuctionScenario(Scenario):
         insert_bid = "insert into bids (price, bidder, lot) values (%s, %s, 7)"
         raise_bid = "update bids set price = %s where bidder = %s"
         with ExitStack() as stack:
-            writer = stack.enter_context(self._connect(self.cluster.writer()))
+            writer = stack.enter_context(self._connect_to_instance())
             writer.execute("delete from pages where evening = %s", [name])  # first, since `page` may raise
             writer.cursor().executemany(
                 insert_bid, [(OLD_PRICE, bidder) for bidder in bidders[BIDDERS_WITHOUT_LAG:]]
@@ -207,11 +205,11 @@ class AuctionScenario(Scenario):
         self, bid: Callable[[int, str, int], Any], catalog: Callable[[], Any], lagging_rounds: int
     ) -> int:
         """Return how many bids were accepted although they were too low."""
-        last = self.cluster.query("select greatest(100, max(lot)) from bids") or [(100,)]
-        first = last[0][0] + 1
+        ((last,),) = self._rows("select greatest(100, max(lot)) from bids")
+        first = last + 1
         readers = list[str]()
         self.cluster.query("delete from rounds")  # first, since `bid` may raise
-        with self._connect(self.cluster.writer()) as writer:
+        with self._connect_to_instance() as writer:
             for lot in range(first, first + ROUNDS):
                 # Block replay for one lot at a time, because the last instance ends the block after 3 seconds.
                 is_lagging = lot >= first + ROUNDS - lagging_rounds
@@ -220,9 +218,7 @@ class AuctionScenario(Scenario):
                         bid(lot, bidder, opening_price(lot) + difference)
                 readers.append(_serving_instance(first_row_values(catalog())))
                 self.cluster.query("insert into rounds (lot) values (%s)", lot)
-        stored: list[tuple[Any, ...]] = (
-            self.cluster.query("select lot, price from bids where lot >= %s", first) or []
-        )
+        stored = self._rows("select lot, price from bids where lot >= %s", first)
         too_low: int = sum(price < opening_price(lot) for lot, price in stored)
         self.cluster.query("delete from pages where evening = 'catalog'")
         for instance in readers:
@@ -240,7 +236,7 @@ class AuctionScenario(Scenario):
             session.close()
         last_instance = max(self.cluster.instances())
         for program, level in (("guide", "read committed"), ("screen", "repeatable read")):
-            session = self._connect(last_instance, autocommit=False, application_name=program)
+            session = self._connect_to_instance(last_instance, autocommit=False, application_name=program)
             session.execute(f"set transaction isolation level {level}".encode())
             session.execute("select sum(price) from lots")
             _screen_sessions.setdefault(self.cluster.name, []).append(session)
@@ -263,9 +259,7 @@ class AuctionScenario(Scenario):
         """Update every lot's price, run VACUUM on the writer, and print its message about dead rows."""
         notices: list[str] = []
         self.cluster.query("update lots set price = price + 1")
-        ((xmax,),) = self.cluster.query("select pg_snapshot_xmax(pg_current_snapshot())::text::bigint") or [
-            (0,)
-        ]
+        ((xmax,),) = self._rows("select pg_snapshot_xmax(pg_current_snapshot())::text::bigint")
         # Each second, a reader reports the oldest transaction whose dead rows it still needs.
         feedback_query = (
             "select count(*) from aurora_replica_status() where feedback_xmin::text::bigint between 1 and %s"
@@ -273,7 +267,7 @@ class AuctionScenario(Scenario):
         seconds = FEEDBACK_INTERVAL_SECONDS if self._has_idle_reader_snapshot() else FEEDBACK_SECONDS
         wait_until(lambda: self.cluster.query(feedback_query, xmax - 1) == [(0,)], seconds, 0.1)
         # Use a separate session, because PostgreSQL counts an update's dead rows when its session ends.
-        with self._connect(self.cluster.writer()) as writer:
+        with self._connect_to_instance() as writer:
             writer.add_notice_handler(lambda notice: notices.append(notice.message_primary or ""))
             writer.execute("vacuum (verbose) lots")
         lines = [line for text in notices if ".lots" in text for line in text.splitlines() if "dead" in line]
@@ -304,40 +298,36 @@ class AuctionScenario(Scenario):
                 if change_future is None and now > change_at:
                     change_future = executor.submit(self._add_gift_column)
                 executor.submit(self._record_visit, host, now, visits)
-            outcome = report_future.result()
+            error = report_future.result()
             seconds = time.monotonic() - started_at
-        rows = self.cluster.query(
-            "insert into reports (ended, seconds) values (%s, %s) returning id", outcome, seconds
+        ((report,),) = self._rows(
+            "insert into reports (ended, seconds) values (%s, %s) returning id", error or "finished", seconds
         )
-        with self._connect(self.cluster.writer()) as writer:
+        with self._connect_to_instance() as writer:
             insert = "insert into visits values (%s, %s, %s, %s, %s)"
-            writer.cursor().executemany(insert, [((rows or [(0,)])[0][0], host, *visit) for visit in visits])
+            writer.cursor().executemany(insert, [(report, host, *visit) for visit in visits])
         plot_visits(visits, sorted(self.cluster.instances(), reverse=True), change_at, seconds)
-        print_line(f"The report {'finished' if outcome == 'finished' else f'was canceled: {outcome}'}.")
+        print_line(f"The report was canceled: {error}." if error else "The report finished.")
 
     def tear_down(self) -> None:
         """Close the idle sessions, and delete the cluster with its instances, endpoints and parameter group."""
         for session in _screen_sessions.pop(self.cluster.name, []):
             session.close()
         # `set_up` names its group after the instance. Any other group is the learner's.
-        groups = [
-            name
-            for name in self.cluster.instances()
-            if name in {item["DBParameterGroupName"] for item in self._parameter_groups(name)}
-        ]
+        groups = [name for name in self.cluster.instances() if name in self._parameter_groups(name)]
         self.cluster.delete()
         for group in groups:
             self.cluster.rds.delete_db_parameter_group(DBParameterGroupName=group)
 
     def _wait_for_standby_delay(self, instance: str) -> None:
         """Wait until the instance has the delay from its parameter group, unless that change waits for a reboot."""
-        group = self._parameter_groups(instance)[0]["DBParameterGroupName"]
+        group = self._parameter_groups(instance)[0]
         response = self.cluster.rds.describe_db_parameters(DBParameterGroupName=group, Source="user")
         delay = {item["ParameterName"]: item for item in response["Parameters"]}.get(STANDBY_DELAY_PARAMETER)
         if delay and delay["ApplyMethod"] == "immediate":
             query = "select 1 from pg_settings where name = %s and setting = %s"
             values = [STANDBY_DELAY_PARAMETER, delay["ParameterValue"]]
-            with self._connect(instance) as session:
+            with self._connect_to_instance(instance) as session:
                 wait_until(lambda: session.execute(query, values).fetchall(), PARAMETER_SECONDS, 0.1)
 
     def _has_idle_reader_snapshot(self) -> bool:
@@ -346,18 +336,19 @@ class AuctionScenario(Scenario):
             "select 1 from pg_stat_activity where state = 'idle in transaction' and backend_xmin is not null"
         )
         for name in self.cluster.instances().keys() - {self.cluster.writer()}:
-            with self._connect(name) as session:
+            with self._connect_to_instance(name) as session:
                 if session.execute(query).fetchall():
                     return True
         return False
 
-    def _parameter_groups(self, instance: str) -> Sequence[dict[str, str]]:
-        groups: Sequence[dict[str, str]] = self.cluster.instances()[instance]["DBParameterGroups"]
-        return groups
+    def _parameter_groups(self, instance: str) -> list[str]:
+        return [
+            item["DBParameterGroupName"] for item in self.cluster.instances()[instance]["DBParameterGroups"]
+        ]
 
-    def _connect(self, instance: str, **options: Any) -> Any:
-        host = self.cluster.instances()[instance]["Endpoint"]["Address"]
-        return psycopg.connect(host=host, **{"autocommit": True, **options})
+    def _connect_to_instance(self, name: str = "", **options: Any) -> Any:
+        """Connect to an instance's own endpoint, by default the writer's."""
+        return self._connect(self._instance_host(name), **options)
 
     @contextmanager
     def _block_reader_replay(self, writer: Any) -> Iterator[None]:
@@ -368,7 +359,7 @@ class AuctionScenario(Scenario):
         """
         with ExitStack() as stack:
             for name in self.cluster.instances().keys() - {self.cluster.writer()}:
-                session = self._connect(name, autocommit=False)
+                session = self._connect_to_instance(name, autocommit=False)
                 # Close it without a commit, since Aurora may have terminated the session by then.
                 stack.callback(session.close)
                 session.execute("select * from archive")
@@ -377,21 +368,21 @@ class AuctionScenario(Scenario):
             yield
 
     def _run_report(self, instance: str, started: Event, ended: Event) -> str:
-        """Sum up the lots in one slow statement. Return "finished", or the error that canceled it."""
+        """Sum up the lots in one slow statement. Return the error that canceled it, or ""."""
         try:
-            with self._connect(instance) as session:
+            with self._connect_to_instance(instance) as session:
                 started.set()
                 session.execute("select sum(price), pg_sleep(%s) from lots", [REPORT_SECONDS])
         except psycopg.Error as error:
             return summarize_error(error)
         else:
-            return "finished"
+            return ""
         finally:
             started.set()
             ended.set()
 
     def _add_gift_column(self) -> None:
-        with self._connect(self.cluster.writer()) as writer:
+        with self._connect_to_instance() as writer:
             writer.execute("alter table lots drop column if exists gift")
             writer.execute("alter table lots add column gift boolean")
 

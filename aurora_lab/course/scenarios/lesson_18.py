@@ -90,7 +90,7 @@ class SchoolScenario(Scenario):
 
     def connect(self) -> Any:
         """Return a PyMySQL connection to the cluster endpoint, as the master user and with autocommit."""
-        return self._connect_mysql(self.cluster.describe()["Endpoint"])
+        return self._connect_mysql(self._host)
 
     def query(self, statement: str) -> list[tuple[Any, ...]]:
         """Run a statement on the writer, and return its rows."""
@@ -200,7 +200,7 @@ class SchoolScenario(Scenario):
 
         cluster = self.cluster.describe()
         return pymysql.connect(
-            host=host or self.cluster.instances()[self.cluster.writer()]["Endpoint"]["Address"],
+            host=host or self._instance_host(),
             port=cluster["Port"],
             user=cluster["MasterUsername"],
             password=os.environ["MYSQL_PWD"],

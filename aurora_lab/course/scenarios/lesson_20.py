@@ -19,12 +19,12 @@ from typing import TYPE_CHECKING, Any
 import boto3  # type: ignore[import-untyped]
 import psycopg
 
-from aurora_lab.course.display.output import print_line
+from aurora_lab.course.display.output import WithoutTraceback, print_line
 from aurora_lab.course.learner_files import is_lab_file, set_learners_file_aside
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.checkout import Checkout
 from aurora_lab.course.scenarios.cluster import LabCluster
-from aurora_lab.course.scenarios.helpers import ZONES, wait_until_available
+from aurora_lab.course.scenarios.helpers import ZONES, describe_instance, wait_until_available
 from aurora_lab.course.scenarios.waiting import poll_while_pending, query_with_retry
 from aurora_lab.course.views import plot_style
 
@@ -99,12 +99,10 @@ _checkout = Checkout()
 """One for the kernel. If a cell that runs twice started a second one, nothing could pause the first."""
 
 
-class StepOrderError(RuntimeError):
+class StepOrderError(WithoutTraceback, RuntimeError):
     """The steps of a cutover are in the wrong order. The message says what to do."""
 
-    def _render_traceback_(self) -> list[str]:
-        """Make IPython show the message without a traceback."""
-        return [f"\x1b[31mWrong order\x1b[0m: {self}"]
+    heading = "Wrong order"
 
 
 @dataclass(frozen=True, slots=True)
@@ -170,9 +168,7 @@ class ShopMoveScenario(Scenario):
 
     def describe_old_instance(self) -> dict[str, Any]:
         """Return the entry of `shop-old` in DescribeDBInstances."""
-        response = self.cluster.rds.describe_db_instances(DBInstanceIdentifier=OLD_INSTANCE)
-        instance: dict[str, Any] = response["DBInstances"][0]
-        return instance
+        return describe_instance(self.cluster.rds, OLD_INSTANCE)
 
     @property
     def old_host(self) -> str:
@@ -408,9 +404,7 @@ class ShopMoveScenario(Scenario):
 
     def _connect_forgotten_client(self) -> Connection[Any]:
         self._close_forgotten_client()
-        self._forgotten_client = psycopg.connect(
-            host=self.old_host, autocommit=True, application_name="phone orders"
-        )
+        self._forgotten_client = self._connect(self.old_host, application_name="phone orders")
         return self._forgotten_client
 
     @cached_property
@@ -538,4 +532,4 @@ def _is_lessons_dump(content: bytes) -> bool:
 
 
 def _query(host: str, sql: str, retry_seconds: float = QUERY_SECONDS) -> list[tuple[Any, ...]]:
-    return list(query_with_retry(lambda: {"host": host, "connect_timeout": 3}, sql, (), retry_seconds))
+    return query_with_retry(lambda: {"host": host, "connect_timeout": 3}, sql, (), retry_seconds)

@@ -5,35 +5,37 @@ from __future__ import annotations
 import os
 import threading
 import time
+from contextlib import closing
+from functools import partial
 from pathlib import Path
-from typing import Any
 
 import psycopg
 
 from aurora_lab.common.environment import replace_environment
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.course.checking.checker import is_being_graded
-from aurora_lab.course.display.output import print_line
+from aurora_lab.course.display.output import WithoutTraceback, print_line
 from aurora_lab.course.iac import terraform_plans
 from aurora_lab.course.iac.terraform import ensure_terraform
+from aurora_lab.course.scenarios.attempts import ReconnectingClient
 from aurora_lab.course.scenarios.base import Scenario
+from aurora_lab.course.scenarios.reader_limits import AUTO_SCALED_PREFIX
 from aurora_lab.course.scenarios.terraform_folder import claim_folder
-from aurora_lab.course.scenarios.waiting import cluster_progress_probe, wait_while
+from aurora_lab.course.scenarios.waiting import wait_while
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 
 NEXT_MINOR_VERSION = "17.11"
-AUTO_SCALED_PREFIX = "application-autoscaling-"
+INSERT_ORDER_SQL = "insert into orders (id) values (%s) on conflict do nothing"
+"""The previous attempt may have been committed, although its connection broke."""
 ORDER_PAUSE_SECONDS = 0.25
 CHANGE_SECONDS = 110.0
 """Stall timeout for a change to the cluster."""
 
 
-class TerraformUnavailableError(RuntimeUnavailableError):
+class TerraformUnavailableError(WithoutTraceback, RuntimeUnavailableError):
     """The lesson can't start on this machine. The message says what to do."""
 
-    def _render_traceback_(self) -> list[str]:
-        """Make IPython show the message without a traceback."""
-        return [f"\x1b[31mTerraform isn't ready\x1b[0m: {self}"]
+    heading = "Terraform isn't ready"
 
 
 class OrderClient(threading.Thread):
@@ -49,16 +51,14 @@ class OrderClient(threading.Thread):
         self._longest_downtime = 0.0
 
     def run(self) -> None:
-        while not self.stopped.wait(ORDER_PAUSE_SECONDS):
-            attempt_at = time.monotonic()
-            try:
-                with psycopg.connect(host=self._host, autocommit=True, connect_timeout=5) as session:
-                    while not self.stopped.is_set():
-                        attempt_at = time.monotonic()
-                        self._sell(session)
-                        self.stopped.wait(ORDER_PAUSE_SECONDS)
-            except psycopg.Error:
-                self._failing_since = self._failing_since or attempt_at
+        connect = partial(psycopg.connect, host=self._host, autocommit=True, connect_timeout=5)
+        with closing(ReconnectingClient(connect, INSERT_ORDER_SQL)) as client:
+            while not self.stopped.wait(ORDER_PAUSE_SECONDS):
+                attempt_at = time.monotonic()
+                if client.attempt_query([self.last_order + 1]):
+                    self._failing_since = self._failing_since or attempt_at
+                else:
+                    self._confirm_order()
 
     def take_downtime(self) -> float:
         """Return the longest time in which orders failed since the last call, including a failure that still lasts."""
@@ -66,9 +66,7 @@ class OrderClient(threading.Thread):
         since = self._failing_since
         return max(longest, time.monotonic() - since if since else 0.0)
 
-    def _sell(self, session: Any) -> None:
-        # The previous attempt may have been committed, although its connection broke.
-        session.execute("insert into orders (id) values (%s) on conflict do nothing", (self.last_order + 1,))
+    def _confirm_order(self) -> None:
         self.last_order += 1
         if self._failing_since:
             self._longest_downtime = max(self._longest_downtime, time.monotonic() - self._failing_since)
@@ -115,8 +113,8 @@ class ToyShopScenario(Scenario):
             "create table if not exists orders (id int primary key, at timestamptz default now())"
         )
         self.cluster.query("insert into orders (id) values (1) on conflict do nothing")
-        last_order = self._query_number("select max(id) from orders")
-        _clients[self.cluster.name] = OrderClient(self.cluster.describe()["Endpoint"], last_order)
+        ((last_order,),) = self._rows("select max(id) from orders")
+        _clients[self.cluster.name] = OrderClient(self._host, last_order)
         _clients[self.cluster.name].start()
         print_line("The shop is open. It receives about four orders per second.")
 
@@ -149,7 +147,7 @@ class ToyShopScenario(Scenario):
             )
             return
         confirmed = client.last_order
-        stored = self._query_number("select count(*) from orders where id <= %s", confirmed)
+        ((stored,),) = self._rows("select count(*) from orders where id <= %s", confirmed)
         downtime = client.take_downtime()
         print_line(f"{confirmed:,} orders confirmed, {confirmed - stored:,} lost.")
         print_line(f"Downtime since the last report: {f'{downtime:.1f} s' if downtime else 'none'}.")
@@ -168,7 +166,7 @@ class ToyShopScenario(Scenario):
                 else "The upgrade is running."
             ),
             CHANGE_SECONDS,
-            cluster_progress_probe(self.cluster.rds, self.cluster.name),
+            self._progress_probe(),
         )
         self.cluster.wait_until_available()
         print_line(f"{self.cluster.name} now runs version {NEXT_MINOR_VERSION}.")
@@ -196,11 +194,6 @@ class ToyShopScenario(Scenario):
             finally:
                 scaling.deregister_scalable_target(**target)
         print_line(f"Auto scaling has added the reader {self._auto_scaled_instances()[0]}.")
-
-    def _query_number(self, query: str, *values: int) -> int:
-        rows = self.cluster.query(query, *values)
-        assert rows  # an aggregate always returns a row
-        return int(rows[0][0])
 
     def _auto_scaled_instances(self) -> list[str]:
         return [name for name in self.cluster.instances() if name.startswith(AUTO_SCALED_PREFIX)]

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import json
 import re
-import sys
 from collections.abc import Mapping
 from typing import Any
 
 import boto3  # type: ignore[import-untyped]
 from botocore import xform_name
 
-from aurora_lab.course.display.output import print_line
+from aurora_lab.course.display.output import ipython_shell, print_line
 
 READ_ONLY_OPERATION = re.compile(r"Describe|List|Get|Download|Head|Filter|Lookup|BatchGet|Receive")
 SECRET_PARAMETER = re.compile(r"Password$|^SecretString$")
@@ -22,7 +21,7 @@ MAX_VALUE_LENGTH = 200
 
 def create_client(service: str, region: str | None = None) -> Any:
     client = boto3.client(service, region_name=region)
-    if _is_in_notebook():
+    if ipython_shell() is not None:
         client.meta.events.register("provide-client-params", _print_call)
     return client
 
@@ -59,8 +58,3 @@ def _format_value(value: Any) -> str:
         return f"[{', '.join(map(_format_value, value))}]"
     text = json.dumps(value, ensure_ascii=False) if isinstance(value, str) else repr(value)
     return text if len(text) <= MAX_VALUE_LENGTH else "..."
-
-
-def _is_in_notebook() -> bool:
-    ipython = sys.modules.get("IPython")
-    return ipython is not None and ipython.get_ipython() is not None

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from aurora_lab.course.display.output import WithoutTraceback
 from aurora_lab.course.learner_files import is_lab_file
 
 MARKER_FILE = ".aurora-lab-lesson"
@@ -15,10 +16,8 @@ provider "aws" { default_tags { tags = { ManagedBy = "terraform" } } }
 """Releases up to ca812e08 left no marker, but this `main.tf`."""
 
 
-class ForeignFolderError(Exception):
-    def _render_traceback_(self) -> list[str]:
-        """Make IPython show the message without a traceback."""
-        return [f"\x1b[31mStop here\x1b[0m: {self}"]
+class ForeignFolderError(WithoutTraceback, Exception):
+    heading = "Stop here"
 
 
 def claim_folder(folder: Path) -> None:

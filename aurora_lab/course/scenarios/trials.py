@@ -114,8 +114,8 @@ class ConnectionCutScenario(Scenario):
                 result = runner.run_trial(seed, started_at)
                 if result.is_inconclusive:
                     break
-                total = total + 1
-                passed = passed + result.passed
+                total += 1
+                passed += result.passed
                 if not result.passed:
                     first_failure = first_failure or (seed, result)
                 overwrite_line(f"{passed} of {total} trials passed.")

@@ -9,6 +9,7 @@ from typing import Any
 from botocore.exceptions import BotoCoreError, ClientError
 
 from aurora_lab.common.home import Home, default_home
+from aurora_lab.course.display.error_advice import error_code
 from aurora_lab.course.scenarios.shown_calls import create_client
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
@@ -31,7 +32,7 @@ def find_lasting_cause(host: str) -> str:
         clusters = _describe_all(rds, "describe_db_clusters", "DBClusters", "DBClusterIdentifier")
         instances = _describe_all(rds, "describe_db_instances", "DBInstances", "DBInstanceIdentifier")
     except (BotoCoreError, ClientError) as error:
-        is_down = isinstance(error, ClientError) and error.response["Error"]["Code"] == "ServiceUnavailable"
+        is_down = error_code(error) == "ServiceUnavailable"
         return f"The Region {parsed.region} is down." if is_down else ""
     if parsed.kind is EndpointKind.INSTANCE:
         return _explain_instance(parsed, instances)

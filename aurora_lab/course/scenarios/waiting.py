@@ -12,7 +12,7 @@ from typing import Any
 import psycopg
 
 from aurora_lab.common.timeouts import StallTimeout
-from aurora_lab.course.display.output import print_line
+from aurora_lab.course.display.output import WithoutTraceback, print_line
 from aurora_lab.course.display.rows import Rows, fetch_last_result
 from aurora_lab.course.scenarios.unreachable_hosts import find_lasting_cause
 from aurora_lab.emulator.runtime.progress_bar import ProgressLine, download_heartbeat, download_progress
@@ -31,12 +31,10 @@ PERMANENT_CONNECT_ERROR = re.compile(
 """libpq gives a failed connection no SQLSTATE, so only the message tells a wrong setting from a server that is down."""
 
 
-class StillWaitingError(TimeoutError):
+class StillWaitingError(WithoutTraceback, TimeoutError):
     """A wait timed out. The message says what it was waiting for, and what may help."""
 
-    def _render_traceback_(self) -> list[str]:
-        """Make IPython show the message without a traceback."""
-        return [f"\x1b[31mStill waiting\x1b[0m: {self}"]
+    heading = "Still waiting"
 
 
 class LastingCauseError(Exception):

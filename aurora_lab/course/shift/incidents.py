@@ -216,7 +216,7 @@ def inject_plan_flip(shop: Shop, program: str) -> Iterator[None]:
 @contextmanager
 def inject_abandoned_slot(shop: Shop, program: str) -> Iterator[None]:
     """A program has left its replication slot behind, which keeps the dead rows of the menu."""
-    shop.wait_until(lambda: _ensure_tablets_on_reader(shop), "the tablets read from a reader")
+    _move_tablets_to_reader(shop)
     # A logical slot holds back only the catalog, and the tables that its consumer needs for decoding.
     shop.admin_query("alter table menu set (user_catalog_table = true)")
     shop.admin_query(CREATE_SLOT_SQL, program)
@@ -264,7 +264,7 @@ def inject_table_bloat(shop: Shop, program: str) -> Iterator[None]:
     """A program holds an old snapshot on the reader, while rows of the menu are inserted and deleted on the writer."""
     # The culprit and the affected clients use the reader. Clients of the writer would hardly slow down, because the
     # writer marks dead rows when a query first visits them.
-    shop.wait_until(lambda: _ensure_tablets_on_reader(shop), "the tablets read from a reader")
+    _move_tablets_to_reader(shop)
     snapshot_sql = "set transaction isolation level repeatable read; select sum(price) from menu"
     culprit = ShopClient(
         shop.instance_endpoint(shop.reader_id()),
@@ -329,7 +329,7 @@ def inject_replay_conflict(shop: Shop, program: str) -> Iterator[None]:
 
     Aurora ends its session after a while, but it reconnects immediately.
     """
-    shop.wait_until(lambda: _ensure_tablets_on_reader(shop), "the tablets read from a reader")
+    _move_tablets_to_reader(shop)
     read_menu = pizzeria_workloads.build_idle_transaction_work("select sum(price) from menu")
     report_clients = [
         ShopClient(shop.instance_endpoint(reader), program, read_menu)
@@ -351,6 +351,10 @@ def inject_replay_conflict(shop: Shop, program: str) -> Iterator[None]:
         stack.callback(shop.stop_program, kitchen)
         stack.callback(shop.bystanders.remove, kitchen)
         yield
+
+
+def _move_tablets_to_reader(shop: Shop) -> None:
+    shop.wait_until(lambda: _ensure_tablets_on_reader(shop), "the tablets read from a reader")
 
 
 def _ensure_tablets_on_reader(shop: Shop) -> bool:

@@ -18,6 +18,7 @@ from aurora_lab.course.shift.planning import PlannedIncident
 from aurora_lab.course.shift.record import Diagnosis, Outcome, ShiftRecord, parse_diagnosis
 from aurora_lab.course.shift.report import format_elapsed
 from aurora_lab.course.shift.shop import SALES_WINDOW_SECONDS, Shop
+from aurora_lab.emulator.client.client import RegionError
 
 log = logging.getLogger(__name__)
 
@@ -209,8 +210,9 @@ class ShiftRunner:
 
     def _require_cluster(self) -> None:
         """Raise LookupError if the cluster was deleted. A stopped region isn't an error, because it may restart."""
-        if "deleted" in (reason := self.shop.outage_reason()):
-            raise LookupError(reason)
+        with suppress(RegionError, OSError):
+            if self.shop.is_deleted():
+                raise LookupError(self.shop.cluster.name)
 
     def _wait_until(self, deadline: float) -> None:
         """Wait, while printing the income of each interval and reading the learner's input."""

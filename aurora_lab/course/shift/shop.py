@@ -37,6 +37,8 @@ SELLERS = ("till", "till", *pizzeria_schema.LOOKUP_COLUMNS, TABLETS)
 ACCOUNTANT = "accountant"
 KITCHEN = "kitchen"
 PROGRAMS = (*dict.fromkeys(SELLERS), *pizzeria_schema.IDLE_TRANSACTION_PROGRAMS, ACCOUNTANT, KITCHEN)
+INSTANCE_COUNT = 2
+"""A writer and a reader."""
 DISHES = 60
 RECOVERY_TIMEOUT_SECONDS = 30.0
 """The stall timeout while the cluster or its programs recover."""
@@ -165,12 +167,10 @@ class Shop:
         """Run a statement as the administrator, who can always connect, on `instance` or else on the writer."""
         timeout = StallTimeout(RECOVERY_TIMEOUT_SECONDS)
         while True:
+            # A missing cluster raises LookupError, which isn't retried.
             try:
                 return self.cluster.execute_as_admin(instance or self.writer_id(), sql, *values)
-            except (
-                RegionError,
-                StopIteration,
-            ) as error:  # a missing cluster raises LookupError, which isn't retried
+            except (RegionError, StopIteration) as error:
                 if not TRANSIENT_ERROR.match(str(error)) or timeout.expired(str(error)):
                     raise
                 time.sleep(0.1)
@@ -226,7 +226,7 @@ class Shop:
         self.wait_until(self._is_stable, f"{CLUSTER} and its instances are available")
         existing = self.instance_classes()
         free_names = (name for number in count(1) if (name := f"{CLUSTER}-{number}") not in existing)
-        for name in islice(free_names, max(0, len(("writer", "reader")) - len(existing))):
+        for name in islice(free_names, max(0, INSTANCE_COUNT - len(existing))):
             self.cluster.rds.create_db_instance(
                 DBInstanceIdentifier=name,
                 DBClusterIdentifier=CLUSTER,
@@ -244,11 +244,16 @@ class Shop:
     def outage_reason(self) -> str:
         """Return why sales have stopped for good, such as `the cluster pizzeria was deleted`, or "" if they haven't."""
         try:
-            return f"the cluster {CLUSTER} was deleted" if self._cluster_status() == "deleting" else ""
-        except LookupError:
-            return f"the cluster {CLUSTER} was deleted"
+            return f"the cluster {CLUSTER} was deleted" if self.is_deleted() else ""
         except (RegionError, OSError):
             return "the region was stopped"
+
+    def is_deleted(self) -> bool:
+        """Return whether the cluster is gone, or about to be."""
+        try:
+            return self._cluster_status() == "deleting"
+        except LookupError:
+            return True
 
     def _cluster_status(self) -> str:
         """Return the cluster's status. Raise LookupError if it is gone, and RegionError if the region is down."""
@@ -360,7 +365,8 @@ def recreate_cluster(home: Home) -> ProgramCluster:
     with suppress(rds.exceptions.DBParameterGroupNotFoundFault):
         rds.delete_db_cluster_parameter_group(DBClusterParameterGroupName=CLUSTER)
     cluster = create_cluster(home, CLUSTER, 1, database=DATABASE, parameters=PARAMETERS, tags=[SHIFT_TAG])
-    for name in (cluster.writer_and_readers()[0], *cluster.writer_and_readers()[1]):
+    writer, readers = cluster.writer_and_readers()
+    for name in (writer, *readers):
         rds.modify_db_instance(
             DBInstanceIdentifier=name, EnablePerformanceInsights=True, ApplyImmediately=True
         )

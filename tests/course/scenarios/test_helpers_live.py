@@ -173,7 +173,7 @@ def az_outage(lab: Lab) -> Iterator[None]:
 
 def test_wait_timeout_mentions_no_az_without_outage(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     stuck = {"DBInstanceStatus": "modifying", "AvailabilityZone": "us-west-2c"}
-    monkeypatch.setattr(helpers, "_describe_instance", lambda _rds, _name: stuck)
+    monkeypatch.setattr(helpers, "describe_instance", lambda _rds, _name: stuck)
     monkeypatch.setattr(helpers, "CHANGE_SECONDS", 0.5)
     with pytest.raises(StillWaitingError) as raised:
         lab.wait_until_available("copy")
@@ -188,7 +188,7 @@ def test_wait_prints_status_once_and_timeout_names_az_outage(
     lab: Lab, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     stuck = {"DBInstanceStatus": "modifying", "AvailabilityZone": "us-west-2c"}
-    monkeypatch.setattr(helpers, "_describe_instance", lambda _rds, _name: stuck)
+    monkeypatch.setattr(helpers, "describe_instance", lambda _rds, _name: stuck)
     monkeypatch.setattr(waiting, "REPORT_AFTER_SECONDS", 0.1)
     monkeypatch.setattr(helpers, "CHANGE_SECONDS", 0.5)
     with pytest.raises(StillWaitingError, match="copy is still modifying") as raised:
@@ -204,7 +204,7 @@ def test_wait_for_new_instance_prints_hint_about_az_outage_once(
     lab: Lab, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     stuck = {"DBInstanceStatus": "creating", "AvailabilityZone": "us-west-2b"}
-    monkeypatch.setattr(helpers, "_describe_instance", lambda _rds, _name: stuck)
+    monkeypatch.setattr(helpers, "describe_instance", lambda _rds, _name: stuck)
     monkeypatch.setattr(helpers, "HINT_AFTER_SECONDS", 0.1)
     monkeypatch.setattr(waiting, "REPORT_AFTER_SECONDS", 0.0)
     monkeypatch.setattr(helpers, "CREATE_SECONDS", 0.5)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import sys
+
 import pytest
 from botocore.stub import Stubber
 
@@ -20,7 +22,7 @@ def call_api() -> None:
 def test_notebook_shows_changes_without_passwords(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(shown_calls, "_is_in_notebook", lambda: True)
+    monkeypatch.setattr(shown_calls, "ipython_shell", object)
     call_api()
     assert (
         capsys.readouterr().out
@@ -31,7 +33,7 @@ def test_notebook_shows_changes_without_passwords(
 def test_program_outside_a_notebook_prints_nothing(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.delitem(shown_calls.sys.modules, "IPython", raising=False)
+    monkeypatch.delitem(sys.modules, "IPython", raising=False)
     call_api()
     assert not capsys.readouterr().out
 
