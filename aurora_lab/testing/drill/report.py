@@ -12,6 +12,7 @@ from xml.etree import ElementTree
 from rich.console import Console
 from rich.table import Table
 
+from aurora_lab.common.xml_text import strip_invalid_xml
 from aurora_lab.testing.drill.findings import (
     DNS_CACHING,
     DUPLICATES,
@@ -205,7 +206,7 @@ def build_junit_report(outcomes: Sequence[Outcome], seed: int, downtime: float |
             suite, "testcase", classname="aurora-lab.drill", name=name, time=f"{seconds:.3f}"
         )
         if result:
-            ElementTree.SubElement(case, result, message=_strip_unprintable(message))
+            ElementTree.SubElement(case, result, message=strip_invalid_xml(message))
 
     for outcome in outcomes:
         if outcome.skipped:
@@ -225,8 +226,3 @@ def build_junit_report(outcomes: Sequence[Outcome], seed: int, downtime: float |
         suite.set(attribute, str(len(suite.findall(path))))
     ElementTree.SubElement(suite, "system-out").text = "\n".join(describe_conditions(outcomes, downtime))
     return bytes(ElementTree.tostring(suite, encoding="utf-8", xml_declaration=True))
-
-
-def _strip_unprintable(text: str) -> str:
-    """Remove the characters that XML doesn't allow, such as terminal escape codes."""
-    return "".join(character for character in text if character.isprintable() or character in "\n\t")
