@@ -12,6 +12,7 @@ from typing import Any
 from xml.etree import ElementTree
 
 from aurora_lab.common.atomic_write import write_atomically
+from aurora_lab.common.xml_text import strip_invalid_xml
 from aurora_lab.course.checking.verdicts import CHECK_CRASHED, REGION_GONE, TOO_SLOW
 from aurora_lab.grader.counting import CountRule, format_breakdown, is_counted
 from aurora_lab.grader.grade import Result
@@ -344,7 +345,7 @@ def format_junit(submissions: Sequence[Submission]) -> str:
                 properties = ElementTree.SubElement(case, "properties")
                 ElementTree.SubElement(properties, "property", name="extra", value="true")
     ElementTree.indent(root)
-    return ElementTree.tostring(root, encoding="unicode", xml_declaration=True) + "\n"
+    return strip_invalid_xml(ElementTree.tostring(root, encoding="unicode", xml_declaration=True)) + "\n"
 
 
 def format_markdown(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -44,6 +45,17 @@ def test_json_xml_and_markdown_reports_have_points_and_escape_learner_text(tmp_p
     assert "<img" not in text
     assert "![" not in text
     assert "- [x] 05.1 A title" in text
+
+
+def test_junit_report_drops_only_the_characters_that_xml_forbids(tmp_path: Path) -> None:
+    raw = "\x1b[31mred\x00\x08\x0b\x0c\x0e\x1f\uffff\t6:00\u202fPM\n"
+    result = replace(make_result("05.1", 0, raw), cells=(raw,))
+    write_reports(tmp_path, [Submission(raw, results=[result]), Submission("b", trouble=raw)])
+    graded, ungraded = ElementTree.parse(tmp_path / "grades.xml").getroot()
+    clean = "[31mred\t6:00\u202fPM\n"
+    assert graded.get("name") == clean
+    assert (graded[0][0].get("message"), graded[0][0].text) == (clean, f"this\nwhy\n{clean}")
+    assert ungraded[0][0].get("message") == clean
 
 
 def test_backslash_cannot_undo_the_escaping_of_a_link() -> None:
