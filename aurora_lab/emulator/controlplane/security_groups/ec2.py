@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
+from aurora_lab.common.patching import patched
 from aurora_lab.emulator.controlplane.security_groups.vpc_summaries import (
     SUBNET_RECORD,
     keep_unrestored,
@@ -43,14 +44,12 @@ def store_network_summaries(region: RegionState, backend: Any) -> None:
 @contextmanager
 def patch_default_vpc_ids() -> Iterator[None]:
     """Make moto give its default VPC, subnets and security group the ids that the RDS API reports."""
-    from unittest.mock import patch  # noqa: PLC0415 - only needed when moto is used
-
     models = importlib.import_module("moto.ec2.models")
     subnets = iter(DEFAULT_SUBNETS)
     random_subnet_id = models.subnets.random_subnet_id
     with (
-        patch.object(models.vpcs, "random_vpc_id", lambda: DEFAULT_VPC_ID),
-        patch.object(models.subnets, "random_subnet_id", lambda: next(subnets, None) or random_subnet_id()),
-        patch.object(models.security_groups, "random_security_group_id", lambda: DEFAULT_SECURITY_GROUP),
+        patched(models.vpcs, "random_vpc_id", lambda: DEFAULT_VPC_ID),
+        patched(models.subnets, "random_subnet_id", lambda: next(subnets, None) or random_subnet_id()),
+        patched(models.security_groups, "random_security_group_id", lambda: DEFAULT_SECURITY_GROUP),
     ):
         yield

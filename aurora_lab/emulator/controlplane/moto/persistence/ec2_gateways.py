@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
-from unittest.mock import patch
 
 from moto.ec2.models import (
     elastic_ip_addresses,
@@ -15,6 +14,7 @@ from moto.ec2.models import (
     vpcs,
 )
 
+from aurora_lab.common.patching import patched
 from aurora_lab.emulator.controlplane.moto.persistence.fields import (
     dump_time,
     load_time,
@@ -192,7 +192,7 @@ def _dump_nat_gateway(gateway: Any) -> Document:
 def _load_nat_gateway(backend: Any, record: Document) -> None:
     interface = backend.enis.get(record["Addresses"][0]["NetworkInterfaceId"])
     # The constructor would create another interface, and a deleted gateway's subnet may be gone.
-    with patch.object(nat_gateways.NatGateway, "__init__", return_value=None):
+    with patched(nat_gateways.NatGateway, "__init__", lambda *_arguments: None):
         gateway: Any = nat_gateways.NatGateway(backend, record["SubnetId"], "")
     write_fields(gateway, record, NAT_GATEWAY_FIELDS)
     gateway.ec2_backend = backend

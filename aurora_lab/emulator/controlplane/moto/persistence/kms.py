@@ -6,12 +6,12 @@ import copy
 import functools
 from base64 import b64decode, b64encode
 from typing import Any, Final
-from unittest.mock import patch
 
 from cryptography.hazmat.primitives import serialization
 from moto.kms import models, utils
 from moto.kms.exceptions import ValidationException
 
+from aurora_lab.common.patching import patched
 from aurora_lab.emulator.controlplane.moto.persistence.fields import (
     dump_time,
     load_time,
@@ -106,7 +106,7 @@ def _dump_key(backend: Any, key: Any) -> Document:
 
 def _load_key(backend: Any, record: Document) -> None:
     private_key = _load_private_key(record) if record["PrivateKey"] else _placeholder_private_key()
-    with patch.object(models, "generate_private_key", lambda _spec: private_key):
+    with patched(models, "generate_private_key", lambda _spec: private_key):
         key: Any = models.Key(
             record["Policy"],
             record["KeyUsage"],

@@ -14,11 +14,11 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
-from unittest.mock import patch
 from urllib.parse import parse_qs, urlencode
 
 from moto.s3 import models, notifications
 
+from aurora_lab.common.patching import patched
 from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpResponse
 from aurora_lab.emulator.controlplane.moto.persistence import s3_objects
 from aurora_lab.emulator.controlplane.moto.persistence.fields import (
@@ -159,8 +159,8 @@ class S3Persister:
 
     def _send_configurations(self, app: Any, record: Document) -> None:
         with (
-            patch.object(notifications, "send_test_event"),
-            patch.object(models.FakeBucket, "set_logging", _set_logging_unchecked),
+            patched(notifications, "send_test_event", lambda **_arguments: None),
+            patched(models.FakeBucket, "set_logging", _set_logging_unchecked),
         ):
             for query, document in record["Configurations"].items():
                 if FIELD_CONFIGURATIONS.get(query) in record:
@@ -300,7 +300,7 @@ class S3Persister:
         def defer(*args: Any, **kwargs: Any) -> None:
             self._deferred.append(functools.partial(function, *args, **kwargs))
 
-        return patch.object(owner, name, defer)
+        return patched(owner, name, defer)
 
     def flush(self) -> None:
         """A failure undoes the changes, because content that is only in memory can't wait for a later request."""

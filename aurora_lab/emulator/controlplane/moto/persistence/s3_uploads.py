@@ -6,10 +6,10 @@ import uuid
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
-from unittest.mock import patch
 
 from moto.s3 import models
 
+from aurora_lab.common.patching import patched
 from aurora_lab.emulator.controlplane.moto.persistence.s3_objects import write_content
 from aurora_lab.emulator.controlplane.moto.s3_content import JoinedParts, PartFile
 
@@ -60,7 +60,7 @@ class _UploadOnDisk(models.FakeMultipart):
     def complete(self, body: Iterable[tuple[int, str]]) -> Any:
         """Let moto validate the parts and compute the ETag, but return no content."""
         listed = list(body)
-        with patch.object(models.FakeKey, "value", b""):
+        with patched(models.FakeKey, "value", b""):
             _, etag, _ = super().complete(iter(listed))
         self.completed_parts = [self.parts[number] for number, _ in listed]
         algorithm = self.metadata.get("x-amz-checksum-algorithm")
