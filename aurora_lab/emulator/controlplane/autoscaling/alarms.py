@@ -11,7 +11,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime, timedelta
-from statistics import fmean
 
 from aurora_lab.emulator.controlplane.autoscaling.documents import (
     ALARM_SIDES,
@@ -43,7 +42,7 @@ MAX_SAMPLE_DELAY_MINUTES = 3.5
 MIN_SAMPLE_INTERVAL_SECONDS = 1.0
 """The shortest time between two samples, in real seconds."""
 STATISTICS: dict[str, Callable[[Sequence[float]], DataPoint]] = {
-    "Average": fmean,
+    "Average": lambda values: sum(values) / len(values),
     "Sum": sum,
     "Minimum": min,
     "Maximum": max,
