@@ -149,6 +149,8 @@ def latest_rush(region: RegionView) -> Rush | None:
 def peak_acus(region: RegionView, name: str, since: float) -> float:
     """Return an instance's highest capacity in ACUs after the Unix time `since`."""
     points = capacity_points(region, name)
+    if not points:
+        return 0.0
     ends = [at for at, _, _ in points[1:]] + [float("inf")]
     return max((acus for (_, acus, _), end in zip(points, ends, strict=True) if end > since), default=0.0)
 

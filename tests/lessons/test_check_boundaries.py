@@ -173,6 +173,7 @@ CASES = [
     *cases("06.2", variable("peak"), other_rush=[11.4, 11.6], not_the_highest=[0.5], passes=["11.5 ACUs"]),
     *cases("06.2", variable("share"), passes=[71, "72 %"], other_share=[70.8, 72.9, 99], not_percent=[0.72]),
     *cases("06.2", edit("capacity(", flat_capacity), not_grown=[0.5], other_rush=[1]),
+    *cases("06.2", response("capacity("), not_grown=[[]]),
     *cases("06.2", response("instance("), no_instance=[None]),
     *cases("06.3", capacity("MaxCapacity"), maximum_too_small=[31.5], maximum_too_large=[32.5]),
     *cases("06.3", capacity("MinCapacity"), capped=[0.5], passes=[1], minimum_too_large=[1.5]),
