@@ -161,7 +161,11 @@ class ClusterSnapshotController(BaseSnapshotController[ClusterSnapshot]):
         # The snapshot's name contains the time to the minute, so use the same timestamp as its creation time.
         snapshot["SnapshotCreateTime"] = iso_timestamp(now)
         snapshot["_lab"]["at"] = now.timestamp()
-        region.store.put(CLUSTER_SNAPSHOT, identifier, snapshot)
+        with region.store.transaction():
+            current = find_cluster(region.store, cluster["DbClusterResourceId"])
+            if current is None or current["Status"] == "deleting":
+                return  # Its deletion has begun during this pass, and wouldn't remove this snapshot.
+            region.store.put(CLUSTER_SNAPSHOT, identifier, snapshot)
         emit_rds_event(region, "RDS-EVENT-0168", identifier)
         self.wake()
 

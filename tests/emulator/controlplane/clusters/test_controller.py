@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
 
 from aurora_lab.common.ports import find_free_port
 from aurora_lab.emulator.controlplane.api.errors import AwsError
+from aurora_lab.emulator.controlplane.clusters.snapshot_controller import ClusterSnapshotController
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER
 from support.fakes.region import FakeRegion, start_fake_region
 from support.waiting import eventually
 
@@ -87,6 +90,16 @@ def test_cluster_deletion_requires_no_instances_and_keeps_manual_snapshot(fake_r
     assert not plane.volume
     (snapshot,) = fake_region.rds("DescribeDBClusterSnapshots")["DBClusterSnapshots"]
     assert snapshot["DBClusterSnapshotIdentifier"] == "before"
+
+
+def test_cluster_deleted_during_a_pass_gets_no_automated_snapshot(fake_region: FakeRegion) -> None:
+    fake_region.create_cluster("shop", instances=0)
+    seen_by_the_pass = fake_region.store.get(CLUSTER, "shop")
+    fake_region.rds("DeleteDBCluster", DBClusterIdentifier="shop", SkipFinalSnapshot=True)
+    eventually(lambda: not fake_region.rds("DescribeDBClusters")["DBClusters"], "the cluster is deleted")
+    controller = fake_region.component(ClusterSnapshotController)
+    controller._start_automated_snapshot(seen_by_the_pass, datetime.now(UTC))
+    assert fake_region.rds("DescribeDBClusterSnapshots")["DBClusterSnapshots"] == []
 
 
 def test_volume_survives_renaming_and_deleting_all_instances(fake_region: FakeRegion) -> None:
