@@ -11,8 +11,6 @@ from contextlib import closing, nullcontext
 from functools import partial
 from typing import Any, ClassVar
 
-from psycopg import sql
-
 from aurora_lab.cli.torture.history import History, VisibleRows
 from aurora_lab.cli.torture.target import TortureTarget, fetch_all
 from aurora_lab.testing.write_probe import ProbeSession, WriteProbe
@@ -71,11 +69,11 @@ class Workload:
         return closing(self._target.connect(host, **self.connect_options))
 
     def _write_session(self, host: str) -> ProbeSession:
-        insert = sql.SQL("""
-            INSERT INTO {} (n) VALUES (%s)
-            RETURNING {},
+        insert = f"""
+            INSERT INTO {self._table} (n) VALUES (%s)
+            RETURNING {self.writer_name_expression},
                       current_setting('server_version_num') || left(pg_walfile_name(pg_current_wal_lsn()), 8)
-        """).format(sql.Identifier(self._table), sql.SQL(self.writer_name_expression))
+        """
         with self._connect(host) as connection:
             while True:
                 number, newest_timeline = self.history.begin_write()

@@ -182,7 +182,7 @@ class TortureRun:
         target = self._target
         report = self.report
         table = f"told_{round_number}"
-        endpoint = str(target.status()["endpoint"])
+        endpoint = target.status()["endpoint"]
         workload = self._start_workload(table)
         start_check = partial(
             self._check_class, target, workload.history, table, f"restore {self._seed} {round_number}"

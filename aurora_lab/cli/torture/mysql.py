@@ -8,7 +8,7 @@ import pymysql
 
 from aurora_lab.cli.torture.clients import LARGE_WRITE_BYTES, LARGE_WRITE_EVERY, Workload
 from aurora_lab.cli.torture.nemesis import SLOW_REBOOT
-from aurora_lab.cli.torture.target import TortureTarget, fetch_all
+from aurora_lab.cli.torture.target import TortureTarget
 from aurora_lab.emulator.client import client
 from aurora_lab.testing.cluster import MySqlCluster
 from aurora_lab.testing.write_probe import ProbeSession
@@ -20,6 +20,7 @@ class MySqlTarget(TortureTarget, MySqlCluster):
     """An Aurora MySQL cluster."""
 
     recovery_factor = 4.0
+    table_prefix = f"{DATABASE}."
     backtrack_window = 259_200
     client_errors = (pymysql.Error, OSError, client.RegionError)
     fault_kinds = (*["writer"] * 4, "frozen writer", SLOW_REBOOT, "reader", "az", "region", "machine")
@@ -35,10 +36,6 @@ class MySqlTarget(TortureTarget, MySqlCluster):
             cursor.execute(f"DROP DATABASE IF EXISTS {DATABASE}")
             cursor.execute(f"CREATE DATABASE {DATABASE}")
             cursor.execute(f"CREATE TABLE {DATABASE}.{table} (n bigint, ballast longtext)")
-
-    def read_rows(self, endpoint: str, table: str) -> list[int]:
-        with self.connect(endpoint) as connection:
-            return [n for (n,) in fetch_all(connection, f"SELECT n FROM {DATABASE}.{table}")]
 
 
 class MySqlWorkload(Workload):

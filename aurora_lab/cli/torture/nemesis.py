@@ -30,7 +30,7 @@ from __future__ import annotations
 
 import contextlib
 import random
-import threading
+import time
 from collections import Counter
 
 import psutil
@@ -83,7 +83,6 @@ class Nemesis:
         self._random = random.Random()
         self._active_faults: list[tuple[str, str]] = []
         self._suspended: list[psutil.Process] = []
-        self._sleep_event = threading.Event()
         self.fault_counts: Counter[str] = Counter()
         self.writer_kills = 0
 
@@ -148,7 +147,7 @@ class Nemesis:
         if kind == SLOW_REBOOT:
             return self._reboot_writer_slowly()
         if kind in (REBOOT, FAILOVER):
-            return self._reboot_rds_instance(failover=kind == FAILOVER)
+            return self._reboot(CLUSTER_NAME, ForceFailover=kind == FAILOVER)
         if kind in ("writer", "frozen writer", "reader", STANDBY, "stuck"):
             return self._inject_instance_fault(kind)
         return self._inject_storage_fault(kind)
@@ -197,9 +196,7 @@ class Nemesis:
         """Reboot the writer and freeze its new server for a while."""
         target = self._target
         writer, _ = target.writer_and_readers()
-        old_processes = target.server_processes(writer)
-        target.rds.reboot_db_instance(DBInstanceIdentifier=writer)
-        target.wait_for(lambda: all(map(is_dead_or_frozen, old_processes)), "the writer stops for its reboot")
+        was_running = self._reboot(writer)
         # Poll without a pause, to catch the server before it accepts connections.
         wait_or_raise(
             lambda: target.server_processes(writer),
@@ -211,15 +208,14 @@ class Nemesis:
             self._suspended += freeze(process)
         self._sleep_randomly(*SLOW_REBOOT_SECONDS_RANGE)
         self._resume_suspended()
-        return bool(old_processes)
+        return was_running
 
-    def _reboot_rds_instance(self, *, failover: bool) -> bool:
+    def _reboot(self, instance: str, **params: bool) -> bool:
+        """Request a reboot and wait until the server has stopped. Return whether it was running."""
         target = self._target
-        old_processes = target.server_processes(CLUSTER_NAME)
-        target.rds.reboot_db_instance(DBInstanceIdentifier=CLUSTER_NAME, ForceFailover=failover)
-        target.wait_for(
-            lambda: all(map(is_dead_or_frozen, old_processes)), "the primary stops for its reboot"
-        )
+        old_processes = target.server_processes(instance)
+        target.rds.reboot_db_instance(DBInstanceIdentifier=instance, **params)
+        target.wait_for(lambda: all(map(is_dead_or_frozen, old_processes)), "the writer stops for its reboot")
         return bool(old_processes)
 
     def _resume_suspended(self) -> None:
@@ -233,12 +229,10 @@ class Nemesis:
         """Kill `count` storage nodes; then bring them back, kill three others, and kill the writer."""
         target = self._target
         zone = self._random.choice("abc")
-        first_nodes = [node for node in NODE_NAMES if node[0] == zone]
-        other_nodes = [node for node in NODE_NAMES if node[0] != zone]
-        self._random.shuffle(other_nodes)
-        nodes = [*first_nodes, *other_nodes]
+        elsewhere = [node for node in NODE_NAMES if node[0] != zone]
+        self._random.shuffle(elsewhere)
+        nodes = [node for node in NODE_NAMES if node[0] == zone] + elsewhere
         first_nodes = nodes[:count]
-        other_nodes = nodes[count:]
         for node in first_nodes:
             self._take_down("storage-node", node, "kill")
         self._suspended += target.stall_wal_receivers() if self._random.random() < 0.7 else []
@@ -246,7 +240,7 @@ class Nemesis:
         writer, _ = target.writer_and_readers()
         # From here on the writer can acknowledge nothing, and the region doesn't know that yet.
         injected = target.apply_fault("instance", writer, "pause")
-        for node in other_nodes[:READ_QUORUM]:
+        for node in nodes[count : count + READ_QUORUM]:
             self._take_down("storage-node", node, "kill")
             if first_nodes:
                 returning_node = first_nodes.pop()
@@ -270,4 +264,4 @@ class Nemesis:
             return False
 
     def _sleep_randomly(self, min_seconds: float, max_seconds: float) -> None:
-        self._sleep_event.wait(self._random.uniform(min_seconds, max_seconds))
+        time.sleep(self._random.uniform(min_seconds, max_seconds))

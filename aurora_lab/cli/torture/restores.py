@@ -39,7 +39,7 @@ NOT_FOUND = "NotFound"
 FAILED_STATUSES = frozenset({"failed", "incompatible-restore"})
 
 
-def restore_kind_for_round(round_number: int, supports_snapshots: bool = True) -> str | None:
+def restore_kind_for_round(round_number: int, supports_snapshots: bool) -> str | None:
     """Return the kind of restore for a round, or None if the round has none."""
     if round_number == ROUNDS_PER_RESTORE // 2:
         return SNAPSHOT if supports_snapshots else POINT_IN_TIME

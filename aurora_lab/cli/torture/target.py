@@ -14,7 +14,6 @@ from typing import Any
 import psutil
 import psycopg
 from botocore.exceptions import BotoCoreError, ClientError
-from psycopg import sql
 
 from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.emulator.client import client
@@ -65,6 +64,8 @@ class TortureTarget(ProgramCluster):
     """The kinds of faults to inject. If it is empty, the nemesis uses its default kinds."""
     stopped_label = "stopped"
     """The word with which reports describe the state after `stop_source`."""
+    table_prefix = ""
+    """What qualifies the name of a workload's table."""
     backtrack_window = 0
     """The backtrack window in lab seconds, or 0 if the target can't be backtracked."""
 
@@ -108,15 +109,12 @@ class TortureTarget(ProgramCluster):
     def create_table(self, table: str) -> None:
         """Create a table for the workload."""
         with self.connect(self.status()["endpoint"]) as connection:
-            connection.execute(
-                sql.SQL("CREATE TABLE IF NOT EXISTS {} (n bigint)").format(sql.Identifier(table))
-            )
+            connection.execute(f"CREATE TABLE IF NOT EXISTS {table} (n bigint)")
 
     def read_rows(self, endpoint: str, table: str) -> list[int]:
         """Return the numbers in the table. May raise one of `client_errors`."""
         with self.connect(endpoint) as connection:
-            cursor = connection.execute(sql.SQL("SELECT n FROM {}").format(sql.Identifier(table)))
-            return [n for (n,) in cursor]
+            return [n for (n,) in fetch_all(connection, f"SELECT n FROM {self.table_prefix}{table}")]
 
     def event_messages(self, source_type: str) -> Iterator[str]:
         """Yield the messages of the last day's events. May raise one of `TRANSIENT_ERRORS`."""
@@ -128,9 +126,7 @@ class TortureTarget(ProgramCluster):
     # Backups
 
     def earliest_restorable_time(self) -> datetime | None:
-        (source,) = self.rds.describe_db_clusters(DBClusterIdentifier=CLUSTER_NAME)["DBClusters"]
-        earliest: datetime | None = source.get("EarliestRestorableTime")
-        return earliest
+        return self.describe().get("EarliestRestorableTime")
 
     def stop_source(self) -> None:
         """Stop the cluster, leaving only its backup and its files. May raise one of `TRANSIENT_ERRORS`."""
@@ -242,8 +238,8 @@ class TortureTarget(ProgramCluster):
             wait_for_exit(process, 10.0)
         return len({process.pid for process in victims})
 
-    def wal_receivers(self) -> list[psutil.Process]:
-        """Return the readers' walreceiver processes."""
+    def stall_wal_receivers(self) -> list[psutil.Process]:
+        """Suspend the readers' walreceivers, so that WAL in transit never arrives. Return the suspended processes."""
         walreceivers = []
         for postmaster, _ in find_postmasters(self.home.data):
             with contextlib.suppress(psutil.Error):
@@ -252,11 +248,6 @@ class TortureTarget(ProgramCluster):
                     for child in postmaster.children()
                     if "walreceiver" in " ".join(read_command_line(child))
                 ]
-        return walreceivers
-
-    def stall_wal_receivers(self) -> list[psutil.Process]:
-        """Suspend the readers' walreceivers, so that WAL in transit never arrives. Return the suspended processes."""
-        walreceivers = self.wal_receivers()
         # SIGTERM stays pending until the process resumes, and then ends it before it reads the WAL that has arrived.
         for signum in (signal.SIGSTOP, signal.SIGTERM):
             for process in walreceivers:

@@ -12,10 +12,8 @@ import threading
 from collections import Counter
 
 import psycopg
-from botocore.exceptions import BotoCoreError, ClientError
 
-from aurora_lab.cli.torture.target import CLUSTER_NAME, TortureTarget
-from aurora_lab.emulator.client import client
+from aurora_lab.cli.torture.target import CLUSTER_NAME, TRANSIENT_ERRORS, TortureTarget
 
 UPGRADE_PROBABILITY = 0.12
 """The probability that an upgrade starts along with a fault."""
@@ -56,15 +54,13 @@ class UpgradeInjector:
         )
 
     def _request_upgrade(self, should_fail: bool) -> None:
-        with contextlib.suppress(psycopg.Error, OSError, ClientError, BotoCoreError, client.RegionError):
+        with contextlib.suppress(psycopg.Error, *TRANSIENT_ERRORS):
             status = self._target.status()
             versions = self._major_upgrade_targets()
             if not versions:
                 return
-            with self._target.connect(str(status["endpoint"])) as connection:
-                connection.execute(
-                    (_CREATE_BLOCKING_VIEW_SQL if should_fail else _DROP_BLOCKING_VIEW_SQL).encode()
-                )
+            with self._target.connect(status["endpoint"]) as connection:
+                connection.execute(_CREATE_BLOCKING_VIEW_SQL if should_fail else _DROP_BLOCKING_VIEW_SQL)
             self._target.rds.modify_db_cluster(
                 DBClusterIdentifier=CLUSTER_NAME,
                 EngineVersion=versions[0],
@@ -73,14 +69,13 @@ class UpgradeInjector:
             )
 
     def is_at_newest_version(self) -> bool:
-        with contextlib.suppress(ClientError, BotoCoreError, OSError):
+        with contextlib.suppress(*TRANSIENT_ERRORS):
             return self._major_upgrade_targets() == []
         return False
 
     def _major_upgrade_targets(self) -> list[str]:
-        rds = self._target.rds
-        (cluster,) = rds.describe_db_clusters(DBClusterIdentifier=CLUSTER_NAME)["DBClusters"]
-        (version,) = rds.describe_db_engine_versions(
+        cluster = self._target.describe()
+        (version,) = self._target.rds.describe_db_engine_versions(
             Engine=cluster["Engine"], EngineVersion=cluster["EngineVersion"]
         )["DBEngineVersions"]
         return [
