@@ -10,7 +10,7 @@ from typing import Any
 import nbformat
 import pytest
 
-from aurora_lab.cli.authoring.build import build_solved_notebook, execute_notebook, find_failed_checks
+from aurora_lab.cli.authoring.build import build_notebook, execute_notebook, find_failed_checks
 from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.answers import read_stored_output
@@ -98,7 +98,7 @@ def run_notebook(notebook: Any) -> str:
 @pytest.mark.timeout(400)
 def test_alternative_answers_pass_and_print_expected_mysql_output() -> None:
     skip_without_mysql("18")
-    notebook = build_solved_notebook(load_source("18"), LESSON)
+    notebook = build_notebook(load_source("18"), LESSON, solved=True)
     solutions = {}
     for cell in notebook.cells:
         if notebooks.cell_mark(cell).get("role") == "answer":
@@ -143,7 +143,7 @@ def test_alternative_answers_pass_and_print_expected_mysql_output() -> None:
 @pytest.mark.slow(ci=True)
 def test_first_cell_reports_missing_mysql(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(BIN_VARIABLE, "/nowhere")
-    notebook = build_solved_notebook(load_source("18"), LESSON)
+    notebook = build_notebook(load_source("18"), LESSON, solved=True)
     notebook.cells = [next(cell for cell in notebook.cells if cell.cell_type == "code")]
     notebook.cells.append(notebooks.new_code_cell("mysql = lab.mysql()", "lesson-13-of-an-earlier-release"))
     needed, optional = filter(None, run_notebook(notebook).splitlines())

@@ -16,8 +16,8 @@ from IPython.core import inputtransformer2 as rules
 
 from aurora_lab.cli.authoring.build import (
     add_colab_cells,
-    build_learner_notebook,
     build_lesson_files,
+    build_notebook,
 )
 from aurora_lab.cli.authoring.outputs import COLAB_INSTALL_ID, reuse_outputs
 from aurora_lab.cli.authoring.publishing import read_repository_url
@@ -89,7 +89,7 @@ def test_enable_system_assign_leaves_current_ipython_unchanged() -> None:
 
 def test_first_cell_installs_package_only_in_colab(monkeypatch: pytest.MonkeyPatch) -> None:
     source = add_colab_cells(read_source(PLACES.source_path("05")), REPOSITORY_URL)
-    cells = build_learner_notebook(source, load_lesson(PLACES.checks_path("05"))).cells
+    cells = build_notebook(source, load_lesson(PLACES.checks_path("05")), solved=False).cells
     first = next(cell for cell in cells if cell.cell_type == "code")
     assert first.id == COLAB_INSTALL_ID
     magic_calls: list[tuple[str, str]] = []

@@ -20,17 +20,14 @@ from aurora_lab.course.places import CoursePaths
 from aurora_lab.course.views import drawing, svg_map
 from aurora_lab.course.views.failover_steps import FailoverStep, Recording, describe_steps, latest_failover
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.controlplane.lab_api.fault_requests import build_fault_request
-from aurora_lab.testing.cluster import DEFAULT_INSTANCE_CLASS, POSTGRESQL_ENGINE_PARAMS
-from aurora_lab.testing.temporary_region import aws_client, psycopg_options, temporary_region
+from aurora_lab.testing.cluster import DEFAULT_INSTANCE_CLASS, Login, ProgramCluster
+from aurora_lab.testing.temporary_region import temporary_region
 
 OUTPUT_FILE = "pictures/failover.svg"
 """The animation, inside the lessons folder, which every copy of the course includes."""
 RECORDING_FILE = "pictures/failover.json"
 """The recording, inside the solutions folder."""
 CLUSTER = "bakery"
-USER = "baker"
-PASSWORD = "fresh-rolls-1"
 TIER_BY_ZONE = {"a": 1, "b": 0, "c": 1}
 STEP_SECONDS = 3.0
 CAPTION_HEIGHT = 58
@@ -53,15 +50,15 @@ def write_animation(paths: CoursePaths) -> list[Path]:
 def record_failover() -> Recording:
     """Crash a writer in a temporary region while a client is connected, and return what the region recorded."""
     with temporary_region("film") as home:
-        connect = partial(psycopg.connect, **psycopg_options(home, _create_cluster(home), USER, PASSWORD))
+        cluster = _create_cluster(home)
 
         def reconnect() -> bool:
             with suppress(psycopg.OperationalError):
-                connect().close()
+                cluster.connect().close()
             return _has_step(home, "connected", f"{CLUSTER}-2")
 
-        with connect():
-            client.call_lab_api(home, "fault", build_fault_request("instance", f"{CLUSTER}-1", None, None))
+        with cluster.connect():
+            cluster.inject_fault("instance", f"{CLUSTER}-1", "kill")
             wait_or_raise(reconnect, "the client has reconnected")
         wait_or_raise(partial(_has_step, home, "rejoined", f"{CLUSTER}-1"), "the old writer is back")
         recording = latest_failover(client.fetch_live_state(home))
@@ -69,32 +66,21 @@ def record_failover() -> Recording:
     return recording
 
 
-def _create_cluster(home: Home) -> str:
-    """Create a cluster with an instance in each AZ, and return its endpoint."""
-    rds = aws_client(home)
-    cluster = rds.create_db_cluster(
-        DBClusterIdentifier=CLUSTER,
-        MasterUsername=USER,
-        MasterUserPassword=PASSWORD,
-        **POSTGRESQL_ENGINE_PARAMS,
-    )
+def _create_cluster(home: Home) -> ProgramCluster:
+    """Create a cluster with an instance in each AZ."""
+    cluster = ProgramCluster(home, CLUSTER, Login("baker", "fresh-rolls-1"))
+    cluster.create(instances=0)
     for number, (zone, tier) in enumerate(TIER_BY_ZONE.items(), start=1):
-        name = f"{CLUSTER}-{number}"
-        rds.create_db_instance(
+        cluster.rds.create_db_instance(
             DBClusterIdentifier=CLUSTER,
-            DBInstanceIdentifier=name,
-            AvailabilityZone=rds.meta.region_name + zone,
+            DBInstanceIdentifier=f"{CLUSTER}-{number}",
+            AvailabilityZone=cluster.rds.meta.region_name + zone,
             DBInstanceClass=DEFAULT_INSTANCE_CLASS,
             PromotionTier=tier,
-            **POSTGRESQL_ENGINE_PARAMS,
+            Engine=cluster.engine,
         )
-        wait_or_raise(partial(_is_available, home, name), f"{name} is available")
-    return str(cluster["DBCluster"]["Endpoint"])
-
-
-def _is_available(home: Home, name: str) -> bool:
-    (cluster,) = client.fetch_live_state(home)["clusters"]
-    return any(item["id"] == name and item["status"] == "available" for item in cluster["instances"])
+        cluster.wait_until_healthy()
+    return cluster
 
 
 def _has_step(home: Home, kind: str, instance: str) -> bool:

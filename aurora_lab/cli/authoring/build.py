@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import asyncio
 import base64
-import re
 import signal
 import subprocess
 from collections.abc import Mapping
@@ -30,6 +29,7 @@ from nbclient.exceptions import CellExecutionError
 from nbval.kernel import CURRENT_ENV_KERNEL_NAME, NbvalKernelspecManager  # type: ignore[import-untyped]
 
 from aurora_lab.cli.authoring.lint import lint_lesson
+from aurora_lab.cli.authoring.outline import read_steps
 from aurora_lab.cli.authoring.outputs import (
     COLAB_INSTALL_ID,
     minimize_plots,
@@ -50,7 +50,6 @@ from aurora_lab.course.formats.lesson_source import (
     LessonSource,
     SourceCell,
     SourceError,
-    is_optional_heading,
     read_source,
     strip_solution,
 )
@@ -71,16 +70,6 @@ import sys
 
 if "google.colab" in sys.modules:
     %pip install --quiet --no-warn-conflicts git+{repository}"""
-
-
-def build_learner_notebook(source: LessonSource, lesson: Lesson) -> Any:
-    """Return the notebook that learners open, without solutions."""
-    return _build_notebook(source, lesson, solved=False)
-
-
-def build_solved_notebook(source: LessonSource, lesson: Lesson) -> Any:
-    """Return the solved notebook, not yet executed. It keeps the solution markers that nbgrader needs."""
-    return _build_notebook(source, lesson, solved=True)
 
 
 def execute_notebook(
@@ -138,7 +127,8 @@ def find_failed_checks(notebook: Any) -> list[str]:
     return problems
 
 
-def _build_notebook(source: LessonSource, lesson: Lesson, *, solved: bool) -> Any:
+def build_notebook(source: LessonSource, lesson: Lesson, *, solved: bool) -> Any:
+    """Return the learners' notebook, or the solved one, unexecuted and with the markers that nbgrader needs."""
     notebook = notebooks.new_notebook()
     notebook.metadata["kernelspec"] = dict(notebooks.KERNELSPEC)
     notebook.metadata["language_info"] = {"name": "python"}
@@ -150,17 +140,10 @@ def _build_notebook(source: LessonSource, lesson: Lesson, *, solved: bool) -> An
     notebook.cells.append(
         notebooks.new_markdown_cell(_format_introduction(source.front_matter), id="opening")
     )
-    is_optional = False
-    optional_exercises = []
     for cell in source.cells:
-        if cell.kind == "markdown" and (headings := re.findall(r"^## (.*)", cell.source, re.MULTILINE)):
-            is_optional = is_optional_heading(headings[-1])
-        if cell.role == INSTRUCTOR and not solved:
-            continue
-        if is_optional and cell.role == "check":
-            optional_exercises.append(cell.exercise)
-        notebook.cells.append(_build_cell(cell, source, lesson, solved=solved))
-    if optional_exercises:
+        if solved or cell.role != INSTRUCTOR:
+            notebook.cells.append(_build_cell(cell, source, lesson, solved=solved))
+    if optional_exercises := [step.exercise.id for step in read_steps(source, lesson) if step.is_optional]:
         notebook.metadata["aurora_lab"]["extras"] = optional_exercises
     notebooks.validate(notebook)
     return notebook
@@ -245,8 +228,8 @@ def build_lesson_files(
     source = add_colab_cells(source, read_repository_url(paths.root))
     target = paths.lessons / f"{source.path.stem}.ipynb"
     solved_target = source.path.with_suffix(".ipynb")
-    learner_notebook = build_learner_notebook(source, lesson)
-    solved = build_solved_notebook(source, lesson)
+    learner_notebook = build_notebook(source, lesson, solved=False)
+    solved = build_notebook(source, lesson, solved=True)
     if check:
         expected = {
             target: notebooks.dumps(learner_notebook),

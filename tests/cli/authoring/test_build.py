@@ -11,9 +11,8 @@ import psutil
 import pytest
 
 from aurora_lab.cli.authoring.build import (
-    build_learner_notebook,
     build_lesson_files,
-    build_solved_notebook,
+    build_notebook,
     execute_notebook,
     find_failed_checks,
 )
@@ -73,7 +72,7 @@ def test_learner_notebook_has_no_solutions_and_only_reference_outputs(
     source_and_lesson: tuple[LessonSource, Lesson],
 ) -> None:
     source, lesson = source_and_lesson
-    built = build_learner_notebook(source, lesson)
+    built = build_notebook(source, lesson, solved=False)
     text = notebooks.dumps(built)
     assert "SOLUTION" not in text
     sources = {cell.id: cell.source for cell in built.cells}
@@ -150,8 +149,8 @@ def test_ctrl_c_interrupts_execution_and_kills_the_kernel(tmp_path: Path) -> Non
 
 
 def test_build_is_deterministic(source_and_lesson: tuple[LessonSource, Lesson]) -> None:
-    assert notebooks.dumps(build_learner_notebook(*source_and_lesson)) == notebooks.dumps(
-        build_learner_notebook(*source_and_lesson)
+    assert notebooks.dumps(build_notebook(*source_and_lesson, solved=False)) == notebooks.dumps(
+        build_notebook(*source_and_lesson, solved=False)
     )
 
 
@@ -161,7 +160,10 @@ def test_learner_and_solved_notebooks_are_valid_for_nbgrader(
 ) -> None:
     from nbgrader.nbgraderformat import reads as nbgrader_reads
 
-    for notebook in (build_learner_notebook(*source_and_lesson), build_solved_notebook(*source_and_lesson)):
+    for notebook in (
+        build_notebook(*source_and_lesson, solved=False),
+        build_notebook(*source_and_lesson, solved=True),
+    ):
         nbgrader_reads(notebooks.dumps(notebook), as_version=4)
         marks = [cell.metadata.nbgrader for cell in notebook.cells if "nbgrader" in cell.metadata]
         graded = [mark for mark in marks if mark["grade"]]

@@ -8,7 +8,7 @@ from pathlib import Path
 import click.testing
 import pytest
 
-from aurora_lab.cli.authoring.build import build_learner_notebook, build_solved_notebook
+from aurora_lab.cli.authoring.build import build_notebook
 from aurora_lab.cli.authoring.lint import lint_lesson
 from aurora_lab.cli.authoring.notes import format_instructor_notes
 from aurora_lab.cli.authoring.outline import read_steps
@@ -30,8 +30,8 @@ def test_instructor_cell_is_in_notes_and_solution_but_not_in_learner_notebook(tm
     path.write_text(text.replace("\n# %%\n", f"\n{note}\n\n# %%\n", 1))
     source, lesson = read_source(path), load_lesson(PLACES.checks_path("05"))
     assert lint_lesson(source, lesson) == []
-    assert "Say this loudly" not in notebooks.dumps(build_learner_notebook(source, lesson))
-    assert "Say this loudly" in notebooks.dumps(build_solved_notebook(source, lesson))
+    assert "Say this loudly" not in notebooks.dumps(build_notebook(source, lesson, solved=False))
+    assert "Say this loudly" in notebooks.dumps(build_notebook(source, lesson, solved=True))
     assert "Say this loudly" in format_instructor_notes(source, lesson)
 
 
