@@ -82,6 +82,7 @@ DISK_BENCHMARKS = frozenset({"volume", "backups", "savepoints"})
     type=click.IntRange(1, 1000),
     default=20,
     help="For grade: the number of submissions (default 20).",
+    show_default=False,
 )
 @click.option(
     "--sandbox",

@@ -28,7 +28,14 @@ POLL_SECONDS = 0.3
 
 @click.command("logs")
 @click.argument("instance", required=False)
-@click.option("-n", "--lines", type=click.IntRange(1), default=50, help="How many lines (default 50).")
+@click.option(
+    "-n",
+    "--lines",
+    type=click.IntRange(1),
+    default=50,
+    help="How many lines (default 50).",
+    show_default=False,
+)
 @click.option("-f", "--follow", is_flag=True, help="Keep printing new lines until Ctrl-C.")
 @home_option
 def logs_command(instance: str | None, lines: int, follow: bool) -> None:

@@ -109,11 +109,11 @@ EXIT_INTERRUPTED = 130
     type=click.IntRange(256),
     default=2048,
     help="The memory limit per submission, in MiB (default 2048).",
+    show_default=False,
 )
 @click.option(
     "--jobs",
     type=click.IntRange(1, 64),
-    default=None,
     help="How many notebooks this machine grades in parallel (default: two per CPU, if memory allows).",
 )
 @click.option(

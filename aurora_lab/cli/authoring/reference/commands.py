@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from pathlib import PurePath
 from types import ModuleType
 from typing import Any
 
@@ -70,8 +69,7 @@ def _render_subcommand(group: click.Group, name: str, group_path: str) -> Iterat
     context = click.Context(group)
     path = f"{group_path} {name}"
     command = group.get_command(context, name)
-    if command is None or command.hidden:
-        return
+    assert command is not None
     yield f"{'#' * (len(path.split()) + 1)} `{path}`"
     yield from _render_command(command, path)
     if isinstance(command, click.Group):
@@ -82,11 +80,7 @@ def _render_subcommand(group: click.Group, name: str, group_path: str) -> Iterat
 def _render_command(command: click.Command, path: str) -> Iterator[str]:
     yield format_code(" ".join([path, *command.collect_usage_pieces(click.Context(command))]))
     yield format_docstring(command.help)
-    yield format_list(
-        _format_option(option)
-        for option in command.params
-        if isinstance(option, click.Option) and not option.hidden
-    )
+    yield format_list(_format_option(option) for option in command.params if isinstance(option, click.Option))
 
 
 def _format_option(option: click.Option) -> str:
@@ -97,8 +91,9 @@ def _format_option(option: click.Option) -> str:
         sentences.append(f"Choices: {format_names(map(str, option.type.choices))}.")
     if isinstance(option.type, (click.IntRange, click.FloatRange)):
         sentences.append(f"Range: {_format_range(option.type)}.")
-    if not option.is_flag:
-        sentences.append(_format_default(option.to_info_dict()["default"], option.help or ""))
+    # An option whose help text gives the default has `show_default=False`.
+    if not option.is_flag and option.show_default is not False:
+        sentences.append(_format_default(option.to_info_dict()["default"]))
     return f"{names}: {' '.join(filter(None, sentences))}"
 
 
@@ -116,12 +111,9 @@ def _format_range(limits: click.IntRange | click.FloatRange) -> str:
     return ", ".join(f"{words} {bound:,.15g}" for words, bound in bounds if bound is not None)
 
 
-def _format_default(default: object, help_text: str) -> str:
-    """Return a sentence with the default, unless there is none or the help text gives it."""
-    if default in (None, "") or "default" in help_text:
+def _format_default(default: object) -> str:
+    if default in (None, ""):
         return ""
-    if isinstance(default, PurePath):
-        default = default.as_posix()
     return f"Default: `{default:g}`." if isinstance(default, float) else f"Default: `{default}`."
 
 
@@ -131,5 +123,5 @@ def _format_pytest_options(plugin: ModuleType) -> Iterator[str]:
     for name, settings in recorder.options.items():
         value = "" if settings.get("action") == "store_true" else f" {settings['metavar']}"
         text = settings["help"]
-        default = _format_default(settings.get("default"), text)
+        default = _format_default(settings.get("default"))
         yield f"`{name}{value}`: {format_prose(text[0].upper() + text[1:])}. {default}".rstrip()
