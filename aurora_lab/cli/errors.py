@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import errno
-import os
 import tempfile
 import traceback
 from datetime import UTC, datetime
@@ -23,7 +22,7 @@ class CommandError(click.ClickException):
 
 def explain_os_error(error: OSError) -> str | None:
     """Return a user-facing message for a common OS error, or None for any other."""
-    path = str(error.filename) if error.filename is not None else ""
+    path = error.filename
     if error.errno in DISK_FULL_ERRNOS:
         disk = f"The disk that holds {path}" if path else "The disk"
         return f"{disk} is full. Free some space, or choose another folder with --home or --workspace."
@@ -49,8 +48,7 @@ def log_traceback(error: BaseException) -> Path:
         with log.open("a", encoding="utf-8") as file:
             file.write(text)
     except (OSError, RuntimeError):
-        fd, name = tempfile.mkstemp(prefix="aurora-lab-", suffix=".log")
-        with os.fdopen(fd, "w", encoding="utf-8") as file:
-            file.write(text)
-        return Path(name)
+        with tempfile.NamedTemporaryFile(prefix="aurora-lab-", suffix=".log", delete=False) as fallback:
+            fallback.write(text.encode())
+        return Path(fallback.name)
     return log

@@ -11,11 +11,9 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 ReadKey = Callable[[float], str]
-"""Waits up to the given seconds, and returns the pressed key or an empty string."""
-
-
-class EndOfInputError(Exception):
-    """The terminal was closed."""
+"""Waits up to the given seconds, and returns the pressed key or an empty string. Raises EOFError if the
+terminal was closed.
+"""
 
 
 @contextmanager
@@ -38,7 +36,7 @@ def _read_key(timeout: float) -> str:
     try:
         byte = os.read(fd, 1)
     except OSError as error:
-        raise EndOfInputError from error
+        raise EOFError from error
     if not byte:
-        raise EndOfInputError
+        raise EOFError
     return byte.decode(errors="ignore")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import importlib
 import os
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from functools import partial
 from typing import Any, NoReturn
 
@@ -68,14 +68,9 @@ class AuroraLabGroup(click.Group):
             args = ["open", *args]
         return super().parse_args(ctx, args)
 
-    def main(
-        self,
-        args: Sequence[str] | None = None,
-        prog_name: str | None = None,
-        complete_var: str | None = COMPLETION_VARIABLE,
-        standalone_mode: bool = True,
-        **extra: Any,
-    ) -> Any:
+    def main(  # type: ignore[override]  # it always exits, so it has no `standalone_mode`
+        self, args: Sequence[str] | None = None, prog_name: str | None = None, **extra: Any
+    ) -> NoReturn:
         """Run the command, and print a failure as a short message instead of a traceback.
 
         The exit code of a failure is 1, unless the exception has its own.
@@ -87,15 +82,10 @@ class AuroraLabGroup(click.Group):
                 if COMPLETION_VARIABLE in os.environ
                 else invocation.detect_invocation(os.environ, sys.argv[0])
             )
-        run: Callable[..., Any] = partial(
-            super().main, args, prog_name, complete_var, standalone_mode=False, **extra
-        )
-        if not standalone_mode:
-            return run()
         fail = partial(_exit_with_error, prog_name)
         try:
             with handle_signals():
-                result = run()
+                result = super().main(args, prog_name, COMPLETION_VARIABLE, standalone_mode=False, **extra)
         except (click.Abort, KeyboardInterrupt):
             sys.exit(130)
         except click.UsageError as error:
@@ -182,7 +172,3 @@ def main() -> None:
     context = click.get_current_context()
     if context.invoked_subcommand in ISOLATED_COMMANDS:
         context.with_resource(isolated_environment())
-
-
-if __name__ == "__main__":
-    main()

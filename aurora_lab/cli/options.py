@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 import os
 from collections.abc import Callable
 from pathlib import Path
@@ -23,7 +22,7 @@ def _set_home(_ctx: click.Context, _parameter: click.Parameter, value: Path | No
 
 
 def _validate_scale(_ctx: click.Context, _parameter: click.Parameter, value: float | None) -> float | None:
-    if value is not None and not (math.isfinite(value) and MIN_SCALE <= value <= MAX_SCALE):
+    if value is not None and not MIN_SCALE <= value <= MAX_SCALE:  # unlike click's range, this refuses NaN
         raise click.BadParameter(f"it must be a number from {MIN_SCALE:g} to {MAX_SCALE:g}.")
     return value
 

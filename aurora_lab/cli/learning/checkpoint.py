@@ -14,9 +14,10 @@ import click
 from aurora_lab.cli import context
 from aurora_lab.cli.learning.open import prepare_workspace
 from aurora_lab.cli.learning.removal_prompt import remove_lessons_clusters
-from aurora_lab.cli.learning.workspace import LessonFile, Workspace, find_lesson
+from aurora_lab.cli.learning.workspace import Workspace, find_lesson
 from aurora_lab.cli.options import home_option, startup_options, workspace_option
-from aurora_lab.course.places import find_places
+from aurora_lab.course.kernel.kernel_connection import print_to_stderr
+from aurora_lab.course.places import CatalogEntry, find_places
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import ProgressLog
 
@@ -47,20 +48,20 @@ def checkpoint_command(
 
     paths = find_places()
     exercise = lesson if re.fullmatch(r"\d\d?\.\d+", lesson) else ""
-    selected_lesson = find_lesson(paths.lessons, lesson.partition(".")[0] if exercise else lesson)
+    selected_lesson = find_lesson(lesson.partition(".")[0] if exercise else lesson)
     number = selected_lesson.number
     definition = load_lesson(paths.checks_path(number))
-    learner_workspace = prepare_workspace(workspace, paths.lessons)
-    edition = select_edition_of_file(paths, number, learner_workspace.folder / selected_lesson.name)
+    learner_workspace = prepare_workspace(workspace)
+    edition = select_edition_of_file(paths, number, learner_workspace.folder / selected_lesson.path.name)
     # The learner goes on with the whole lesson, so no section is skipped.
     replay = (
         plan_replay(edition, definition, exercise.zfill(len("05.6")), Stop.PREDICTION) if exercise else None
     )
     home = context.get_home()
     context.activate_region_environment(home, context.start_region(home, runtime, scale))
-    remove_lessons_clusters(paths, number, yes)
+    remove_lessons_clusters(definition, yes)
     if definition.setup_cell:
-        click.echo(f"Setting up lesson {selected_lesson.number} ...", err=True)
+        click.echo(f"Setting up lesson {number} ...", err=True)
     environment = {**os.environ, **lesson_environment(number)}
     runner = KernelRunner(
         learner_workspace.folder, environment, number, lambda text: click.echo(text, nl=False, err=True)
@@ -68,9 +69,7 @@ def checkpoint_command(
     checkpoint.run_lesson_setup(definition, runner)
     answers = replay.answers if replay else {}
     if replay:
-        checkpoint.replay_in_new_kernel(
-            replay, home, learner_workspace.folder, environment, lambda message: click.echo(message, err=True)
-        )
+        checkpoint.replay_in_new_kernel(replay, home, learner_workspace.folder, environment, print_to_stderr)
         for name in answers:
             # `lab.resume()` restores the definitions only up to the last exercise in the lesson's record, and
             # would restore the solutions' results with them.
@@ -78,14 +77,14 @@ def checkpoint_command(
             LessonRecord(home, number).record_evidence(name, dict.fromkeys(hidden))
     original = replace(selected_lesson, path=edition.notebook_path(number))
     _fill_in_answers(learner_workspace, original, answers, ProgressLog(home).solved_exercises().keys())
-    click.echo(f"The region is now at the start of {exercise or f'lesson {selected_lesson.number}'}.")
+    click.echo(f"The region is now at the start of {exercise or f'lesson {number}'}.")
     click.echo(f"If the notebook is open: {checkpoint.reload_instructions(exercise)}")
     if exercise:
         click.echo("Answers that were filled in for you earn no points when graded, unless you change them.")
 
 
 def _fill_in_answers(
-    workspace: Workspace, lesson: LessonFile, answers: Mapping[str, str], solved_exercises: Collection[str]
+    workspace: Workspace, lesson: CatalogEntry, answers: Mapping[str, str], solved_exercises: Collection[str]
 ) -> None:
     """Back up the learner's notebook and insert the solved answers. Raise OSError on failure.
 
@@ -94,14 +93,14 @@ def _fill_in_answers(
     from aurora_lab.course.checkpoints import checkpoint  # noqa: PLC0415 - slow import
     from aurora_lab.course.formats import notebooks  # noqa: PLC0415 - slow import
 
-    path = workspace.folder / lesson.name
+    path = workspace.folder / lesson.path.name
     now = datetime.now().astimezone()
     try:
         filled_text = checkpoint.fill_in_solutions(path, lesson.path, answers, solved_exercises)
         backup = workspace.back_up(path, now) if filled_text else None
     except notebooks.NotebookError:
         click.echo(
-            f"Your notebook {lesson.name} can't be read, so it is replaced with the lesson's original."
+            f"Your notebook {lesson.path.name} can't be read, so it is replaced with the lesson's original."
         )
         backup = workspace.reset_lesson(lesson, now)
         filled_text = checkpoint.fill_in_solutions(path, lesson.path, answers, solved_exercises)

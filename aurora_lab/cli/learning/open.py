@@ -17,7 +17,7 @@ from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.invocation import print_message
 from aurora_lab.cli.learning import jupyter
 from aurora_lab.cli.learning.reverse_proxy import detect_reverse_proxy
-from aurora_lab.cli.learning.workspace import LessonFile, Workspace, find_lesson, resolve_workspace
+from aurora_lab.cli.learning.workspace import Workspace, find_lesson, resolve_workspace
 from aurora_lab.cli.options import home_option, startup_options, workspace_option
 from aurora_lab.common.disk import DISK_FULL_ERRNOS
 from aurora_lab.common.environment import Audience, jupyter_environment, replace_environment
@@ -26,7 +26,7 @@ from aurora_lab.course.glossary import read_glossary
 from aurora_lab.course.places import (
     GLOSSARY_PAGE,
     HOME_PAGE,
-    CoursePaths,
+    CatalogEntry,
     find_places,
     first_unfinished_lesson,
     read_catalog,
@@ -74,15 +74,14 @@ def open_command(
     region keeps running.
     """
     paths = find_places()
-    exercise = (lesson or "").zfill(len("08.4")) if re.fullmatch(EXERCISE_PATTERN, lesson or "") else ""
-    selected_lesson = choose_lesson(paths.lessons, exercise.partition(".")[0] or lesson)
-    folder = prepare_workspace(workspace, paths.lessons).folder
+    exercise = lesson.zfill(len("08.4")) if lesson and re.fullmatch(EXERCISE_PATTERN, lesson) else ""
+    notebook = HOME_PAGE if lesson is None else find_lesson(exercise.partition(".")[0] or lesson).path.name
+    folder = prepare_workspace(workspace).folder
     home = context.get_home()
     session = activate_jupyter_session(home, folder)
-    notebook: str | None = selected_lesson.name if lesson and selected_lesson else HOME_PAGE
     browser = not no_browser and can_open_browser(os.environ)
 
-    def start_and_prepare() -> tuple[str, str | None, Replay | None]:
+    def start_and_prepare() -> tuple[str, str, Replay | None]:
         """Start the region. Return its name, the notebook to open, and the cells to replay in its kernel."""
         info = context.start_region(home, runtime, scale)
         context.activate_region_environment(home, info, Audience.SHELL)
@@ -96,7 +95,7 @@ def open_command(
 
     if port is None and (running_url := session.find_running_server()) is not None:
         _, notebook, replay = start_and_prepare()
-        update_home_page(home, paths, folder)
+        update_home_page(home, folder)
         _replay_in_kernel(home, session, running_url, notebook, replay)
         if not session.runs_this_release(running_url):
             print_message(OUTDATED_SERVER_MESSAGE, error=True)
@@ -108,7 +107,7 @@ def open_command(
         # Starting the region and importing JupyterLab are the slowest steps, so run them concurrently.
         threading.Thread(target=jupyter.import_lab_app, daemon=True).start()
         region, notebook, replay = start_and_prepare()
-        due_message = update_home_page(home, paths, folder, hide_answers=True)
+        due_message = update_home_page(home, folder, hide_answers=True)
 
         def on_ready(address: str) -> None:
             if replay:  # don't block JupyterLab's event loop
@@ -135,9 +134,9 @@ def open_command(
 
 
 def _replay_in_kernel(
-    home: Home, session: jupyter.JupyterSession, url: str, notebook: str | None, replay: Replay | None
+    home: Home, session: jupyter.JupyterSession, url: str, notebook: str, replay: Replay | None
 ) -> None:
-    if notebook and replay:
+    if replay:
         from aurora_lab.cli.learning import single_exercise  # noqa: PLC0415 - needs JupyterLab's modules
 
         single_exercise.prepare_kernel(home, session, url, notebook, replay)
@@ -149,13 +148,13 @@ def _print_address(address: str, open_browser: bool) -> None:
         click.launch(address)
 
 
-def update_home_page(home: Home, paths: CoursePaths, folder: Path, *, hide_answers: bool = False) -> str:
+def update_home_page(home: Home, folder: Path, *, hide_answers: bool = False) -> str:
     """Write the learner's home page. Return a message about the review questions that are due."""
     # Imported late, because it needs modules that JupyterLab has loaded by now.
     from aurora_lab.course.overview import home_page  # noqa: PLC0415
 
     with suppress(OSError):  # an unwritable folder is reported elsewhere, and the lesson still opens
-        due_message = home_page.write_home_page(home, paths, folder)
+        due_message = home_page.write_home_page(home, find_places(), folder)
         if hide_answers:
             home_page.clear_review_outputs(folder)
         return due_message
@@ -170,22 +169,22 @@ def activate_jupyter_session(home: Home, workspace: Path) -> jupyter.JupyterSess
     return session
 
 
-def choose_lesson(lessons_dir: Path, name: str | None) -> LessonFile | None:
+def choose_lesson(name: str | None) -> CatalogEntry | None:
     """Return the named lesson, or the first unfinished one. Raise CommandError for an unknown name."""
     if name is not None:
-        return find_lesson(lessons_dir, name)
-    entry = first_unfinished_lesson(
-        read_catalog(lessons_dir), ProgressLog(context.get_home()).solved_exercises().keys()
+        return find_lesson(name)
+    return first_unfinished_lesson(
+        read_catalog(find_places().lessons), ProgressLog(context.get_home()).solved_exercises().keys()
     )
-    return find_lesson(lessons_dir, entry.number) if entry else None
 
 
-def prepare_workspace(folder: Path | None, lessons_dir: Path) -> Workspace:
+def prepare_workspace(folder: Path | None) -> Workspace:
     """Copy new and changed lessons to the workspace, and return it. Raise CommandError if it isn't writable."""
+    paths = find_places()
     workspace = Workspace(resolve_workspace(folder))
     try:
-        glossary = read_glossary(CoursePaths(lessons_dir.parent))
-        conflicts = workspace.refresh(lessons_dir, {GLOSSARY_PAGE: glossary.encode()} if glossary else {})
+        glossary = read_glossary(paths)
+        conflicts = workspace.refresh(paths.lessons, {GLOSSARY_PAGE: glossary.encode()} if glossary else {})
     except OSError as error:
         reason = (
             "the disk is full" if error.errno in DISK_FULL_ERRNOS else (error.strerror or str(error)).lower()

@@ -7,9 +7,9 @@ from pathlib import Path
 import click
 
 from aurora_lab.cli.errors import CommandError
-from aurora_lab.cli.learning.workspace import find_lesson, list_lessons, resolve_workspace
+from aurora_lab.cli.learning.workspace import find_lesson, resolve_workspace
 from aurora_lab.cli.options import home_option, workspace_option
-from aurora_lab.course.places import CoursePaths, find_places
+from aurora_lab.course.places import CoursePaths, find_places, read_catalog
 from aurora_lab.grader.forked import GRADER_MODULES, run_private_fork_server, temporary_folder
 
 
@@ -40,9 +40,11 @@ def _find_notebook(name: str | None, folder: Path, paths: CoursePaths) -> Path:
             return named_file
         if Path(name).suffix in (".ipynb", ".py") or Path(name).is_dir():
             raise CommandError(f"There is no notebook {name}. Specify a file or a lesson number.")
-    lessons = list_lessons(paths.lessons) if name is None else [find_lesson(paths.lessons, name)]
+    lessons = read_catalog(paths.lessons) if name is None else [find_lesson(name)]
     # `watch --text` keeps the answers in a .py file next to the notebook.
-    files = [(folder / lesson.name).with_suffix(suffix) for lesson in lessons for suffix in (".ipynb", ".py")]
+    files = [
+        (folder / lesson.path.name).with_suffix(suffix) for lesson in lessons for suffix in (".ipynb", ".py")
+    ]
     if not (existing := [path for path in files if path.is_file()]):
         raise CommandError(
             f"There is no notebook of {'a' if name is None else 'this'} lesson in {folder}. "

@@ -13,11 +13,11 @@ import click
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.invocation import print_message
-from aurora_lab.cli.learning.workspace import LessonFile, Workspace, find_lesson, resolve_workspace
+from aurora_lab.cli.learning.workspace import Workspace, find_lesson, resolve_workspace, unused_path
 from aurora_lab.cli.options import home_option, workspace_option, yes_option
 from aurora_lab.common.home import Home
 from aurora_lab.common.home_layout import DATA, Inventory, inspect_folder, inspect_home, is_home
-from aurora_lab.course.places import find_places
+from aurora_lab.course.places import CatalogEntry
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import PROGRESS, ProgressLog
 from aurora_lab.emulator.client import client
@@ -40,10 +40,10 @@ def reset_command(lesson: str | None, yes: bool, workspace: Path | None) -> None
     if lesson is None:
         _reset_region(context.get_home(), yes)
     else:
-        reset_lesson(find_lesson(find_places().lessons, lesson), Workspace(resolve_workspace(workspace)))
+        reset_lesson(find_lesson(lesson), Workspace(resolve_workspace(workspace)))
 
 
-def reset_lesson(lesson: LessonFile, workspace: Workspace) -> None:
+def reset_lesson(lesson: CatalogEntry, workspace: Workspace) -> None:
     """Reset a lesson's notebook and its recorded progress, and back up both. Raise OSError on failure."""
     from aurora_lab.course.overview import home_page  # noqa: PLC0415 - slow, and a region reset doesn't need it
 
@@ -57,7 +57,7 @@ def reset_lesson(lesson: LessonFile, workspace: Workspace) -> None:
         click.echo(f"Your predictions and hints were backed up to {record}.")
     ProgressLog(home).reset_lesson(lesson.number)
     home_page.refresh_home_page(home, workspace.folder)
-    click.echo(f"{workspace.folder / lesson.name} was reset to the original.")
+    click.echo(f"{workspace.folder / lesson.path.name} was reset to the original.")
 
 
 def _reset_region(home: Home, yes: bool) -> None:
@@ -88,11 +88,7 @@ def _reset_region(home: Home, yes: bool) -> None:
 
 def _move_aside(folder: Path, inventory: Inventory, stamp: str) -> Path:
     """Move the lab's files to a sibling of `folder` with `stamp` as a suffix, and return it. Raise CommandError."""
-    target = folder.with_name(f"{folder.name}.{stamp}")
-    number = 2
-    while target.exists():
-        target = folder.with_name(f"{folder.name}.{stamp}-{number}")
-        number += 1
+    target = unused_path(folder.parent, f"{folder.name}.{stamp}")
     try:
         if inventory.others:
             _move_own_entries(folder, inventory, target)

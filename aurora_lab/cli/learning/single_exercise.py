@@ -51,7 +51,7 @@ def write_exercise_notebook(paths: CoursePaths, exercise: str, folder: Path) -> 
 def reset_to_lesson_start(paths: CoursePaths, exercise: str, folder: Path, yes: bool) -> None:
     """Remove the clusters after confirmation, and run the lesson's setup. Raise CommandError on failure."""
     lesson = load_lesson(paths.checks_path(exercise.partition(".")[0]))
-    remove_lessons_clusters(paths, lesson.id, yes)
+    remove_lessons_clusters(lesson, yes)
     environment = {**os.environ, **lesson_environment(lesson.id)}
     checkpoint.run_lesson_setup(lesson, KernelRunner(folder, environment, lesson.id, lambda _text: None))
 

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import os
 import sys
+from contextlib import suppress
 from datetime import datetime
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -12,12 +14,12 @@ import click
 
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
-from aurora_lab.cli.keys import EndOfInputError, key_reader
+from aurora_lab.cli.keys import key_reader
 from aurora_lab.cli.learning.open import choose_lesson, prepare_workspace
-from aurora_lab.cli.learning.workspace import LessonFile, Workspace
+from aurora_lab.cli.learning.workspace import Workspace
 from aurora_lab.cli.options import home_option, startup_options, workspace_option
 from aurora_lab.course.display.cards import Card, Status
-from aurora_lab.course.places import CoursePaths, find_places
+from aurora_lab.course.places import CatalogEntry, CoursePaths, find_places
 
 if TYPE_CHECKING:
     from aurora_lab.course.watch.watch_loop import WatchLoop
@@ -48,17 +50,16 @@ def watch_command(
             "`watch` needs a terminal to read key presses. `aurora-lab progress` shows what you have solved."
         )
     paths = find_places()
-    selected_lesson = choose_lesson(paths.lessons, lesson)
+    selected_lesson = choose_lesson(lesson)
     if selected_lesson is None:
         raise CommandError(f"There is no lesson in {paths.lessons}.")
-    learner_workspace = prepare_workspace(workspace, paths.lessons)
+    learner_workspace = prepare_workspace(workspace)
     home = context.get_home()
-    info = context.start_region(home, runtime, scale)
-    context.activate_region_environment(home, info)
+    context.activate_region_environment(home, context.start_region(home, runtime, scale))
     _watch_lesson(paths, selected_lesson, learner_workspace, text)
 
 
-def _watch_lesson(paths: CoursePaths, lesson: LessonFile, workspace: Workspace, text: bool) -> None:
+def _watch_lesson(paths: CoursePaths, lesson: CatalogEntry, workspace: Workspace, text: bool) -> None:
     # These imports are slow, so they come after the region's start.
     from aurora_lab.course.checking.checker import CheckerClient, CheckerUnavailableError  # noqa: PLC0415
     from aurora_lab.course.formats import notebooks  # noqa: PLC0415
@@ -74,9 +75,10 @@ def _watch_lesson(paths: CoursePaths, lesson: LessonFile, workspace: Workspace, 
     home = context.get_home()
     checker = CheckerClient(home)
     environment = {**os.environ, **lesson_environment(lesson.number)}
-    runner = KernelRunner(workspace.folder, environment, lesson.number, _print_output) if text else None
+    print_output = partial(click.echo, nl=False)
+    runner = KernelRunner(workspace.folder, environment, lesson.number, print_output) if text else None
     try:
-        path = workspace.folder / lesson.name
+        path = workspace.folder / lesson.path.name
         if text:
             notebook = path
             path = path.with_suffix(".py")
@@ -109,32 +111,20 @@ def _watch_lesson(paths: CoursePaths, lesson: LessonFile, workspace: Workspace, 
 def _run_loop(loop: WatchLoop) -> None:
     """Handle saves and key presses until `q`, Ctrl-C or the end of input."""
     loop.print_intro()
-    with key_reader() as read_key:
-        _print_prompt(loop)
-        running = True
-        while running:
-            try:
-                if key := read_key(POLL_SECONDS):
-                    running = loop.handle_key(key)
-                elif not (loop.context.watcher.has_changed() and loop.handle_save()):
-                    continue
-            except (KeyboardInterrupt, EndOfInputError):
+    with key_reader() as read_key, suppress(KeyboardInterrupt, EOFError):
+        needs_prompt = True
+        while True:
+            if needs_prompt:
+                click.secho(loop.format_prompt(), dim=True)
+            key = read_key(POLL_SECONDS)
+            if key and not loop.handle_key(key):
                 break
-            if running:
-                _print_prompt(loop)
+            needs_prompt = bool(key) or (loop.context.watcher.has_changed() and loop.handle_save())
     click.echo("Your files and your region stay as they are.")
-
-
-def _print_prompt(loop: WatchLoop) -> None:
-    click.echo(click.style(loop.format_prompt(), dim=True))
 
 
 def print_card(card: Card) -> None:
     title, _, body = repr(card).partition("\n")
-    click.echo(click.style(title, fg=STATUS_COLORS[card.status], bold=True))
+    click.secho(title, fg=STATUS_COLORS[card.status], bold=True)
     if body:
         click.echo(body)
-
-
-def _print_output(text: str) -> None:
-    click.echo(text, nl=False)

@@ -17,35 +17,20 @@ from __future__ import annotations
 import hashlib
 import json
 import os
-import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path, PurePosixPath
 from typing import Any
 
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.common.atomic_write import write_atomically
+from aurora_lab.course.places import CatalogEntry, find_places, read_catalog
 
 BACKUP_DIR = "backups"
 
 MANIFEST_VERSION = 1
 """The manifest's format version. Every release so far has written version 1."""
-
-
-@dataclass(frozen=True, slots=True)
-class LessonFile:
-    """A lesson's original notebook in the course."""
-
-    number: str
-    """Two digits."""
-    slug: str
-    path: Path
-
-    @property
-    def name(self) -> str:
-        return self.path.name
 
 
 def default_workspace() -> Path:
@@ -61,25 +46,28 @@ def resolve_workspace(option: Path | None) -> Path:
     return (option.expanduser() if option else default_workspace()).absolute()
 
 
-def list_lessons(lessons_dir: Path) -> list[LessonFile]:
-    lessons = []
-    for path in sorted(lessons_dir.glob("*.ipynb")):
-        if match := re.fullmatch(r"(\d\d)_(\w+)", path.stem):
-            lessons.append(LessonFile(match[1], match[2], path))
-    return lessons
-
-
-def find_lesson(lessons_dir: Path, name: str) -> LessonFile:
+def find_lesson(name: str) -> CatalogEntry:
     """Return the lesson with this number, slug or file name. Raise CommandError if there is none."""
-    lessons = list_lessons(lessons_dir)
+    lessons = read_catalog(find_places().lessons)
     normalized = PurePosixPath(name.replace("\\", "/")).name.removesuffix(".ipynb").replace("-", "_").lower()
     for lesson in lessons:
-        if normalized in {lesson.number, lesson.slug, lesson.path.stem} or (
+        stem = lesson.path.stem
+        if normalized in {stem, stem.partition("_")[2]} or (
             normalized.isdecimal() and int(normalized) == int(lesson.number)
         ):
             return lesson
     available = ", ".join(lesson.path.stem for lesson in lessons) or "none"
     raise CommandError(f"There is no lesson {name!r}. The lessons are: {available}.")
+
+
+def unused_path(folder: Path, stem: str, suffix: str = "") -> Path:
+    """Return a new path in `folder`. If the name is taken, a number is appended to its stem."""
+    path = folder / f"{stem}{suffix}"
+    number = 2
+    while os.path.lexists(path):
+        path = folder / f"{stem}-{number}{suffix}"
+        number += 1
+    return path
 
 
 class Workspace:
@@ -108,29 +96,26 @@ class Workspace:
         self._write_manifest(hashes)
         return conflicts
 
-    def reset_lesson(self, lesson: LessonFile, now: datetime) -> Path | None:
+    def reset_lesson(self, lesson: CatalogEntry, now: datetime) -> Path | None:
         """Restore a lesson's original notebook, and return the path of the learner's backup, if any.
 
         Raise OSError on failure.
         """
-        target = self.folder / lesson.name
+        hashes = self._read_manifest()
+        target = self.folder / lesson.path.name
         backup = None
         if os.path.lexists(target):
-            backup = self._unused_path(f"{BACKUP_DIR}/{lesson.path.stem}.{now:%Y-%m-%d-%H%M%S}.ipynb")
+            backup = self._backup_path(target, now)
             backup.parent.mkdir(parents=True, exist_ok=True)
             # Rename instead of copying, so that a complete copy of the learner's work always exists.
             target.rename(backup)
-        content = lesson.path.read_bytes()
-        _write_file(target, content)
-        hashes = self._read_manifest()
-        hashes[lesson.name] = _hash_content(lesson.name, content)
-        hashes.pop(f"offered:{lesson.name}", None)
+        self._refresh_file(target.name, lesson.path.read_bytes(), hashes)
         self._write_manifest(hashes)
         return backup
 
     def back_up(self, path: Path, now: datetime) -> Path:
         """Copy a learner's file to a dated backup, and return the backup's path. Raise OSError on failure."""
-        backup = self._unused_path(f"{BACKUP_DIR}/{path.stem}.{now:%Y-%m-%d-%H%M%S}{path.suffix}")
+        backup = self._backup_path(path, now)
         _write_file(backup, path.read_bytes())
         return backup
 
@@ -153,20 +138,13 @@ class Workspace:
         if hashes.get(f"offered:{name}", hashes.get(name)) == new_hash:
             return ""
         stem, suffix = os.path.splitext(name)  # noqa: PTH122 - a relative path as text
-        path = self._unused_path(f"{stem}.updated{suffix}")
+        path = unused_path(self.folder, f"{stem}.updated", suffix)
         _write_file(path, content)
         hashes[f"offered:{name}"] = new_hash
         return path.relative_to(self.folder).as_posix()
 
-    def _unused_path(self, name: str) -> Path:
-        """Return the path for `name`, with a number appended if it already exists."""
-        preferred = self.folder / name
-        path = preferred
-        number = 2
-        while os.path.lexists(path):
-            path = preferred.with_name(f"{preferred.stem}-{number}{preferred.suffix}")
-            number += 1
-        return path
+    def _backup_path(self, path: Path, now: datetime) -> Path:
+        return unused_path(self.folder / BACKUP_DIR, f"{path.stem}.{now:%Y-%m-%d-%H%M%S}", path.suffix)
 
     def _read_manifest(self) -> dict[str, str]:
         try:

@@ -79,26 +79,24 @@ def bill_command(
     try:
         book = parse_price_book(_read_toml_text(prices), str(prices)) if prices else price_book()
         if config is not None:
-            _bill_plan(config, book, as_json, plot)
+            result = bill_plan(_read_toml_text(config), book, str(config))
+            defaults = ", ".join(result.plan.defaults)
+            assumed = [f"Assumed: {defaults}."] if defaults else []
+            metadata = {"plan": result.plan.name, "notes": result.notes, "assumed": assumed}
+            _output_bills(result.bills, result.comparison, as_json, plot, metadata)
         else:
             assert cluster is not None
-            _bill_cluster(cluster, book, (_parse_since(since), last), as_json, plot)
+            _bill_cluster(cluster, book, _parse_since(since), last, as_json=as_json, plot=plot)
     except (PlanError, PriceBookError) as error:
         raise CommandError(str(error)) from error
-
-
-def _bill_plan(config: Path, book: PriceBook, as_json: bool, plot: Path | None) -> None:
-    result = bill_plan(_read_toml_text(config), book, str(config))
-    defaults = ", ".join(result.plan.defaults)
-    assumed = [f"Assumed: {defaults}."] if defaults else []
-    metadata = {"plan": result.plan.name, "notes": list(result.notes), "assumed": assumed}
-    _output_bills(result.bills, result.comparison, as_json, plot, metadata)
 
 
 def _bill_cluster(
     cluster: str,
     book: PriceBook,
-    window: tuple[datetime | None, float | None],
+    since: datetime | None,
+    last: float | None,
+    *,
     as_json: bool,
     plot: Path | None,
 ) -> None:
@@ -108,7 +106,6 @@ def _bill_cluster(
     from aurora_lab.course.views.cluster_bill import compute_cluster_bill  # noqa: PLC0415
     from aurora_lab.emulator.client.metering import UnknownClusterError  # noqa: PLC0415
 
-    since, last = window
     hours = None if last is None else Fraction(last)
     try:
         result = compute_cluster_bill(home, cluster, book, since=since, last_hours=hours)
@@ -160,7 +157,7 @@ def _output_bills(
         console.print()
     for note in metadata.get("notes", []):
         console.print(Text.assemble(("  note  ", "yellow"), note))
-    for assumption in metadata.get("assumed", []):
+    for assumption in metadata["assumed"]:
         console.print(Text(assumption))
     print_price_sources(bills, console)
     if plot is not None:

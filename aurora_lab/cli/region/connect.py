@@ -23,35 +23,32 @@ from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.iam_authentication.token_validation import generate_auth_token
 from aurora_lab.testing import mysql_client
 
-PASSTHROUGH_ARGS_KEY = "aurora_lab.words"
-
 
 class PassthroughCommand(click.Command):
     """A command that passes everything after `--` to another program."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Parse the arguments before the first `--`, and store the rest in `ctx.meta`."""
+        """Parse the arguments before the first `--`, and pass the rest as `client_args`."""
         separator = args.index("--") if "--" in args else len(args)
-        ctx.meta[PASSTHROUGH_ARGS_KEY] = args[separator + 1 :]
+        ctx.params["client_args"] = args[separator + 1 :]
         return super().parse_args(ctx, args[:separator])
 
 
-@click.command("psql", cls=PassthroughCommand, options_metavar="[OPTIONS]")
+@click.command("psql", cls=PassthroughCommand)
 @click.argument("cluster")
 @click.argument("endpoint", default="writer")
 @click.option("-U", "--username", help="The database user (default: the cluster's master user).")
 @click.option("-d", "--dbname", help="The database (default: the cluster's initial database, or postgres).")
 @aws_region_option
 @home_option
-@click.pass_context
 def psql_command(
-    ctx: click.Context,
     *,
     cluster: str,
     endpoint: str,
     username: str | None,
     dbname: str | None,
     region: str | None,
+    client_args: list[str],
 ) -> None:
     """Connect to CLUSTER with psql.
 
@@ -74,11 +71,11 @@ def psql_command(
             f"{target['id']} is {engine.display_name}, and psql only works with PostgreSQL. "
             f"Try: aurora-lab {engine.client_program} {target['id']}"
         )
-    username = username or str(target["master_username"])
+    username = username or target["master_username"]
     is_master = username == target["master_username"]
     if is_master and target.get("master_lockout"):
         raise CommandError(target["master_lockout"])
-    dbname = dbname or str(target.get("database") or "postgres")
+    dbname = dbname or target.get("database") or "postgres"
     psql_folder = find_psql_folder()
     if psql_folder is None:
         raise CommandError("psql was not found. `aurora-lab doctor` says what to do.")
@@ -91,18 +88,18 @@ def psql_command(
             environment["PGPASSWORD"] = generate_auth_token(host, target["port"], username, info.region)
     psql = str(psql_folder / "psql")
     login = ["-h", host, "-p", str(target["port"]), "-U", username, "-d", dbname]
-    os.execve(psql, [psql, *login, *ctx.meta[PASSTHROUGH_ARGS_KEY]], environment)
+    os.execve(psql, [psql, *login, *client_args], environment)
 
 
 def find_connect_target(state: Mapping[str, Any], identifier: str) -> Mapping[str, Any]:
     """Return a cluster, RDS instance or DSQL cluster from the region's status. Raise CommandError if unknown."""
     clusters = [item for kind in ("clusters", "databases", "dsql") for item in state.get(kind) or []]
     for cluster in clusters:
-        if str(cluster["id"]).lower() == identifier.lower():
+        if cluster["id"].lower() == identifier.lower():
             return dict(cluster)
     if not clusters:
         raise CommandError(f"There is no cluster {identifier!r}: the region has no cluster yet.")
-    names = ", ".join(str(item["id"]) for item in clusters)
+    names = ", ".join(item["id"] for item in clusters)
     raise CommandError(f"There is no cluster {identifier!r}. The clusters are: {names}.")
 
 
@@ -129,7 +126,7 @@ def endpoint_host(cluster: Mapping[str, Any], endpoint: str) -> str:
 
 def _single_endpoint_host(target: Mapping[str, Any], endpoint: str) -> str:
     """Return the only endpoint of an RDS instance or a DSQL cluster. Raise CommandError for any other name."""
-    if endpoint not in ("writer", str(target["id"]).lower()):
+    if endpoint not in ("writer", target["id"].lower()):
         kind = "an RDS DB instance" if "class" in target else "an Aurora DSQL cluster"
         raise CommandError(
             f"{target['id']} is {kind} and has one endpoint: leave {endpoint!r} out. "
@@ -146,22 +143,21 @@ def _require_endpoint(target: Mapping[str, Any], name: str) -> str:
     return str(target["endpoint"])
 
 
-@click.command("mysql", cls=PassthroughCommand, options_metavar="[OPTIONS]")
+@click.command("mysql", cls=PassthroughCommand)
 @click.argument("cluster")
 @click.argument("endpoint", default="writer")
 @click.option("-u", "--user", help="The database user (default: the cluster's master user).")
 @click.option("-D", "--database", help="The database (default: the cluster's initial database).")
 @aws_region_option
 @home_option
-@click.pass_context
 def mysql_command(
-    ctx: click.Context,
     *,
     cluster: str,
     endpoint: str,
     user: str | None,
     database: str | None,
     region: str | None,
+    client_args: list[str],
 ) -> None:
     """Connect to CLUSTER, an Aurora MySQL cluster, with the mysql client.
 
@@ -183,16 +179,14 @@ def mysql_command(
         "-P",
         str(target["port"]),
         "-u",
-        user or str(target["master_username"]),
+        user or target["master_username"],
     ]
     args += ["--ssl-mode=VERIFY_IDENTITY", f"--ssl-ca={home.ca_file}"]
     if "MYSQL_PWD" not in os.environ and not _option_file_has_password():
         args.append("-p")
     if name := database or target.get("database"):
         args.append(f"--database={name}")
-    sys.exit(
-        mysql_client.run_mysql_client(home, "mysql", [*args, *ctx.meta[PASSTHROUGH_ARGS_KEY]], os.environ)
-    )
+    sys.exit(mysql_client.run_mysql_client(home, "mysql", [*args, *client_args], os.environ))
 
 
 def _option_file_has_password() -> bool:

@@ -11,7 +11,7 @@ import click
 from aurora_lab.cli import context
 from aurora_lab.cli.invocation import print_message
 from aurora_lab.cli.options import aws_region_option, home_option, startup_options
-from aurora_lab.cli.region.env import EVAL_COMMANDS, detect_shell, parent_process_names
+from aurora_lab.cli.region.env import EVAL_COMMANDS, detect_shell
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.launchers import configure_shell_clients
 from aurora_lab.emulator.controlplane.orphans import stop_orphans
@@ -36,7 +36,7 @@ def start_command(runtime: str, scale: float | None) -> None:
     click.echo(f"The region {info.region} is ready ({info.runtime} runtime): {info.url}")
     for notice in pop_startup_notices(home):
         click.echo(notice)
-    print_message(f"To use it in this shell: {EVAL_COMMANDS[detect_shell(parent_process_names())]}")
+    print_message(f"To use it in this shell: {EVAL_COMMANDS[detect_shell()]}")
 
 
 @click.command("stop")
@@ -72,7 +72,11 @@ def status_command(as_json: bool, region: str | None) -> None:
 
 @click.command("events")
 @click.option(
-    "--minutes", type=click.IntRange(1, 20160), default=60, help="How many minutes to look back (default 60)."
+    "--minutes",
+    type=click.IntRange(1, 20160),
+    default=60,
+    help="How many minutes to look back (default 60).",
+    show_default=False,
 )
 @click.option("--json", "as_json", is_flag=True, help="Print the events as JSON.")
 @aws_region_option

@@ -83,7 +83,7 @@ def run_checks(home: Home, environ: Mapping[str, str]) -> list[Finding]:
         "System V IPC": check_sysv_limits,
         "Ports": lambda: check_ports(home),
         "Region": lambda: check_region(home),
-        "Clock": lambda: check_clock(home, datetime.now(UTC)),
+        "Clock": lambda: check_clock(home),
         "Browser": lambda: check_browser(environ),
         "Shell": lambda: check_environment(environ),
     }
@@ -106,11 +106,17 @@ def check_postgresql(home: Home) -> Finding:
 
 
 def check_containers(home: Home) -> Finding:
-    """Check whether servers can run in containers, which is optional."""
-    usable, reason = _probe_containers(home)
-    if usable:
-        return _ok_finding(reason)
-    return _note_finding(reason, "The lab does not need Docker: it runs PostgreSQL by itself.")
+    """Check whether the runtime `auto` would choose containers, which are optional. This builds no image."""
+    from aurora_lab.emulator.runtime.select import select_runtime  # noqa: PLC0415 - only needed to query Docker
+
+    advice = "The lab does not need Docker: it runs PostgreSQL by itself."
+    try:
+        runtime, reason = select_runtime("auto", home.folder)
+    except RuntimeUnavailableError as error:
+        return _note_finding(str(error), advice)
+    runtime.close()
+    reason = reason.partition(": ")[2]
+    return _ok_finding(reason) if runtime.name == "containers" else _note_finding(reason, advice)
 
 
 def check_jupyterlab() -> Finding:
@@ -195,9 +201,9 @@ def check_disk(home: Home) -> Finding:
     return _ok_finding(text)
 
 
-def check_memory(available: int | None = None) -> Finding:
+def check_memory() -> Finding:
     """Check that there is enough memory for a region with a few instances."""
-    free_bytes = psutil.virtual_memory().available if available is None else available
+    free_bytes = psutil.virtual_memory().available
     text = f"{free_bytes / GIGABYTE:.1f} GB available"
     if free_bytes < MIN_MEMORY_BYTES:
         return _note_finding(text, "Close other programs: the lab and a browser need 1 GB.")
@@ -246,14 +252,14 @@ def check_region(home: Home) -> Finding:
     return _ok_finding(f"{info.region} at {info.url}, {info.runtime} runtime")
 
 
-def check_clock(home: Home, now: datetime) -> Finding:
+def check_clock(home: Home) -> Finding:
     """Check that the system clock is plausible, because certificates have validity dates."""
-    installed = datetime.fromtimestamp(Path(aurora_lab.__file__).stat().st_mtime, UTC)
-    file_times = [installed]
-    if home.ca_file.exists():
-        file_times.append(datetime.fromtimestamp(home.ca_file.stat().st_mtime, UTC))
+    installed = max(
+        file.stat().st_mtime for file in (Path(aurora_lab.__file__), home.ca_file) if file.exists()
+    )
+    now = datetime.now(UTC)
     text = f"{now:%Y-%m-%d %H:%M} UTC"
-    if (now - max(file_times)).total_seconds() < -60:
+    if now.timestamp() < installed - 60:
         return _note_finding(
             f"{text}, which is before the lab was installed",
             "Set the system clock, because TLS needs the right date.",
@@ -296,18 +302,6 @@ def _run_check(check: Callable[[], Finding]) -> Finding:
         return _note_finding(f"the check failed: {type(error).__name__}: {error}")
 
 
-def _probe_containers(home: Home) -> tuple[bool, str]:
-    """Return whether the runtime `auto` would choose containers, and why. This builds no image."""
-    from aurora_lab.emulator.runtime.select import select_runtime  # noqa: PLC0415 - only needed to query Docker
-
-    try:
-        runtime, reason = select_runtime("auto", home.folder)
-    except RuntimeUnavailableError as error:
-        return False, str(error)
-    runtime.close()
-    return runtime.name == "containers", reason.partition(": ")[2]
-
-
 def _containers_advice(home: Home) -> str:
     # An error from Docker must not replace the finding that this advice belongs to.
     usable = _run_check(partial(check_containers, home)).level is Level.GOOD
@@ -331,11 +325,7 @@ def _try_bind(port: int) -> None:
         probe.bind(("127.0.0.1", port))
 
 
-LEVEL_LABELS = {
-    Level.GOOD: ("ok", "green"),
-    Level.NOTE: ("note", "yellow"),
-    Level.MISSING: ("missing", "bold red"),
-}
+LEVEL_STYLES = {Level.GOOD: "green", Level.NOTE: "yellow", Level.MISSING: "bold red"}
 
 
 @click.command("doctor")
@@ -353,15 +343,14 @@ def doctor_command(as_json: bool) -> None:
         )
         for finding in run_checks(home, os.environ)
     ]
+    missing = [finding.name for finding in findings if finding.level is Level.MISSING]
     if as_json:
         click.echo(json.dumps([asdict(finding) for finding in findings], indent=2))
     else:
         _print_findings(findings)
-    missing = [finding.name for finding in findings if finding.level is Level.MISSING]
-    if missing and not as_json:
-        click.echo(f"\nThe lab cannot run yet: {', '.join(missing)}.")
-    elif not as_json:
-        click.echo("\nThe lab can run here.")
+        click.echo(
+            f"\nThe lab cannot run yet: {', '.join(missing)}." if missing else "\nThe lab can run here."
+        )
     sys.exit(1 if missing else 0)
 
 
@@ -373,11 +362,10 @@ def _print_findings(findings: list[Finding]) -> None:
     for heading in ("", "check", "what was found, and what to do"):
         table.add_column(heading, overflow="fold")
     for finding in findings:
-        label, style = LEVEL_LABELS[finding.level]
         text = Text(finding.found)
         if finding.advice:
             text.append(f"\n{finding.advice}", style="" if finding.level is Level.MISSING else "dim")
-        table.add_row(Text(label, style=style), finding.name, text)
+        table.add_row(Text(finding.level, LEVEL_STYLES[finding.level]), finding.name, text)
     console = context.make_console()
     console.soft_wrap = False
     console.print(table)

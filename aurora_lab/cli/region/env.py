@@ -9,7 +9,6 @@ import os
 import re
 import shlex
 import sys
-from collections.abc import Iterable
 
 import click
 
@@ -57,7 +56,7 @@ def env_command(shell: str | None, unset: bool) -> None:
     aurora-lab hosts --help
     """
     home = context.get_home()
-    shell = shell or detect_shell(parent_process_names())
+    shell = shell or detect_shell()
     if unset:
         change = deactivation_change(home, find_psql_folder(), os.environ)
     else:
@@ -82,22 +81,18 @@ def format_shell_commands(change: EnvironmentChange, shell: str) -> str:
     return "".join(f"{line};\n" for line in lines)
 
 
-def detect_shell(parent_names: Iterable[str]) -> str:
-    """Return the user's shell, given the names of the parent processes, nearest first."""
-    for name in parent_names:
-        if shell := _SHELL_BY_PROGRAM.get(name.removesuffix(".exe").lstrip("-").lower()):
-            return shell
-    return "bash"
-
-
-def parent_process_names() -> list[str]:
-    """Return the names of this process's ancestors, nearest first."""
+def detect_shell() -> str:
+    """Return the nearest shell among this process's ancestors."""
     import psutil  # noqa: PLC0415 - only `env` without --shell needs it
 
     try:
-        return [process.name() for process in psutil.Process().parents()]
+        names = [process.name() for process in psutil.Process().parents()]
     except psutil.Error:
-        return []
+        names = []
+    for name in names:
+        if shell := _SHELL_BY_PROGRAM.get(name.removesuffix(".exe").lstrip("-").lower()):
+            return shell
+    return "bash"
 
 
 def _format_export(name: str, value: str, shell: str) -> str:

@@ -11,7 +11,7 @@ from rich.live import Live
 
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
-from aurora_lab.cli.keys import EndOfInputError, key_reader
+from aurora_lab.cli.keys import key_reader
 from aurora_lab.cli.options import aws_region_option, home_option
 from aurora_lab.common.home import Home
 from aurora_lab.course.views.map_frames import FrameSequence
@@ -66,7 +66,7 @@ def _run_live_map(home: Home, cluster: str | None, frames: FrameSequence) -> Non
                     )
                 if read_key(POLL_SECONDS) in ("q", "Q"):
                     return
-    except (KeyboardInterrupt, EndOfInputError):
+    except (KeyboardInterrupt, EOFError):
         return
 
 

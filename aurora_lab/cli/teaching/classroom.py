@@ -82,21 +82,20 @@ def class_command(
         if goal:
             _checkpoint_all(folder, list(homes), goal, yes=yes)
             return
-        paths = find_places()
-        number = exercise.partition(".")[0] or lesson
-        entries = read_catalog(paths.lessons)
-        lesson_number = (
-            find_lesson(paths.lessons, number).number if number else current_lesson(homes.values(), entries)
-        )
-        entry = next(item for item in entries if item.number == lesson_number)
+        name = exercise.partition(".")[0] or lesson
+        entry = find_lesson(name or current_lesson(homes.values(), read_catalog(find_places().lessons)))
         if exercise and exercise not in entry.exercises:
             raise CommandError(
-                f"Lesson {lesson_number} has no exercise {exercise}. It has {', '.join(entry.exercises)}."
+                f"Lesson {entry.number} has no exercise {exercise}. It has {', '.join(entry.exercises)}."
             )
 
         def render() -> Table:
-            learners = read_class_status(folder, lesson_number)
-            return _predictions_chart(learners, exercise) if exercise else _progress_table(learners, entry)
+            learners = read_class_status(folder, entry.number)
+            return (
+                _predictions_chart(learners, entry, exercise)
+                if exercise
+                else _progress_table(learners, entry)
+            )
 
         if once or not sys.stdout.isatty():
             context.make_console().print(render())
@@ -115,9 +114,7 @@ def _write_attendance_csv(file: Path, homes: dict[str, Home], lesson: str) -> No
     """Write each learner's attendance and solved exercises. Raise CommandError if the file can't be written."""
     from aurora_lab.grader.submissions.attendance import write_attendance  # noqa: PLC0415 - slow import
 
-    lessons_dir = find_places().lessons
-    number = find_lesson(lessons_dir, lesson).number if lesson else ""
-    entries = [entry for entry in read_catalog(lessons_dir) if number in ("", entry.number)]
+    entries = [find_lesson(lesson)] if lesson else read_catalog(find_places().lessons)
     try:
         write_attendance(file, homes, entries, include_shift=not lesson)
     except OSError as error:
@@ -148,9 +145,9 @@ def _progress_table(learners: list[LearnerStatus], entry: CatalogEntry) -> Table
     return table
 
 
-def _predictions_chart(learners: list[LearnerStatus], exercise: str) -> Table:
+def _predictions_chart(learners: list[LearnerStatus], entry: CatalogEntry, exercise: str) -> Table:
     counts = count_predictions(learners, exercise)
-    question, options = read_prediction(find_places().notebook_path(exercise.partition(".")[0]), exercise)
+    question, options = read_prediction(entry.path, exercise)
     title = Text(f"Predictions for {exercise}: {question}" if question else f"Predictions for {exercise}")
     table = Table("", "", "", "", title=title, box=None, show_header=False)
     for letter in sorted({*options, *counts}):
@@ -165,7 +162,7 @@ def _predictions_chart(learners: list[LearnerStatus], exercise: str) -> Table:
 
 def _checkpoint_all(folder: Path, names: list[str], goal: str, *, yes: bool) -> None:
     """Run `checkpoint` for every learner. Raise CommandError if it fails for any."""
-    lesson = find_lesson(find_places().lessons, goal.partition(".")[0])
+    lesson = find_lesson(goal.partition(".")[0])
     question = (
         "Have the learners saved their notebooks? This removes that lesson's clusters for all "
         f"{len(names)} learners, and moves them to the start of {goal} ({lesson.path.stem}). Continue?"

@@ -18,7 +18,7 @@ from aurora_lab.cli.learning.open import (
 )
 from aurora_lab.cli.options import home_option, startup_options, workspace_option
 from aurora_lab.common.environment import Audience
-from aurora_lab.course.places import HOME_PAGE, find_places
+from aurora_lab.course.places import HOME_PAGE
 from aurora_lab.emulator.client import client
 from aurora_lab.grader import forked
 
@@ -34,12 +34,14 @@ FORK_SERVER_VARIABLE = "AURORA_LAB_FORK_SERVER"
     "--ip",
     default=LOOPBACK,
     help="The address to listen on (default 127.0.0.1; use 0.0.0.0 in a container).",
+    show_default=False,
 )
 @click.option(
     "--port",
     type=click.IntRange(1, 65535),
     default=jupyter.FIRST_PORT,
     help="JupyterLab's port (default 8888).",
+    show_default=False,
 )
 @click.argument("jupyter_options", nargs=-1, metavar="[-- JUPYTER_OPTION…]")
 @workspace_option
@@ -64,8 +66,7 @@ def serve_command(
         raise click.UsageError(f"{jupyter_options[0]} isn't an option of JupyterLab.")
     if jupyter_options and (ip, port) != (LOOPBACK, jupyter.FIRST_PORT):
         raise click.UsageError("With options for JupyterLab, give --ip and --port among them, after --.")
-    paths = find_places()
-    folder = prepare_workspace(workspace, paths.lessons).folder
+    folder = prepare_workspace(workspace).folder
     home = context.get_home()
     session = activate_jupyter_session(home, folder)
     fork_server = os.environ.pop(FORK_SERVER_VARIABLE, None)
@@ -83,7 +84,7 @@ def serve_command(
         session.write_config()
         os.chdir(folder)
         if jupyter_options:
-            update_home_page(home, paths, folder, hide_answers=True)
+            update_home_page(home, folder, hide_answers=True)
             arguments = [
                 *jupyter_options,
                 "--no-browser",
@@ -92,10 +93,10 @@ def serve_command(
             jupyter.run_server(jupyter.import_lab_app(), arguments, session.log, lambda: None)
         elif HUB_URL_VARIABLE in os.environ:
             # In a class, the instructor chooses the path.
-            lesson = choose_lesson(paths.lessons, None)
-            serve_for_jupyterhub(session, lesson.name if lesson else None)
+            lesson = choose_lesson(None)
+            serve_for_jupyterhub(session, lesson.path.name if lesson else None)
         else:
-            update_home_page(home, paths, folder, hide_answers=True)
+            update_home_page(home, folder, hide_answers=True)
             with jupyter.reserve_port(port) as jupyter_port:
                 jupyter.serve_jupyterlab(session, HOME_PAGE, jupyter_port, False, on_ready, ip=ip)
     finally:

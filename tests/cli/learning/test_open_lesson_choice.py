@@ -22,9 +22,9 @@ def test_choose_lesson_defaults_to_first_unfinished_lesson(course: Path, home: H
     mark = {"aurora_lab": {"role": "check", "exercise": "05.1"}}
     notebook["cells"].append({"cell_type": "code", "metadata": mark, "source": ""})
     path.write_text(json.dumps(notebook))
-    before = choose_lesson(course, None)
+    before = choose_lesson(None)
     ProgressLog(home).record_pass("05.1")
-    after, named = choose_lesson(course, None), choose_lesson(course, "5")
+    after, named = choose_lesson(None), choose_lesson("5")
     assert [item and item.number for item in (before, after, named)] == ["05", "07", "05"]
 
 

@@ -12,7 +12,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from aurora_lab.cli.errors import CommandError
-from aurora_lab.cli.learning.workspace import Workspace, default_workspace, find_lesson, list_lessons
+from aurora_lab.cli.learning.workspace import Workspace, default_workspace, find_lesson
+from aurora_lab.course.places import read_catalog
 from support import marks
 
 pytestmark = marks.isolated_cli
@@ -122,7 +123,7 @@ def test_refresh_keeps_symlink_or_folder_with_lesson_name(populated: Workspace, 
 
 
 def test_reset_lesson_restores_original_and_keeps_dated_backup(populated: Workspace, course: Path) -> None:
-    lesson = find_lesson(course, "05")
+    lesson = find_lesson("05")
     (populated.folder / LESSON).write_text("my work")
     first = populated.reset_lesson(lesson, NOW)
     (populated.folder / LESSON).write_text("my second try")
@@ -138,25 +139,24 @@ def test_reset_lesson_restores_original_and_keeps_dated_backup(populated: Worksp
     assert (populated.folder / LESSON).read_bytes() == (course / LESSON).read_bytes()
 
 
-def test_reset_lesson_creates_missing_notebook_without_backup(workspace: Path, course: Path) -> None:
-    assert Workspace(workspace).reset_lesson(find_lesson(course, "7"), NOW) is None
+@pytest.mark.usefixtures("course")
+def test_reset_lesson_creates_missing_notebook_without_backup(workspace: Path) -> None:
+    assert Workspace(workspace).reset_lesson(find_lesson("7"), NOW) is None
     assert (workspace / "07_auto_scaling.ipynb").exists()
 
 
 @pytest.mark.parametrize(
     "name", ["05", "5", "hands_on_psql", "hands-on-psql", LESSON, f"lessons/{LESSON}", "05_HANDS_ON_psql"]
 )
-def test_find_lesson_accepts_number_name_or_path(course: Path, name: str) -> None:
-    assert find_lesson(course, name).name == LESSON
+@pytest.mark.usefixtures("course")
+def test_find_lesson_accepts_number_name_or_path(name: str) -> None:
+    assert find_lesson(name).path.name == LESSON
 
 
-def test_find_lesson_error_lists_available_lessons(course: Path) -> None:
+@pytest.mark.usefixtures("course")
+def test_find_lesson_error_lists_available_lessons() -> None:
     with pytest.raises(CommandError, match="05_hands_on_psql, 07_auto_scaling"):
-        find_lesson(course, "42")
-
-
-def test_list_lessons_sorts_by_number(course: Path) -> None:
-    assert [lesson.number for lesson in list_lessons(course)] == ["05", "07"]
+        find_lesson("42")
 
 
 def test_default_workspace_avoids_project_checkout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -208,7 +208,7 @@ def test_no_sequence_of_updates_and_resets_loses_learners_work(actions: list[tup
                 populated.refresh(course)
                 assert target.exists()
             else:
-                populated.reset_lesson(find_lesson(course, "05"), NOW)
+                populated.reset_lesson(read_catalog(course)[0], NOW)
                 assert target.read_text() == (course / LESSON).read_text()
             if action in ("course", "refresh", "forget") and written.startswith("my"):
                 assert target.read_text() == written

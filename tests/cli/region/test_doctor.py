@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -38,11 +39,11 @@ def test_doctor_exits_1_if_postgresql_is_missing(run_cli: RunCli, tmp_path: Path
 def test_missing_postgresql_is_reported_although_docker_probe_raises(
     home: Home, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def time_out(_home: Home) -> tuple[bool, str]:
+    def time_out(_home: Home) -> doctor.Finding:
         raise TimeoutError
 
     monkeypatch.setenv("AURORA_LAB_PG_BIN", str(tmp_path))
-    monkeypatch.setattr(doctor, "_probe_containers", time_out)
+    monkeypatch.setattr(doctor, "check_containers", time_out)
     finding = doctor.check_postgresql(home)
     assert (finding.level, finding.advice) == (Level.MISSING, "")
 
@@ -64,8 +65,9 @@ def test_endpoint_url_support_depends_on_aws_cli_version(version: tuple[int, ...
     assert doctor._supports_endpoint_url(version) is supported
 
 
-def test_doctor_flags_low_memory_and_aws_profile() -> None:
-    assert doctor.check_memory(100 * 2**20).level is Level.NOTE
+def test_doctor_flags_low_memory_and_aws_profile(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("psutil.virtual_memory", lambda: SimpleNamespace(available=100 * 2**20))
+    assert doctor.check_memory().level is Level.NOTE
     assert doctor.check_environment({"AWS_PROFILE": "work"}).found.endswith("AWS_PROFILE may point elsewhere")
 
 

@@ -6,6 +6,7 @@ import os
 import shutil
 import subprocess
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -79,5 +80,9 @@ def test_unquoted_bash_eval_works_for_plain_values() -> None:
         (["sh", "make"], "bash"),
     ],
 )
-def test_detect_shell_picks_nearest_shell_among_parent_processes(ancestors: list[str], shell: str) -> None:
-    assert detect_shell(ancestors) == shell
+def test_detect_shell_picks_nearest_shell_among_parent_processes(
+    ancestors: list[str], shell: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    parents = [Mock(**{"name.return_value": name}) for name in ancestors]
+    monkeypatch.setattr("psutil.Process.parents", lambda _process: parents)
+    assert detect_shell() == shell

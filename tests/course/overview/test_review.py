@@ -246,7 +246,7 @@ def test_home_page_is_updated_after_review_answer_and_lesson_reset(
     answers = iter(["a", ""])
     ask_due_questions(PLACES, home, lambda _displayed: None, lambda _prompt: next(answers))
     assert "**2 questions are due" in (tmp_path / HOME_PAGE).read_text()
-    reset_lesson(find_lesson(PLACES.lessons, "05"), Workspace(tmp_path))
+    reset_lesson(find_lesson("05"), Workspace(tmp_path))
     assert "**1 question is due" in (tmp_path / HOME_PAGE).read_text()
 
 
