@@ -9,9 +9,11 @@ import atexit
 import importlib
 import tempfile
 import threading
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import ExitStack
+from collections.abc import Callable, Sequence
+from contextlib import ExitStack, suppress
 from dataclasses import replace
+from functools import cache
+from math import ceil
 from pathlib import Path
 from typing import Any
 
@@ -34,6 +36,7 @@ ROUNDS_PER_BATCH = 3
 Some CPUs are idle while the last notebooks of a batch finish. In a larger batch, that wastes a smaller share of the
 time.
 """
+_resources_lock = threading.Lock()
 
 
 class DistributedGradingError(Exception):
@@ -45,7 +48,7 @@ def grade_on_dask(
     notebooks: Sequence[Path],
     options: GradeOptions,
     on_graded: Callable[[Submission], None],
-    notify: Callable[[str], None] = lambda _message: None,
+    notify: Callable[[str], None],
 ) -> None:
     """Grade notebooks on the workers of the Dask scheduler at `address`. Raise DistributedGradingError.
 
@@ -62,105 +65,70 @@ def grade_on_dask(
     except (OSError, ValueError) as error:
         raise DistributedGradingError(f"Can't connect to a Dask scheduler at {address}: {error}") from error
     with client:
-        workers = _WorkerMonitor(distributed, client, address, notify)
-        workers.require_worker()
+        _require_worker(client, address, notify)
         job_counts = client.run(default_job_count).values()
         # Large enough to keep a worker's CPUs busy, and small enough that every worker gets a batch.
         batch_size = min(
-            ROUNDS_PER_BATCH * max(job_counts, default=1), -(-len(notebooks) // max(len(job_counts), 1))
+            ROUNDS_PER_BATCH * max(job_counts, default=1), ceil(len(notebooks) / max(len(job_counts), 1))
         )
         batches = [notebooks[start : start + batch_size] for start in range(0, len(notebooks), batch_size)]
         # If a worker is lost, another one grades its notebooks.
-        batch_by_future = {
-            client.submit(
-                grade_on_worker,
-                [path.read_bytes() for path in batch],
-                [path.name for path in batch],
-                options,
-                pure=False,
-            ): batch
-            for batch in batches
-        }
-        for future in workers.as_completed(batch_by_future):
-            batch = batch_by_future[future]
-            try:
-                graded = [submission_from_dict(item) for item in future.result()]
-            except Exception as error:  # a worker can raise any exception
-                graded = [Submission("", trouble=f"The worker failed: {error}") for _ in batch]
-            for path, item in zip(batch, graded, strict=True):
-                on_graded(replace(item, name=str(path)))
-
-
-class _WorkerMonitor:
-    """Waits for a scheduler's workers. Dask itself never reports that there are none."""
-
-    def __init__(self, distributed: Any, client: Any, address: str, notify: Callable[[str], None]) -> None:
-        self._distributed = distributed
-        self._client = client
-        self._address = address
-        self._notify = notify
-
-    def require_worker(self) -> None:
-        """Wait for a worker. Raise DistributedGradingError on timeout."""
-        command = f"uv run --group machines dask worker {self._address} --nthreads 1"
-        if self._wait_for_worker(NOTIFY_AFTER_SECONDS):
-            return
-        self._notify(
-            f"The scheduler at {self._address} has no workers. To start one on any machine: {command}"
-        )
-        if not self._wait_for_worker(WORKER_TIMEOUT_SECONDS):
-            raise DistributedGradingError(
-                f"The scheduler at {self._address} has had no workers for {WORKER_TIMEOUT_SECONDS / 60:g} "
-                f"minutes. Start a worker with this command, then grade again: {command}"
-            )
-
-    def as_completed(self, futures: Iterable[Any]) -> Iterator[Any]:
-        """Yield each future when it is done. Raise DistributedGradingError if there are no workers for too long."""
-        pending = set(futures)
+        pending = {}
+        for batch in batches:
+            files = [(path.name, path.read_bytes()) for path in batch]
+            pending[client.submit(grade_on_worker, files, options, pure=False)] = batch
         while pending:
             try:
-                result = self._distributed.wait(pending, timeout=POLL_SECONDS, return_when="FIRST_COMPLETED")
-            except self._distributed.TimeoutError:
-                self.require_worker()
+                finished = distributed.wait(set(pending), POLL_SECONDS, return_when="FIRST_COMPLETED")
+            except TimeoutError:
+                _require_worker(client, address, notify)
                 continue
-            pending -= result.done
-            yield from result.done
+            for future in finished.done:
+                batch = pending.pop(future)
+                try:
+                    graded = [submission_from_dict(item) for item in future.result()]
+                except Exception as error:  # a worker can raise any exception
+                    graded = [Submission("", trouble=f"The worker failed: {error}") for _ in batch]
+                for path, item in zip(batch, graded, strict=True):
+                    on_graded(replace(item, name=str(path)))
 
-    def _wait_for_worker(self, seconds: float) -> bool:
-        try:
-            self._client.wait_for_workers(1, timeout=seconds)
-        except self._distributed.TimeoutError:
-            return False
-        return True
+
+def _require_worker(client: Any, address: str, notify: Callable[[str], None]) -> None:
+    """Wait for a worker, since Dask never reports that there are none. Raise DistributedGradingError on timeout."""
+    with suppress(TimeoutError):
+        client.wait_for_workers(1, timeout=NOTIFY_AFTER_SECONDS)
+        return
+    command = f"uv run --group machines dask worker {address} --nthreads 1"
+    notify(f"The scheduler at {address} has no workers. To start one on any machine: {command}")
+    try:
+        client.wait_for_workers(1, timeout=WORKER_TIMEOUT_SECONDS)
+    except TimeoutError as error:
+        raise DistributedGradingError(
+            f"The scheduler at {address} has had no workers for {WORKER_TIMEOUT_SECONDS / 60:g} "
+            f"minutes. Start a worker with this command, then grade again: {command}"
+        ) from error
 
 
-def grade_on_worker(
-    contents: Sequence[bytes], names: Sequence[str], options: GradeOptions
-) -> list[dict[str, Any]]:
-    """Grade notebooks on this Dask worker, using all its CPUs."""
+def grade_on_worker(files: Sequence[tuple[str, bytes]], options: GradeOptions) -> list[dict[str, Any]]:
+    """Grade notebooks, given by name and content, on this Dask worker, using all its CPUs."""
     with tempfile.TemporaryDirectory(prefix=ownership.temp_prefix("sent")) as folder:
         paths = []
-        for number, (name, content) in enumerate(zip(names, contents, strict=True)):
+        for number, (name, content) in enumerate(files):
             path = Path(folder, str(number), name)
             path.parent.mkdir()
             path.write_bytes(content)
             paths.append(path)
-        shared = _worker_resources(options.runtime)
+        with _resources_lock:
+            shared = _worker_resources(options.runtime)
         return [
             item.as_dict()
             for item in grade_notebooks(paths, replace(options, shared=shared), default_job_count())
         ]
 
 
+@cache
 def _worker_resources(runtime: str) -> SharedResources:
     """Return this worker's shared resources, which are created once for all its batches."""
-    with _resources_lock:
-        if runtime not in _resources_by_runtime:
-            stack = ExitStack()
-            atexit.register(stack.close)
-            _resources_by_runtime[runtime] = stack.enter_context(sharing(runtime, *GRADER_MODULES))
-        return _resources_by_runtime[runtime]
-
-
-_resources_lock = threading.Lock()
-_resources_by_runtime: dict[str, SharedResources] = {}
+    stack = ExitStack()
+    atexit.register(stack.close)
+    return stack.enter_context(sharing(runtime, *GRADER_MODULES))
