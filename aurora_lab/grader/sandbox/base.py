@@ -8,7 +8,7 @@ import sys
 import sysconfig
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -61,14 +61,7 @@ class ResourceLimits:
         }
         if has_dedicated_user:
             rlimits["NPROC"] = 4 * self.processes  # RLIMIT_NPROC also counts threads
-        return {
-            "memory": self.memory_bytes,
-            "processes": self.processes,
-            "temporary": self.tmpfs_bytes,
-            "files": self.files,
-            "stored": self.total_file_bytes,
-            "each": rlimits,
-        }
+        return asdict(self) | {"rlimits": rlimits}
 
 
 DEFAULT_LIMITS = ResourceLimits()
@@ -100,13 +93,13 @@ class SandboxJob:
     def as_spec(self, uid: int | None) -> dict[str, Any]:
         """Return the entries that the supervisor's spec has in both modes. With `uid`, it changes to that user."""
         return {
-            "command": list(self.command),
+            "command": self.command,
             "environment": dict(self.environment),
-            "folder": str(self.folder),
+            "folder": self.folder,
             "uid": uid,
-            "listen_addresses": list(self.listen_addresses),
-            "bridge": str(self.bridge),
-            "writable": [str(path) for path in self.writable],
+            "listen_addresses": self.listen_addresses,
+            "bridge": self.bridge,
+            "writable": self.writable,
             "limits": self.limits.as_dict(has_dedicated_user=uid is not None),
         }
 
@@ -186,7 +179,7 @@ def visible_paths() -> list[Path]:
     psql_folder = find_psql_folder()
     if psql_folder is not None:
         paths.append(psql_folder.resolve().parent)
-    existing = [path for path in dict.fromkeys(paths) if path.exists() or path.is_symlink()]
+    existing = [path for path in dict.fromkeys(paths) if os.path.lexists(path)]
     # Skip paths inside another visible folder.
     return [path for path in existing if not any(other in path.parents for other in existing)]
 

@@ -58,7 +58,7 @@ class ContainerSandbox(Sandbox):
 
     def start(self, job: SandboxJob) -> SandboxedProcess:
         spec_file = job.private / "inside.json"
-        spec_file.write_text(json.dumps(job.as_spec(uid=None)))
+        spec_file.write_text(json.dumps(job.as_spec(uid=None), default=os.fspath))
         spec_file.chmod(0o644)
         program = Path(supervisor.__file__).resolve()
         visible = (*visible_paths(), *job.visible)
@@ -110,7 +110,7 @@ class _ContainerKernel:
         if self._exit_code is None:
             try:
                 self._container.reload()
-            except (container_engine.NotFoundError, container_engine.APIError):
+            except container_engine.APIError:  # which includes that it is gone
                 self._exit_code = 137
             else:
                 state = self._container.attrs["State"]
@@ -128,10 +128,9 @@ class _ContainerKernel:
         return 0.0  # container engines take a second to report it
 
     def terminate(self) -> None:
-        self.is_alive()
-        if self._exit_code is None:
+        if self.is_alive():
             self._exit_code = 137
-        with contextlib.suppress(container_engine.NotFoundError, container_engine.APIError):
+        with contextlib.suppress(container_engine.APIError):
             self._container.remove(force=True)
 
 
@@ -142,7 +141,7 @@ def _remove_orphaned_containers(client: Any) -> None:
             all=True, filters={"label": OWNER_LABEL}, ignore_removed=True
         ):
             if not is_owner_alive(container.labels[OWNER_LABEL]):
-                with contextlib.suppress(container_engine.NotFoundError, container_engine.APIError):
+                with contextlib.suppress(container_engine.APIError):
                     container.remove(force=True)
 
 

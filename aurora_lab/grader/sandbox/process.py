@@ -7,9 +7,8 @@ import json
 import os
 import subprocess
 import sys
-from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, Protocol
+from typing import IO, Protocol
 
 import psutil
 
@@ -50,11 +49,19 @@ class SupervisorProcess(Protocol):
 class _SpawnedSupervisor:
     """A supervisor that was started as a subprocess instead of being forked by the fork server."""
 
-    def __init__(self, process: subprocess.Popen[bytes]) -> None:
-        self._process = process
-        self.pid = process.pid
-        self.poll = process.poll
-        self.kill = process.kill
+    def __init__(self, spec_file: Path, log: IO[bytes]) -> None:
+        self._process = subprocess.Popen(
+            [sys.executable, "-I", "-S", supervisor.__file__, "keep", str(spec_file)],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.DEVNULL,
+            stderr=log,
+            # The grader handles Ctrl-C itself, so the supervisor must not receive it.
+            start_new_session=True,
+            env={},
+        )
+        self.pid = self._process.pid
+        self.poll = self._process.poll
+        self.kill = self._process.kill
 
     def disconnect(self) -> None:
         if self._process.stdin is not None:
@@ -102,7 +109,6 @@ class ProcessSandbox(Sandbox):
     ) -> None:
         self._user = user
         self._shared = shared
-        self._namespaces = namespaces
         self.has_private_network = namespaces
         self.guest_uid = user.uid if user and not namespaces else None
         self.level = "user" if user else "limits"
@@ -127,35 +133,14 @@ class ProcessSandbox(Sandbox):
     def start(self, job: SandboxJob) -> SandboxedProcess:
         root = job.private / "root"
         root.mkdir(exist_ok=True)
-        uid = self._user.uid if self._user else None
-        spec = job.as_spec(uid) | {
-            "namespaces": self._namespaces,
-            "root": str(root),
-            "visible": [str(path) for path in (*visible_paths(), *job.visible)],
-            "hidden": [str(path) for path in hidden_folders()],
-            "gid": uid,
+        spec = job.as_spec(self._user.uid if self._user else None) | {
+            "namespaces": self.has_private_network,
+            "root": root,
+            "visible": [*visible_paths(), *job.visible],
+            "hidden": hidden_folders(),
         }
-        if not self._namespaces:
-            spec["listen_addresses"] = []
-        return _SupervisedKernel(_start_supervisor(spec, job.private, self._shared), job.limits)
-
-
-def _start_supervisor(
-    spec: Mapping[str, Any], private_folder: Path, shared: SharedResources
-) -> SupervisorProcess:
-    spec_file = private_folder / "keeper.json"
-    spec_file.write_text(json.dumps(spec))
-    with (private_folder / "keeper.log").open("ab") as log:
-        child = shared.fork_supervisor(spec_file, log)
-        if child is not None:
-            return child
-        process = subprocess.Popen(
-            [sys.executable, "-I", "-S", supervisor.__file__, "keep", str(spec_file)],
-            stdin=subprocess.PIPE,
-            stdout=subprocess.DEVNULL,
-            stderr=log,
-            # The grader handles Ctrl-C itself, so the supervisor must not receive it.
-            start_new_session=True,
-            env={},
-        )
-    return _SpawnedSupervisor(process)
+        spec_file = job.private / "keeper.json"
+        spec_file.write_text(json.dumps(spec, default=os.fspath))
+        with (job.private / "keeper.log").open("ab") as log:
+            process = self._shared.fork_supervisor(spec_file, log) or _SpawnedSupervisor(spec_file, log)
+        return _SupervisedKernel(process, job.limits)

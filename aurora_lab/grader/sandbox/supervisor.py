@@ -22,7 +22,6 @@ import resource
 import select
 import signal
 import socket
-import stat
 import struct
 import sys
 import time
@@ -118,7 +117,7 @@ def _enforce_limits(child: int, spec: Spec, list_pids: Callable[[], list[int]], 
         # Private memory is quick to measure, but can count a page twice. So confirm with PSS, which is slower but
         # counts shared pages only once.
         if all(
-            sum(map(measure, pids)) > spec["limits"]["memory"]
+            sum(map(measure, pids)) > spec["limits"]["memory_bytes"]
             for measure in (_private_memory_bytes, _proportional_memory_bytes)
         ):
             return EXIT_MEMORY_LIMIT
@@ -131,7 +130,7 @@ def _enforce_limits(child: int, spec: Spec, list_pids: Callable[[], list[int]], 
 def exceeds_file_limits(folders: list[str], limits: dict[str, Any]) -> bool:
     """Return whether `folders` contain more files or more bytes than `limits` allows."""
     files_left = limits["files"]
-    bytes_left = limits["stored"]
+    bytes_left = limits["total_file_bytes"]
     unvisited = list(folders)
     while unvisited:
         try:
@@ -200,18 +199,12 @@ def _open_listeners(addresses: list[list[Any]], bridge: str) -> socket.socket:
 
     Return the connection to the grader. It stays open until the grader exits.
     """
-    listeners = []
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as ioctl_socket:
         request = struct.pack("16sH14s", b"lo", 0, b"")
         flags = struct.unpack("16sH14s", fcntl.ioctl(ioctl_socket, SIOCGIFFLAGS, request))[1]
         if not flags & IFF_UP:
             fcntl.ioctl(ioctl_socket, SIOCSIFFLAGS, struct.pack("16sH14s", b"lo", flags | IFF_UP, b""))
-    for address, port in addresses:
-        listener = socket.socket()
-        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        listener.bind((address, port))
-        listener.listen(128)
-        listeners.append(listener)
+    listeners = [socket.create_server((address, port), backlog=128) for address, port in addresses]
     grader = socket.socket(socket.AF_UNIX)
     grader.connect(bridge)
     socket.send_fds(grader, [b"listeners"], [listener.fileno() for listener in listeners])
@@ -227,7 +220,7 @@ def _drop_privileges_and_exec(spec: Spec, entry_point: EntryPoint | None) -> int
     If `entry_point` is given, the program is already loaded and is called in this process instead.
     """
     os.setsid()
-    for name, maximum in spec["limits"]["each"].items():
+    for name, maximum in spec["limits"]["rlimits"].items():
         if name == "AS" and sys.platform == "darwin":
             continue  # macOS rejects any RLIMIT_AS; the supervisor measures memory anyway
         number = getattr(resource, f"RLIMIT_{name}")
@@ -236,7 +229,7 @@ def _drop_privileges_and_exec(spec: Spec, entry_point: EntryPoint | None) -> int
         resource.setrlimit(number, (limit, limit))
     if spec["uid"] is not None:
         os.setgroups([])
-        os.setgid(spec["gid"])  # for root, setgid and setuid each change all three ids
+        os.setgid(spec["uid"])  # for root, setgid and setuid each change all three ids
         os.setuid(spec["uid"])
     prctl(PR_SET_NO_NEW_PRIVS, 1)
     os.nice(5)
@@ -268,7 +261,7 @@ def _build_root_filesystem(spec: Spec) -> None:
     root = spec["root"]
     _mount("none", "/", flags=MS_REC | MS_PRIVATE)
     _mount("tmpfs", root, "tmpfs", MS_NOSUID | MS_NODEV, "mode=0755,size=16m")
-    for path, size in (("/tmp", spec["limits"]["temporary"]), ("/dev", 1 << 20)):
+    for path, size in (("/tmp", spec["limits"]["tmpfs_bytes"]), ("/dev", 1 << 20)):
         os.makedirs(root + path)
         _mount("tmpfs", root + path, "tmpfs", MS_NOSUID, f"mode=1777,size={size}")
     # Mount /dev/shm before the visible paths. They may be inside it, since some systems keep their temporary folder
@@ -307,7 +300,7 @@ def _bind_mount(path: str, root: str, flags: int) -> None:
         os.makedirs(os.path.dirname(target), exist_ok=True)
         os.symlink(os.readlink(path), target)
         return
-    elif stat.S_ISDIR(os.stat(path).st_mode):
+    elif os.path.isdir(path):
         os.makedirs(target, exist_ok=True)
     else:
         os.makedirs(os.path.dirname(target), exist_ok=True)
@@ -352,8 +345,10 @@ def _query_ps(column: str, *arguments: str) -> list[tuple[int, int]]:
 
 def _descendant_pids(root: int) -> list[int]:
     children: dict[int, list[int]] = {}
-    for pid, parent in () if (pids := _other_pids()) else _query_ps("ppid", "-A"):
-        children.setdefault(parent, []).append(pid)
+    pids = _other_pids()
+    if not pids:  # there is no /proc
+        for pid, parent in _query_ps("ppid", "-A"):
+            children.setdefault(parent, []).append(pid)
     for pid in pids:
         try:
             with open(f"/proc/{pid}/stat", "rb") as file:
