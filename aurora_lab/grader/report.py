@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import unicodedata
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -438,6 +439,4 @@ def _format_row(cells: Sequence[str]) -> str:
 
 def escape_markdown(text: str) -> str:
     """Escape untrusted text so that it can't form links, images, table cells or HTML tags."""
-    for character in "\\|<[!":
-        text = text.replace(character, "&lt;" if character == "<" else f"\\{character}")
-    return text
+    return re.sub(r"([\\|\[!])", r"\\\1", text).replace("<", "&lt;")

@@ -18,6 +18,7 @@ from aurora_lab.grader.forked import SharedResources
 from aurora_lab.grader.grade import BatchResult, GradeOptions, GradeTimeoutError, Result
 from aurora_lab.grader.report import Submission, submission_from_dict
 from aurora_lab.grader.submissions.grade_store import GradeStore, grading_digest
+from aurora_lab.grader.submissions.roster import Submitter
 from support.grader.graded_class import make_results
 
 SOLVED = make_results("00", 6)
@@ -96,8 +97,8 @@ def test_timeout_cached_by_earlier_release_is_regraded(tmp_path: Path) -> None:
         grades = GradeStore(tmp_path)
         grades.add(submission_from_dict(stored))
         grades.save()
-    assert GradeStore(tmp_path).find_unchanged("solved", b"") is not None
-    assert GradeStore(tmp_path).find_unchanged("stopped", b"") is None
+    assert GradeStore(tmp_path).find_unchanged("solved", b"", Submitter("")) is not None
+    assert GradeStore(tmp_path).find_unchanged("stopped", b"", Submitter("")) is None
 
 
 @pytest.mark.parametrize(("report", "finishes"), [("{}", False), ('{"time_factor": 1000000}', True)])

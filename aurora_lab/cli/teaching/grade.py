@@ -367,7 +367,7 @@ def _set_up_assignments(
 ) -> list[str]:
     """Decide the run's assignments, apply them to its files, and describe them. Raise AssignmentError."""
     lessons = choose_lessons(run, grades, assignments, roster, wanted)
-    assign_files(run, lessons, grades, assignments, roster)
+    assign_files(run, lessons, grades, assignments)
     assignments.apply_options(lessons, wanted)
     notes = []
     for lesson in sorted(lessons):

@@ -17,13 +17,14 @@ from __future__ import annotations
 
 import csv
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from difflib import get_close_matches
 from io import StringIO
 from pathlib import Path
 
 from aurora_lab.grader.counting import format_points, sum_counted
+from aurora_lab.grader.lesson_info import max_points_by_exercise
 from aurora_lab.grader.submissions.assignments import Assignment, Assignments
 from aurora_lab.grader.submissions.column_roles import KEYWORDS, detect_column_roles, normalize_text
 from aurora_lab.grader.submissions.csv_tables import CsvTable, TableError, read_csv_table
@@ -52,8 +53,6 @@ DAY_MONTH_PATTERN = re.compile(r"\d+(?:\. ?|-)[^\W\d]{3,5}\.?")
 MARK_PATTERN = re.compile(
     r"(\d+(?:[.,]\d+)?)\s*(?:/|of|out of|von|sur|de)\s*(\d+(?:[.,]\d+)?)", re.IGNORECASE
 )
-MaxPointsLookup = Callable[[str], Mapping[str, int]]
-"""Returns the maximum points of a lesson's exercises, or {} for an unknown lesson."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,29 +105,24 @@ def format_row(roster: Roster, row: int, assignment: Assignment, points: str) ->
     return line.getvalue().strip()
 
 
-def _name_assignment(assignment: Assignment, roster: Roster | None) -> str:
+def _name_assignment(assignment: Assignment, roster: Roster) -> str:
     """Return the column's name if that is sure to tell the assignment from all others, or else its lessons."""
     name = visible_name(assignment.column)
-    if roster and roster.assignment_column is None and name != assignment.column:
+    if roster.assignment_column is None and name != assignment.column:
         is_unique = [*map(visible_name, roster.header)].count(name) == 1
         if is_unique and re.search(r"[^\W\d]", name):  # without a letter, it would be read as a lesson
             return name
     return "+".join(assignment.lessons)
 
 
-def read_adjustments(
-    path: Path,
-    learners: LearnerIndex,
-    get_max_points: MaxPointsLookup,
-    assignments: Assignments | None = None,
-) -> Adjustments:
+def read_adjustments(path: Path, learners: LearnerIndex, assignments: Assignments) -> Adjustments:
     """Parse an adjustments file, collecting an error for each invalid row. Raise TableError if it is unreadable."""
     table = read_csv_table(path, lambda lines: len(_find_columns(lines[0])))
     if table is None or not {"learner", "points"} <= set(_find_columns(table.header)):
         raise TableError(
             f"{path} has no header line. Add this one at the top: learner,exercise,points,reason"
         )
-    parser = _RowParser(learners, get_max_points, assignments or Assignments())
+    parser = _RowParser(learners, assignments)
     lines = []
     errors = []
     for number, cells in table.rows:
@@ -142,9 +136,8 @@ def read_adjustments(
 def _find_columns(header: Sequence[str]) -> dict[str, list[int]]:
     """Return the indexes of the learner, exercise, points and reason columns."""
     columns: dict[str, list[int]] = {}
-    for number, (name, role) in enumerate(
-        zip(map(normalize_text, header), detect_column_roles(header), strict=True)
-    ):
+    for number, role in enumerate(detect_column_roles(header)):
+        name = normalize_text(header[number])
         for column, words in KEYWORDS["adjustments"].items():
             if name in words.split():
                 columns.setdefault(column, []).append(number)
@@ -165,22 +158,19 @@ class _RowParser:
     """Its methods raise ValueError with the reason if a row is invalid."""
 
     learners: LearnerIndex
-    get_max_points: MaxPointsLookup
     assignments: Assignments
 
     def parse(self, line_number: int, cells: Mapping[str, str]) -> list[Adjustment]:
         """Return an adjustment for each lesson that the row concerns."""
-        learner = normalize_text(cells.get("learner", ""))
-        points = cells.get("points", "")
+        learner = normalize_text(cells["learner"])
+        points = cells["points"]
         lessons, exercise = self._parse_target(cells.get("exercise", ""))
         is_for_late = learner in (LATE_WORD, normalize_text(LATE_WITHOUT_POLICY))
         adjustment = Adjustment(
             line_number, lessons[0], exercise, cells.get("reason", ""), is_for_late=is_for_late
         )
         if not is_for_late and learner not in EVERYBODY_WORDS:
-            adjustment = replace(
-                adjustment, learner=_resolve_learner(cells.get("learner", ""), self.learners)
-            )
+            adjustment = replace(adjustment, learner=_resolve_learner(cells["learner"], self.learners))
         adjustment = _with_points(adjustment, points)
         if is_for_late and adjustment.exercise:
             raise ValueError(f"only a whole lesson can be late. Write {lessons[0]} instead of {exercise}.")
@@ -209,7 +199,7 @@ class _RowParser:
                 return self.assignments.get(named[0]).lessons, ""
             if columns and not self.assignments.accepts_unclear_rows:
                 _reject_unknown_assignment(text, [*columns.values()])
-        targets = [_parse_exercise_id(part.strip(), self.get_max_points) for part in text.split("+")]
+        targets = [_parse_exercise_id(part.strip()) for part in text.split("+")]
         if len(targets) > 1 and any(exercise or not lesson for lesson, exercise in targets):
             raise ValueError(
                 f"“{text}” isn't a list of lessons, such as 05+06. Write a row for each exercise."
@@ -232,8 +222,7 @@ class _RowParser:
             )
 
     def _validate_meaning(self, adjustment: Adjustment, learner: str, points: str) -> None:
-        roster = self.learners.roster
-        if learner == LATE_WORD and not adjustment.is_extension and roster and roster.is_canvas_gradebook:
+        if learner == LATE_WORD and not adjustment.is_extension and self.learners.roster.is_canvas_gradebook:
             raise ValueError(
                 "Canvas deducts its own Late policy from imported marks, and its export doesn't show whether that is "
                 f"on. If it is, remove this row. If not, write `{LATE_WITHOUT_POLICY}` instead of `{LATE_WORD}`."
@@ -247,10 +236,9 @@ class _RowParser:
             )
         if adjustment.points is None:
             return
-        exercises = self.get_max_points(adjustment.lesson)
         maximum = (
             adjustment.out_of
-            or exercises.get(adjustment.exercise)
+            or max_points_by_exercise(adjustment.lesson).get(adjustment.exercise)
             or max(self._find_maxima(adjustment.lesson))
         )
         if adjustment.points > maximum:
@@ -269,7 +257,7 @@ class _RowParser:
         cores = {tuple(item.core) for item in self.learners.submissions if item.lesson == lesson}
         assignment = self.assignments.get(lesson)
         return {
-            sum_counted(self.get_max_points(lesson), assignment.counted_in(core)) for core in {(), *cores}
+            sum_counted(max_points_by_exercise(lesson), assignment.counted_in(core)) for core in {(), *cores}
         }
 
 
@@ -323,7 +311,7 @@ def _resolve_learner(text: str, learners: LearnerIndex) -> Learner:
     )
 
 
-def _parse_exercise_id(text: str, get_max_points: MaxPointsLookup) -> tuple[str, str]:
+def _parse_exercise_id(text: str) -> tuple[str, str]:
     """Return the lesson and the exercise that a cell names. Either may be empty."""
     if not text or normalize_text(text) == "all":
         return "", ""
@@ -345,7 +333,7 @@ def _parse_exercise_id(text: str, get_max_points: MaxPointsLookup) -> tuple[str,
         raise ValueError(
             f"“{text}” may be a date, or several exercises. Write a single exercise, such as `exercise 05.4`."
         )
-    exercises = get_max_points(lesson)
+    exercises = max_points_by_exercise(lesson)
     if not exercises:
         raise ValueError(f"there is no lesson {lesson}.")
     if exercise is None:

@@ -89,8 +89,9 @@ class Assignment:
 
     def format_mark(self, mark: Mark) -> str:
         """Return a mark with its maximum, unless it is a word such as Canvas's `EX`."""
-        has_scale = self.maximum and mark.value[:1].isdecimal()
-        return f"{mark.value} of {format_points(self.maximum or 0)}" if has_scale else mark.value
+        if self.maximum and mark.value[:1].isdecimal():
+            return f"{mark.value} of {format_points(self.maximum)}"
+        return mark.value
 
     def describe(self) -> str:
         """Say what counts, or return "" if there is nothing to choose and nothing was chosen."""

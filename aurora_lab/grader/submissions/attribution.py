@@ -41,6 +41,7 @@ from aurora_lab.grader.submissions.roster import (
     BLACKBOARD,
     BRIGHTSPACE,
     CANVAS,
+    EMPTY_ROSTER,
     GRADESCOPE,
     ILIAS,
     MOODLE,
@@ -74,7 +75,7 @@ CLASS_FOLDER_PATTERN = re.compile(
 """Matches the name of a folder that holds several people's work."""
 
 
-def identify_submitters(files: Sequence[SubmittedFile], roster: Roster | None = None) -> list[Submitter]:
+def identify_submitters(files: Sequence[SubmittedFile], roster: Roster = EMPTY_ROSTER) -> list[Submitter]:
     """Return who submitted each file. The name is empty if the path doesn't show it."""
     folders = _find_learner_folders(files)
     submitters = [
@@ -85,7 +86,7 @@ def identify_submitters(files: Sequence[SubmittedFile], roster: Roster | None = 
 
 
 def identify_other_files(
-    collected: CollectedFiles, submitters: Sequence[Submitter], roster: Roster | None
+    collected: CollectedFiles, submitters: Sequence[Submitter], roster: Roster
 ) -> list[tuple[SubmittedFile, Submitter]]:
     """Return each skipped file with its owner, and one companion file of each learner who has nothing else.
 
@@ -129,13 +130,13 @@ def identify_other_files(
     ]
 
 
-def identity(submitter: Submitter, roster: Roster | None) -> int | tuple[str, str]:
+def identity(submitter: Submitter, roster: Roster) -> int | tuple[str, str]:
     """Return a value that is equal for the files of one person in one download."""
-    row = roster.find_row(submitter) if roster else None
+    row = roster.find_row(submitter)
     return (submitter.name, submitter.id) if row is None else row
 
 
-def _identify_by_name(files: Sequence[SubmittedFile], roster: Roster | None) -> list[Submitter | None]:
+def _identify_by_name(files: Sequence[SubmittedFile], roster: Roster) -> list[Submitter | None]:
     """Return each file's submitter if a platform or the roster names them."""
     repository_owners = identify_repository_owners(
         [(*file.root.parts[-2:], *_folder_names(file)) for file in files], roster
@@ -144,17 +145,16 @@ def _identify_by_name(files: Sequence[SubmittedFile], roster: Roster | None) -> 
         _identify_by_platform(file, roster)
         or repository_owner
         or _identify_by_workshop_home(file)
-        or (_identify_by_roster(file, roster) if roster else None)
+        or (_identify_by_roster(file, roster) if roster.rows else None)
         for file, repository_owner in zip(files, repository_owners, strict=True)
     ]
 
 
-def _strip_prefixes(submitters: Sequence[Submitter], roster: Roster | None) -> list[Submitter]:
-    stripped = _strip_assignment_names(submitters, roster)
-    return _strip_group_prefixes(stripped, roster) if roster else stripped
+def _strip_prefixes(submitters: Sequence[Submitter], roster: Roster) -> list[Submitter]:
+    return _strip_group_prefixes(_strip_assignment_names(submitters, roster), roster)
 
 
-def _strip_assignment_names(submitters: Sequence[Submitter], roster: Roster | None) -> list[Submitter]:
+def _strip_assignment_names(submitters: Sequence[Submitter], roster: Roster) -> list[Submitter]:
     """Cut Blackboard's ASSIGNMENT_USER down to the user. Both may have underscores.
 
     The assignment's name is the prefix that leaves most of the roster's user names.
@@ -165,7 +165,7 @@ def _strip_assignment_names(submitters: Sequence[Submitter], roster: Roster | No
         prefix
         for text in texts
         for prefix, user in split_at_each(text, "_")
-        if roster and roster.find_row(Submitter(user, user)) is not None
+        if roster.find_row(Submitter(user, user)) is not None
     )
     users = {text: max(split_at_each(text, "_"), key=lambda split: prefixes[split[0]])[1] for text in texts}
     return [
@@ -174,15 +174,13 @@ def _strip_assignment_names(submitters: Sequence[Submitter], roster: Roster | No
     ]
 
 
-def _strip_group_prefixes(submitters: Sequence[Submitter], roster: Roster) -> list[Submitter]:
+def _strip_group_prefixes(submitters: list[Submitter], roster: Roster) -> list[Submitter]:
     """Remove the group name that Moodle may put before a learner's, as in `Group A-Ann Smith`."""
     names = {submitter.name for submitter in submitters if submitter.platform == MOODLE}
-    if not all("-" in name for name in names):
-        return list(submitters)
     # A lone Mary-Ann Smith who isn't in the roster must not be mistaken for Ann Smith of group Mary.
-    groups = [name.partition("-")[0] for name in names]
-    if len(groups) == 1 and not re.search(r"[\s\d]", groups[0]):
-        return list(submitters)
+    is_doubtful = len(names) == 1 and not re.search(r"[\s\d]", min(names).partition("-")[0])
+    if is_doubtful or not all("-" in name for name in names):
+        return submitters
     return [
         _strip_group_prefix(submitter, roster) if submitter.name in names else submitter
         for submitter in submitters
@@ -202,16 +200,12 @@ def moodle_feedback_path(name: str, number: str) -> str:
     return f"moodle/{name.replace('_', ' ')}_{number}_assignsubmission_file/{FEEDBACK_FILE}"
 
 
-def is_marked_late(file: SubmittedFile) -> bool:
-    """Return whether Canvas marked the file as late."""
-    match = _find_canvas_name(file)
-    return bool(match and match["late"])
-
-
-def find_canvas_file_id(file: SubmittedFile) -> int:
-    """Return Canvas's id for the file, which grows with each upload, or 0."""
-    match = _find_canvas_name(file)
-    return int(match["file"]) if match else 0
+def read_canvas_upload(file: SubmittedFile) -> tuple[bool, int]:
+    """Return whether Canvas marked the file as late, and its id for the file, which grows with each upload, or 0."""
+    for part in (*_learner_upload(file), *_path_parts(file)):
+        if match := _match_canvas_name(part):
+            return bool(match["late"]), int(match["file"])
+    return False, 0
 
 
 def find_canvas_upload_suffix(file_name: str) -> str:
@@ -242,10 +236,6 @@ def find_platform_assignment(file_name: str, user: str) -> str:
     return ""
 
 
-def _find_canvas_name(file: SubmittedFile) -> re.Match[str] | None:
-    return next(filter(None, map(_match_canvas_name, (*_learner_upload(file), *_path_parts(file)))), None)
-
-
 def _match_canvas_name(name: str) -> re.Match[str] | None:
     return ANONYMOUS_PATTERN.fullmatch(name) or CANVAS_PATTERN.fullmatch(name)
 
@@ -257,7 +247,7 @@ def _learner_upload(file: SubmittedFile) -> list[str]:
     return [file.root.name] if is_zip or BRIGHTSPACE_PATTERN.fullmatch(file.root.name) else []
 
 
-def _identify_by_platform(file: SubmittedFile, roster: Roster | None) -> Submitter | None:
+def _identify_by_platform(file: SubmittedFile, roster: Roster) -> Submitter | None:
     for part in (*file.root.parts, *_path_parts(file)):
         if match := MOODLE_PATTERN.match(part):
             feedback_path = moodle_feedback_path(match["name"], match["id"])
@@ -286,11 +276,11 @@ def _parse_platform_name(name: str, *, is_file: bool) -> Submitter | None:
     return None
 
 
-def _submitter_from_gradescope(submission: GradescopeSubmission, roster: Roster | None) -> Submitter:
+def _submitter_from_gradescope(submission: GradescopeSubmission, roster: Roster) -> Submitter:
     members = []
     for member in submission.submitters:
         ids = [value for key in ("sid", "email") if (value := member.get(key))] or [""]
-        known = (value for value in ids if roster and roster.find_row(Submitter("", value)) is not None)
+        known = (value for value in ids if roster.find_row(Submitter("", value)) is not None)
         members.append((member.get("name") or ids[-1], next(known, ids[0])))
     return Submitter(*members[0], partners=tuple(members[1:]), platform=GRADESCOPE)
 

@@ -25,7 +25,7 @@ from aurora_lab.grader.report import Submission
 from aurora_lab.grader.submissions.assignments import Assignment
 
 
-def _classroom50_report(submissions: Sequence[Submission], environ: Mapping[str, str]) -> dict[str, Any]:
+def _classroom50_report(submissions: Sequence[Submission]) -> dict[str, Any]:
     tests: list[dict[str, Any]] = [
         {
             "test-name": result.item,
@@ -48,17 +48,17 @@ def _classroom50_report(submissions: Sequence[Submission], environ: Mapping[str,
         for submission in submissions
         for note in _submission_notes(submission)
     ]
-    commit = environ.get("COMMIT_URL", "")
+    commit = os.getenv("COMMIT_URL", "")
     return {
         "schema": "classroom50/result/v1",
-        "classroom": environ.get("CLASSROOM", ""),
-        "assignment": environ.get("ASSIGNMENT", ""),
-        "assignment_type": environ.get("ASSIGNMENT_TYPE") or "individual",
-        "owner": environ.get("OWNER") or environ.get("USERNAME", ""),
-        "submission": environ.get("SUBMISSION_TAG", ""),
+        "classroom": os.getenv("CLASSROOM", ""),
+        "assignment": os.getenv("ASSIGNMENT", ""),
+        "assignment_type": os.getenv("ASSIGNMENT_TYPE") or "individual",
+        "owner": os.getenv("OWNER") or os.getenv("USERNAME", ""),
+        "submission": os.getenv("SUBMISSION_TAG", ""),
         "commit": commit,
-        "release": environ.get("RELEASE_URL", ""),
-        "review": environ.get("REVIEW_URL") or commit,
+        "release": os.getenv("RELEASE_URL", ""),
+        "review": os.getenv("REVIEW_URL") or commit,
         "datetime": datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ"),
         "score": sum(test["score"] for test in tests),
         "max-score": sum(test["max-score"] for test in tests),
@@ -66,7 +66,7 @@ def _classroom50_report(submissions: Sequence[Submission], environ: Mapping[str,
     }
 
 
-def _gradescope_report(submissions: Sequence[Submission], _environ: Mapping[str, str]) -> dict[str, Any]:
+def _gradescope_report(submissions: Sequence[Submission]) -> dict[str, Any]:
     tests: list[dict[str, Any]] = [
         {
             "name": result.item,
@@ -97,9 +97,7 @@ def _gradescope_report(submissions: Sequence[Submission], _environ: Mapping[str,
     return {"score": sum(test["score"] for test in tests), "output": output, "tests": tests}
 
 
-AUTOGRADER_FORMATS: Mapping[
-    str, tuple[Path, Callable[[Sequence[Submission], Mapping[str, str]], dict[str, Any]]]
-] = {
+AUTOGRADER_FORMATS: Mapping[str, tuple[Path, Callable[[Sequence[Submission]], dict[str, Any]]]] = {
     "classroom50": (Path("result.json"), _classroom50_report),
     "gradescope": (Path("/autograder/results/results.json"), _gradescope_report),
 }
@@ -120,7 +118,7 @@ def write_autograder_results(
     if graded := {submission.lesson for submission in submissions} - {""}:
         submissions = [*submissions, *(_as_missing(item) for item in assigned if item.lesson not in graded)]
     path.write_text(
-        json.dumps(build_report(_select_submissions(submissions), os.environ), indent=1) + "\n",
+        json.dumps(build_report(_select_submissions(submissions)), indent=1) + "\n",
         encoding="utf-8",
     )
     return path

@@ -13,6 +13,7 @@ from aurora_lab.grader.submissions.assignments import Assignment, Assignments
 from aurora_lab.grader.submissions.grade_store import is_same_file
 from aurora_lab.grader.submissions.gradebook_columns import find_column
 from aurora_lab.grader.submissions.learners import Learner, LearnerIndex
+from aurora_lab.grader.submissions.roster import EMPTY_ROSTER
 from aurora_lab.grader.submissions.scoring import FinalGrade
 
 MAX_PRINTED_EXERCISES = 3
@@ -38,11 +39,10 @@ def find_missed_exercises(learners: LearnerIndex, grades: Sequence[FinalGrade]) 
 
     An exercise that doesn't count isn't missed if the learner left it unanswered.
     """
-    roster = learners.roster
     counted = {
-        (grade.learner_key, grade.attempt.lesson): grade.attempt
+        (grade.learner.key, grade.attempt.lesson): grade.attempt
         for grade in grades
-        if not (roster and roster.is_test_student(grade.row))
+        if not learners.roster.is_test_student(grade.learner.row)
     }
     by_exercise: defaultdict[str, list[Result]] = defaultdict(list)
     for submission in learners.submissions:
@@ -86,20 +86,18 @@ def format_learners(
     rows: dict[tuple[Learner, str], str] = {}
     for grade in grades:
         late = ", late" if grade.attempt.late else ""
-        learner = Learner(grade.student, grade.learner_key, grade.row)
         points = f"{format_points(grade.points)} of {grade.attempt.of}{late}"
-        rows[learner, grade.attempt.lesson] = (
+        rows[grade.learner, grade.attempt.lesson] = (
             points if grade.attempt_count or grade.changes else "no submission"
         )
     for submission in learners.submissions:
         rows.setdefault((learners.learner_for(submission), submission.expected_lesson), "not graded")
     for lesson in [assignment.lesson for assignment in assignments if assignment.column] or [""]:
-        roster = learners.roster
-        column = find_column(roster, assignments.get(lesson).column) if roster else None
+        column = find_column(learners.roster, assignments.get(lesson).column)
         for learner in learners.without_submission(lesson):
-            is_excused = roster and roster.is_excused(learner.row, column)
+            is_excused = learners.roster.is_excused(learner.row, column)
             rows.setdefault((learner, lesson), "excused" if is_excused else "no submission")
-    width = 4 if learners.roster else 3
+    width = 3 if learners.roster is EMPTY_ROSTER else 4
     table = []
     for (learner, lesson), points in rows.items():
         name = shorten(learner.name) if learner.key[0] == "file" else learner.name

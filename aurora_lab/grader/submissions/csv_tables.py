@@ -73,8 +73,8 @@ class CsvTable:
     header: list[str]
     rows: list[Row]
     """The non-empty rows below the header."""
-    dialect: CsvDialect = DEFAULT_DIALECT
-    head: Sequence[list[str]] = ()
+    dialect: CsvDialect
+    head: Sequence[list[str]]
     """The header as it is written, and the rows above it."""
 
 

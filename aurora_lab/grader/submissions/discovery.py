@@ -116,7 +116,7 @@ class _Collector:
                 for file in self._walk(path):
                     self._collect_file(self._file(file, str(file.relative_to(path))))
             elif (kind := _detect_file_kind(path)) == ZIP:
-                self._collect_zip(self._file(path, ""), path, nested=False)
+                self._collect_zip(self._file(path, ""))
             elif path.name != METADATA_FILE:
                 # A file that was named explicitly is a submission, whatever it looks like.
                 self._add(self._file(path, path.name), kind)
@@ -190,7 +190,7 @@ class _Collector:
         elif path.name == METADATA_FILE:
             self._read_metadata(file)
         elif (kind := _detect_file_kind(path)) == ZIP:
-            self._collect_zip(file, path, nested=False)
+            self._collect_zip(file)
         elif kind:
             self._add(file, kind)
         else:
@@ -204,12 +204,13 @@ class _Collector:
             )
         self._collected.files.append(file)
 
-    def _collect_zip(self, zip_file: SubmittedFile, source: Path | IO[bytes], *, nested: bool) -> None:
+    def _collect_zip(self, zip_file: SubmittedFile, content: BytesIO | None = None) -> None:
+        """Collect the members of a zip on disk, or of one inside another zip, whose `content` is given."""
         count_before = self._file_count
         # A zip that is an argument has no path below the root.
         as_file = replace(zip_file, relative_path=zip_file.relative_path or self._root.name)
         try:
-            with ZipFile(source) as archive:
+            with ZipFile(content or zip_file.path) as archive:
                 for member in archive.infolist():
                     member_name = _decode_member_name(member)
                     if member.is_dir() or any(map(_is_junk, PurePosixPath(member_name).parts)):
@@ -221,7 +222,7 @@ class _Collector:
                         f"{zip_file.relative_path}/{member_name}".lstrip("/"),
                         self._root,
                     )
-                    self._collect_zip_member(archive, member, file, nested=nested)
+                    self._collect_zip_member(archive, member, file, nested=content is not None)
         except (BadZipFile, OSError, EOFError, NotImplementedError, RuntimeError, ValueError) as error:
             self._skip(as_file, f"the zip cannot be read ({error})")
         else:
@@ -231,11 +232,10 @@ class _Collector:
     def _collect_zip_member(
         self, archive: ZipFile, member: ZipInfo, file: SubmittedFile, *, nested: bool
     ) -> None:
-        name = file.name
         suffix = _suffix(file.path)
         if member.flag_bits & 1:
             if (
-                NOTEBOOK_NAME_PATTERN.search(name)
+                NOTEBOOK_NAME_PATTERN.search(file.name)
                 or suffix in ("json", "py")
                 or suffix not in IGNORED_SUFFIXES
             ):
@@ -258,7 +258,7 @@ class _Collector:
             if nested:
                 self._skip(file, "it is a zip that is nested too deeply")
             else:
-                self._collect_zip(file, BytesIO(content), nested=True)
+                self._collect_zip(file, BytesIO(content))
         else:
             path = self._scratch / f"unpacked-{self._file_count}.{kind}"
             path.write_bytes(content)

@@ -27,7 +27,7 @@ from aurora_lab.grader.submissions.feedback_files import (
     render_html,
 )
 from aurora_lab.grader.submissions.grade_store import is_same_file
-from aurora_lab.grader.submissions.learners import LearnerIndex
+from aurora_lab.grader.submissions.learners import LearnerIndex, LearnerKey
 from aurora_lab.grader.submissions.roster import CANVAS
 from aurora_lab.grader.submissions.scoring import AssignmentGrade, FinalGrade, sum_grades
 
@@ -40,33 +40,36 @@ def write_feedback_pages(
     lessons: Collection[str],
 ) -> None:
     """Write each learner's page, and each platform's zip for `lessons`. Raise OSError."""
-    submissions_by_learner: defaultdict[tuple[str, ...], list[Submission]] = defaultdict(list)
+    submissions_by_learner: defaultdict[LearnerKey, list[Submission]] = defaultdict(list)
     by_platform: defaultdict[str, defaultdict[Hashable, list[Submission]]] = defaultdict(
         lambda: defaultdict(list)
     )
     for submission in learners.submissions:
-        submissions_by_learner[learners.learner_for(submission).key].append(submission)
+        key = learners.learner_for(submission).key
+        submissions_by_learner[key].append(submission)
         platform, _, zip_path = submission.feedback.partition("/")
         if zip_path and submission.expected_lesson in (*lessons, ""):
             # Canvas has a path for each file, but accepts only those of the latest attempt.
-            recipient = learners.learner_for(submission).key if platform == CANVAS else zip_path
+            recipient = key if platform == CANVAS else zip_path
             by_platform[platform][recipient].append(submission)
-    grades_by_learner: defaultdict[tuple[str, ...], list[FinalGrade]] = defaultdict(list)
-    names = {learner.key: learner.name for learner in learners.with_submissions()}
+    grades_by_learner: defaultdict[LearnerKey, list[FinalGrade]] = defaultdict(list)
+    learners_by_key = dict(learners.by_key)
     for entry in grades:
-        grades_by_learner[entry.learner_key].append(entry)
-        names[entry.learner_key] = entry.student
+        grades_by_learner[entry.learner.key].append(entry)
+        learners_by_key[entry.learner.key] = entry.learner
     folder.mkdir(parents=True, exist_ok=True)
     heads = {
         path: path.read_text(encoding="utf-8", errors="replace")[:1000] for path in folder.glob("*.html")
     }
     used_names = {path.stem.casefold() for path, head in heads.items() if not head.startswith(PAGE_START)}
-    for key, student in names.items():
-        name = re.sub(r"[^\w.-]+", "_", student).strip("._")[:100] or "learner"
+    for key, learner in learners_by_key.items():
+        name = re.sub(r"[^\w.-]+", "_", learner.name).strip("._")[:100] or "learner"
         while name.casefold() in used_names:
             name += "_"
         used_names.add(name.casefold())
-        feedback = _build_feedback(student, submissions_by_learner[key], grades_by_learner[key], assignments)
+        feedback = _build_feedback(
+            learner.name, submissions_by_learner[key], grades_by_learner[key], assignments
+        )
         (folder / f"{name}.html").write_text(render_html(feedback), encoding="utf-8")
     for path, head in heads.items():
         # Remove outdated pages that an earlier run wrote under a different name for the learner.
@@ -127,7 +130,7 @@ def _build_feedback(
 
 def _describe_mark(total: AssignmentGrade, *, is_canvas: bool) -> str:
     """Return the learner's mark as the gradebook has it, or "" if none was entered."""
-    if total.parts[0].row is None or (mark := total.assignment.marks.get(total.student)) is None:
+    if total.learner.row is None or (mark := total.assignment.marks.get(total.learner.name)) is None:
         return ""
     text = total.assignment.format_mark(mark)
     if mark.before_deduction:
@@ -159,22 +162,23 @@ def _render_overview(totals: Sequence[AssignmentGrade], marks: Mapping[str, str]
     """Render a row for each lesson, with the exercises that count and are worth another look."""
     width = 4 if any(marks.values()) else 3
     rows = ["".join(f"<th>{name}</th>" for name in ("Summary", "Points", "Missed", "Mark")[:width])]
-    for total, grade in ((item, part) for item in totals for part in item.parts):
-        lesson = grade.attempt.lesson
-        earned = grade.exercise_points
-        mark = marks.get(lesson, "")
-        missed = [
-            exercise
-            for exercise, points in _max_points(grade).items()
-            if is_counted(exercise, grade.counted) and earned.get(exercise, 0) < points
-        ]
-        cells = (
-            _lesson_title(lesson),
-            f"{format_points(grade.points)} / {grade.attempt.of}",
-            ", ".join(missed),
-            f"{mark} (for {total.assignment.label})" if mark and total.assignment.joint_lessons else mark,
-        )
-        rows.append("".join(f"<td>{html.escape(cell)}</td>" for cell in cells[:width]))
+    for total in totals:
+        for grade in total.parts:
+            lesson = grade.attempt.lesson
+            earned = grade.exercise_points
+            mark = marks.get(lesson, "")
+            missed = [
+                exercise
+                for exercise, points in _max_points(grade).items()
+                if is_counted(exercise, grade.counted) and earned.get(exercise, 0) < points
+            ]
+            cells = (
+                _lesson_title(lesson),
+                f"{format_points(grade.points)} / {grade.attempt.of}",
+                ", ".join(missed),
+                f"{mark} (for {total.assignment.label})" if mark and total.assignment.joint_lessons else mark,
+            )
+            rows.append("".join(f"<td>{html.escape(cell)}</td>" for cell in cells[:width]))
     return f"<table>{''.join(f'<tr>{row}</tr>' for row in rows)}</table>"
 
 

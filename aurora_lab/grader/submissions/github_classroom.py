@@ -15,15 +15,13 @@ from aurora_lab.grader.submissions.roster import GITHUB, Roster, Submitter
 CLONE_FOLDER_SUFFIX = "-submissions"
 
 
-def identify_repository_owners(
-    paths: Sequence[Sequence[str]], roster: Roster | None
-) -> list[Submitter | None]:
+def identify_repository_owners(paths: Sequence[Sequence[str]], roster: Roster) -> list[Submitter | None]:
     """Return the owner for each path, which is a list of folders, or None if it isn't in such a repository."""
-    column = roster.find_column("github") if roster else None
+    column = roster.find_column("github")
     users = {
         user: Submitter(roster.display_name(row), roster.stable_id(row))
-        for row in (roster.person_rows() if roster else ())
-        if roster and (user := roster.cell(row, column).casefold())
+        for row in roster.person_rows()
+        if (user := roster.cell(row, column).casefold())
     }
     folders = {folder for path in paths for folder in path}
     prefixes = Counter(

@@ -27,7 +27,7 @@ class GradeStoreError(Exception):
 
 def grading_digest(content: bytes, lesson: str) -> str:
     """Return a hash of a submission's content and the lesson's checks."""
-    return hashlib.sha256(_checks_digest(lesson) + content).hexdigest()[:32]
+    return content_hash(_checks_digest(lesson) + content)
 
 
 def content_hash(content: bytes) -> str:
@@ -63,7 +63,7 @@ class GradeStore:
         self._regrade = regrade
         self._lock = threading.Lock()
         self._next_write = 0.0
-        self._is_saved = folder is not None and (folder / GRADES_FILE).exists()
+        self._is_saved = False
         self._by_path: dict[str, Submission] = {}
         self._paths_by_learner: defaultdict[tuple[str, str], set[str]] = defaultdict(set)
         """Keyed by the learner's name and id."""
@@ -71,6 +71,7 @@ class GradeStore:
         """The lessons that a release without assignments has graded."""
         if folder is None or not (folder / GRADES_FILE).exists():
             return
+        self._is_saved = True
         try:
             stored = json.loads((folder / GRADES_FILE).read_text(encoding="utf-8"))
             for submission in map(submission_from_dict, stored):
@@ -89,8 +90,7 @@ class GradeStore:
     def find_attempts(self, submission: Submission) -> list[Attempt]:
         """Return the stored attempts by the same learner at the same assignment."""
         with self._lock:
-            paths = self._paths_by_learner.get((submission.student, submission.student_id), ())
-            stored = [self._by_path[path] for path in sorted(paths) if path in self._by_path]
+            stored = self._find_by_learner(submission.student, submission.student_id)
         return [
             attempt for item in stored for attempt in item.attempts if attempt.lesson == submission.assignment
         ]
@@ -106,9 +106,7 @@ class GradeStore:
         with self._lock:
             return self._by_path.get(self._relative_path(name))
 
-    def find_unchanged(
-        self, name: str, content: bytes, submitter: Submitter | None = None
-    ) -> Submission | None:
+    def find_unchanged(self, name: str, content: bytes, submitter: Submitter) -> Submission | None:
         """Return a notebook's stored grades if neither it nor the lesson's checks have changed.
 
         The learner's file may have been graded at another path, such as in an earlier download. Grades that a busy
@@ -117,16 +115,8 @@ class GradeStore:
         if self._regrade:
             return None
         with self._lock:
-            current_path = self._relative_path(name)
-            other_paths = (
-                self._paths_by_learner.get((submitter.name, submitter.id), ())
-                if submitter and submitter.name
-                else ()
-            )
-            candidates = [
-                self._by_path[path] for path in (current_path, *sorted(other_paths)) if path in self._by_path
-            ]
-        for stored in candidates:
+            others = self._find_by_learner(submitter.name, submitter.id) if submitter.name else []
+        for stored in filter(None, [self.find_previous(name), *others]):
             in_doubt = any(result.in_doubt for result in stored.results)
             is_reliable = stored.results and not in_doubt and stored.contains in ("", stored.lesson)
             if is_reliable and stored.digest == grading_digest(content, stored.lesson):
@@ -150,7 +140,12 @@ class GradeStore:
                     # Its results may be reused when its lesson is assigned.
                     stored = replace(previous, assignment=submission.assignment, contains=submission.contains)
             elif previous is not None:
-                earlier = _attempts_with_other_files(previous.attempts, stored)
+                # Regrading a file isn't a new attempt.
+                earlier = [
+                    item
+                    for item in previous.attempts
+                    if not (stored.results and is_same_file(item, stored.as_attempt()))
+                ]
                 stored = replace(stored, name=previous.name, earlier=earlier)
                 if not stored.results and stored.content == previous.content:
                     stored = replace(stored, graded=previous.graded or now)
@@ -179,6 +174,10 @@ class GradeStore:
             if not self._is_saved:
                 self._write()
 
+    def _find_by_learner(self, name: str, student_id: str) -> list[Submission]:
+        paths = sorted(self._paths_by_learner[name, student_id])
+        return [self._by_path[path] for path in paths if path in self._by_path]
+
     def _put(self, path: str, submission: Submission) -> None:
         self._by_path[path] = submission
         self._paths_by_learner[submission.student, submission.student_id].add(path)
@@ -198,13 +197,6 @@ class GradeStore:
             write_reports(self._folder, list(self._by_path.values()))
             self._is_saved = True
             self._next_write = monotonic() + 20 * (monotonic() - started_at)
-
-
-def _attempts_with_other_files(earlier: Sequence[Attempt], submission: Submission) -> list[Attempt]:
-    """Drop the attempts that are the same file as `submission`. Regrading a file isn't a new attempt."""
-    return [
-        item for item in earlier if not (submission.results and is_same_file(item, submission.as_attempt()))
-    ]
 
 
 def is_same_file(first: Attempt, second: Attempt) -> bool:

@@ -72,7 +72,14 @@ def write_grades_csv(path: Path, grades: Sequence[FinalGrade]) -> None:
             (lesson, change.points, change.reason) for change in grade.changes if change.target == lesson
         ]
         for target, points, reason in entries:
-            row = [grade.student, lesson, target, format_points(points), str(grade.attempt_count), reason]
+            row = [
+                grade.learner.name,
+                lesson,
+                target,
+                format_points(points),
+                str(grade.attempt_count),
+                reason,
+            ]
             is_extra = target in extra_exercise_ids(lesson)
             counts = target == lesson or is_counted(target, grade.counted)
             has_extras |= is_extra
@@ -101,7 +108,7 @@ def write_gradebook(
     columns = [find_column(roster, assignment.column) for assignment in assignments.first_parts()]
     for assignment, column in zip(assignments.first_parts(), columns, strict=True):
         own_grades = {
-            row: grade for grade in sum_grades(grades, assignment) if (row := grade.parts[0].row) is not None
+            row: grade for grade in sum_grades(grades, assignment) if (row := grade.learner.row) is not None
         }
         if assignment.lesson in lessons:
             notes += book.enter_marks(assignment, own_grades, column)
@@ -140,11 +147,11 @@ class _Gradebook:
         notes: Notes = defaultdict(dict)
         for row, grade in grades.items():
             if not grade.is_complete:
-                notes[Note.INCOMPLETE][row] = grade.student
+                notes[Note.INCOMPLETE][row] = grade.learner.name
             elif self._is_locked(row, column) and parse_points(self._roster.cell(row, column)) != grade.mark:
-                notes[Note.LOCKED][row] = f"{grade.student} earned {format_points(grade.mark)}"
+                notes[Note.LOCKED][row] = f"{grade.learner.name} earned {format_points(grade.mark)}"
             else:
-                assignment.marks[grade.student] = self._enter_mark(
+                assignment.marks[grade.learner.name] = self._enter_mark(
                     grade, row, (column, target), notes, is_unrecorded=is_unrecorded
                 )
         for note, items in notes.items():
@@ -186,14 +193,16 @@ class _Gradebook:
             is_ours = self._overwrite or is_ungraded or value in own_values or grade.replaces(value)
             if is_ours:
                 history[:] = [*(old for old in history if old != text), text]
-            if is_ours and value != grade.mark:
+            if value == grade.mark:
+                continue
+            if is_ours:
                 self._set_cell(row, target, grade.mark)
                 if not is_ungraded:
-                    notes[Note.CHANGED][first_row] = f"{grade.student} from {cell} to {text}"
-            elif value != grade.mark:
+                    notes[Note.CHANGED][first_row] = f"{grade.learner.name} from {cell} to {text}"
+            else:
                 mark = self._kept_mark(grade, row, cell, history)
                 note = Note.DEDUCTED if mark.before_deduction else Note.ZERO if value == 0 else Note.KEPT
-                notes[note][first_row] = f"{grade.student} has {cell} in the gradebook but earned {text}"
+                notes[note][first_row] = f"{grade.learner.name} has {cell} in the gradebook but earned {text}"
         return mark
 
     def compare_marks(
@@ -201,23 +210,23 @@ class _Gradebook:
     ) -> Iterator[str]:
         """Learn the marks of another assignment from the roster, and yield a note if some are out of date."""
         outdated = []
-        names = {grade.student for grade in grades.values()}
+        names = {grade.learner.name for grade in grades.values()}
         old_names = {mark.learner_id: name for name, mark in assignment.marks.items() if name not in names}
         for row, grade in grades.items():
             learner_id = self._roster.lasting_id(row)
-            if learner_id in old_names and grade.student not in assignment.marks:
-                assignment.marks[grade.student] = assignment.marks.pop(old_names.pop(learner_id))
-            mark = assignment.marks.get(grade.student, Mark(""))
+            if learner_id in old_names and grade.learner.name not in assignment.marks:
+                assignment.marks[grade.learner.name] = assignment.marks.pop(old_names.pop(learner_id))
+            mark = assignment.marks.get(grade.learner.name, Mark(""))
             if column is not None:
                 cell = self._roster.cell(row, column)
                 history = self._history(assignment, row, column)
                 own_values = {grade.mark, *map(float, history)}
                 mark = Mark(cell)
                 if not self._is_ungraded(row, column) and parse_points(cell) not in own_values:
-                    mark = assignment.marks[grade.student] = self._kept_mark(grade, row, cell, history)
+                    mark = assignment.marks[grade.learner.name] = self._kept_mark(grade, row, cell, history)
             value = parse_points(mark.before_deduction or mark.value)
             if grade.is_complete and value != grade.mark and (not mark.is_kept or grade.replaces(value)):
-                outdated.append(grade.student)
+                outdated.append(grade.learner.name)
         if outdated:
             yield (
                 f"The marks for {assignment.label} are missing or out of date for: {join_names(outdated)}. "

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from datetime import datetime
 from typing import IO, Any
 
@@ -25,9 +25,9 @@ MAX_DEPTH = 100
 @dataclass(slots=True)
 class GradescopeSubmission:
     folder: str
-    submitters: list[dict[str, str]] = field(default_factory=list)
+    submitters: list[dict[str, str]]
     """The `name`, `sid` and `email` of each member. A group has several."""
-    created_at: datetime | None = None
+    created_at: datetime | None
 
 
 def read_metadata(stream: IO[bytes]) -> dict[str, GradescopeSubmission]:

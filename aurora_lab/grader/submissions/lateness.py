@@ -16,25 +16,30 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import Hashable, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import Path
 
 from aurora_lab.grader.report import Attempt, Submission
-from aurora_lab.grader.submissions.attribution import (
-    ANONYMOUS,
-    find_canvas_file_id,
-    find_submission_time,
-    is_marked_late,
-)
+from aurora_lab.grader.submissions.attribution import ANONYMOUS, find_submission_time, read_canvas_upload
 from aurora_lab.grader.submissions.column_roles import is_keyword
 from aurora_lab.grader.submissions.discovery import SubmittedFile
 from aurora_lab.grader.submissions.grade_store import content_hash
 from aurora_lab.grader.submissions.roster import BRIGHTSPACE, CANVAS, Roster
 from aurora_lab.grader.submissions.timestamps import parse_timestamp
 
-RosterCell = tuple[Roster, int, int]
-"""A roster, with the row and the column of a mark."""
+
+@dataclass(frozen=True, slots=True)
+class RosterStatus:
+    """What the roster says about a learner's latest attempt, the only one that it describes. None is unknown."""
+
+    is_late: bool | None = None
+    submitted: datetime | None = None
+
+
+def read_roster_status(roster: Roster, row: int, column: int) -> RosterStatus:
+    time = roster.cell(row, roster.find_companion_column(column, "time"))
+    return RosterStatus(_read_roster_verdict(roster, row, column), parse_timestamp(time))
 
 
 def _read_roster_verdict(roster: Roster, row: int, column: int) -> bool | None:
@@ -51,15 +56,10 @@ def _read_roster_verdict(roster: Roster, row: int, column: int) -> bool | None:
     return None
 
 
-def _read_roster_time(roster: Roster, row: int, column: int) -> datetime | None:
-    """Return the time of a learner's latest attempt, which is the only one that a roster describes."""
-    return parse_timestamp(roster.cell(row, roster.find_companion_column(column, "time")))
-
-
 def set_time_and_lateness(
     submission: Submission,
     file: SubmittedFile,
-    cell: RosterCell | None,
+    status: RosterStatus,
     due: str,
     stored_attempts: Sequence[Attempt],
 ) -> Submission:
@@ -68,42 +68,36 @@ def set_time_and_lateness(
     Where nothing is known, an unchanged file stays as an earlier run marked it.
     """
     if submission.platform in (CANVAS, ANONYMOUS):
-        return replace(submission, late=is_marked_late(file), sequence=find_canvas_file_id(file))
+        is_late, file_id = read_canvas_upload(file)
+        return replace(submission, late=is_late, sequence=file_id)
     if time := find_submission_time(file):
         submission = replace(submission, submitted=time.isoformat(), sequence=int(time.timestamp()))
-    if cell is not None:
-        latest = _read_roster_time(*cell)
-        if superseded := _find_superseded_attempt(submission, latest, stored_attempts):
-            submission = replace(submission, submitted=superseded.submitted, late=superseded.late)
-            return update_lateness(submission, cell, due)
-        if latest and not time:
-            submission = replace(submission, submitted=latest.isoformat())
-        if (verdict := _read_roster_verdict(*cell)) is not None:
-            return replace(submission, late=verdict)
-    return update_lateness(submission, cell, due)
+    if superseded := _find_superseded_attempt(submission, status.submitted, stored_attempts):
+        submission = replace(submission, submitted=superseded.submitted, late=superseded.late)
+        return update_lateness(submission, status, due)
+    if status.submitted and not time:
+        submission = replace(submission, submitted=status.submitted.isoformat())
+    if status.is_late is not None:
+        return replace(submission, late=status.is_late)
+    return update_lateness(submission, status, due)
 
 
-def update_lateness(submission: Submission, cell: RosterCell | None, due: str) -> Submission:
+def update_lateness(submission: Submission, status: RosterStatus, due: str) -> Submission:
     """Decide again which attempts are late, since the deadline may have moved, or been extended on the platform."""
-    verdict = _read_roster_verdict(*cell) if cell else None
-    latest = _read_roster_time(*cell) if cell else None
+    latest = status.submitted
 
     def is_late(attempt: Attempt | Submission) -> bool:
         if not attempt.submitted:
             return attempt.late
         time = datetime.fromisoformat(attempt.submitted)
-        if verdict is None:
+        if status.is_late is None:
             return time > datetime.fromisoformat(due) if due else attempt.late
         if latest is None or time.replace(microsecond=0) > latest:  # the roster is older than the attempt
             return attempt.late
-        return verdict and (attempt.late or time >= latest)
+        return status.is_late and (attempt.late or time >= latest)
 
     earlier = [replace(attempt, late=is_late(attempt)) for attempt in submission.earlier]
     return replace(submission, late=is_late(submission), earlier=earlier)
-
-
-def depends_on_deadline(submission: Submission, cell: RosterCell | None) -> bool:
-    return bool(submission.submitted) and (cell is None or _read_roster_verdict(*cell) is None)
 
 
 def group_uploads(submissions: Sequence[Submission]) -> list[Submission]:

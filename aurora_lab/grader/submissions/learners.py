@@ -9,14 +9,17 @@ from pathlib import Path
 
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.submissions.column_roles import normalize_text
-from aurora_lab.grader.submissions.roster import MOODLE, Roster, Submitter, name_variants
+from aurora_lab.grader.submissions.roster import EMPTY_ROSTER, MOODLE, Roster, Submitter, name_variants
+
+LearnerKey = tuple[str, ...]
+"""Equal for all submissions of one learner, however their name is spelled."""
 
 
 @dataclass(frozen=True, slots=True)
 class Learner:
     name: str
     """The display name, which is unique in the class."""
-    key: tuple[str, ...]
+    key: LearnerKey
     row: int | None = None
     """The learner's row in the roster."""
 
@@ -25,58 +28,51 @@ class LearnerIndex:
     """Maps submissions to learners, and finds everyone who is in the roster or has submitted something."""
 
     def __init__(self, submissions: Iterable[Submission], roster: Roster | None = None) -> None:
-        self.roster = roster
+        self.roster = roster or EMPTY_ROSTER
         self.submissions = list(submissions)
         self._namesakes = _find_namesakes(self.submissions)
         self._ambiguous_names = {name for name, _ in self._namesakes}
-        keys = [self._learner_key(submission) for submission in self.submissions]
-        keys_by_name: defaultdict[str, set[tuple[str, ...]]] = defaultdict(set)
-        for submission, key in zip(self.submissions, keys, strict=True):
-            keys_by_name[_submitter_name(submission)].add(key)
+        keyed = [(submission, self._learner_key(submission)) for submission in self.submissions]
+        self._keys_by_name: defaultdict[str, set[LearnerKey]] = defaultdict(set)
+        for submission, key in keyed:
+            self._keys_by_name[_submitter_name(submission)].add(key)
         self._by_location = {
-            _submission_location(submission): self._build_learner(
-                submission, key, len(keys_by_name[_submitter_name(submission)]) > 1
-            )
-            for submission, key in zip(self.submissions, keys, strict=True)
+            _submission_location(submission): self._build_learner(submission, key)
+            for submission, key in keyed
         }
+        self.by_key = {learner.key: learner for learner in self._by_location.values()}
+        """All learners who have submitted something."""
 
     def learner_for(self, submission: Submission) -> Learner:
         return self._by_location[_submission_location(submission)]
-
-    def with_submissions(self) -> list[Learner]:
-        """Return all learners who have submitted something."""
-        return list({learner.key: learner for learner in self._by_location.values()}.values())
 
     def without_submission(self, lesson: str) -> list[Learner]:
         """Return the people in the roster who have no file for a lesson. A file of an unknown lesson may be it."""
         rows = {
             self.learner_for(item).row for item in self.submissions if item.expected_lesson in ("", lesson)
         }
-        people = self.roster.learner_rows() if self.roster else []
-        return [self.learner_in_row(row) for row in people if row not in rows]
+        return [self.learner_in_row(row) for row in self.roster.learner_rows() if row not in rows]
 
     def all_names(self) -> list[str]:
         """Return the names of all learners, including those without submissions."""
-        rows = self.roster.person_rows() if self.roster else []
         return [
-            *(self.learner_in_row(row).name for row in rows),
-            *(learner.name for learner in self.with_submissions() if learner.row is None),
+            *(self.learner_in_row(row).name for row in self.roster.person_rows()),
+            *(learner.name for learner in self.by_key.values() if learner.row is None),
         ]
 
     def find(self, text: str) -> list[Learner]:
         """Return the learners that match a name, id or email address as a teacher typed it."""
-        if self.roster is not None and (rows := self.roster.matching_rows(Submitter(text, text))):
+        if rows := self.roster.matching_rows(Submitter(text, text)):
             return [self.learner_in_row(row) for row in sorted(rows)]
         variants = name_variants(text) | {normalize_text(text)}
         return [
             learner
-            for learner in self.with_submissions()
+            for learner in self.by_key.values()
             if learner.row is None
             and variants & (name_variants(learner.name) | set(map(normalize_text, learner.key[1:])))
         ]
 
     def learner_in_row(self, row: int) -> Learner:
-        assert self.roster is not None
         name = self.roster.display_name(row)
         namesakes = sum(
             self.roster.display_name(other) == name for other in self.roster.matching_rows(Submitter(name))
@@ -85,34 +81,38 @@ class LearnerIndex:
             f"{name} ({self.roster.lasting_id(row)})" if namesakes > 1 else name, ("row", str(row)), row
         )
 
-    def _learner_key(self, submission: Submission) -> tuple[str, ...]:
+    def _learner_key(self, submission: Submission) -> LearnerKey:
         name = normalize_text(submission.student)
-        if self.roster is not None and (row := self._find_row(submission, self.roster)) is not None:
+        if (row := self._find_row(submission)) is not None:
             return "row", str(row)
         if not name:
             return "file", *_submission_location(submission)
         return ("person", name, submission.student_id) if name in self._ambiguous_names else ("person", name)
 
-    def _find_row(self, submission: Submission, roster: Roster) -> int | None:
-        row = roster.find_row(submitter_of(submission))
+    def _find_row(self, submission: Submission) -> int | None:
+        row = self.roster.find_row(submitter_of(submission))
         if (normalize_text(submission.student), submission.expected_lesson) not in self._namesakes:
             return row
         by_id = Submitter("", submission.student_id, platform=submission.platform)
-        return row if row == roster.find_row(by_id) else None
+        return row if row == self.roster.find_row(by_id) else None
 
-    def _build_learner(self, submission: Submission, key: tuple[str, ...], has_namesake: bool) -> Learner:
+    def _build_learner(self, submission: Submission, key: LearnerKey) -> Learner:
         if key[0] == "row":
             return self.learner_in_row(int(key[1]))
         name = _submitter_name(submission)
-        if self.roster is not None and submission.student_id not in ("", name):
+        has_namesake = len(self._keys_by_name[name]) > 1
+        if submission.student_id not in ("", name):
             has_namesake |= bool(self.roster.matching_rows(Submitter(name)))
         return Learner(f"{name} ({submission.student_id or submission.place})" if has_namesake else name, key)
 
 
 def submitter_of(submission: Submission) -> Submitter:
-    partners = tuple((name, student_id) for name, student_id in submission.partners)
     return Submitter(
-        submission.student, submission.student_id, submission.feedback, partners, submission.platform
+        submission.student,
+        submission.student_id,
+        submission.feedback,
+        submission.partners,
+        submission.platform,
     )
 
 

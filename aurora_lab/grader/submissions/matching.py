@@ -39,7 +39,7 @@ def describe_matches(
     )
     people = {learners.learner_for(item) for item in copies if item.student}
     if len(current) > (0 if roster else 1):
-        count = sum(not (roster and roster.is_test_student(learner.row)) for learner in people)
+        count = sum(not learners.roster.is_test_student(learner.row) for learner in people)
         owners = f" of {pluralize(count, 'learner')}" if count else ""
         owners += f" {'and' if count else 'of'} the Test Student" if count < len(people) else ""
         found = f"Found {pluralize(len(current), 'file')}{owners}."
@@ -53,7 +53,7 @@ def describe_matches(
         if people and (unnamed := [item.name for item in current if not item.student]):
             yield f"No learner's name is in the path of: {join_names(unnamed)}."
         return
-    _validate_roster(learners, roster, current)
+    _validate_roster(learners, current)
     for assignment in assignments:
         column = find_column(roster, assignment.column)
         without = learners.without_submission(assignment.lesson)
@@ -66,7 +66,7 @@ def describe_matches(
         yield f"Late: {join_names(learner.name for learner in late)}."
     if any(item.platform and not roster.has_ids_of(item.platform) for item in current):
         yield "The roster doesn't have the IDs of these files, so learners are matched by name."
-    yield from describe_unmatched_learners(learners, roster)
+    yield from describe_unmatched_learners(learners)
 
 
 def _describe_strays(current: Sequence[Submission], learners: LearnerIndex, teams: Teams) -> Iterator[str]:
@@ -79,29 +79,29 @@ def _describe_strays(current: Sequence[Submission], learners: LearnerIndex, team
         yield f"Notebooks of another lesson, which give no mark: {join_names(names)}."
 
 
-def _validate_roster(learners: LearnerIndex, roster: Roster, current: Sequence[Submission]) -> None:
+def _validate_roster(learners: LearnerIndex, current: Sequence[Submission]) -> None:
     if any(item.platform == ANONYMOUS for item in current):
         raise RosterError(ANONYMOUS_MESSAGE)
-    people = learners.with_submissions()
+    people = learners.by_key.values()
     if not people or any(learner.row is not None for learner in people):
         return
     advice = (
         "it is this class's roster, and that each file or folder has a learner's name, ID or email address"
     )
-    if roster.is_moodle_worksheet:
+    if learners.roster.is_moodle_worksheet:
         advice = "it is the grading worksheet of this assignment. Moodle gives each assignment other IDs"
     sentences = [
         f"None of the submitters is in the roster: {join_names(item.name for item in people)}.",
-        *_describe_near_matches(people, roster),
+        *_describe_near_matches(people, learners.roster),
         f"Nothing was graded. Check that {advice}.",
     ]
     raise RosterError(" ".join(sentences))
 
 
-def describe_unmatched_learners(learners: LearnerIndex, roster: Roster) -> Iterator[str]:
+def describe_unmatched_learners(learners: LearnerIndex) -> Iterator[str]:
     """Yield messages that say whose points aren't in the gradebook, and why."""
     unmatched = {
-        learner: bool(roster.matching_rows(submitter_of(item)))
+        learner: bool(learners.roster.matching_rows(submitter_of(item)))
         for item in learners.submissions
         if (learner := learners.learner_for(item)).row is None
     }
@@ -112,7 +112,7 @@ def describe_unmatched_learners(learners: LearnerIndex, roster: Roster) -> Itera
             "These learners have namesakes that the roster can't tell apart, so their points aren't in the "
             f"gradebook: {join_names(ambiguous)}. Use a roster with their IDs, or enter the marks by hand."
         )
-    yield from _describe_near_matches(unmatched, roster)
+    yield from _describe_near_matches(unmatched, learners.roster)
 
 
 def _describe_near_matches(unmatched: Collection[Learner], roster: Roster) -> Iterator[str]:

@@ -10,7 +10,7 @@ from aurora_lab.common.wording import pluralize
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.submissions.adjustments import ADJUSTMENTS_FILE
 from aurora_lab.grader.submissions.assignments import AssignmentError, AssignmentOptions, Assignments
-from aurora_lab.grader.submissions.attribution import find_platform_assignment, identity
+from aurora_lab.grader.submissions.attribution import find_platform_assignment
 from aurora_lab.grader.submissions.grade_store import GradeStore
 from aurora_lab.grader.submissions.gradebook_columns import with_joint_lessons
 from aurora_lab.grader.submissions.learners import submitter_of
@@ -39,7 +39,7 @@ def choose_lessons(
 
     Without a roster, no mark is entered anywhere, so every notebook may be graded as its own lesson.
     """
-    files = _list_notebooks(run, store, assignments, roster)
+    files = _list_notebooks(run, store, assignments)
     if roster is None:
         return set(options.lessons) or {file.lesson for file in files}
     stored = [item for item in store.all_submissions() if item.lesson in assignments]
@@ -69,17 +69,16 @@ def choose_lessons(
     return lessons
 
 
-def _list_notebooks(
-    run: PreparedRun, store: GradeStore, assignments: Assignments, roster: Roster | None
-) -> list[_Notebook]:
+def _list_notebooks(run: PreparedRun, store: GradeStore, assignments: Assignments) -> list[_Notebook]:
     files = []
     for item in run.files:
         if lesson := item.submission.assignment:
             previous = store.find_previous(item.file.name)
-            is_same = previous is not None and previous.content == item.submission.content
-            earlier_lesson = previous.expected_lesson if previous and is_same else ""
+            earlier_lesson = (
+                previous.expected_lesson if previous and previous.content == item.submission.content else ""
+            )
             is_known = earlier_lesson in assignments
-            learner = identity(item.submitter, roster) if item.submitter.name else item.file.name
+            learner = item.learner if item.submitter.name else item.file.name
             files.append(_Notebook(learner, earlier_lesson if is_known else lesson, is_known))
     return files
 

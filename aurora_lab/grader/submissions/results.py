@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 
 from aurora_lab.grader.counting import format_points, is_counted
-from aurora_lab.grader.lesson_info import max_points_by_exercise
 from aurora_lab.grader.report import Submission, escape_markdown, format_markdown, join_names, path_shortener
 from aurora_lab.grader.submissions.adjustments import ADJUSTMENTS_FILE, Adjustments, read_adjustments
 from aurora_lab.grader.submissions.assignments import Assignments
@@ -27,12 +26,12 @@ from aurora_lab.grader.submissions.scoring import FinalGrade, compute_final_grad
 from aurora_lab.grader.submissions.teams import Teams
 
 
-@dataclass(slots=True)
+@dataclass(frozen=True, slots=True)
 class TeacherMessages:
-    notes: list[str] = field(default_factory=list)
-    errors: list[str] = field(default_factory=list)
+    notes: Sequence[str]
+    errors: Sequence[str]
     """Problems that someone has to correct."""
-    is_adjusted: bool = False
+    is_adjusted: bool
     """Whether an adjustment has changed somebody's points in this run's lessons."""
 
 
@@ -55,16 +54,14 @@ def write_class_results(
     `adjustments_file` defaults to `adjustments.csv` in `folder`, if that exists. `left_out` has the reason for each
     file that came with a notebook and isn't one. `announcements` describe the assignments.
     """
-    messages = TeacherMessages()
     matchable = with_lasting_ids(submissions, lessons) if roster else submissions
     learners = LearnerIndex((copy for item in matchable for copy in teams.copies_for_members(item)), roster)
     adjustments_file = adjustments_file or folder / ADJUSTMENTS_FILE
     adjustments = (
-        read_adjustments(adjustments_file, learners, max_points_by_exercise, assignments)
+        read_adjustments(adjustments_file, learners, assignments)
         if adjustments_file.exists()
         else Adjustments()
     )
-    messages.errors += adjustments.errors
     grades = compute_final_grades(learners, assignments, adjustments)
     gradebook_notes = []
     if roster is not None:
@@ -73,7 +70,7 @@ def write_class_results(
         )
         assignments.save()
         current = [item for item in learners.submissions if item.expected_lesson in (*lessons, "")]
-        gradebook_notes += describe_unmatched_learners(LearnerIndex(current, roster), roster)
+        gradebook_notes += describe_unmatched_learners(LearnerIndex(current, roster))
     elif any(assignments.get(lesson).column for lesson in lessons):
         gradebook_notes.append(
             f"Without --roster, {GRADEBOOK_FILE} is still that of an earlier run, and the feedback shows no marks."
@@ -81,7 +78,7 @@ def write_class_results(
     write_grades_csv(folder / "grades.csv", grades)
     write_feedback_pages(folder / FEEDBACK_FOLDER, learners, grades, assignments, lessons)
     changes = [
-        (item.student, change.target, f"{round(change.points, 2):+g}", change.reason)
+        (item.learner.name, change.target, f"{round(change.points, 2):+g}", change.reason)
         for item in grades
         for change in item.changes
     ]
@@ -100,20 +97,24 @@ def write_class_results(
     markdown = format_markdown(matchable, changes, summary, name_owners)
     (folder / "grades.md").write_text(markdown, encoding="utf-8")
     grades = [grade for grade in grades if grade.attempt.lesson in lessons]
-    messages.notes += format_most_missed(find_missed_exercises(learners, grades))
-    messages.notes += _describe_lateness(grades, adjustments, roster, assignments)
-    messages.notes += _describe_adjustments(grades, adjustments, assignments)
-    messages.notes += gradebook_notes
-    messages.is_adjusted = any(change.points for grade in grades for change in grade.changes)
-    return messages
+    notes = [
+        *format_most_missed(find_missed_exercises(learners, grades)),
+        *_describe_lateness(grades, adjustments, learners.roster, assignments),
+        *_describe_adjustments(grades, adjustments, assignments),
+        *gradebook_notes,
+    ]
+    is_adjusted = any(change.points for grade in grades for change in grade.changes)
+    return TeacherMessages(notes, adjustments.errors, is_adjusted)
 
 
 def _describe_lateness(
-    grades: Sequence[FinalGrade], adjustments: Adjustments, roster: Roster | None, assignments: Assignments
+    grades: Sequence[FinalGrade], adjustments: Adjustments, roster: Roster, assignments: Assignments
 ) -> Iterator[str]:
     has_penalty = any(entry.is_for_late for entry in adjustments.entries)
-    is_canvas = roster is not None and roster.is_canvas_gradebook
-    late = {item.student for item in grades if (item.has_late_attempt if is_canvas else item.attempt.late)}
+    is_canvas = roster.is_canvas_gradebook
+    late = {
+        item.learner.name for item in grades if (item.has_late_attempt if is_canvas else item.attempt.late)
+    }
     if late and not has_penalty:
         advice = (
             "If Canvas's Late policy is on, Canvas deducts it from the imported marks, adjusted ones too."
@@ -130,7 +131,8 @@ def _describe_adjustments(
 ) -> Iterator[str]:
     """Yield a note on each effect of the adjustments that their author may not expect."""
     if above_maximum := [
-        f"{item.student} has {format_points(item.points)} of {item.attempt.of} points in lesson {item.attempt.lesson}"
+        f"{item.learner.name} has {format_points(item.points)} of {item.attempt.of} points "
+        f"in lesson {item.attempt.lesson}"
         for item in grades
         if item.points > item.attempt.of
     ]:

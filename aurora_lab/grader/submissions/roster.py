@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import re
 import unicodedata
-from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
-from typing import TypeVar
 
 from aurora_lab.course.formats.own_words import derive_learner_key
 from aurora_lab.grader.submissions.column_roles import (
+    EXPORT_KEYWORDS,
     KEYWORDS,
     ColumnRole,
     detect_column_roles,
@@ -32,7 +32,6 @@ KEY_FIRST_NAME_COLUMNS = frozenset({"firstname", "givenname"})
 KEY_LAST_NAME_COLUMNS = frozenset({"lastname", "surname", "familyname"})
 
 LOGIN_COLUMNS = ("username", "login", "displayid", "benutzername", "anmeldename")
-Key = TypeVar("Key")
 
 TRANSLITERATIONS = str.maketrans(
     {"ä": "ae", "ö": "oe", "ü": "ue", "ß": "ss", "ø": "oe", "å": "aa", "æ": "ae"}
@@ -95,7 +94,7 @@ class Submitter:
     """The id on the learning platform."""
     feedback_path: str = ""
     """The destination of the feedback page, such as `moodle/…`: the platform's name, then a path in its zip."""
-    partners: tuple[tuple[str, str], ...] = ()
+    partners: Sequence[Sequence[str]] = ()
     """The name and id of each other member, if the platform lists it as a group's submission."""
     platform: str = ""
     """The platform that `id` is from."""
@@ -108,7 +107,6 @@ class Roster:
         self,
         header: Sequence[str],
         rows: Sequence[Sequence[str]],
-        roles: Sequence[ColumnRole | None] | None = None,
         dialect: CsvDialect = DEFAULT_DIALECT,
         head: Sequence[Sequence[str]] = (),
     ) -> None:
@@ -120,25 +118,27 @@ class Roster:
         self.header = header
         self.rows = rows
         self.dialect = dialect
-        self.roles = detect_column_roles(header) if roles is None else list(roles)
-        self._by_id: dict[str, set[int]] = {}
-        self._by_exact_id: dict[tuple[int, str], set[int]] = {}
+        self.normalized_header = [normalize_text(name) for name in header]
+        self.roles = detect_column_roles(header)
+        if not any(self.roles):
+            self.roles = _infer_roles_from_cells([header, *rows])
+        self._by_id = defaultdict[str, set[int]](set)
+        self._by_exact_id = defaultdict[tuple[int, str], set[int]](set)
         """Keyed by the column and the id."""
-        self._by_name: dict[str, set[int]] = {}
+        self._by_name = defaultdict[str, set[int]](set)
         self._rows_by_first_row: dict[int, list[int]] = {}
-        self._companion_columns: dict[tuple[int, str], int | None] = {}
         self.maxima_rows = [number for number in range(len(rows)) if self._is_maxima_row(number)]
         """The rows that give each column's maximum, such as Canvas's "Points Possible"."""
         for number in range(len(rows)):
             if number in self.maxima_rows:
                 continue
-            names = name_variants(self.display_name(number))
-            same_name_rows = sorted({row for name in names for row in self._by_name.get(name, ())})
+            name = self.display_name(number)
+            same_name_rows = sorted(self._rows_with_name(name))
             first = next((row for row in same_name_rows if self._have_same_ids(row, number)), number)
             self._rows_by_first_row.setdefault(first, []).append(number)
-            _add_to_index(self._by_id, self._row_id_variants(number), first)
-            _add_to_index(self._by_name, names, first)
-            _add_to_index(self._by_exact_id, self._row_exact_ids(number), first)
+            for variant in name_variants(name):
+                self._by_name[variant].add(first)
+            self._index_ids(number, first)
         self._id_columns = self._find_platform_id_columns()
         """The columns with a platform's ids, for the platforms whose ids this roster has."""
 
@@ -186,31 +186,23 @@ class Roster:
 
     def find_column(self, kind: str) -> int | None:
         """Return the first column whose header is a keyword of `kind`."""
-        return next((number for number, name in enumerate(self.header) if is_keyword(name, kind)), None)
+        return min(self._find_columns(EXPORT_KEYWORDS[kind]), default=None)
 
     @cached_property
     def assignment_column(self) -> int | None:
         """The column for the points, if this is an export of one assignment rather than of a whole gradebook."""
         if self.is_moodle_worksheet or self.find_column("maximum") is not None:
-            grade_words = KEYWORDS["gradebook"]["grade"].split()
-            grades = (
-                number for number, name in enumerate(self.header) if normalize_text(name) in grade_words
-            )
-            return next(grades, self.find_column("points"))
+            grades = self._find_columns(KEYWORDS["gradebook"]["grade"].split())
+            return min(grades, default=self.find_column("points"))
         return None
 
     def find_companion_column(self, column: int, kind: str) -> int | None:
         """Return the column that has a detail about `column`, such as `Homework - Max Points` for `Homework`."""
-        if (column, kind) not in self._companion_columns:
-            prefix = f"{self.header[column]} - "
-            named = (
-                number
-                for number, name in enumerate(self.header)
-                if name.startswith(prefix) and is_keyword(name.removeprefix(prefix), kind)
-            )
-            default = self.find_column(kind) if column == self.assignment_column else None
-            self._companion_columns[column, kind] = next(named, default)
-        return self._companion_columns[column, kind]
+        prefix = f"{self.header[column]} - "
+        for number, name in enumerate(self.header):
+            if name.startswith(prefix) and is_keyword(name.removeprefix(prefix), kind):
+                return number
+        return self.find_column(kind) if column == self.assignment_column else None
 
     @property
     def is_moodle_worksheet(self) -> bool:
@@ -229,9 +221,10 @@ class Roster:
         """Return whether a row is the account behind Canvas's Student View."""
         if row is None or not self.is_canvas_gradebook:
             return False
-        ids = self._ids(row)
         has_name = "teststudent" in name_variants(self.display_name(row))
-        return has_name or (row == len(self.rows) - 1 and any(map(TEST_STUDENT_LOGIN_PATTERN.fullmatch, ids)))
+        return has_name or (
+            row == len(self.rows) - 1 and any(map(TEST_STUDENT_LOGIN_PATTERN.fullmatch, self._ids(row)))
+        )
 
     def is_excused(self, row: int | None, column: int | None) -> bool:
         return row is not None and is_keyword(self.cell(row, column), "excused")
@@ -249,9 +242,9 @@ class Roster:
             " ".join(self._cells_with_role(row, role)[:1])
             for role in (ColumnRole.FIRST, ColumnRole.LAST, ColumnRole.WHOLE)
         )
-        if not (full or first or last):
-            return next(iter(self._ids(row)), self.rows[row][0])
-        return f"{first} {last}".strip() if first and last else full or first or last
+        if first and last:
+            return f"{first} {last}"
+        return full or first or last or next(iter(self._ids(row)), self.rows[row][0])
 
     def stable_id(self, row: int) -> str:
         """Return an id that distinguishes the person in a row from all others, also in later exports."""
@@ -261,9 +254,8 @@ class Roster:
         """Like `stable_id`, but also valid for other assignments, for which Moodle has other participant numbers."""
         if not self.is_moodle_worksheet:
             return self.stable_id(row)
-        ids = self._ids(row)
         participant = self.cell(row, self._participant_column)
-        return next((cell for cell in ids if cell != participant), self.stable_id(row))
+        return next((cell for cell in self._ids(row) if cell != participant), self.stable_id(row))
 
     def variant_key(self, row: int, seed: str) -> str:
         """Return the key that selects the personalized course of the person in a row."""
@@ -275,26 +267,28 @@ class Roster:
         words = Counter(
             (column, cell[: match.start(1)])
             for column, role in enumerate(self.roles)
-            if role is ColumnRole.ID and normalize_text(self.header[column]) not in LOGIN_COLUMNS
+            if role is ColumnRole.ID and self.normalized_header[column] not in LOGIN_COLUMNS
             for row in range(len(self.rows))
             if (match := PARTICIPANT_PATTERN.fullmatch(cell := self.cell(row, column)))
         )
         return next((column for (column, _), count in words.items() if count > len(self.rows) / 2), None)
 
+    def _find_columns(self, names: Collection[str]) -> list[int]:
+        return [number for number, name in enumerate(self.normalized_header) if name in names]
+
     def _find_platform_id_columns(self) -> dict[str, list[int]]:
         """Recognize a platform's own export, which has its ids even if none of the submitters is in it."""
-        headers = [normalize_text(name) for name in self.header]
-
-        def find(*names: str) -> list[int]:
-            return [number for number, name in enumerate(headers) if name in names]
-
+        find = self._find_columns
+        logins = find(LOGIN_COLUMNS)
         participants = self._participant_column
         columns = {
-            CANVAS: find("id") if self.maxima_rows or find("sisuserid", "sisloginid") else [],
+            CANVAS: find(["id"]) if self.maxima_rows or find(["sisuserid", "sisloginid"]) else [],
             MOODLE: [] if participants is None or self.assignment_column is None else [participants],
-            GRADESCOPE: find("sid", "email") if find("sid") else [],
-            GITHUB: find(*KEYWORDS["export"]["github"].split()),
-            **{platform: find(*LOGIN_COLUMNS) for platform in (BLACKBOARD, ILIAS, SAKAI)},
+            GRADESCOPE: find(["sid", "email"]) if find(["sid"]) else [],
+            GITHUB: find(EXPORT_KEYWORDS["github"]),
+            BLACKBOARD: logins,
+            ILIAS: logins,
+            SAKAI: logins,
         }
         return {platform: numbers for platform, numbers in columns.items() if numbers}
 
@@ -307,14 +301,15 @@ class Roster:
     def _rows_with_exact_id(self, text: str, columns: Iterable[int]) -> set[int]:
         return {row for column in columns for row in self._by_exact_id.get((column, _exact_id(text)), ())}
 
-    def _row_exact_ids(self, row: int) -> set[tuple[int, str]]:
-        ids = set()
+    def _index_ids(self, row: int, first_row: int) -> None:
+        """Make the ids in `row` lead to the first row of the same person."""
         for column, role in enumerate(self.roles):
             if role is ColumnRole.ID and (cell := self.cell(row, column)):
+                for variant in _id_variants(cell):
+                    self._by_id[variant].add(first_row)
                 match = PARTICIPANT_PATTERN.fullmatch(cell) if column == self._participant_column else None
-                forms = (cell, match[1] if match else cell.partition("@")[0])
-                ids |= {(column, _exact_id(form)) for form in forms}
-        return ids
+                for form in (cell, match[1] if match else cell.partition("@")[0]):
+                    self._by_exact_id[column, _exact_id(form)].add(first_row)
 
     def _is_maxima_row(self, row: int) -> bool:
         # Canvas indents the label in every language.
@@ -324,8 +319,7 @@ class Roster:
             if is_keyword(cell, "maximum")
             or (cell.startswith("    ") and cell.strip() and "ID" in self.header)
         }
-        ids = set(self._ids(row))
-        return len(labels) == 1 and ids <= labels
+        return len(labels) == 1 and labels.issuperset(self._ids(row))
 
     def _ids(self, row: int) -> list[str]:
         return self._cells_with_role(row, ColumnRole.ID)
@@ -344,20 +338,13 @@ class Roster:
         ]
         return bool(comparisons) and all(comparisons)
 
-    def _row_id_variants(self, row: int) -> set[str]:
-        return {variant for cell in self._ids(row) for variant in _id_variants(cell)}
-
 
 def read_roster(path: Path) -> Roster:
     """Read a roster from a CSV file in any dialect. Raise RosterError."""
     try:
-        table = read_csv_table(
-            path, lambda lines: sum(role is not None for role in detect_column_roles(lines[0]))
-        )
+        table = read_csv_table(path, lambda lines: sum(map(bool, detect_column_roles(lines[0]))))
         if table is None:
-            table = read_csv_table(
-                path, lambda lines: sum(role is not None for role in _infer_roles_from_cells(lines))
-            )
+            table = read_csv_table(path, lambda lines: sum(map(bool, _infer_roles_from_cells(lines))))
     except TableError as error:
         raise RosterError(str(error)) from error
     if table is None:
@@ -368,25 +355,20 @@ def read_roster(path: Path) -> Roster:
         raise RosterError(
             f"{path} lists no learners. It needs a header line, followed by a line for each learner."
         )
-    rows = [cells for _, cells in table.rows]
-    roles = detect_column_roles(table.header)
-    if not any(roles):
-        roles = _infer_roles_from_cells([table.header, *rows])
-    return Roster(table.header, rows, roles, table.dialect, table.head)
+    return Roster(table.header, [cells for _, cells in table.rows], table.dialect, table.head)
 
 
 def _infer_roles_from_cells(lines: Sequence[Sequence[str]]) -> list[ColumnRole | None]:
     """Infer the roles of columns with unknown names from their cells, such as a column of email addresses."""
-    header = lines[0]
-    rows = lines[1:]
+    header, *rows = lines
     columns = [
         [row[number].strip() for row in rows if number < len(row) and row[number].strip()]
         for number in range(len(header))
     ]
-    roles: list[ColumnRole | None] = [None] * len(header)
-    for number, (name, cells) in enumerate(zip(header, columns, strict=True)):
-        if cells and "@" not in name and all("@" in cell for cell in cells):
-            roles[number] = ColumnRole.ID
+    roles = [
+        ColumnRole.ID if cells and "@" not in name and all("@" in cell for cell in cells) else None
+        for name, cells in zip(header, columns, strict=True)
+    ]
     if any(roles):
         names = [
             number
@@ -400,11 +382,6 @@ def _infer_roles_from_cells(lines: Sequence[Sequence[str]]) -> list[ColumnRole |
         ):
             roles[number] = role
     return roles
-
-
-def _add_to_index(index: dict[Key, set[int]], keys: Iterable[Key], row: int) -> None:
-    for key in keys:
-        index.setdefault(key, set()).add(row)
 
 
 def _id_variants(cell: str) -> set[str]:
@@ -439,3 +416,7 @@ def name_variants(name: str) -> set[str]:
         for order in rotations
         for variant in (order, order.translate(TRANSLITERATIONS))
     } - {""}
+
+
+EMPTY_ROSTER = Roster([], [])
+"""Stands in where the instructor has given no roster. Nobody is in it."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import tempfile
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from datetime import datetime
@@ -31,14 +31,14 @@ from aurora_lab.grader.submissions.folder_layout import CATEGORY_FOLDER_PATTERN
 from aurora_lab.grader.submissions.grade_store import GradeStore, content_hash, grading_digest
 from aurora_lab.grader.submissions.gradebook_columns import find_column
 from aurora_lab.grader.submissions.lateness import (
-    RosterCell,
-    depends_on_deadline,
+    RosterStatus,
     group_uploads,
+    read_roster_status,
     set_time_and_lateness,
     update_lateness,
 )
 from aurora_lab.grader.submissions.learners import submitter_of
-from aurora_lab.grader.submissions.roster import GITHUB, Roster, Submitter
+from aurora_lab.grader.submissions.roster import EMPTY_ROSTER, GITHUB, Roster, Submitter
 from aurora_lab.grader.submissions.similarity import extract_fingerprints
 from aurora_lab.grader.submissions.variants import ClassVariants
 
@@ -60,8 +60,10 @@ class GradingSummary:
 class PreparedFile:
     file: SubmittedFile
     submitter: Submitter
+    learner: Hashable
+    """The submitter's `identity`."""
     submission: Submission
-    is_cached: bool = False
+    """It has results only if its stored grades are reused."""
     copy: Path | None = None
     """The file to grade, or None if it has grades or can't be graded."""
     is_surplus: bool = False
@@ -116,54 +118,46 @@ def prepare_run(
         scratch = Path(name)
         collected = collect_submissions(paths, scratch, reports)
         run = PreparedRun(paths, ClassVariants(find_places(), roster, seed) if roster and seed else None)
+        roster = roster or EMPTY_ROSTER
         for stored in store.all_submissions():
             # Fail early if these checks are broken, since the gradebook needs them.
             max_points_by_exercise(stored.lesson)
         submitters = identify_submitters(collected.files, roster)
-        if roster is not None:
-            roster.detect_platform_ids([*submitters, *map(submitter_of, store.all_submissions())])
+        roster.detect_platform_ids([*submitters, *map(submitter_of, store.all_submissions())])
         for number, (file, submitter) in enumerate(zip(collected.files, submitters, strict=True)):
             previous = None if submitter.name else store.find_previous(file.name)
             # Grades of earlier releases may have a folder such as `late/` as their learner.
             if previous and CATEGORY_FOLDER_PATTERN.fullmatch(previous.student):
                 previous = None
             person = submitter_of(previous) if previous else submitter
-            is_cached, submission, copy = _prepare_submission(
-                file,
-                person,
-                store,
-                scratch / str(number),
-                variants=run.variants,
-                lesson=lesson,
-                fingerprints=run.fingerprints,
+            submission, copy = _prepare_submission(
+                run, file, person, store, scratch / str(number), lesson=lesson
             )
-            run.files.append(PreparedFile(file, person, submission, is_cached, copy))
-        have_notebook = {identity(item.submitter, roster) for item in run.files if item.submitter.name}
+            run.files.append(PreparedFile(file, person, identity(person, roster), submission, copy))
+        have_notebook = {item.learner for item in run.files if item.submitter.name}
         for file, owner in identify_other_files(collected, submitters, roster):
-            if identity(owner, roster) in have_notebook:
+            learner = identity(owner, roster)
+            if learner in have_notebook:
                 run.left_out[file.name] = file.skip_reason
             else:
                 trouble = f"{file.skip_reason[0].upper()}{file.skip_reason[1:]}."
                 run.files.append(
-                    PreparedFile(file, owner, replace(_new_submission(file, owner), trouble=trouble))
+                    PreparedFile(file, owner, learner, replace(_new_submission(file, owner), trouble=trouble))
                 )
         yield run
 
 
-def assign_files(
-    run: PreparedRun, lessons: set[str], store: GradeStore, assignments: Assignments, roster: Roster | None
-) -> None:
+def assign_files(run: PreparedRun, lessons: set[str], store: GradeStore, assignments: Assignments) -> None:
     """Take every file as handed in for one of `lessons`. A notebook of another lesson won't be graded."""
     run.lessons = lessons
-    handed_in = {(identity(item.submitter, roster), item.submission.assignment) for item in run.files}
+    handed_in = {(item.learner, item.submission.assignment) for item in run.files}
     have_assignment = {learner for learner, lesson in handed_in if lesson in lessons}
     for item in run.files:
         submission = item.submission
         previous = store.find_previous(item.file.name)
         earlier_lesson = previous.expected_lesson if previous else ""
         if not submission.assignment:  # it can't be read
-            learner = identity(item.submitter, roster)
-            lacking = {lesson for lesson in lessons if (learner, lesson) not in handed_in}
+            lacking = {lesson for lesson in lessons if (item.learner, lesson) not in handed_in}
             # A folder or a repository may hold the whole term.
             is_for_these = len(lessons) == 1 or (lessons and submission.platform not in ("", GITHUB))
             submission = replace(
@@ -173,7 +167,7 @@ def assign_files(
             lesson = earlier_lesson if earlier_lesson in lessons else max(lessons)
             submission = replace(submission, contains=submission.assignment, assignment=lesson).as_reported()
             item.copy = None
-            item.is_surplus = identity(item.submitter, roster) in have_assignment
+            item.is_surplus = item.learner in have_assignment
             # A platform's download is for one assignment, whatever an earlier release has graded in it.
             item.is_graded_elsewhere = (
                 previous is not None
@@ -196,15 +190,16 @@ def apply_assignments(
     by_lesson = {lesson: assignments.get(lesson) for lesson in lessons}
     columns = {lesson: find_column(roster, by_lesson[lesson].column) for lesson in lessons} if roster else {}
 
-    def find_cell(submission: Submission) -> RosterCell | None:
-        row = roster.find_row(submitter_of(submission)) if roster else None
+    def read_status(submission: Submission) -> RosterStatus:
         column = columns.get(submission.expected_lesson)
-        return None if roster is None or row is None or column is None else (roster, row, column)
+        if roster is None or column is None or (row := roster.find_row(submitter_of(submission))) is None:
+            return RosterStatus()
+        return read_roster_status(roster, row, column)
 
     def update(submission: Submission) -> Submission:
         assignment = by_lesson[submission.expected_lesson]
         if assignment.lesson in run.lessons:  # the roster may be an export of this assignment alone
-            submission = update_lateness(submission, find_cell(submission), assignment.due)
+            submission = update_lateness(submission, read_status(submission), assignment.due)
         return replace(submission, rule=assignment.rule)
 
     store.update_all(update)
@@ -215,13 +210,13 @@ def apply_assignments(
             row = roster.find_row(item.submitter)
             submission = replace(submission, roster_id="" if row is None else roster.lasting_id(row))
         item.submission = set_time_and_lateness(
-            submission, item.file, find_cell(submission), assignment.due, store.find_attempts(submission)
+            submission, item.file, read_status(submission), assignment.due, store.find_attempts(submission)
         )
     current = group_uploads([item.submission for item in run.files])
     for item, submission in zip(run.files, current, strict=True):
         item.submission = submission
     return {
-        item.name: depends_on_deadline(item, find_cell(item))
+        item.name: bool(item.submitted) and read_status(item).is_late is None
         for item in current or store.all_submissions()
         if item.expected_lesson in run.lessons and not item.trouble
     }
@@ -245,9 +240,9 @@ def grade_submissions(
     Raise SandboxError or DistributedGradingError.
     """
     submissions: dict[str, Submission] = {}
-    to_grade: dict[str, PreparedFile] = {}
+    to_grade: dict[Path, PreparedFile] = {}
 
-    def store_result(graded: Submission, is_cached: bool) -> None:
+    def store_result(graded: Submission, *, is_cached: bool) -> None:
         stored = store.add(graded)
         if graded.trouble and stored.results:
             graded = replace(graded, trouble=f"{graded.trouble} The previous grades are kept.")
@@ -255,14 +250,13 @@ def grade_submissions(
         on_result(graded, is_cached)
 
     def on_graded(graded: Submission) -> None:
-        item = to_grade[graded.name]
-        results = (
-            run.variants.flag_classmate_names(item.submitter, graded.results)
-            if run.variants
-            else graded.results
-        )
+        item = to_grade[Path(graded.name)]
+        results = graded.results
+        if run.variants:
+            results = run.variants.flag_classmate_names(item.submitter, results)
         store_result(
-            replace(item.submission, sandbox=graded.sandbox, results=results, trouble=graded.trouble), False
+            replace(item.submission, sandbox=graded.sandbox, results=results, trouble=graded.trouble),
+            is_cached=False,
         )
 
     store.forget_removed_files(run.paths, [item.file.name for item in run.files])
@@ -275,13 +269,13 @@ def grade_submissions(
         elif item.file.skip_reason:
             store.add(item.submission)
         elif item.copy is None:
-            store_result(item.submission, item.is_cached)
+            store_result(item.submission, is_cached=bool(item.submission.results))
         else:
             submissions[item.file.name] = item.submission
-            to_grade[str(item.copy)] = item
+            to_grade[item.copy] = item
 
     if to_grade and scheduler_address:
-        grade_on_dask(scheduler_address, [Path(path) for path in to_grade], options, on_graded, notify)
+        grade_on_dask(scheduler_address, list(to_grade), options, on_graded, notify)
     elif to_grade:
         sandbox = create_sandbox(options.sandbox)
         sandbox.close()
@@ -289,12 +283,12 @@ def grade_submissions(
         options = replace(options, sandbox=sandbox.level)
 
         def on_retry(paths: Sequence[Path]) -> None:
-            names = ", ".join(to_grade[str(path)].file.name for path in paths)
+            names = ", ".join(to_grade[path].file.name for path in paths)
             notify(
                 f"These notebooks timed out and will be retried one at a time with longer timeouts: {names}."
             )
 
-        grade_notebooks([Path(path) for path in to_grade], options, jobs, on_graded, on_retry)
+        grade_notebooks(list(to_grade), options, jobs, on_graded, on_retry)
     failed = [item.file.name for item in to_grade.values() if submissions[item.file.name].trouble]
     return GradingSummary(list(submissions.values()), failed)
 
@@ -311,39 +305,38 @@ def _new_submission(file: SubmittedFile, submitter: Submitter) -> Submission:
 
 
 def _prepare_submission(
+    run: PreparedRun,
     file: SubmittedFile,
     submitter: Submitter,
     store: GradeStore,
     copy_folder: Path,
     *,
-    variants: ClassVariants | None,
     lesson: str,
-    fingerprints: dict[str, set[bytes]],
-) -> tuple[bool, Submission, Path | None]:
-    """Return whether the file's grades are cached, its submission so far, and a copy if it needs grading.
+) -> tuple[Submission, Path | None]:
+    """Return the file's submission so far, and a copy if it needs grading.
 
-    Add the file's entry to `fingerprints`. Raise CheckLoadError.
+    Add the file's entry to the run's fingerprints. Raise CheckLoadError.
     """
     submission = _new_submission(file, submitter)
     try:
         stat = file.path.stat()
         content = file.path.read_bytes() if stat.st_size <= notebooks.MAX_NOTEBOOK_BYTES else b""
     except OSError as error:
-        return False, replace(submission, trouble=f"It cannot be read ({error.strerror})."), None
+        return replace(submission, trouble=f"It cannot be read ({error.strerror})."), None
     handed_in = datetime.fromtimestamp(stat.st_mtime).astimezone().isoformat(timespec="seconds")
     submission = replace(submission, handed_in=handed_in, content=content_hash(content))
-    fingerprints[submission.content] = extract_fingerprints(content)
+    run.fingerprints[submission.content] = extract_fingerprints(content)
     read_error = lesson_number = key = ""
     cached = store.find_unchanged(file.name, content, submitter)
     if (
         cached is None
         or lesson not in ("", cached.lesson)
-        or (variants and variants.is_personalized(cached.lesson))
+        or (run.variants and run.variants.is_personalized(cached.lesson))
     ):
         try:
             notebook = _read_notebook(file.path)
             lesson_number = detect_lesson(notebook) or lesson or detect_lesson(notebook, file.name)
-            key = _variant_key(notebook, lesson_number, submitter, variants)
+            key = _variant_key(notebook, lesson_number, submitter, run.variants)
             cached = store.find_unchanged(file.name, content + key.encode(), submitter)
         except NotebookError as error:
             read_error = _describe_read_error(file, content, error)
@@ -352,12 +345,12 @@ def _prepare_submission(
             lesson_number = ""
     if cached is not None and lesson_number in ("", cached.lesson):
         fields = ("student", "student_id", "feedback", "partners", "platform", "content")
-        cached = replace(cached, **{name: getattr(submission, name) for name in fields})
-        return True, replace(cached, assignment=cached.lesson), None
+        current = {name: getattr(submission, name) for name in fields}
+        return replace(cached, assignment=cached.lesson, **current), None
     if read_error:
         # An empty notebook is for no lesson, whatever its name says.
         lesson_number = lesson_number if lesson_number and notebook.cells else ""
-        return False, replace(submission, trouble=read_error, assignment=lesson_number), None
+        return replace(submission, trouble=read_error, assignment=lesson_number), None
     max_points_by_exercise(lesson_number)  # report broken checks now, not after other files have been graded
     # The copy's file name tells the grader which lesson and which personalized variant it is.
     copy_folder.mkdir()
@@ -366,7 +359,7 @@ def _prepare_submission(
     previous = store.find_previous(file.name)
     was_late = previous is not None and previous.content == submission.content and previous.late
     digest = grading_digest(content + key.encode(), lesson_number)
-    return False, replace(submission, digest=digest, assignment=lesson_number, late=was_late), copy
+    return replace(submission, digest=digest, assignment=lesson_number, late=was_late), copy
 
 
 def _describe_read_error(file: SubmittedFile, content: bytes, error: NotebookError) -> str:

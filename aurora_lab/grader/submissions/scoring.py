@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 from enum import IntEnum
@@ -14,7 +14,7 @@ from aurora_lab.grader.report import Attempt
 from aurora_lab.grader.submissions.adjustments import Adjustment, Adjustments
 from aurora_lab.grader.submissions.assignments import LAST_ATTEMPT, Assignment, Assignments
 from aurora_lab.grader.submissions.grade_store import is_same_file
-from aurora_lab.grader.submissions.learners import Learner, LearnerIndex
+from aurora_lab.grader.submissions.learners import Learner, LearnerIndex, LearnerKey
 
 
 class Override(IntEnum):
@@ -44,14 +44,11 @@ class PointsChange:
 class FinalGrade:
     """A learner's grade for a lesson: the attempt that counts, with the teacher's adjustments."""
 
-    student: str
+    learner: Learner
     attempt: Attempt
     """Its `of` is the maximum of the exercises that count."""
     attempt_count: int
-    row: int | None = None
-    """The learner's row in the roster."""
     changes: Sequence[PointsChange] = ()
-    learner_key: tuple[str, ...] = ()
     attempt_points: Sequence[float] = ()
     counted: Sequence[str] = ()
     override: Override = Override.NONE
@@ -81,8 +78,8 @@ class AssignmentGrade:
     parts: Sequence[FinalGrade]
 
     @property
-    def student(self) -> str:
-        return self.parts[0].student
+    def learner(self) -> Learner:
+        return self.parts[0].learner
 
     @property
     def points(self) -> float:
@@ -116,20 +113,19 @@ class AssignmentGrade:
 
 
 def sum_grades(grades: Sequence[FinalGrade], assignment: Assignment) -> list[AssignmentGrade]:
-    by_learner: defaultdict[tuple[str, tuple[str, ...]], list[FinalGrade]] = defaultdict(list)
+    by_learner: defaultdict[Learner, list[FinalGrade]] = defaultdict(list)
     for grade in grades:
         if grade.attempt.lesson in assignment.lessons:
-            by_learner[grade.student, grade.learner_key].append(grade)
+            by_learner[grade.learner].append(grade)
     return [AssignmentGrade(assignment, parts) for parts in by_learner.values()]
 
 
 def compute_final_grades(
-    learners: LearnerIndex, assignments: Assignments, adjustments: Adjustments | None = None
+    learners: LearnerIndex, assignments: Assignments, adjustments: Adjustments
 ) -> list[FinalGrade]:
     """Return a grade for each learner and lesson. The exercises' current points also apply to earlier attempts."""
-    adjustments = adjustments or Adjustments()
-    learners_by_key = {learner.key: learner for learner in learners.with_submissions()}
-    attempts_by_key: defaultdict[tuple[tuple[str, ...], str], list[Attempt]] = defaultdict(list)
+    learners_by_key = dict(learners.by_key)
+    attempts_by_key: defaultdict[tuple[LearnerKey, str], list[Attempt]] = defaultdict(list)
     for submission in learners.submissions:
         for attempt in submission.attempts:
             attempts_by_key[learners.learner_for(submission).key, attempt.lesson].append(attempt)
@@ -154,14 +150,12 @@ def compute_final_grades(
     for (key, lesson), attempts in attempts_by_key.items():
         assignment = assignments.get(lesson)
         rescored = [
-            _apply_current_points(
-                attempt, max_points_by_exercise(lesson), assignment.counted_in(attempt.core)
-            )
+            _apply_current_points(attempt, assignment)
             for attempt in _distinct_attempts(attempts) or [Attempt(lesson, "", maxima.get(lesson, 0), {})]
         ]
         applicable = adjustments.applying_to(learners_by_key[key], lesson)
         grades.append(_select_grade(learners_by_key[key], rescored, applicable, assignment))
-    return sorted(grades, key=lambda grade: (grade.student, grade.attempt.lesson))
+    return sorted(grades, key=lambda grade: (grade.learner.name, grade.attempt.lesson))
 
 
 def _distinct_attempts(attempts: Sequence[Attempt]) -> list[Attempt]:
@@ -204,12 +198,10 @@ def _select_grade(
         override = max((_find_override(item, counted) for item in adjustments), default=Override.NONE)
         grades.append(
             FinalGrade(
-                learner.name,
+                learner,
                 attempt,
                 attempt_count,
-                learner.row,
                 _compute_changes(attempt, adjustments, counted),
-                learner.key,
                 attempt_points,
                 counted,
                 override,
@@ -227,13 +219,15 @@ def _find_override(adjustment: Adjustment, counted: Sequence[str]) -> Override:
     return Override.UNLESS_HIGHER if adjustment.exercise or adjustment.is_extension else Override.ANY
 
 
-def _apply_current_points(attempt: Attempt, max_points: Mapping[str, int], counted: Sequence[str]) -> Attempt:
+def _apply_current_points(attempt: Attempt, assignment: Assignment) -> Attempt:
     """Drop the exercises that no longer exist from an attempt, and cap the others at their current points.
 
     An exercise that the notebook's edition lacks doesn't raise its maximum.
     """
+    max_points = max_points_by_exercise(attempt.lesson)
     if not max_points:
         return attempt
+    counted = assignment.counted_in(attempt.core)
     exercises = {
         name: min(points, max_points[name])
         for name, points in attempt.exercises.items()

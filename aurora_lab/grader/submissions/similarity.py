@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from itertools import combinations
 from pathlib import Path
@@ -131,21 +131,13 @@ def _shared_exercises(first: Trigrams, second: Trigrams) -> set[str]:
     return {exercise for exercise, _ in shared} if is_mostly_shared else set()
 
 
-def _connected_groups(pairs: Iterable[Pair]) -> Iterator[list[str]]:
-    """Yield the connected components of the graph of `pairs`, sorted by name."""
-    neighbors = defaultdict(set)
-    for first_owner, second_owner in pairs:
-        neighbors[first_owner].add(second_owner)
-        neighbors[second_owner].add(first_owner)
-    for first in sorted(neighbors):
-        group = set()
-        stack = [first]
-        while stack:
-            if (owner := stack.pop()) in neighbors:
-                group.add(owner)
-                stack += neighbors.pop(owner)
-        if group:
-            yield sorted(group)
+def _connected_groups(pairs: Iterable[Pair]) -> list[list[str]]:
+    """Return the connected components of the graph of `pairs`, sorted by name."""
+    groups: list[set[str]] = []
+    for pair in pairs:
+        merged = set(pair).union(*(group for group in groups if not group.isdisjoint(pair)))
+        groups = [group for group in groups if group.isdisjoint(pair)] + [merged]
+    return sorted(map(sorted, groups))
 
 
 def _join_names(names: Sequence[str]) -> str:

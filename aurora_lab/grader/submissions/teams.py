@@ -24,7 +24,7 @@ TeamMembers = Mapping[str, Sequence[Sequence[str]]]
 def read_teams(path: Path, roster: Roster) -> TeamMembers:
     """Read the teams from a CSV file with a row for each learner. Raise RosterError."""
     team_list = read_roster(path)
-    header = [normalize_text(name) for name in team_list.header]
+    header = team_list.normalized_header
     column = next((header.index(word) for word in KEYWORDS["teams"]["team"].split() if word in header), None)
     if column is None:
         raise RosterError(
@@ -59,8 +59,7 @@ class Teams:
         self._folder = folder
         self._roster = roster
         self._members: dict[str, TeamMembers] = {}
-        self._by_row: dict[tuple[str, int | None], str] = {}
-        self._by_name: dict[tuple[str, str], str] = {}
+        self._build_indexes()
         if folder is None or not (folder / TEAMS_FILE).exists():
             return
         try:
@@ -85,7 +84,7 @@ class Teams:
 
     def find_team(self, submission: Submission) -> str:
         """Return a submission's team, or "" if none. It may be submitted under a member's name or the team's."""
-        if (row := self._find_row(submitter_of(submission))) is not None:
+        if (row := self._find_row(submission)) is not None:
             return self._by_row.get((submission.expected_lesson, row), "")
         return self._by_name.get((submission.expected_lesson, normalize_text(submission.student)), "")
 
@@ -93,7 +92,7 @@ class Teams:
         """Return a copy of the submission for each member of its team, or of the group that the platform lists."""
         members: Sequence[Sequence[str]]
         if team := self.find_team(submission):
-            submitter_row = self._find_row(submitter_of(submission))
+            submitter_row = self._find_row(submission)
             members = sorted(
                 self._members[submission.expected_lesson][team],
                 key=lambda member: self._find_member(member) != submitter_row,
@@ -122,14 +121,11 @@ class Teams:
 
         Large sizes show the teacher that the team column really lists class sections.
         """
-        sizes = {lesson: [*map(len, self._members.get(lesson, {}).values())] for lesson in sorted(lessons)}
         return [
-            (
-                f"In lesson {lesson}, a submission counts for the whole team. Teams: {len(team_sizes)}, largest team "
-                f"size: {max(team_sizes)}."
-            )
-            for lesson, team_sizes in sizes.items()
-            if team_sizes
+            f"In lesson {lesson}, a submission counts for the whole team. Teams: {len(teams)}, largest team "
+            f"size: {max(map(len, teams.values()))}."
+            for lesson in sorted(lessons)
+            if (teams := self._members.get(lesson))
         ]
 
     def _build_indexes(self) -> None:
@@ -142,7 +138,7 @@ class Teams:
         }
 
     def _find_member(self, member: Sequence[str]) -> int | None:
-        return self._find_row(Submitter(member[0], member[1]))
+        return self._member_roster.find_row(Submitter(member[0], member[1]))
 
-    def _find_row(self, submitter: Submitter) -> int | None:
-        return self._member_roster.find_row(submitter) if self._members else None
+    def _find_row(self, submission: Submission) -> int | None:
+        return self._member_roster.find_row(submitter_of(submission))

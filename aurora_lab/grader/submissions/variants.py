@@ -82,7 +82,7 @@ class ClassVariants:
             return ""
         keys = self._owners_by_metadata(notebook) or self._owners_by_text(lesson, notebook)
         row = self._roster.find_row(submitter)
-        if row is None or row not in self._base_keys:
+        if row not in self._base_keys:
             if not keys or ORIGINAL_ROW in keys:
                 raise NotebookError(NOT_IN_ROSTER_MESSAGE)
             return next(iter(keys.values()))
@@ -98,7 +98,7 @@ class ClassVariants:
         """Raise NotebookError unless the shift is the one assigned to this learner."""
         row = self._roster.find_row(submitter)
         keys = self._owners_by_metadata(notebook)
-        if row is None or row not in keys or derive_shift_seed(keys[row]) != seed:
+        if row not in keys or derive_shift_seed(keys[row]) != seed:
             raise NotebookError(OTHER_SHIFT_MESSAGE)
 
     def flag_classmate_names(self, submitter: Submitter, results: Sequence[Result]) -> list[Result]:
@@ -114,7 +114,7 @@ class ClassVariants:
         ]
 
     def _classmate_name_note(self, row: int | None, result: Result) -> str:
-        if row is None or row not in self._base_keys or not self.is_personalized(result.lesson):
+        if row not in self._base_keys or not self.is_personalized(result.lesson):
             return ""
         words = {word.removesuffix("s") for word in re.findall(r"[a-z]+", result.answer.lower())}
         names = {

@@ -8,7 +8,9 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.grader.report import Submission
+from aurora_lab.grader.submissions import adjustments as adjustments_module
 from aurora_lab.grader.submissions.adjustments import Adjustment, Adjustments, read_adjustments
+from aurora_lab.grader.submissions.assignments import Assignments
 from aurora_lab.grader.submissions.csv_tables import TableError
 from aurora_lab.grader.submissions.learners import LearnerIndex
 from aurora_lab.grader.submissions.roster import Roster
@@ -177,7 +179,7 @@ def test_file_without_header_is_rejected(graded_class: GradedClass) -> None:
 def test_ambiguous_learner_name_gives_error_that_asks_for_id(tmp_path: Path) -> None:
     (tmp_path / "a.csv").write_text(f"{HEADER}Ann Smith,00,1,x\n2,00,1,x\n")
     roster = Roster(["Name", "ID"], [["Ann Smith", "1"], ["Ann Smith", "2"]])
-    adjustments = read_adjustments(tmp_path / "a.csv", LearnerIndex([], roster), lambda _lesson: {"00.1": 1})
+    adjustments = read_adjustments(tmp_path / "a.csv", LearnerIndex([], roster), Assignments())
     assert [line.learner.row for line in adjustments.entries if line.learner] == [1]
     assert "Ann Smith may be Ann Smith (1) or Ann Smith (2). Use an id" in adjustments.errors[0]
 
@@ -186,7 +188,9 @@ def parse(tmp_path: Path, text: str) -> Adjustments:
     (tmp_path / "adjustments.csv").write_text(text, encoding="utf-8")
     learners = LearnerIndex([Submission("a", student="Ann Smith"), Submission("b", student="Anne Smyth")])
     exercises = {"05": dict.fromkeys(["05.1", "05.3", "05.10", "05.12"], 2)}
-    return read_adjustments(tmp_path / "adjustments.csv", learners, lambda lesson: exercises.get(lesson, {}))
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(adjustments_module, "max_points_by_exercise", lambda lesson: exercises.get(lesson, {}))
+        return read_adjustments(tmp_path / "adjustments.csv", learners, Assignments())
 
 
 @pytest.mark.parametrize(

@@ -13,6 +13,7 @@ from aurora_lab.course.places import find_places, read_catalog
 from aurora_lab.course.records.progress import count_required
 from aurora_lab.grader import counting
 from aurora_lab.grader.report import Submission
+from aurora_lab.grader.submissions.adjustments import Adjustments
 from aurora_lab.grader.submissions.assignments import Assignments
 from aurora_lab.grader.submissions.learners import LearnerIndex
 from aurora_lab.grader.submissions.scoring import compute_final_grades
@@ -83,7 +84,7 @@ def test_best_attempt_is_the_best_in_what_counts() -> None:
         return Submission(name, student="ann", content=name, results=results)
 
     learners = LearnerIndex([attempt("extras", 2, 3, 6, 7, 8), attempt("core", 1, 4, 5)])
-    (grade,) = compute_final_grades(learners, Assignments())
+    (grade,) = compute_final_grades(learners, Assignments(), Adjustments())
     assert (grade.attempt.content, grade.points, grade.attempt.of) == ("core", 3, 3)
 
 
@@ -91,7 +92,7 @@ def test_exercise_that_an_edition_lacks_is_not_in_its_maximum() -> None:
     assignments = Assignments()
     assignments.add("16").set_count("all")
     learners = LearnerIndex([Submission("old", student="ann", results=make_results("16", 6)[:6])])
-    (grade,) = compute_final_grades(learners, assignments)
+    (grade,) = compute_final_grades(learners, assignments, Adjustments())
     assert (grade.points, grade.attempt.of) == (6, 6)
 
 

@@ -10,7 +10,7 @@ from zipfile import ZipFile
 
 import pytest
 
-from aurora_lab.grader.submissions.attribution import identify_submitters, is_marked_late
+from aurora_lab.grader.submissions.attribution import identify_submitters, read_canvas_upload
 from aurora_lab.grader.submissions.discovery import SubmittedFile, collect_submissions
 from aurora_lab.grader.submissions.roster import Roster
 
@@ -231,4 +231,7 @@ def test_moodle_group_prefix_is_stripped_from_learner_name(tmp_path: Path) -> No
 
 def test_canvas_late_marker_in_file_name_is_detected(tmp_path: Path) -> None:
     names = ["leebo_4712_816_05.ipynb", "smithann_LATE_4711_815_05.ipynb"]
-    assert [is_marked_late(file) for file in collect_files(tmp_path, names)] == [False, True]
+    assert [read_canvas_upload(file) for file in collect_files(tmp_path, names)] == [
+        (False, 816),
+        (True, 815),
+    ]

@@ -12,6 +12,7 @@ from aurora_lab.course.formats.editions import select_edition
 from aurora_lab.course.places import CoursePaths, find_places
 from aurora_lab.grader.lesson_info import EARLIER_CORES
 from aurora_lab.grader.report import Submission, submission_from_dict
+from aurora_lab.grader.submissions.adjustments import Adjustments
 from aurora_lab.grader.submissions.assignments import Assignments
 from aurora_lab.grader.submissions.learners import LearnerIndex
 from aurora_lab.grader.submissions.scoring import compute_final_grades
@@ -54,7 +55,7 @@ def test_earlier_core_is_that_of_the_archived_notebook(lesson):
 def test_core_means_the_notebooks_own_core(core, count, expected):
     assignments = Assignments()
     assignments.add("02").set_count(count)
-    (grade,) = compute_final_grades(LearnerIndex([solved_up_to_02_3(core)]), assignments)
+    (grade,) = compute_final_grades(LearnerIndex([solved_up_to_02_3(core)]), assignments, Adjustments())
     assert (grade.points, grade.attempt.of) == expected
 
 

@@ -11,6 +11,7 @@ from zipfile import ZipFile
 import pytest
 
 from aurora_lab.grader.report import Submission
+from aurora_lab.grader.submissions.adjustments import Adjustments
 from aurora_lab.grader.submissions.assignments import Assignments
 from aurora_lab.grader.submissions.feedback import write_feedback_pages
 from aurora_lab.grader.submissions.learners import LearnerIndex
@@ -57,7 +58,9 @@ def test_page_shows_answer_and_output_as_escaped_text(tmp_path: Path) -> None:
     results = [replace(each, answer=HOSTILE, printed=f"{HOSTILE}!") for each in make_results("00", 1)[:2]]
     submission = Submission("00.ipynb", student="Ann", results=results, newer=HOSTILE)
     learners = LearnerIndex([submission])
-    write_feedback_pages(tmp_path, learners, compute_final_grades(learners, Assignments()), Assignments(), ())
+    write_feedback_pages(
+        tmp_path, learners, compute_final_grades(learners, Assignments(), Adjustments()), Assignments(), ()
+    )
     page = (tmp_path / "Ann.html").read_text(encoding="utf-8")
     parsed = ParsedPage(page)
     assert not parsed.tags & {"script", "img"}
@@ -71,7 +74,9 @@ def test_cell_error_in_passed_exercise_is_shown_as_remark(tmp_path: Path) -> Non
     first, *others = make_results("00", 2)
     results = [replace(first, cells=("the answer cell: NameError: name 'shopp' is not defined",)), *others]
     learners = LearnerIndex([Submission("00.ipynb", student="Ann", results=results)])
-    write_feedback_pages(tmp_path, learners, compute_final_grades(learners, Assignments()), Assignments(), ())
+    write_feedback_pages(
+        tmp_path, learners, compute_final_grades(learners, Assignments(), Adjustments()), Assignments(), ()
+    )
     texts = " ".join(ParsedPage((tmp_path / "Ann.html").read_text(encoding="utf-8")).texts)
     assert (
         "No points were lost for an error in the answer cell: NameError: name 'shopp' is not defined" in texts
@@ -82,7 +87,9 @@ def test_card_of_failed_exercise_leads_with_the_cells_error(tmp_path: Path) -> N
     first, *others = make_results("00", 0)
     results = [replace(first, seen="No cluster.", cells=("the answer cell: KeyError: 1",)), *others]
     learners = LearnerIndex([Submission("00.ipynb", student="Ann", results=results)])
-    write_feedback_pages(tmp_path, learners, compute_final_grades(learners, Assignments()), Assignments(), ())
+    write_feedback_pages(
+        tmp_path, learners, compute_final_grades(learners, Assignments(), Adjustments()), Assignments(), ()
+    )
     page = (tmp_path / "Ann.html").read_text(encoding="utf-8")
     assert page.index("In the answer cell: KeyError: 1") < page.index("No cluster.")
 

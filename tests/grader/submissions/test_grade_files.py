@@ -10,6 +10,7 @@ import pytest
 
 from aurora_lab.grader.grade import Result
 from aurora_lab.grader.report import Submission
+from aurora_lab.grader.submissions.adjustments import Adjustments
 from aurora_lab.grader.submissions.assignments import LAST_ATTEMPT, AssignmentOptions, Assignments
 from aurora_lab.grader.submissions.autograder import write_autograder_results
 from aurora_lab.grader.submissions.feedback import write_feedback_pages
@@ -65,16 +66,18 @@ def test_canvas_gradebook_gets_best_or_last_attempt_and_keeps_other_cells(tmp_pa
     ]
     assignments = Assignments()
     assign_columns(roster, assignments, ["05"], AssignmentOptions())
-    grades = compute_final_grades(LearnerIndex(submissions, roster), assignments)
+    grades = compute_final_grades(LearnerIndex(submissions, roster), assignments, Adjustments())
     write_gradebook(tmp_path / "back.csv", roster, grades, assignments, ["05"])
     lines = list(csv.reader((tmp_path / "back.csv").read_text(encoding="utf-8-sig").splitlines()))
     assert lines[0] == CANVAS.splitlines()[0].split(",")
     assert [line[5] for line in lines[1:]] == ["10", "6.67", "3", ""]
     assert lines[4][0] == "=2+5, Bo"
-    assert [item.student for item in grades if item.row is None] == ["nobody"]
+    assert [item.learner.name for item in grades if item.learner.row is None] == ["nobody"]
     assignments.get("05").attempt = LAST_ATTEMPT
-    last = compute_final_grades(LearnerIndex(submissions, roster), assignments)
-    assert {item.student: (item.attempt.points, item.attempt_count) for item in last}["Müller, Jörg"] == (
+    last = compute_final_grades(LearnerIndex(submissions, roster), assignments, Adjustments())
+    assert {item.learner.name: (item.attempt.points, item.attempt_count) for item in last}[
+        "Müller, Jörg"
+    ] == (
         1,
         2,
     )
@@ -92,7 +95,9 @@ def test_moodle_roster_gets_new_lesson_column_in_original_encoding(tmp_path: Pat
     ]
     assignments = Assignments()
     assign_columns(roster, assignments, ["05"], AssignmentOptions())
-    grades = compute_final_grades(LearnerIndex([make_submission("1", "ann", 2)], roster), assignments)
+    grades = compute_final_grades(
+        LearnerIndex([make_submission("1", "ann", 2)], roster), assignments, Adjustments()
+    )
     write_gradebook(tmp_path / "back.csv", roster, grades, assignments, ["05"])
     lines = (tmp_path / "back.csv").read_text(encoding=encoding).splitlines()
     assert [line.rpartition(";")[2] for line in lines] == ["05 Hands-on with psql", "4,67", ""]
@@ -120,18 +125,19 @@ def test_grade_store_reuses_unchanged_grades_and_keeps_earlier_attempts(tmp_path
         )
     first.save()
     second = GradeStore(tmp_path)
-    cached = second.find_unchanged("ann", b"ann")
+    cached = second.find_unchanged("ann", b"ann", Submitter(""))
     assert cached is not None
     assert cached.points == 1
-    assert second.find_unchanged("ann", b"changed") is None
-    assert GradeStore(tmp_path, regrade=True).find_unchanged("ann", b"ann") is None
+    assert second.find_unchanged("ann", b"changed", Submitter("")) is None
+    assert GradeStore(tmp_path, regrade=True).find_unchanged("ann", b"ann", Submitter("")) is None
     second.add(make_submission("ann", "ann", 3))
     second.save()
     stored = {item.name: item for item in GradeStore(tmp_path).all_submissions()}
     assert {name: item.points for name, item in stored.items()} == {"ann": 3, "bo": 1}
     assert [attempt.points for attempt in stored["ann"].earlier] == [1]
     assert [
-        item.attempt_count for item in compute_final_grades(LearnerIndex([stored["ann"]]), Assignments())
+        item.attempt_count
+        for item in compute_final_grades(LearnerIndex([stored["ann"]]), Assignments(), Adjustments())
     ] == [2]
     (tmp_path / "grades.json").write_text("{")
     with pytest.raises(GradeStoreError, match="remove that file"):
@@ -150,11 +156,16 @@ def test_hostile_learner_name_is_escaped_in_feedback_page_and_csv(tmp_path: Path
     hostile = '=HYPERLINK("x")<script>'
     submission = make_submission("05.ipynb", hostile, 1)
     learners = LearnerIndex([submission, make_submission("b", "Ann", 2)])
-    write_feedback_pages(tmp_path, learners, compute_final_grades(learners, Assignments()), Assignments(), ())
+    write_feedback_pages(
+        tmp_path, learners, compute_final_grades(learners, Assignments(), Adjustments()), Assignments(), ()
+    )
     (page,) = (path.read_text(encoding="utf-8") for path in tmp_path.glob("*.html") if path.stem != "Ann")
     assert "<script" not in page
     assert "1 of 3 points" in page
-    write_grades_csv(tmp_path / "grades.csv", compute_final_grades(LearnerIndex([submission]), Assignments()))
+    write_grades_csv(
+        tmp_path / "grades.csv",
+        compute_final_grades(LearnerIndex([submission]), Assignments(), Adjustments()),
+    )
     lines = list(csv.reader((tmp_path / "grades.csv").read_text(encoding="utf-8-sig").splitlines()))
     assert lines[1] == [f"'{hostile}", "05", "05.1", "1", "1"]
 

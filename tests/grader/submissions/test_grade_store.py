@@ -16,6 +16,7 @@ from aurora_lab.course.places import COURSE_ENV_VAR, find_places
 from aurora_lab.grader.lesson_info import max_points_by_exercise
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.submissions import grade_store, scoring
+from aurora_lab.grader.submissions.adjustments import Adjustments
 from aurora_lab.grader.submissions.assignments import Assignments
 from aurora_lab.grader.submissions.grade_store import GradeStore
 from aurora_lab.grader.submissions.learners import LearnerIndex
@@ -101,7 +102,7 @@ def test_removed_exercise_earns_no_points_in_earlier_attempts(monkeypatch: pytes
     second = replace(first, name="b", content="2", handed_in="2026-01-08", results=make_results("00", 4))
     max_points = {f"00.{number}": int(number < 6) for number in range(1, 7)}
     monkeypatch.setattr(scoring, "max_points_by_exercise", lambda _lesson: max_points)
-    (grade,) = compute_final_grades(LearnerIndex([first, second]), Assignments())
+    (grade,) = compute_final_grades(LearnerIndex([first, second]), Assignments(), Adjustments())
     assert (grade.points, grade.attempt.of, grade.attempt_count) == (5, 5, 2)
 
 
@@ -156,8 +157,8 @@ def test_unattributed_files_with_same_name_get_separate_grades() -> None:
         Submission("00.ipynb", place=f"../{n}/00.ipynb", results=make_results("00", n), content=str(n))
         for n in (3, 5)
     ]
-    grades = compute_final_grades(LearnerIndex(files), Assignments())
-    assert [(item.student, item.points) for item in grades] == [
+    grades = compute_final_grades(LearnerIndex(files), Assignments(), Adjustments())
+    assert [(item.learner.name, item.points) for item in grades] == [
         ("00.ipynb (../3/00.ipynb)", 3),
         ("00.ipynb (../5/00.ipynb)", 5),
     ]
@@ -180,7 +181,9 @@ def test_duplicate_attempt_stored_by_earlier_release_is_dropped(tmp_path: Path) 
     (tmp_path / "grades.json").write_text(json.dumps([stored]))
     assert [
         (each.points, each.attempt_count)
-        for each in compute_final_grades(LearnerIndex(GradeStore(tmp_path).all_submissions()), Assignments())
+        for each in compute_final_grades(
+            LearnerIndex(GradeStore(tmp_path).all_submissions()), Assignments(), Adjustments()
+        )
     ] == [(4, 1)]
 
 

@@ -6,6 +6,7 @@ from aurora_lab.grader import counting
 from aurora_lab.grader.report import Attempt
 from aurora_lab.grader.submissions import gradebook
 from aurora_lab.grader.submissions.assignments import INHERITED, Assignments, Mark
+from aurora_lab.grader.submissions.learners import Learner
 from aurora_lab.grader.submissions.roster import read_roster
 from aurora_lab.grader.submissions.scoring import FinalGrade, PointsChange
 
@@ -32,7 +33,9 @@ class Book:
         """Return the written gradebook. Without points, there is no grade."""
         (self.folder / "roster.csv").write_text(text)
         grades = [
-            FinalGrade(name, Attempt("91", "", 8, {"91.1": points}), 2, row, attempt_points=[1, points])
+            FinalGrade(
+                Learner(name, (), row), Attempt("91", "", 8, {"91.1": points}), 2, attempt_points=[1, points]
+            )
         ]
         roster = read_roster(self.folder / "roster.csv")
         path = self.folder / "gradebook.csv"
@@ -178,6 +181,8 @@ def test_another_assignments_mark_is_compared_but_not_written(
     ],
 )
 def test_grades_csv_has_only_the_columns_that_say_something(tmp_path, exercises, changes, expected):
-    grade = FinalGrade("=Ann", Attempt("91", "", 8, exercises), 3, changes=changes, counted=["91.1"])
+    grade = FinalGrade(
+        Learner("=Ann", ()), Attempt("91", "", 8, exercises), 3, changes=changes, counted=["91.1"]
+    )
     gradebook.write_grades_csv(tmp_path / "grades.csv", [grade])
     assert (tmp_path / "grades.csv").read_text(encoding="utf-8-sig").splitlines() == expected

@@ -178,68 +178,66 @@ def at(day: int, fraction: str = "") -> str:
     return f"2026-12-{day:02}T09:00:00{fraction}+00:00"
 
 
-def gradescope_cell(late: str, day: int = 0) -> lateness.RosterCell:
+def gradescope_status(late: str, day: int = 0) -> lateness.RosterStatus:
     header = ["Name", "HW", "HW - Lateness (H:M:S)", "HW - Submission Time"]
-    return Roster(header, [["Ann", "", late, at(day) if day else ""]]), 0, 1
+    return lateness.read_roster_status(Roster(header, [["Ann", "", late, at(day) if day else ""]]), 0, 1)
 
 
 @pytest.mark.parametrize(
-    ("submitted", "was_late", "cell", "due", "is_late"),
+    ("submitted", "was_late", "status", "due", "is_late"),
     [
-        (at(2), False, None, at(2), False),
-        (at(2), False, None, at(1), True),
-        (at(2), True, None, "", True),
-        ("", True, None, at(9), True),
-        (at(2), False, gradescope_cell("", 2), at(1), True),
-        (at(2), True, gradescope_cell("00:00:00", 2), at(1), False),
-        (at(2), True, gradescope_cell("12:00:00 am", 2), "", False),
-        (at(2), False, gradescope_cell("12:00:00", 2), at(9), True),
-        (at(2, ".5"), False, gradescope_cell("00:00:01", 2), "", True),
-        (at(2), False, gradescope_cell("00:00:01", 3), "", False),
-        (at(2), True, gradescope_cell("00:00:01", 3), "", True),
-        (at(2), True, gradescope_cell("00:00:00", 1), "", True),
-        (at(2), False, gradescope_cell("00:00:01"), "", False),
+        (at(2), False, lateness.RosterStatus(), at(2), False),
+        (at(2), False, lateness.RosterStatus(), at(1), True),
+        (at(2), True, lateness.RosterStatus(), "", True),
+        ("", True, lateness.RosterStatus(), at(9), True),
+        (at(2), False, gradescope_status("", 2), at(1), True),
+        (at(2), True, gradescope_status("00:00:00", 2), at(1), False),
+        (at(2), True, gradescope_status("12:00:00 am", 2), "", False),
+        (at(2), False, gradescope_status("12:00:00", 2), at(9), True),
+        (at(2, ".5"), False, gradescope_status("00:00:01", 2), "", True),
+        (at(2), False, gradescope_status("00:00:01", 3), "", False),
+        (at(2), True, gradescope_status("00:00:01", 3), "", True),
+        (at(2), True, gradescope_status("00:00:00", 1), "", True),
+        (at(2), False, gradescope_status("00:00:01"), "", False),
     ],
 )
 def test_roster_decides_on_the_attempt_that_it_describes_and_otherwise_the_deadline(
-    submitted, was_late, cell, due, is_late
+    submitted, was_late, status, due, is_late
 ) -> None:
     earlier = Attempt("00", "", 0, {}, submitted=submitted, late=was_late)
     submission = Submission("a", submitted=submitted, late=was_late, earlier=[earlier])
-    updated = lateness.update_lateness(submission, cell, due)
+    updated = lateness.update_lateness(submission, status, due)
     assert (updated.late, updated.earlier[0].late) == (is_late, is_late)
-    has_verdict = cell is not None and bool(cell[0].cell(0, 2))
-    assert lateness.depends_on_deadline(submission, cell) == (bool(submitted) and not has_verdict)
 
 
 @pytest.mark.parametrize(
-    ("stored", "cell", "submitted", "is_late"),
+    ("stored", "status", "submitted", "is_late"),
     [
-        ([], gradescope_cell("1:00:00", 3), at(3), True),
-        ([], gradescope_cell("", 3), at(3), True),
-        ([], gradescope_cell("0:00:00", 3), at(3), False),
-        ([], gradescope_cell("1:00:00"), "", True),
-        ([(1, "this", False)], gradescope_cell("1:00:00", 3), at(3), True),
-        ([(1, "this", False), (3, "this", True)], gradescope_cell("1:00:00", 3), at(3), True),
-        ([(1, "this", False), (2, "other", False)], gradescope_cell("1:00:00", 3), at(3), True),
+        ([], gradescope_status("1:00:00", 3), at(3), True),
+        ([], gradescope_status("", 3), at(3), True),
+        ([], gradescope_status("0:00:00", 3), at(3), False),
+        ([], gradescope_status("1:00:00"), "", True),
+        ([(1, "this", False)], gradescope_status("1:00:00", 3), at(3), True),
+        ([(1, "this", False), (3, "this", True)], gradescope_status("1:00:00", 3), at(3), True),
+        ([(1, "this", False), (2, "other", False)], gradescope_status("1:00:00", 3), at(3), True),
         (
             [(1, "old", True), (2, "this", False), (3, "other", True)],
-            gradescope_cell("1:00:00", 3),
+            gradescope_status("1:00:00", 3),
             at(2),
             False,
         ),
-        ([(2, "this", True), (3, "other", True)], gradescope_cell("1:00:00", 3), at(2), True),
-        ([(2, "this", True), (3, "other", True)], gradescope_cell("0:00:00", 3), at(2), False),
-        ([(2, "this", False), (3, "other", True)], gradescope_cell("", 3), at(2), True),
-        ([(3, "this", False), (3, "other", True)], gradescope_cell("1:00:00", 3), at(3), True),
+        ([(2, "this", True), (3, "other", True)], gradescope_status("1:00:00", 3), at(2), True),
+        ([(2, "this", True), (3, "other", True)], gradescope_status("0:00:00", 3), at(2), False),
+        ([(2, "this", False), (3, "other", True)], gradescope_status("", 3), at(2), True),
+        ([(3, "this", False), (3, "other", True)], gradescope_status("1:00:00", 3), at(3), True),
     ],
 )
 def test_file_gets_the_rosters_time_unless_another_file_was_submitted_then(
-    stored, cell, submitted, is_late
+    stored, status, submitted, is_late
 ) -> None:
     attempts = [Attempt("00", "", 0, {}, content, late, submitted=at(day)) for day, content, late in stored]
     file = SubmittedFile("a.ipynb", Path("a.ipynb"), "a.ipynb")
-    result = lateness.set_time_and_lateness(Submission("a", content="this"), file, cell, at(1), attempts)
+    result = lateness.set_time_and_lateness(Submission("a", content="this"), file, status, at(1), attempts)
     time = result.submitted and datetime.fromisoformat(result.submitted)
     assert (time, result.late) == (submitted and datetime.fromisoformat(submitted), is_late)
 

@@ -122,8 +122,5 @@ def test_points_but_no_percentage_apply_without_a_submission():
         Adjustment(3, "91", learner=al, points=7),
     ]
     grades = scoring.compute_final_grades(LearnerIndex([]), Assignments(), Adjustments(adjustments))
-    assert [(each.student, each.row, each.learner_key, each.points) for each in grades] == [
-        ("Al", 2, al.key, 7),
-        ("Bo", 0, bo.key, 2),
-    ]
+    assert [(each.learner, each.points) for each in grades] == [(al, 7), (bo, 2)]
     assert {(each.attempt.of, each.attempt_count) for each in grades} == {(10, 0)}

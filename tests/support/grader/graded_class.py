@@ -24,7 +24,7 @@ from aurora_lab.grader.lesson_info import max_points_by_exercise
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.sandbox.factory import create_sandbox
 from aurora_lab.grader.submissions import run
-from aurora_lab.grader.submissions.attribution import identify_submitters, is_marked_late
+from aurora_lab.grader.submissions.attribution import identify_submitters, read_canvas_upload
 from aurora_lab.grader.submissions.discovery import collect_submissions
 from aurora_lab.grader.submissions.grade_store import GradeStore, content_hash, grading_digest
 
@@ -113,7 +113,7 @@ class GradedClass:
                     student_id=person.id,
                     digest=grading_digest(data, lesson),
                     content=content_hash(data),
-                    late=is_marked_late(file),
+                    late=read_canvas_upload(file)[0],
                     feedback=person.feedback_path,
                     platform=person.platform,
                 )
