@@ -10,18 +10,25 @@ import contextlib
 import functools
 import os
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from datetime import datetime
 from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from aurora_lab.common.home import Home, default_home
-from aurora_lab.course.checking.checker import CheckerClient, CheckerUnavailableError, is_being_graded
+from aurora_lab.common.type_aliases import Document
+from aurora_lab.course.checking.checker import (
+    CheckerClient,
+    CheckerUnavailableError,
+    ExerciseMetadata,
+    is_being_graded,
+)
 from aurora_lab.course.checking.verdicts import CHECK_CRASHED, REGION_GONE
 from aurora_lab.course.checkpoints.resume import is_answered_by_checkpoint, resume_lesson
 from aurora_lab.course.display.cards import (
     Card,
+    CardRow,
     DisplayedCard,
     Status,
     format_passed_title,
@@ -33,11 +40,13 @@ from aurora_lab.course.display.error_advice import error_code, is_already_exists
 from aurora_lab.course.display.outage_advice import outage_rows
 from aurora_lab.course.display.output import ipython_shell, print_line
 from aurora_lab.course.display.retry_advice import build_already_exists_card, retry_rows
+from aurora_lab.course.exercises import Evidence
 from aurora_lab.course.facts import UnknownFactError, load_facts
 from aurora_lab.course.formats.editions import select_edition_of_file
 from aurora_lab.course.formats.notebooks import NotebookError, cell_mark
 from aurora_lab.course.formats.notebooks import read as read_notebook
 from aurora_lab.course.kernel.cell_log import CellLog
+from aurora_lab.course.kernel.definitions import Namespace
 from aurora_lab.course.kernel.kernel_connection import connect_to_region, print_to_stderr
 from aurora_lab.course.kernel.kernel_guard import can_undo, find_notebook_name
 from aurora_lab.course.kernel.outside_work import find_outside_work
@@ -126,7 +135,7 @@ class Lab(LabHelpers, MySqlHelpers):
     def __init__(
         self,
         home: Home,
-        namespace: Callable[[], Mapping[str, Any]],
+        namespace: Callable[[], Namespace],
         checker: CheckerClient,
         for_hints: Callable[[str], str] = lambda exercise: f'Run `lab.hint("{exercise}")`.',
     ) -> None:
@@ -134,7 +143,7 @@ class Lab(LabHelpers, MySqlHelpers):
         self._format_hint_offer = for_hints
         self._namespace = namespace
         self._checker = checker
-        self._metadata: dict[str, dict[str, Any]] = {}
+        self._metadata: dict[str, ExerciseMetadata] = {}
         self._cell_log = CellLog()
         self._maps = LiveMapManager(self._fetch_map_state)
         self._map_has_log_positions = False
@@ -484,7 +493,7 @@ class Lab(LabHelpers, MySqlHelpers):
             print_to_stderr(error)
             return seconds
 
-    def _exercise_metadata(self, identifier: str) -> dict[str, Any]:
+    def _exercise_metadata(self, identifier: str) -> ExerciseMetadata:
         lesson = str(identifier).partition(".")[0]
         if not re.fullmatch(r"[0-9]{2}", lesson):
             raise CourseError(
@@ -514,7 +523,7 @@ class Lab(LabHelpers, MySqlHelpers):
     def _lesson_record(self, exercise: str) -> LessonRecord:
         return LessonRecord(self._home, exercise.partition(".")[0])
 
-    def _collect_evidence(self, metadata: Mapping[str, Any]) -> dict[str, Any]:
+    def _collect_evidence(self, metadata: ExerciseMetadata) -> Evidence:
         """Return the current values of an exercise's evidence variables, with None for missing ones."""
         return {name: to_json_evidence(self._read_variable(name), name) for name in metadata["variables"]}
 
@@ -523,12 +532,10 @@ class Lab(LabHelpers, MySqlHelpers):
         value = self._namespace().get(name)
         return None if value is ... else value
 
-    def _passed_card(
-        self, metadata: Mapping[str, Any], record: LessonRecord, verdict: Mapping[str, Any]
-    ) -> Card:
+    def _passed_card(self, metadata: ExerciseMetadata, record: LessonRecord, verdict: Document) -> Card:
         exercise = metadata["id"]
         rows = [("Seen", verdict["seen"])]
-        details: list[tuple[str, str]] = []
+        details: list[CardRow] = []
         entry = record.entry(exercise)
         if metadata["why"] and not entry.get("revealed"):
             *details, outcome, why = self._reveal_prediction(metadata, record)
@@ -544,7 +551,7 @@ class Lab(LabHelpers, MySqlHelpers):
             passed=True,
         )
 
-    def _reveal_prediction(self, metadata: Mapping[str, Any], record: LessonRecord) -> list[tuple[str, str]]:
+    def _reveal_prediction(self, metadata: ExerciseMetadata, record: LessonRecord) -> list[CardRow]:
         """Return the rows of the question (if it is known), the outcome and the explanation.
 
         A wrong prediction is kept, in this edition's words, for the end of the path.
@@ -577,9 +584,7 @@ class Lab(LabHelpers, MySqlHelpers):
         first = next((cell.source for cell in self._read_cells(exercise) if cell.cell_type == "code"), "")
         return [name for name in IMPORTED_MODULE.findall(first) if name not in self._namespace()]
 
-    def _failed_card(
-        self, metadata: Mapping[str, Any], record: LessonRecord, verdict: Mapping[str, Any]
-    ) -> Card:
+    def _failed_card(self, metadata: ExerciseMetadata, record: LessonRecord, verdict: Document) -> Card:
         exercise = metadata["id"]
         mistake = verdict["name"]
         is_judged = mistake not in MISTAKES_WITHOUT_RETRY
@@ -631,7 +636,7 @@ class Lab(LabHelpers, MySqlHelpers):
         outcome = "fails now, but you solved it earlier" if "passed" in own else "not yet"
         return Card(Status.FAIL, f"{exercise} {metadata['title']}: {outcome}", tuple(rows))
 
-    def _retry_rows(self, exercise: str, failures: int) -> list[tuple[str, str]]:
+    def _retry_rows(self, exercise: str, failures: int) -> list[CardRow]:
         if os.environ.get(CHECK_MODE_ENV_VAR) == "raise":
             return []  # The advice is for the learner's own region, and a grader's is temporary.
         shell = ipython_shell()
@@ -657,8 +662,8 @@ class Lab(LabHelpers, MySqlHelpers):
 
 
 def _prediction_rows(
-    edition: CoursePaths, metadata: Mapping[str, Any], predicted: str | None
-) -> list[tuple[str, str]]:
+    edition: CoursePaths, metadata: ExerciseMetadata, predicted: str | None
+) -> list[CardRow]:
     """Return card rows with a prediction's question and answer. The question is several cells above the card."""
     try:
         question, options = read_prediction(edition.notebook_path(metadata["id"][:2]), metadata["id"])
@@ -695,7 +700,7 @@ def _display_now(card: Card, **options: Any) -> Card:
     return DisplayedCard(card.status, card.title, card.rows)
 
 
-def _notebook_variables() -> Mapping[str, Any]:
+def _notebook_variables() -> Namespace:
     """Return the notebook's variables, or {} outside a notebook."""
     shell = ipython_shell()
     return {} if shell is None else dict(shell.user_ns)

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection
 from dataclasses import dataclass
 
-from aurora_lab.course.places import CatalogEntry
+from aurora_lab.course.places import Catalog, CatalogEntry
 
 ALTERNATIVE_LESSONS = {"05": "19"}
 """On a short path, the hands-on lesson can be taken with psql or in the console."""
@@ -28,7 +28,7 @@ class LearningPath:
     highlights: tuple[str, ...] = ()
     """The exercises whose results the page at its end shows."""
 
-    def select(self, catalog: Sequence[CatalogEntry], solved: Collection[str] = ()) -> list[CatalogEntry]:
+    def select(self, catalog: Catalog, solved: Collection[str] = ()) -> list[CatalogEntry]:
         """Return this path's lessons in order. Of two alternatives, take the one that the learner is further in."""
         if self.has_all_lessons:
             return list(catalog)

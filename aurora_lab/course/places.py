@@ -5,12 +5,13 @@ from __future__ import annotations
 import json
 import os
 import re
-from collections.abc import Collection, Iterable, Set
+from collections.abc import Collection, Iterable, Sequence, Set
 from dataclasses import dataclass, replace
 from functools import lru_cache
 from itertools import takewhile
 from pathlib import Path
-from typing import Any
+
+from aurora_lab.common.type_aliases import Document
 
 COURSE_ENV_VAR = "AURORA_LAB_COURSE"
 """Names another folder that holds `lessons`, `checks` and `solutions` (tests use it)."""
@@ -151,6 +152,10 @@ class CatalogEntry:
         return [name for name in below if name not in self.optional_exercises][::-1]
 
 
+Catalog = Sequence[CatalogEntry]
+"""Lessons in order: all of them, or those of a path."""
+
+
 def read_catalog(lessons: Path) -> list[CatalogEntry]:
     """List the lessons in a folder of built notebooks, in order. An unreadable notebook has no exercises.
 
@@ -189,7 +194,7 @@ def first_unfinished_lesson(entries: list[CatalogEntry], solved: Set[str]) -> Ca
 @lru_cache(128)
 def _read_catalog_entry(path: Path, _mtime_ns: int) -> CatalogEntry:
     number, _, slug = path.stem.partition("_")
-    metadata: dict[str, Any] = {}
+    metadata: Document = {}
     by_role: dict[str, list[str]] = {"check": [], "prediction": []}
     try:
         notebook = json.loads(path.read_text(encoding="utf-8"))

@@ -24,6 +24,8 @@ from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
 from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, TOKEN_HEADER, Home, RegionInfo
+from aurora_lab.common.type_aliases import Document
+from aurora_lab.course.display.rows import Row
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.client.metering import (
     CloudWatchMetrics,
@@ -32,9 +34,6 @@ from aurora_lab.emulator.client.metering import (
     measure_cluster_usage,
 )
 from aurora_lab.emulator.endpoints.names import EndpointKind, dsql_endpoint, parse_host_name
-
-Document = dict[str, Any]
-Row = tuple[Any, ...]
 
 REQUEST_TIMEOUT_SECONDS = 20.0
 """The timeout for one request to the region, which usually takes milliseconds, or seconds on a busy machine."""
@@ -119,21 +118,18 @@ class RegionView:
     def _dsql(self) -> Any:
         return self._create_client("dsql")
 
+    @cached_property
+    def _cloudwatch(self) -> Any:
+        return self._create_client("cloudwatch", LAZY_SERVICE_TIMEOUT_SECONDS)
+
     def _create_client(self, service: str, read_timeout: float = REQUEST_TIMEOUT_SECONDS) -> Any:
-        # Use botocore, because boto3 takes 50% longer to import while a learner waits.
-        config = Config(
+        return create_region_client(
+            self.info,
+            service,
+            botocore_session(),
             connect_timeout=REQUEST_TIMEOUT_SECONDS,
             read_timeout=read_timeout,
             retries={"total_max_attempts": 1},
-            proxies={},
-        )
-        return botocore_session().create_client(
-            service,
-            region_name=self.info.region,
-            endpoint_url=self.info.url,
-            aws_access_key_id=DUMMY_KEY,
-            aws_secret_access_key=DUMMY_SECRET,
-            config=config,
         )
 
     def warm_up(self) -> None:
@@ -142,11 +138,11 @@ class RegionView:
 
     def cluster(self, identifier: str) -> Document | None:
         """Return the DB cluster from DescribeDBClusters, or None."""
-        return self._describe_one("describe_db_clusters", "DBClusters", DBClusterIdentifier=identifier)
+        return _first(self._describe_all("describe_db_clusters", DBClusterIdentifier=identifier))
 
     def find_renamed_cluster(self, identifier: str) -> str | None:
         """Return the current identifier of the cluster that was renamed from `identifier`, or None."""
-        for cluster in self._describe_all("describe_db_clusters", "DBClusters"):
+        for cluster in self._describe_all("describe_db_clusters"):
             name = cluster["DBClusterIdentifier"]
             renamed = f"Renamed cluster from {identifier} to {name}."
             if any(event["Message"] == renamed for event in self.events(name)):
@@ -155,17 +151,15 @@ class RegionView:
 
     def global_cluster(self, identifier: str) -> Document | None:
         """Return the global database from DescribeGlobalClusters, or None."""
-        return self._describe_one(
-            "describe_global_clusters", "GlobalClusters", GlobalClusterIdentifier=identifier
-        )
+        return _first(self._describe_all("describe_global_clusters", GlobalClusterIdentifier=identifier))
 
     def instance(self, identifier: str) -> Document | None:
         """Return the DB instance from DescribeDBInstances, or None."""
-        return self._describe_one("describe_db_instances", "DBInstances", DBInstanceIdentifier=identifier)
+        return _first(self._describe_all("describe_db_instances", DBInstanceIdentifier=identifier))
 
     def instances(self, cluster: str) -> dict[str, Document]:
         """Return the cluster's DB instances by identifier."""
-        instances = self._describe_all("describe_db_instances", "DBInstances")
+        instances = self._describe_all("describe_db_instances")
         return {
             item["DBInstanceIdentifier"]: item
             for item in instances
@@ -176,20 +170,19 @@ class RegionView:
         """Return the cluster's endpoints from DescribeDBClusterEndpoints, including custom ones."""
         return [
             item
-            for item in self._describe_all("describe_db_cluster_endpoints", "DBClusterEndpoints")
+            for item in self._describe_all("describe_db_cluster_endpoints")
             if item["DBClusterIdentifier"] == cluster
         ]
 
     def engine_versions(self, engine: str) -> set[str]:
         """Return the versions of an engine that the region offers."""
-        versions = self._describe_all("describe_db_engine_versions", "DBEngineVersions", Engine=engine)
+        versions = self._describe_all("describe_db_engine_versions", Engine=engine)
         return {str(item["EngineVersion"]) for item in versions}
 
     def events(self, identifier: str, source_type: str = "db-cluster") -> list[Document]:
         """Return the events of one source, oldest first. The source may have been deleted."""
         return self._describe_all(
             "describe_events",
-            "Events",
             SourceIdentifier=identifier,
             SourceType=source_type,
             Duration=EVENT_RETENTION_MINUTES,
@@ -197,62 +190,53 @@ class RegionView:
 
     def logs(self, instance: str, count: int) -> list[str]:
         """Return the tails of an instance's `count` newest server log files, newest first."""
-        files = self._describe_all(
-            "describe_db_log_files", "DescribeDBLogFiles", DBInstanceIdentifier=instance
-        )
+        files = self._describe_all("describe_db_log_files", DBInstanceIdentifier=instance)
         files.sort(key=lambda file: -file["LastWritten"])
         download = functools.partial(self._rds.download_db_log_file_portion, DBInstanceIdentifier=instance)
         return [download(LogFileName=file["LogFileName"])["LogFileData"] for file in files[:count]]
 
     def snapshots(self) -> dict[str, Document]:
         """Return the manual cluster snapshots by identifier, including those of deleted clusters."""
-        snapshots = self._describe_all(
-            "describe_db_cluster_snapshots", "DBClusterSnapshots", SnapshotType="manual"
-        )
+        snapshots = self._describe_all("describe_db_cluster_snapshots", SnapshotType="manual")
         return {item["DBClusterSnapshotIdentifier"]: item for item in snapshots}
 
     def backtracks(self, cluster: str) -> list[Document]:
         """Return the backtracks of an Aurora MySQL cluster, newest first."""
-        return self._describe_all(
-            "describe_db_cluster_backtracks", "DBClusterBacktracks", DBClusterIdentifier=cluster
-        )
+        return self._describe_all("describe_db_cluster_backtracks", DBClusterIdentifier=cluster)
 
     def parameters(self, group: str) -> dict[str, str]:
         """Return the values that were set in a DB cluster parameter group."""
         parameters = self._describe_all(
-            "describe_db_cluster_parameters", "Parameters", DBClusterParameterGroupName=group, Source="user"
+            "describe_db_cluster_parameters", DBClusterParameterGroupName=group, Source="user"
         )
         return {item["ParameterName"]: item.get("ParameterValue", "") for item in parameters}
 
     def branches(self, cluster: str) -> dict[str, Document]:
         """Return the cluster's branches from DescribeBranches, by name."""
-        branches = self._describe_all("describe_branches", "Branches", DBClusterIdentifier=cluster)
+        branches = self._describe_all("describe_branches", DBClusterIdentifier=cluster)
         return {item["BranchName"]: item for item in branches}
 
     def blue_green_deployments(self) -> list[Document]:
         """Return all deployments from DescribeBlueGreenDeployments."""
-        return self._describe_all("describe_blue_green_deployments", "BlueGreenDeployments")
+        return self._describe_all("describe_blue_green_deployments")
 
     def subnet_group(self, name: str) -> Document | None:
         """Return the DB subnet group from DescribeDBSubnetGroups, or None."""
-        groups = self._describe_all("describe_db_subnet_groups", "DBSubnetGroups")
+        groups = self._describe_all("describe_db_subnet_groups")
         return next((item for item in groups if item["DBSubnetGroupName"] == name), None)
 
     def security_groups(self, name: str) -> list[Document]:
         """Return the security groups with this name from DescribeSecurityGroups. Each VPC can have one."""
         ec2 = self._create_client("ec2", LAZY_SERVICE_TIMEOUT_SECONDS)
         filters = [{"Name": "group-name", "Values": [name]}]
-        return self._paginate(ec2, "describe_security_groups", "SecurityGroups", Filters=filters)
+        return _paginate(ec2, "describe_security_groups", Filters=filters)
 
     def alarm(self, name: str) -> Document | None:
         """Return the metric alarm from CloudWatch's DescribeAlarms, or None."""
-        cloudwatch = self._create_client("cloudwatch", LAZY_SERVICE_TIMEOUT_SECONDS)
-        return next(
-            iter(self._paginate(cloudwatch, "describe_alarms", "MetricAlarms", AlarmNames=[name])), None
-        )
+        return _first(_paginate(self._cloudwatch, "describe_alarms", AlarmNames=[name]))
 
     def event_subscriptions(self) -> list[Document]:
-        return self._describe_all("describe_event_subscriptions", "EventSubscriptionsList")
+        return self._describe_all("describe_event_subscriptions")
 
     def key_state(self, key: str) -> str | None:
         """Return the state of a KMS key, such as `Enabled` or `Disabled`, or None for an unknown key."""
@@ -264,58 +248,34 @@ class RegionView:
 
     def scalable_target(self, cluster: str) -> Document | None:
         """Return the scalable target for the cluster's readers from DescribeScalableTargets, or None."""
-        targets = self._describe_scaling(
-            "describe_scalable_targets", "ScalableTargets", ResourceIds=[f"cluster:{cluster}"]
-        )
-        return targets[0] if targets else None
+        targets = self._describe_scaling("describe_scalable_targets", ResourceIds=[f"cluster:{cluster}"])
+        return _first(targets)
 
     def scaling_policies(self, cluster: str) -> dict[str, Document]:
         """Return the scaling policies for the cluster's readers, by name."""
-        policies = self._describe_scaling(
-            "describe_scaling_policies", "ScalingPolicies", ResourceId=f"cluster:{cluster}"
-        )
+        policies = self._describe_scaling("describe_scaling_policies", ResourceId=f"cluster:{cluster}")
         return {item["PolicyName"]: item for item in policies}
 
     def scaling_activities(self, cluster: str) -> list[Document]:
         """Return the scaling activities for the cluster's readers, newest first."""
-        return self._describe_scaling(
-            "describe_scaling_activities", "ScalingActivities", ResourceId=f"cluster:{cluster}"
-        )
+        return self._describe_scaling("describe_scaling_activities", ResourceId=f"cluster:{cluster}")
 
     def cooldowns(self, cluster: str) -> dict[str, float]:
         """Return, by ActivityId, the ScaleOutCooldown in seconds that was in effect when each scale-out began."""
-        return self._call_lab_api(f"cooldowns?cluster={urllib.parse.quote(cluster)}")
+        return self._call_lab_api("cooldowns", cluster=cluster)
 
     def dsql_clusters(self) -> dict[str, Document]:
         """Return the GetCluster response of each DSQL cluster, by identifier."""
-        summaries = self._paginate(self._dsql, "list_clusters", "clusters")
+        summaries = _paginate(self._dsql, "list_clusters")
         return {
             item["identifier"]: self._dsql.get_cluster(identifier=item["identifier"]) for item in summaries
         }
 
-    def _describe_scaling(self, action: str, key: str, **parameters: Any) -> list[Document]:
-        return self._paginate(self._autoscaling, action, key, ServiceNamespace="rds", **parameters)
+    def _describe_scaling(self, action: str, **parameters: Any) -> list[Document]:
+        return _paginate(self._autoscaling, action, ServiceNamespace="rds", **parameters)
 
-    def _describe_one(self, action: str, key: str, **parameters: Any) -> Document | None:
-        items = self._describe_all(action, key, **parameters)
-        return items[0] if items else None
-
-    def _describe_all(self, action: str, key: str, **parameters: Any) -> list[Document]:
-        return self._paginate(self._rds, action, key, **parameters)
-
-    def _paginate(self, service: Any, action: str, key: str, **parameters: Any) -> list[Document]:
-        try:
-            pages = service.get_paginator(action).paginate(**parameters)
-            return [item for page in pages for item in page[key]]
-        except ClientError as error:
-            if error.response["Error"]["Code"].startswith(_NOT_FOUND_CODES):
-                return []
-            raise RegionGoneError(f"The region refused {action}: {error}.") from error
-        except BotoCoreError as error:
-            raise RegionGoneError(
-                "The region does not answer. Start it again with `aurora-lab start` in a terminal; "
-                "your clusters and their data are kept."
-            ) from error
+    def _describe_all(self, action: str, **parameters: Any) -> list[Document]:
+        return _paginate(self._rds, action, **parameters)
 
     # SQL
 
@@ -393,7 +353,7 @@ class RegionView:
             )
         cluster: str | None = parsed.name
         if parsed.kind is EndpointKind.CUSTOM:
-            endpoints = self._describe_all("describe_db_cluster_endpoints", "DBClusterEndpoints")
+            endpoints = self._describe_all("describe_db_cluster_endpoints")
             cluster = next(
                 (item["DBClusterIdentifier"] for item in endpoints if item.get("Endpoint") == host), None
             )
@@ -418,10 +378,7 @@ class RegionView:
         Each has "began" and "ended" (ISO 8601), "outcome" ("committed", "rolled back", "OC000" or "OC001"), "rows"
         (the number changed), "locked" (whether it used FOR UPDATE) and "block" (whether it used BEGIN … COMMIT).
         """
-        transactions: list[Document] = self._call_lab_api(f"dsql?cluster={urllib.parse.quote(identifier)}")[
-            "transactions"
-        ]
-        return transactions
+        return list(self._call_lab_api("dsql", cluster=identifier)["transactions"])
 
     def has_master_password(self, cluster: str, password: str) -> bool:
         """Return whether this is the cluster's master password. Unlike a login, it works without an instance."""
@@ -431,23 +388,23 @@ class RegionView:
 
     def problems(self) -> list[str]:
         """Return a message, with a remedy, for each problem that keeps clusters or instances from running."""
-        return [str(cause) for cause in self._call_lab_api("problems")["problems"]]
+        return list(self._call_lab_api("problems")["problems"])
 
     def security_group_problems(self) -> list[str]:
         """Return a message, with a remedy, for each case of a security group blocking connections to instances."""
-        return [str(cause) for cause in self._call_lab_api("closed")["closed"]]
+        return list(self._call_lab_api("closed")["closed"])
 
     def resources_in_transition(self) -> list[str]:
         """Return the identifiers of clusters and instances with a status such as `creating` or `failing-over`."""
-        clusters = self._describe_all("describe_db_clusters", "DBClusters")
-        instances = self._describe_all("describe_db_instances", "DBInstances")
+        clusters = self._describe_all("describe_db_clusters")
+        instances = self._describe_all("describe_db_instances")
         statuses = [(item["DBClusterIdentifier"], item["Status"]) for item in clusters]
         statuses += [(item["DBInstanceIdentifier"], item["DBInstanceStatus"]) for item in instances]
         return [name for name, status in statuses if status.endswith("ing") or status == "failing-over"]
 
     def connections(self, host: str) -> list[Connection]:
         """Return the connections to this host name, oldest first, each with the instance that it reached."""
-        response = self._call_lab_api(f"connections?host={urllib.parse.quote(host)}")
+        response = self._call_lab_api("connections", host=host)
         return [
             Connection(datetime.fromisoformat(item["at"]), item["instance"])
             for item in response["connections"]
@@ -464,7 +421,7 @@ class RegionView:
     def metered_usage(self, cluster: str) -> MeteredUsage | None:
         """Return the cluster's billable usage so far, or None if no cluster ever had this name."""
         try:
-            source = CloudWatchMetrics(self._create_client("cloudwatch", LAZY_SERVICE_TIMEOUT_SECONDS))
+            source = CloudWatchMetrics(self._cloudwatch)
             return measure_cluster_usage(self._call_lab_api("ledger"), source, cluster)
         except UnknownClusterError:
             return None
@@ -473,7 +430,7 @@ class RegionView:
 
     def metric(self, cluster: str, name: str, since: datetime) -> list[tuple[datetime, float]]:
         """Return the CloudWatch data points of a cluster's metric since a given time, oldest first."""
-        source = CloudWatchMetrics(self._create_client("cloudwatch", LAZY_SERVICE_TIMEOUT_SECONDS))
+        source = CloudWatchMetrics(self._cloudwatch)
         try:
             return list(source.fetch_series(name, "DBClusterIdentifier", cluster, since, datetime.now(UTC)))
         except RegionError as error:
@@ -485,15 +442,12 @@ class RegionView:
         Each item has "instance" and "points". A point has its time (seconds since the epoch), "acus" and the lab
         clock's "scale", and applies until the next point.
         """
-        instances: list[Document] = self._call_lab_api(f"capacity?cluster={urllib.parse.quote(cluster)}")[
-            "instances"
-        ]
-        return instances
+        return list(self._call_lab_api("capacity", cluster=cluster)["instances"])
 
-    def _call_lab_api(self, path: str, body: Document | None = None) -> Document:
-        separator = "&" if "?" in path else "?"
+    def _call_lab_api(self, path: str, body: Document | None = None, **query: str) -> Document:
+        query["region"] = self.info.region
         request = urllib.request.Request(
-            f"{self.info.url}/_lab/{path}{separator}region={self.info.region}",
+            f"{self.info.url}/_lab/{path}?{urllib.parse.urlencode(query)}",
             data=None if body is None else json.dumps(body).encode(),
             headers={TOKEN_HEADER: self.info.token, "Content-Type": "application/json"},
         )
@@ -511,10 +465,42 @@ class RegionView:
             ) from error
 
 
+def create_region_client(info: RegionInfo, service: str, session: Any = None, **config: Any) -> Any:
+    """Return a client that calls the region with the dummy keys and no proxy. `config` goes to `Config`."""
+    # Use botocore, because boto3 takes 50% longer to import while a learner waits.
+    return (session or botocore.session.Session()).create_client(
+        service,
+        region_name=info.region,
+        endpoint_url=info.url,
+        aws_access_key_id=DUMMY_KEY,
+        aws_secret_access_key=DUMMY_SECRET,
+        config=Config(proxies={}, **config),
+    )
+
+
 @functools.cache
 def botocore_session() -> Any:
     """Return a shared session. It is cached, because loading the API model takes longer than running a check."""
     return botocore.session.Session()
+
+
+def _paginate(client: Any, action: str, **parameters: Any) -> list[Document]:
+    """Return the items of all pages, or none if the resource that the parameters name doesn't exist."""
+    try:
+        return list(client.get_paginator(action).paginate(**parameters).result_key_iters()[0])
+    except ClientError as error:
+        if error.response["Error"]["Code"].startswith(_NOT_FOUND_CODES):
+            return []
+        raise RegionGoneError(f"The region refused {action}: {error}.") from error
+    except BotoCoreError as error:
+        raise RegionGoneError(
+            "The region does not answer. Start it again with `aurora-lab start` in a terminal; "
+            "your clusters and their data are kept."
+        ) from error
+
+
+def _first(items: list[Document]) -> Document | None:
+    return items[0] if items else None
 
 
 def _parse_json_object(text: bytes) -> Document:

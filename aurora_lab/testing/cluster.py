@@ -16,6 +16,7 @@ import psycopg
 
 from aurora_lab.common.home import Home
 from aurora_lab.common.timeouts import wait_or_raise
+from aurora_lab.common.type_aliases import Document, Environment, LineWriter
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import endpoint_ip_addresses, endpoint_socket_addresses
 from aurora_lab.emulator.runtime.progress_bar import download_heartbeat
@@ -25,6 +26,12 @@ from aurora_lab.testing.temporary_region import (
     require_region_info,
     temporary_region,
 )
+
+AddressesByHost = dict[str, str]
+"""The IP address of each endpoint, by host name."""
+
+JsonRows = list[list[Any]]
+"""The result of a query as the lab's API returns it, with a list for each row."""
 
 POSTGRESQL = "aurora-postgresql"
 MYSQL = "aurora-mysql"
@@ -82,12 +89,12 @@ class ProgramCluster:
     def rds(self) -> Any:
         return aws_client(self.home)
 
-    def describe(self) -> dict[str, Any]:
+    def describe(self) -> Document:
         """Return the cluster's entry in DescribeDBClusters."""
         return dict(self.rds.describe_db_clusters(DBClusterIdentifier=self.name)["DBClusters"][0])
 
     @cached_property
-    def _description(self) -> dict[str, Any]:
+    def _description(self) -> Document:
         return self.describe()
 
     @property
@@ -122,11 +129,11 @@ class ProgramCluster:
         """Whether `execute_as_admin` runs with superuser privileges."""
         return True
 
-    def endpoint_addresses(self) -> dict[str, str]:
+    def endpoint_addresses(self) -> AddressesByHost:
         """Return the IP address of each endpoint, by host name."""
         return endpoint_ip_addresses(self.home)
 
-    def create(self, instances: int, size: str = DEFAULT_INSTANCE_CLASS, **params: Any) -> dict[str, Any]:
+    def create(self, instances: int, size: str = DEFAULT_INSTANCE_CLASS, **params: Any) -> Document:
         """Create the cluster with instances NAME-1, NAME-2 … and return its description, without waiting.
 
         Further keyword arguments go to CreateDBCluster.
@@ -149,12 +156,12 @@ class ProgramCluster:
         self.rds.delete_db_cluster(DBClusterIdentifier=self.name, SkipFinalSnapshot=True)
         self.rds.get_waiter("db_cluster_deleted").wait(DBClusterIdentifier=self.name)
 
-    def status(self) -> dict[str, Any]:
+    def status(self) -> Document:
         return self.cluster_status(self.name)
 
-    def cluster_status(self, name: str) -> dict[str, Any]:
+    def cluster_status(self, name: str) -> Document:
         """Return a cluster's entry in `aurora-lab status`. May raise `ClusterNotFoundError`."""
-        clusters: list[dict[str, Any]] = client.region_status(self.home)["clusters"]
+        clusters: list[Document] = client.region_status(self.home)["clusters"]
         for cluster in clusters:
             if cluster["id"] == name:
                 return cluster
@@ -184,7 +191,7 @@ class ProgramCluster:
             and not (status["instances"] and self.out_of_sync_nodes(status))
         )
 
-    def out_of_sync_nodes(self, status: dict[str, Any] | None = None) -> list[str]:
+    def out_of_sync_nodes(self, status: Document | None = None) -> list[str]:
         """Return the storage nodes that are not in sync. Aurora MySQL has no storage nodes."""
         nodes = ((status or self.status())["volume"] or {}).get("nodes", [])
         return [node["id"] for node in nodes if node["state"] != "in-sync"]
@@ -237,10 +244,10 @@ class ProgramCluster:
     def auth_token(self, host: str, user: str) -> str:
         return str(self.rds.generate_db_auth_token(host, self.port, user))
 
-    def execute_as_admin(self, instance: str, sql: str, *values: Any) -> list[list[Any]]:
+    def execute_as_admin(self, instance: str, sql: str, *values: Any) -> JsonRows:
         """Run a statement on one instance as the region's administrator and return its rows."""
         params = {"instance": instance, "database": self.login.database, "sql": sql}
-        rows: list[list[Any]] = client.call_lab_api(
+        rows: JsonRows = client.call_lab_api(
             self.home, "sql", {**params, "parameters": list(values) or None}
         )["rows"]
         return rows
@@ -286,7 +293,7 @@ class MySqlCluster(ProgramCluster):
         defaults = {**login, "ssl_ca": str(self.home.ca_file), "autocommit": True, "connect_timeout": 10}
         return pymysql.connect(host=address[0], port=address[1], **{**defaults, **options})
 
-    def execute_as_admin(self, instance: str, sql: str, *values: Any) -> list[list[Any]]:
+    def execute_as_admin(self, instance: str, sql: str, *values: Any) -> JsonRows:
         params = {"instance": instance, "sql": sql, "parameters": list(values)}
         return list(client.call_lab_api(self.home, "mysql-sql", params)["rows"])
 
@@ -294,7 +301,7 @@ class MySqlCluster(ProgramCluster):
 CLUSTER_CLASSES: Mapping[str, type[ProgramCluster]] = {POSTGRESQL: ProgramCluster, MYSQL: MySqlCluster}
 
 
-def open_existing_cluster(home: Home, name: str, environ: Mapping[str, str]) -> ProgramCluster:
+def open_existing_cluster(home: Home, name: str, environ: Environment) -> ProgramCluster:
     """Return a client for an existing cluster, using the login in `environ`.
 
     Raise `client.RegionError` with advice for the user if the cluster is missing or the login fails.
@@ -354,7 +361,7 @@ def create_cluster(
     """Create a cluster in the running region and wait until it is healthy. May raise TimeoutError."""
     login = Login(APP_USER, "" if sign_in == "secret" else secrets.token_hex(12), database)
     cluster = CLUSTER_CLASSES[engine](home, name, login)
-    params: dict[str, Any] = {"DatabaseName": database, "Tags": list(tags)}
+    params: Document = {"DatabaseName": database, "Tags": list(tags)}
     if sign_in == "secret":
         params["ManageMasterUserPassword"] = True
     elif sign_in == "token":
@@ -395,7 +402,7 @@ def create_parameter_group(
 
 @contextmanager
 def temporary_cluster(
-    name: str, readers: int, progress: Callable[[str], None] = lambda _step: None, **options: Any
+    name: str, readers: int, progress: LineWriter = lambda _step: None, **options: Any
 ) -> Iterator[ProgramCluster]:
     """Yield a new cluster in a temporary region. Further keyword arguments go to `create_cluster`.
 

@@ -9,6 +9,7 @@ from urllib.parse import quote, urlencode
 
 from aurora_lab.common.environment import Audience
 from aurora_lab.common.home import Home
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.emulator.client.environment import NODE_CA_VARIABLE, activation_change
 from aurora_lab.emulator.endpoints.addresses import SocketAddress
 from aurora_lab.emulator.runtime.binaries import client_bin_folder
@@ -42,7 +43,7 @@ def build_database_url(login: Login, address: SocketAddress, engine: str = POSTG
     return f"{URL_SCHEMES[engine]}://{userinfo}@{address[0]}:{address[1]}/{quote(login.database, '')}"
 
 
-def _node_ca_bundle(home: Home, environ: Mapping[str, str]) -> Path:
+def _node_ca_bundle(home: Home, environ: Environment) -> Path:
     """Return a file with the region's CAs and any that the user has configured. Node.js accepts only one file."""
     user_ca_file = Path(environ.get(NODE_CA_VARIABLE, ""))
     if not user_ca_file.is_file() or user_ca_file.name == home.ca_file.name:
@@ -52,7 +53,7 @@ def _node_ca_bundle(home: Home, environ: Mapping[str, str]) -> Path:
     return bundle
 
 
-def build_program_environment(cluster: ProgramCluster, environ: Mapping[str, str]) -> dict[str, str]:
+def build_program_environment(cluster: ProgramCluster, environ: Environment) -> dict[str, str]:
     """Return a copy of `environ` that points a program at the cluster and keeps it away from real AWS."""
     home = cluster.home
     login = cluster.login
@@ -94,7 +95,7 @@ def build_connection_variables(
     reader: SocketAddress,
     engine: str = POSTGRESQL,
     jdbc_tls_options: Mapping[str, str] = MappingProxyType({}),
-) -> dict[str, str]:
+) -> Environment:
     """Return the variables with which each ecosystem connects to the writer and reader endpoints."""
     password = {"password": login.password} if login.password else {}
     host_variable, port_variable, user_variable, password_variable, database_variable = CLIENT_VARIABLES[

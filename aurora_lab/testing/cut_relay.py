@@ -20,6 +20,8 @@ from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 
+from aurora_lab.emulator.endpoints.addresses import SocketAddress
+
 RELAY_HOST = "127.0.0.1"
 BUFFER_BYTES = 1 << 16
 ACCEPT_RETRY_SECONDS = 0.02
@@ -66,7 +68,7 @@ def plan_cuts(seed: int, statements: int) -> list[ConnectionCut]:
 class CutRelay:
     """Forwards connections from a free local port to a backend, and breaks them as scheduled."""
 
-    def __init__(self, backend: tuple[str, int]) -> None:
+    def __init__(self, backend: SocketAddress) -> None:
         self._backend = backend
         self._lock = threading.Lock()
         self._closed = threading.Event()

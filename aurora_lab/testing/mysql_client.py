@@ -12,12 +12,13 @@ import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
 from aurora_lab.common.environment import NO_DOTFILES_VARIABLE
 from aurora_lab.common.home import Home, default_home
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import endpoint_ip_addresses
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
@@ -30,9 +31,7 @@ OPTION_FILE_FLAGS = ("--no-defaults", "--defaults-", "--login-path")
 """Flags with which a command chooses its own option files."""
 
 
-def run_mysql_client(
-    home: Home, program: str, arguments: Sequence[str], environment: Mapping[str, str]
-) -> int:
+def run_mysql_client(home: Home, program: str, arguments: Sequence[str], environment: Environment) -> int:
     """Run `mysql` or `mysqldump` and return its exit code. Raise RuntimeUnavailableError if it isn't installed."""
     if NO_DOTFILES_VARIABLE in environment and not any(
         argument.startswith(OPTION_FILE_FLAGS) for argument in arguments
@@ -61,7 +60,7 @@ def run_mysql_client(
     return result.returncode
 
 
-def _find_program(home: Home, program: str, environment: Mapping[str, str]) -> str:
+def _find_program(home: Home, program: str, environment: Environment) -> str:
     """Return the path of the user's installation of `program`, or else of the lab's."""
     folders = environment.get("PATH", "").split(os.pathsep)
     search_path = os.pathsep.join(folder for folder in folders if Path(folder) != home.programs_folder)

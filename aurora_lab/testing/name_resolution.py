@@ -21,6 +21,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.emulator.client.cleanup import HOSTS_BACKUP_NAME, HOSTS_FILE_NAME
 from aurora_lab.emulator.endpoints import hosts_file
 from aurora_lab.emulator.runtime import ownership
@@ -36,7 +37,7 @@ class ResolutionStrategy:
 
     name: str
     command_prefix: tuple[str, ...] = ()
-    variables: Mapping[str, str] = field(default_factory=dict)
+    variables: Environment = field(default_factory=dict)
     private_file: Path | None = None
     """The hosts file, if only the program reads it, and does so in the first lookup after each change."""
 
@@ -60,7 +61,7 @@ class ResolutionStrategy:
 
 @contextmanager
 def resolvable_endpoints(
-    addresses: Mapping[str, str], environment: Mapping[str, str], router_address: str = ""
+    addresses: Mapping[str, str], environment: Environment, router_address: str = ""
 ) -> Iterator[ResolutionStrategy]:
     """Yield the first strategy that works on this machine for a program with this `environment`.
 
@@ -103,14 +104,12 @@ def private_hosts_strategy(file: Path) -> ResolutionStrategy | None:
     )
 
 
-def nss_wrapper_strategy(file: Path, environment: Mapping[str, str]) -> ResolutionStrategy:
+def nss_wrapper_strategy(file: Path, environment: Environment) -> ResolutionStrategy:
     preload = " ".join(filter(None, [environment.get("LD_PRELOAD"), "libnss_wrapper.so"]))
     return ResolutionStrategy("preload", (), {"LD_PRELOAD": preload, "NSS_WRAPPER_HOSTS": str(file)}, file)
 
 
-def can_resolve(
-    strategy: ResolutionStrategy, name: str, address: str, environment: Mapping[str, str]
-) -> bool:
+def can_resolve(strategy: ResolutionStrategy, name: str, address: str, environment: Environment) -> bool:
     """Return whether a child process resolves `name` to `address` with this strategy."""
     script = f"import socket; assert socket.gethostbyname({name!r}) == {address!r}"
     command = [*strategy.command_prefix, sys.executable, "-I", "-S", "-c", script]
@@ -145,7 +144,7 @@ def _patch_system_hosts(lines: Sequence[str], backup_file: Path) -> Iterator[Non
         hosts_file.write_hosts(hosts_file.HOSTS_PATH, original)
 
 
-def per_driver_strategy(file: Path, address: str, environment: Mapping[str, str]) -> ResolutionStrategy:
+def per_driver_strategy(file: Path, address: str, environment: Environment) -> ResolutionStrategy:
     """Return a strategy that configures the resolvers of libpq, Java, Node.js and Python separately."""
 
     def append_to_variable(name: str, value: str, separator: str = " ") -> str:

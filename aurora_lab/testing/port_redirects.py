@@ -10,6 +10,7 @@ import re
 from collections.abc import Mapping, Sequence
 
 from aurora_lab.common.home import Home
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.emulator.client.client import call_lab_api
 from aurora_lab.emulator.endpoints.names import normalize_host
 
@@ -24,7 +25,7 @@ def fetch_port_redirects(home: Home, seconds: float = 60.0) -> PortRedirects:
 
 
 def apply_port_redirect(
-    arguments: Sequence[str], redirects: PortRedirects, environment: Mapping[str, str]
+    arguments: Sequence[str], redirects: PortRedirects, environment: Environment
 ) -> list[str]:
     """Return the arguments of `mysql` or `mysqldump` with the dedicated port of the endpoint that they name.
 

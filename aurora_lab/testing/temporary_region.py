@@ -9,7 +9,7 @@ import contextlib
 import os
 import shutil
 import tempfile
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from functools import lru_cache
@@ -27,12 +27,16 @@ from aurora_lab.common.home import (
     Home,
     RegionInfo,
 )
+from aurora_lab.common.type_aliases import Environment, LineWriter
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.cleanup import clean_up_orphans
 from aurora_lab.emulator.controlplane.orphans import kill_orphans
 from aurora_lab.emulator.endpoints.certificates import create_shared_ca
 from aurora_lab.emulator.runtime import ownership
 from aurora_lab.emulator.runtime.package_cache import cache_folder
+
+ConnectParams = dict[str, Any]
+"""Keyword arguments for `psycopg.connect`."""
 
 
 def create_temporary_home(name: str, *, in_memory: bool) -> Home:
@@ -81,7 +85,7 @@ def _cached_client(service: str, region: str, url: str) -> Any:
     )
 
 
-def psycopg_options(home: Home, host: str, user: str, password: str) -> dict[str, Any]:
+def psycopg_options(home: Home, host: str, user: str, password: str) -> ConnectParams:
     """Return psycopg's options for connecting to an endpoint by name, verifying TLS. May raise OSError."""
     info = require_region_info(home)
     return {
@@ -97,15 +101,8 @@ def psycopg_options(home: Home, host: str, user: str, password: str) -> dict[str
     }
 
 
-def _templates_folder() -> Path:
-    """Return the folder in which temporary regions share the template for new volumes.
-
-    The template is shared because it takes a second or two to build."""
-    return cache_folder() / "templates"
-
-
 def _launch_owned_region(
-    arguments: Sequence[str], folder: Path, environment: Mapping[str, str], stderr: IO[bytes]
+    arguments: Sequence[str], folder: Path, environment: Environment, stderr: IO[bytes]
 ) -> client.RegionProcess:
     """Start a region that exits with this process, even if this process is killed."""
     owner_options = ("--short-lived", "--owner", str(os.getpid()))
@@ -115,9 +112,10 @@ def _launch_owned_region(
 
 
 @contextmanager
-def temporary_region(name: str, progress: Callable[[str], None] = lambda _step: None) -> Iterator[Home]:
+def temporary_region(name: str, progress: LineWriter = lambda _step: None) -> Iterator[Home]:
     """Start a region in a temporary home, in memory if possible, and remove it afterwards."""
-    templates = _templates_folder()
+    # Temporary regions share the template for new volumes, because it takes a second or two to build.
+    templates = cache_folder() / "templates"
     with temporary_home(name, in_memory=True) as home:
         # Without a spare CA, the region creates one itself.
         with (
@@ -146,7 +144,7 @@ def temporary_home(name: str, *, in_memory: bool) -> Iterator[Home]:
 
 
 @contextmanager
-def start_region_in_background(name: str, progress: Callable[[str], None]) -> Iterator[Callable[[], Home]]:
+def start_region_in_background(name: str, progress: LineWriter) -> Iterator[Callable[[], Home]]:
     """Start a `temporary_region` in another thread, and yield a function that waits for it and returns its home."""
     with ExitStack() as stack, ThreadPoolExecutor(1) as executor:
         future = executor.submit(stack.enter_context, temporary_region(name, progress))

@@ -22,7 +22,6 @@ import queue
 import subprocess
 import sys
 import threading
-from collections.abc import Mapping
 from dataclasses import asdict
 from pathlib import Path
 from typing import IO, Any
@@ -30,10 +29,14 @@ from typing import IO, Any
 from aurora_lab.common.environment import PYTHON_COMMAND, internal_environment
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.common.timeouts import load_factor
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.checking.verdicts import REGION_GONE, Verdict, run_check
-from aurora_lab.course.exercises import Exercise, Lesson, load_lesson
+from aurora_lab.course.exercises import Evidence, Exercise, Lesson, load_lesson
 from aurora_lab.course.places import CourseError, find_places
 from aurora_lab.course.region_view import RegionGoneError, RegionView
+
+ExerciseMetadata = dict[str, Any]
+"""The result of `describe_exercise`."""
 
 CHECK_TIMEOUT_SECONDS = 60.0
 """The time limit for a check on an idle machine."""
@@ -51,7 +54,7 @@ class CheckerServer:
         self._lessons: dict[str, tuple[dict[Path, float], Lesson]] = {}
         self._view: RegionView | None = None
 
-    def handle_request(self, request: dict[str, Any]) -> dict[str, Any]:
+    def handle_request(self, request: Document) -> Document:
         """Return the response to a request. Raise CourseError if the request is invalid."""
         operation = request.get("op")
         if operation == "about":
@@ -60,24 +63,21 @@ class CheckerServer:
                     describe_exercise(item) for item in self.get_lesson(request["lesson"]).exercises.values()
                 ]
             }
-        exercise = self.get_exercise(str(request.get("exercise")))
+        identifier = str(request.get("exercise"))
+        exercise = self.get_lesson(identifier.partition(".")[0])[identifier]
         if operation == "hint":
             return {"hint": exercise.hints[int(request["number"])], "count": len(exercise.hints)}
         if operation == "check":
             return asdict(self.check(exercise, request.get("evidence") or {}))
         raise CourseError(f"The checker doesn't support the operation {operation!r}.")
 
-    def check(self, exercise: Exercise, evidence: dict[str, Any]) -> Verdict:
+    def check(self, exercise: Exercise, evidence: Evidence) -> Verdict:
         """Check an exercise against the region's current state."""
         try:
             view = self.region_view()
         except RegionGoneError as error:
             return Verdict(exercise.id, False, REGION_GONE, str(error), "A running region.")
         return run_check(exercise, view, evidence)
-
-    def get_exercise(self, identifier: str) -> Exercise:
-        """Return an exercise by id. Raise CourseError if there is none."""
-        return self.get_lesson(identifier.partition(".")[0])[identifier]
 
     def get_lesson(self, number: str) -> Lesson:
         """Return a lesson's checks, reloading them if one of their files has changed. Raises CourseError."""
@@ -101,7 +101,7 @@ class CheckerServer:
             self.region_view().warm_up()
 
 
-def describe_exercise(exercise: Exercise) -> dict[str, Any]:
+def describe_exercise(exercise: Exercise) -> ExerciseMetadata:
     """Return the exercise's metadata that a notebook needs, as JSON values."""
     prediction = exercise.prediction
     return {
@@ -151,7 +151,7 @@ class CheckerClient:
             with self._lock:
                 self._ensure_process()
 
-    def request(self, **request: Any) -> dict[str, Any]:
+    def request(self, **request: Any) -> Document:
         """Send a request and return the response.
 
         Raise CourseError if the checker reports an error, and CheckerUnavailableError if it doesn't respond.
@@ -168,7 +168,7 @@ class CheckerClient:
         with self._lock:
             self._stop_process()
 
-    def _send_and_receive(self, line: str) -> dict[str, Any]:
+    def _send_and_receive(self, line: str) -> Document:
         for _ in range(2):
             process = self._ensure_process()
             assert process.stdin is not None
@@ -254,7 +254,7 @@ def is_being_graded(home: Home) -> bool:
     return grading_info_path(home).is_file()
 
 
-def respond_while_graded(home: Home, request: Mapping[str, Any]) -> dict[str, Any]:
+def respond_while_graded(home: Home, request: Document) -> Document:
     """Return the exercises for an "about" request. For any other, raise CourseError with a note for the learner."""
     if request.get("op") == "about":
         return dict(json.loads(grading_info_path(home).read_text()))

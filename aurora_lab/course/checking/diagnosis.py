@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.region_view import RegionGoneError, SqlError
 
 METHODS_WITH_A_DATABASE = frozenset(
@@ -55,7 +55,7 @@ class TrackingView:
         own: list[str] = []
         others: list[str] = []
         for database in (*status["clusters"], *status.get("databases", ())):
-            parts: list[Mapping[str, Any]] = [database, *database.get("instances", ())]
+            parts: list[Document] = [database, *database.get("instances", ())]
             problems = own if any(part["id"] in self.databases for part in parts) else others
             problems += [part.get("problem", "") for part in parts]
             problems += database.get("proxy_problems", ())

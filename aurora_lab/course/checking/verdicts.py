@@ -9,6 +9,7 @@ from time import sleep
 from typing import Any
 
 from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.checking.diagnosis import TrackingView
 from aurora_lab.course.exercises import Evidence, Exercise, Mistake, Passed
 from aurora_lab.course.region_view import RegionGoneError, SqlError
@@ -47,7 +48,7 @@ class Verdict:
     databases: tuple[str, ...] = field(default=(), compare=False)
     """The clusters and instances that a failed check has read."""
 
-    def as_dict(self) -> dict[str, Any]:
+    def as_dict(self) -> Document:
         """Return the fields that go into a grader's report."""
         return {name: value for name, value in asdict(self).items() if name not in ("diagnosis", "databases")}
 

@@ -10,8 +10,9 @@ from collections.abc import Collection, Mapping
 from pathlib import Path
 
 from aurora_lab.common.home import Home
+from aurora_lab.common.type_aliases import Environment, LineWriter
 from aurora_lab.course.checkpoints.replay import Replay
-from aurora_lab.course.checkpoints.replay_runner import Reporter, report_errors, run_replay
+from aurora_lab.course.checkpoints.replay_runner import report_errors, run_replay
 from aurora_lab.course.exercises import Lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.answers import merge_answers
@@ -33,7 +34,7 @@ def run_lesson_setup(lesson: Lesson, runner: KernelRunner) -> None:
 
 
 def replay_in_new_kernel(
-    replay: Replay, home: Home, folder: Path, environment: Mapping[str, str], report: Reporter
+    replay: Replay, home: Home, folder: Path, environment: Environment, report: LineWriter
 ) -> None:
     """Run the cells in a kernel that ends with them. Raises CourseError and OSError."""
     output: list[str] = []

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import dataclass
 
 from aurora_lab.common.changes import Preview
 from aurora_lab.common.home import Home
+from aurora_lab.common.type_aliases import LineWriter
+from aurora_lab.course.display.cards import CardRow
 from aurora_lab.course.display.outage_advice import fetch_faults
 from aurora_lab.course.exercises import Lesson
 from aurora_lab.course.kernel.lesson_names import LessonNames, taken_card
@@ -17,8 +18,6 @@ from aurora_lab.course.records.run_journal import journal_path
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.lab_api.fault_requests import build_fault_request, format_fault_result
 
-Reporter = Callable[[str], None]
-
 
 @dataclass(frozen=True, slots=True)
 class Removal:
@@ -28,7 +27,7 @@ class Removal:
     def names(self) -> list[str]:
         return list(dict.fromkeys(change.name for change in self.preview.changes))
 
-    def describe(self) -> list[tuple[str, str]]:
+    def describe(self) -> list[CardRow]:
         """Return rows for a card or a terminal."""
         preview = self.preview
         rows = [
@@ -62,7 +61,7 @@ def plan_lesson_removal(home: Home, lesson: Lesson) -> Removal:
     return Removal(lesson, preview)
 
 
-def remove_clusters(home: Home, removal: Removal, report: Reporter) -> None:
+def remove_clusters(home: Home, removal: Removal, report: LineWriter) -> None:
     """Raises CourseError."""
     journal_path(home, removal.lesson.id).unlink(missing_ok=True)
     if names := removal.names():
@@ -76,7 +75,7 @@ def remove_clusters(home: Home, removal: Removal, report: Reporter) -> None:
     _end_outages(home, report)
 
 
-def _end_outages(home: Home, report: Reporter) -> None:
+def _end_outages(home: Home, report: LineWriter) -> None:
     """End those that would stall the setup. Several exercises leave one behind."""
     for fault in fetch_faults(home):
         if "cluster" in fault:  # The lesson's clusters are gone, so this is somebody else's.

@@ -10,7 +10,6 @@ import asyncio
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
-from typing import Any
 
 from IPython.utils.capture import capture_output
 
@@ -23,14 +22,13 @@ from aurora_lab.course.display.output import print_line
 from aurora_lab.course.exercises import Lesson, load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.editions import select_edition_of_file
+from aurora_lab.course.kernel.definitions import Namespace
 from aurora_lab.course.kernel.kernel_guard import find_notebook_name
 from aurora_lab.course.kernel.request_author import attributed_to
 from aurora_lab.course.places import CourseError, CoursePaths
 
 
-def set_up_exercise(
-    paths: CoursePaths, exercise: str, namespace: dict[str, Any], delete_clusters: bool
-) -> Card:
+def set_up_exercise(paths: CoursePaths, exercise: str, namespace: Namespace, delete_clusters: bool) -> Card:
     """Set the exercise up, or return a card that asks first if that would delete clusters. Raises CourseError."""
     lesson = load_lesson(paths.checks_path(exercise.partition(".")[0]))
     replay = plan_setup(paths, lesson, exercise, Path(find_notebook_name(namespace)))
@@ -76,7 +74,7 @@ def plan_setup(paths: CoursePaths, lesson: Lesson, exercise: str, notebook_path:
     return plan_replay(edition, lesson, exercise, Stop.ANSWER, only_needed=True, learner_notebook=notebook)
 
 
-def replay_in_namespace(replay: Replay, home: Home, namespace: dict[str, Any]) -> list[str]:
+def replay_in_namespace(replay: Replay, home: Home, namespace: Namespace) -> list[str]:
     """Run the cells, and return their errors. The learner's earlier results keep their values."""
     results = {name: namespace[name] for name in replay.hidden_variables if name in namespace}
     try:
@@ -87,7 +85,7 @@ def replay_in_namespace(replay: Replay, home: Home, namespace: dict[str, Any]) -
         namespace.update(results)
 
 
-def _execute(code: str, namespace: dict[str, Any]) -> str:
+def _execute(code: str, namespace: Namespace) -> str:
     try:
         with capture_output():
             compiled = compile(code, "<lab.set_up>", "exec", flags=ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)

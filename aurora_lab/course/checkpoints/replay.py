@@ -16,7 +16,7 @@ from IPython.core.inputtransformer2 import TransformerManager
 
 from aurora_lab.course.exercises import Lesson
 from aurora_lab.course.formats import notebooks
-from aurora_lab.course.formats.editions import read_answers
+from aurora_lab.course.formats.editions import Answers, read_answers
 from aurora_lab.course.formats.lesson_source import GIVEN
 from aurora_lab.course.formats.notebooks import Notebook
 from aurora_lab.course.kernel.definitions import cell_definitions, only_computes
@@ -56,7 +56,7 @@ class ReplayCell:
 class Replay:
     exercise: str
     cells: list[ReplayCell]
-    answers: dict[str, str]
+    answers: Answers
     """The answer to each earlier exercise."""
     hidden_variables: list[str]
     """Those that only hold a solution. If they stayed in the kernel, its check would pass without the learner."""
@@ -138,7 +138,7 @@ def _find_section_start(cells: Sequence[Notebook]) -> int:
     return 0
 
 
-def _code_cells(sections: Mapping[str, list[Notebook]], answers: Mapping[str, str]) -> Iterator[ReplayCell]:
+def _code_cells(sections: Mapping[str, list[Notebook]], answers: Answers) -> Iterator[ReplayCell]:
     unchecked = ""
     for section, cells in sections.items():
         for cell in cells:

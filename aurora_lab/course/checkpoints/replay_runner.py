@@ -11,6 +11,7 @@ from datetime import datetime
 from pathlib import Path
 
 from aurora_lab.common.home import Home
+from aurora_lab.common.type_aliases import LineWriter
 from aurora_lab.course.checkpoints.replay import DEFINITIONS, INTRODUCTION, Replay, to_python
 from aurora_lab.course.formats.lesson_source import GIVEN
 from aurora_lab.course.learner_files import list_files_set_aside
@@ -28,12 +29,11 @@ ERRORS_NOTICE = (
     "what has that name. That's harmless if an earlier run of the lesson made it."
 )
 
-Reporter = Callable[[str], None]
 Executor = Callable[[str], str]
 """Runs code without showing its output, which would give answers away. Returns its error, or ""."""
 
 
-def run_replay(replay: Replay, home: Home, folder: Path, execute: Executor, report: Reporter) -> list[str]:
+def run_replay(replay: Replay, home: Home, folder: Path, execute: Executor, report: LineWriter) -> list[str]:
     """Run the cells, and return their errors. `folder` is the kernel's. Raises OSError.
 
     Each statement runs even if the one before it has failed: a snapshot or a group may exist from an earlier run.
@@ -54,12 +54,12 @@ def run_replay(replay: Replay, home: Home, folder: Path, execute: Executor, repo
             report(f"The lesson needs the name of one of your files, so that file is now {path.name}.")
 
 
-def report_errors(errors: Sequence[str], report: Reporter) -> None:
+def report_errors(errors: Sequence[str], report: LineWriter) -> None:
     if errors:
         report("\n  ".join([ERRORS_NOTICE, *errors]))
 
 
-def _run_cells(replay: Replay, execute: Executor, report: Reporter) -> list[str]:
+def _run_cells(replay: Replay, execute: Executor, report: LineWriter) -> list[str]:
     errors = []
     sections = list(dict.fromkeys(cell.section for cell in replay.cells if cell.role != DEFINITIONS))
     labels = {INTRODUCTION: "Starting the lesson", replay.exercise: f"Preparing {replay.exercise}"}
@@ -86,7 +86,7 @@ def _split_into_statements(source: str) -> list[str]:
         return [source]
 
 
-def _back_up_files(replay: Replay, folder: Path, report: Reporter) -> None:
+def _back_up_files(replay: Replay, folder: Path, report: LineWriter) -> None:
     """Copy the files that the cells would overwrite, unless one of those cells has their content."""
     backups = folder / BACKUP_FOLDER / f"{datetime.now().astimezone():%Y-%m-%d-%H%M%S}"
     sources = "\n".join(cell.source for cell in replay.cells)

@@ -8,6 +8,11 @@ import textwrap
 from dataclasses import dataclass, replace
 from enum import Enum
 
+CardRow = tuple[str, str]
+"""A label and a text."""
+MimeBundle = dict[str, str]
+"""The forms of one output of a notebook, by MIME type."""
+
 TEXT_WIDTH = 92
 MATHJAX_IGNORE = ' class="mathjax_ignore tex2jax_ignore"'
 """Keeps MathJax 2 and 3 from showing the text between two prices as a formula."""
@@ -86,7 +91,7 @@ class Card:
         """Return the text and HTML forms by MIME type, as a notebook stores them."""
         return {"text/plain": repr(self), "text/html": self._repr_html_()}
 
-    def _repr_mimebundle_(self, **_: object) -> dict[str, str]:
+    def _repr_mimebundle_(self, **_: object) -> MimeBundle:
         return self.mime_bundle()
 
 

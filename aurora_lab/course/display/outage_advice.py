@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection
 
 from aurora_lab.common.home import Home
+from aurora_lab.common.type_aliases import Document
+from aurora_lab.course.display.cards import CardRow
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.models.quorum import AURORA_QUORUM
+
+Fault = tuple[str, str]
+"""Its kind and its target's name."""
 
 REQUEST_TIMEOUT_SECONDS = 5.0
 DESCRIPTIONS = {
@@ -19,8 +24,8 @@ DESCRIPTIONS = {
 
 
 def outage_rows(
-    home: Home, clusters: Collection[str] | None = None, intended: Collection[tuple[str, str]] = ()
-) -> list[tuple[str, str]]:
+    home: Home, clusters: Collection[str] | None = None, intended: Collection[Fault] = ()
+) -> list[CardRow]:
     """Return a card's row for each outage. Some exercises need theirs, so the rows don't call it a mistake.
 
     With `clusters`, the storage nodes of other clusters are left out. `intended` has the kind and name of each fault
@@ -44,7 +49,7 @@ def describe_lost_read_quorum(home: Home, cluster: str) -> str:
     )
 
 
-def fetch_faults(home: Home) -> list[dict[str, str]]:
+def fetch_faults(home: Home) -> list[Document]:
     try:
         response = client.call_lab_api(home, "outages", seconds=REQUEST_TIMEOUT_SECONDS)
     except RegionError:
@@ -53,14 +58,14 @@ def fetch_faults(home: Home) -> list[dict[str, str]]:
     return list(response.get("faults", [{"kind": "az", "name": zone} for zone in response["zones"]]))
 
 
-def _describe_outage(fault: Mapping[str, str], intended: Collection[tuple[str, str]]) -> str:
+def _describe_outage(fault: Document, intended: Collection[Fault]) -> str:
     description = DESCRIPTIONS[fault["kind"]].format_map(fault)
     if (fault["kind"], fault["name"]) in intended:
         return f"{description} That is part of this experiment."
     return f"{description} Unless this step needs that, end it with {format_undo_command(fault)}."
 
 
-def format_undo_command(fault: Mapping[str, str]) -> str:
+def format_undo_command(fault: Document) -> str:
     """Return the code that ends a fault. `lab.fault` reaches only the first Region's AZs and storage nodes."""
     if "region" in fault:
         options = "".join(f" --{name} {fault[name]}" for name in ("cluster", "region") if name in fault)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from aurora_lab.course.display.cards import Card, Status
+from aurora_lab.course.display.cards import Card, CardRow, Status
 
 # `lab.set_up` and `aurora-lab checkpoint` wouldn't do: without an undo, the region can't tell what the lesson made.
 START_OVER = (
@@ -21,7 +21,7 @@ DELETE_CALLS = {
 
 def retry_rows(
     *, can_undo: bool, is_in_kernel: bool, has_cells_between: bool, failures: int
-) -> list[tuple[str, str]]:
+) -> list[CardRow]:
     """Return a failed card's row, unless running the answer again is all that it takes.
 
     `has_cells_between` is about given cells between the answer and its check. A card in a terminal can't tell which

@@ -8,15 +8,15 @@ from typing import Any
 
 from aurora_lab.common.wording import pluralize
 
+Row = tuple[Any, ...]
+
 MAX_DISPLAYED_ROWS = 50
 
 
-class Rows(list[tuple[Any, ...]]):
+class Rows(list[Row]):
     """A list of tuples. `print` and notebooks show it as psql would, with the names of its columns."""
 
-    def __init__(
-        self, rows: Iterable[tuple[Any, ...]] = (), columns: Sequence[str] = (), status: str = ""
-    ) -> None:
+    def __init__(self, rows: Iterable[Row] = (), columns: Sequence[str] = (), status: str = "") -> None:
         super().__init__(rows)
         self.columns = tuple(columns)
         """Empty if the statement returns no rows, as INSERT doesn't."""

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import Any
+
+from aurora_lab.common.type_aliases import Document
 
 # A longer answer is cut off at the end. A longer output is cut in the middle, because errors come last.
 MAX_ANSWER_CHARS = 10_000
@@ -19,7 +20,7 @@ class AnswerTranscript:
     answers: list[str] = field(default_factory=list)
     outputs: list[str] = field(default_factory=list)
 
-    def add(self, source: str, outputs: Iterable[Mapping[str, Any]]) -> None:
+    def add(self, source: str, outputs: Iterable[Document]) -> None:
         self.answers.append(source.strip())
         self.outputs.append(format_outputs(outputs).rstrip())
 
@@ -33,12 +34,12 @@ class AnswerTranscript:
         return {"answer": _strip_terminal_codes(answer), "printed": _strip_terminal_codes(output)}
 
 
-def format_outputs(outputs: Iterable[Mapping[str, Any]]) -> str:
+def format_outputs(outputs: Iterable[Document]) -> str:
     """Return a cell's outputs as plain text."""
     return "".join(map(_format_output, outputs))
 
 
-def _format_output(output: Mapping[str, Any]) -> str:
+def _format_output(output: Document) -> str:
     if output["output_type"] == "stream":
         return str(output["text"])
     if output["output_type"] == "error":

@@ -21,6 +21,9 @@ from aurora_lab.course.formats.notebooks import Notebook, NotebookError
 from aurora_lab.course.formats.plaintext import read_lesson_file
 from aurora_lab.course.places import EDITIONS_FOLDER, CourseError, CoursePaths, find_places
 
+Answers = dict[str, str]
+"""The source of each answer cell, by exercise id."""
+
 
 def list_editions(paths: CoursePaths, lesson: str) -> list[CoursePaths]:
     """Return the current edition of a lesson, and then the archived ones."""
@@ -74,8 +77,8 @@ def select_edition_of_file(paths: CoursePaths, lesson: str, path: Path) -> Cours
     return paths
 
 
-def read_answers(notebook: Notebook) -> dict[str, str]:
-    answers: dict[str, str] = {}
+def read_answers(notebook: Notebook) -> Answers:
+    answers: Answers = {}
     for cell in notebook.cells:
         mark = notebooks.cell_mark(cell)
         if cell.cell_type == "code" and mark.get("role") == "answer":

@@ -10,10 +10,10 @@ from __future__ import annotations
 import os
 import shlex
 import sys
-from collections.abc import Mapping
 from pathlib import Path
 
 from aurora_lab.common.atomic_write import write_atomically
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.course.iac import terraform_download
 from aurora_lab.course.iac.terraform import find_own_program, format_cli_configuration
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
@@ -21,7 +21,7 @@ from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 COMMAND_NOT_FOUND = 127
 
 
-def prepare(folder: Path, environ: Mapping[str, str]) -> tuple[Path, dict[str, str]]:
+def prepare(folder: Path, environ: Environment) -> tuple[Path, Environment]:
     """Return the program and its environment. Its configuration goes into `folder`. Raises RuntimeUnavailableError."""
     if own := find_own_program(environ):  # installed after the terminal was connected
         return own[0], dict(environ)

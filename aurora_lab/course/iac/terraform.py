@@ -19,12 +19,12 @@ import shlex
 import shutil
 import subprocess
 import sys
-from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
 from aurora_lab.common.environment import is_aws_redirect
 from aurora_lab.common.home_layout import is_launcher
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.course.iac import terraform_download
 from aurora_lab.course.iac.terraform_download import AWS_PROVIDER, OPENTOFU
 from aurora_lab.emulator.client.environment import is_connected_to_region
@@ -51,7 +51,7 @@ class Terraform:
     mirror: Path | None
     """The filesystem mirror with the AWS provider. If it is None, `init` downloads the provider from a registry."""
 
-    def environment(self, folder: Path, environ: Mapping[str, str]) -> dict[str, str]:
+    def environment(self, folder: Path, environ: Environment) -> dict[str, str]:
         """Return `environ` without the user's Terraform settings, and with this program under both of its names.
 
         The launchers and the replacement for ~/.terraformrc are written into `folder`. Raises
@@ -129,7 +129,7 @@ def _download_unpinned_opentofu() -> tuple[Path, str]:
     return program, version
 
 
-def find_own_program(environ: Mapping[str, str]) -> tuple[Path, str] | None:
+def find_own_program(environ: Environment) -> tuple[Path, str] | None:
     """Return the path and version of the first `tofu` or `terraform` on the PATH that works and is recent enough."""
     for name in TERRAFORM_PROGRAMS:
         for folder in filter(None, environ.get("PATH", "").split(os.pathsep)):
@@ -139,7 +139,7 @@ def find_own_program(environ: Mapping[str, str]) -> tuple[Path, str] | None:
     return None
 
 
-def _probe_version(program: Path, environ: Mapping[str, str]) -> str:
+def _probe_version(program: Path, environ: Environment) -> str:
     """Return a usable program's name and version, or "". A version manager's shim may have no program behind it."""
     if is_launcher(program):
         return ""
@@ -161,7 +161,7 @@ def _probe_version(program: Path, environ: Mapping[str, str]) -> str:
     return match[0] if match and is_usable else ""
 
 
-def _without_settings(environ: Mapping[str, str]) -> dict[str, str]:
+def _without_settings(environ: Environment) -> dict[str, str]:
     kept = {name: value for name, value in environ.items() if not name.startswith(SETTING_PREFIXES)}
     return kept | FIXED_SETTINGS
 

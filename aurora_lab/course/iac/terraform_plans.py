@@ -6,11 +6,9 @@ import json
 import re
 import subprocess
 from pathlib import Path
-from typing import Any
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.display.output import print_line
-
-Document = dict[str, Any]
 
 PLAN_FILE = "tfplan"
 UNKNOWN_VALUE = "known after apply"

@@ -7,7 +7,9 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
+from aurora_lab.course.display.cards import CardRow
 from aurora_lab.course.display.error_advice import describe_error
+from aurora_lab.course.display.outage_advice import Fault
 from aurora_lab.course.kernel.kernel_guard import find_notebook_name, possible_paths
 from aurora_lab.course.kernel.rerun.lesson_cells import LessonCell, LessonCells
 
@@ -15,8 +17,6 @@ ONLY_LOOKS = re.compile(
     r"(?:\s|#.*|choice *=.*|lab\.(?:check|hint|predict|map|progress|fact|console)\([^()]*\))*+"
 )
 """Matches a cell that is no attempt at an exercise."""
-Fault = tuple[str, str]
-"""Its kind and its target's name."""
 
 
 @dataclass(slots=True)
@@ -94,7 +94,7 @@ class CellLog:
         attempt = self._attempts.get(exercise)
         return attempt.failure if attempt else ""
 
-    def failure_rows(self, exercise: str) -> list[tuple[str, str]]:
+    def failure_rows(self, exercise: str) -> list[CardRow]:
         """Return a card's row about the error of the exercise's answer, or else of the last cell."""
         if failure := self.answer_failure(exercise):
             return [("Your answer", failure)]

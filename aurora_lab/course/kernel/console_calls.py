@@ -8,6 +8,7 @@ were deleted or created again, or if the home has no record, as a grader's doesn
 
 from __future__ import annotations
 
+import dataclasses
 import hashlib
 import json
 import re
@@ -19,15 +20,14 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
-import botocore.session
-from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
 from aurora_lab.common.atomic_write import write_atomically
-from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, Home
+from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.formats.answer_insertion import BLOCK
+from aurora_lab.course.region_view import create_region_client
 from aurora_lab.emulator.client.client import NOT_RUNNING_MESSAGE, RegionError
 from aurora_lab.emulator.runtime.progress_bar import download_heartbeat
 
@@ -144,7 +144,9 @@ def _named_databases(home: Home, code: str) -> Iterator[Database]:
     try:
         for region in sorted({info.region, *OTHER_REGION.findall(code)}):
             for operation, list_key, name_key, id_key, status_key in RESOURCE_KINDS:
-                pages = _rds_client(info.url, region).get_paginator(operation).paginate()
+                pages = (
+                    _rds_client(dataclasses.replace(info, region=region)).get_paginator(operation).paginate()
+                )
                 for item in pages.search(list_key):
                     if item[name_key] in words:
                         yield Database(item[name_key], item[id_key], item[status_key])
@@ -153,15 +155,9 @@ def _named_databases(home: Home, code: str) -> Iterator[Database]:
 
 
 @lru_cache(maxsize=4)
-def _rds_client(url: str, region: str) -> Any:
-    config = Config(read_timeout=REQUEST_TIMEOUT_SECONDS, retries={"total_max_attempts": 1}, proxies={})
-    return botocore.session.Session().create_client(
-        "rds",
-        region_name=region,
-        endpoint_url=url,
-        aws_access_key_id=DUMMY_KEY,
-        aws_secret_access_key=DUMMY_SECRET,
-        config=config,
+def _rds_client(info: RegionInfo) -> Any:
+    return create_region_client(
+        info, "rds", read_timeout=REQUEST_TIMEOUT_SECONDS, retries={"total_max_attempts": 1}
     )
 
 

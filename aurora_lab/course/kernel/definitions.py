@@ -5,8 +5,11 @@ from __future__ import annotations
 import ast
 import builtins
 import re
-from collections.abc import Callable, Collection, Iterator, MutableMapping
+from collections.abc import Callable, Collection, Iterator
 from typing import Any
+
+Namespace = dict[str, Any]
+"""A notebook's variables, by name."""
 
 READ_ONLY_CALLS = re.compile(
     r"boto3\.client|os\.environ\.(update|get)|lab\.(cluster|minute|dns_ttl)|re\.compile|json\.loads|ConnectionPool|create_engine"
@@ -59,15 +62,13 @@ def assigned_names(statement: ast.AST) -> set[str]:
     }
 
 
-def execute_definitions(
-    definitions: Iterator[ast.stmt], namespace: MutableMapping[str, Any]
-) -> tuple[list[str], list[str]]:
+def execute_definitions(definitions: Iterator[ast.stmt], namespace: Namespace) -> tuple[list[str], list[str]]:
     """Execute statements in a notebook's namespace. Return the names that were defined, and those that failed."""
     is_defined: dict[str, bool] = {}
     for statement in definitions:
         code = compile(ast.Module([statement], []), "<lab.resume>", "exec")
         try:
-            exec(code, namespace)  # type: ignore[arg-type]
+            exec(code, namespace)
         except Exception:
             # The statement needs a value that only an experiment creates.
             is_defined |= dict.fromkeys(assigned_names(statement) - set(namespace), False)

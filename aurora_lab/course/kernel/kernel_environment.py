@@ -8,6 +8,7 @@ from collections.abc import MutableMapping
 
 from aurora_lab.common.environment import replace_environment
 from aurora_lab.common.home import DUMMY_KEY
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.emulator.client.environment import (
     EnvironmentChange,
     is_connected_to_region,
@@ -34,7 +35,7 @@ def apply_environment_change(change: EnvironmentChange, environ: MutableMapping[
         _reset_boto3_session(outdated=before != _aws_settings(environ))
 
 
-def _aws_settings(environ: MutableMapping[str, str]) -> dict[str, str]:
+def _aws_settings(environ: MutableMapping[str, str]) -> Environment:
     return {name: value for name, value in environ.items() if name.startswith("AWS_")}
 
 

@@ -6,7 +6,6 @@ import contextlib
 import math
 import re
 import subprocess
-from collections.abc import Callable, Mapping
 from pathlib import Path
 from queue import Empty
 from typing import Any
@@ -15,6 +14,7 @@ from nbval.kernel import CURRENT_ENV_KERNEL_NAME, start_new_kernel  # type: igno
 
 from aurora_lab.common.environment import jupyter_environment
 from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.common.type_aliases import Document, Environment, LineWriter
 from aurora_lab.course.views.live_map import MAP_MODE_ENV_VAR
 
 POLL_SECONDS = 0.25
@@ -23,15 +23,11 @@ POLL_SECONDS = 0.25
 INTERRUPT_TIMEOUT_SECONDS = 10.0
 """How long to wait for an interrupted cell to end."""
 
-OutputWriter = Callable[[str], None]
-
 
 class KernelRunner:
     """Runs cells in a kernel of this Python, and streams their output to `write`."""
 
-    def __init__(
-        self, folder: Path, environment: Mapping[str, str], lesson: str, write: OutputWriter
-    ) -> None:
+    def __init__(self, folder: Path, environment: Environment, lesson: str, write: LineWriter) -> None:
         self._folder = folder
         self._environment = dict(environment)
         self._lesson = lesson
@@ -113,7 +109,7 @@ class KernelRunner:
             self._print_message(kind, content)
         return False
 
-    def _print_message(self, kind: str, content: Mapping[str, Any]) -> None:
+    def _print_message(self, kind: str, content: Document) -> None:
         if kind == "stream":
             self._write(content["text"])
         elif kind in ("execute_result", "display_data"):

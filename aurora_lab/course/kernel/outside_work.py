@@ -33,7 +33,7 @@ def find_outside_work(home: Home, exercise: str) -> list[Change]:
     # The work may have come before the answer, and a savepoint marks only the start of a run.
     first = answers[-2] if len(answers) > 1 else 0
     savepoints = SavepointClient(home, lesson, lambda _progress: None)
-    savepoints.workload_tables = sorted({table for run in runs for table in run.workload_tables})
+    savepoints.set_workload_tables(runs)
 
     def find_losses(index: int) -> list[Change]:
         preview = savepoints.preview([run.start for run in runs[index:]])

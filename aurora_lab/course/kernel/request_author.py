@@ -11,11 +11,12 @@ from typing import Any
 from botocore import handlers
 
 from aurora_lab.common.home import APP_ID_VARIABLE, LESSON_APP_ID_PREFIX
+from aurora_lab.common.type_aliases import Environment
 
 _LESSON_APP_ID = re.compile(rf" ?app/{LESSON_APP_ID_PREFIX}\d\d")
 
 
-def lesson_environment(lesson: str) -> dict[str, str]:
+def lesson_environment(lesson: str) -> Environment:
     return {APP_ID_VARIABLE: LESSON_APP_ID_PREFIX + lesson}
 
 

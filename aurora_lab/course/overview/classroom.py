@@ -17,12 +17,12 @@ from datetime import datetime
 from functools import cache
 from itertools import pairwise, zip_longest
 from pathlib import Path
-from typing import Any
 
 from aurora_lab.common.home import Home
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.overview.review import read_prediction
-from aurora_lab.course.places import CatalogEntry, find_places, read_catalog
+from aurora_lab.course.places import Catalog, CatalogEntry, find_places, read_catalog
 from aurora_lab.course.records.lesson_record import LessonRecord, latest_lesson, list_records
 from aurora_lab.course.shift.record import ShiftRecord, load_recent_shift
 from aurora_lab.emulator.client.client import RegionError, begin_stopping_region
@@ -176,12 +176,12 @@ def _all_homes(folder: Path) -> dict[str, Home]:
     }
 
 
-def current_lesson(learners: Iterable[Home], entries: Sequence[CatalogEntry]) -> str:
+def current_lesson(learners: Iterable[Home], entries: Catalog) -> str:
     """Return the lesson that any learner worked on last, or else the first lesson."""
     return latest_lesson(learners) or entries[0].number
 
 
-def select_lesson(requested: str, learners: Iterable[Home], entries: Sequence[CatalogEntry]) -> CatalogEntry:
+def select_lesson(requested: str, learners: Iterable[Home], entries: Catalog) -> CatalogEntry:
     """Return the lesson for a number as typed, such as `5`, or the current lesson if blank. Raises NoClassError."""
     number = requested.strip().zfill(2) if requested.strip() else current_lesson(learners, entries)
     for entry in entries:
@@ -291,7 +291,7 @@ def projector_view_json(learners: Sequence[LearnerStatus], entry: CatalogEntry) 
 
 
 @cache
-def _describe_exercises(entry: CatalogEntry) -> dict[str, dict[str, Any]]:
+def _describe_exercises(entry: CatalogEntry) -> dict[str, Document]:
     """Return each exercise's title, and the question and options of its prediction. Answers are left out."""
     lesson = load_lesson(find_places().checks_path(entry.number))
     descriptions = {}
@@ -349,7 +349,7 @@ def _read_attempt_times(home: Home) -> tuple[float, ...]:
     return tuple(sorted(times))
 
 
-def _parse_attempts(entry: dict[str, Any]) -> Attempts:
+def _parse_attempts(entry: Document) -> Attempts:
     mistakes = entry.get("mistakes")
     last = entry.get("last")
     failed = entry.get("tries", 0)

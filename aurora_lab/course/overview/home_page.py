@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -24,6 +24,7 @@ from aurora_lab.course.places import (
     GLOSSARY_PAGE,
     HOME_PAGE,
     WORKSPACE_ENV_VAR,
+    Catalog,
     CatalogEntry,
     CourseError,
     CoursePaths,
@@ -33,6 +34,7 @@ from aurora_lab.course.places import (
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import (
     ProgressLog,
+    SolvedAt,
     alternative_lesson,
     count_required,
     describe_end,
@@ -120,8 +122,8 @@ def refresh_home_page(home: Home, folder: Path | None = None) -> None:
 
 
 def render_home_page(
-    lessons: Sequence[CatalogEntry],
-    solved_at: Mapping[str, str],
+    lessons: Catalog,
+    solved_at: SolvedAt,
     due_line: str,
     shift: ShiftRecord | None = None,
     path: LearningPath | None = None,
@@ -158,8 +160,8 @@ def render_home_page(
 
 
 def _format_next_steps(
-    lessons: Sequence[CatalogEntry],
-    solved_at: Mapping[str, str],
+    lessons: Catalog,
+    solved_at: SolvedAt,
     due_line: str,
     shift: ShiftRecord | None,
     path: LearningPath | None,
@@ -191,7 +193,7 @@ def _format_next_steps(
 
 
 def _format_ending(
-    catalog: Sequence[CatalogEntry], solved_at: Mapping[str, str], path: LearningPath, read_record: ReadRecord
+    catalog: Catalog, solved_at: SolvedAt, path: LearningPath, read_record: ReadRecord
 ) -> Iterator[str]:
     """Yield what the learner did on a path that has ended, and what to take next."""
     on_path = path.select(catalog, solved_at)
@@ -237,7 +239,7 @@ def _start_button(label: str, lesson: CatalogEntry, path: LearningPath | None = 
     return f'<a class="{classes}" href="{quote(lesson.path.name)}">{label}</a>'
 
 
-def _format_paths(catalog: Sequence[CatalogEntry], chosen: LearningPath | None = None) -> str:
+def _format_paths(catalog: Catalog, chosen: LearningPath | None = None) -> str:
     """Return a table of the paths. course_plugins.js recognizes a link by its class, and records the choice."""
     rows = ["| If you have | You learn to | Lessons |", "|:--|:--|:--|"]
     for path in LEARNING_PATHS.values():
@@ -259,14 +261,14 @@ def _format_paths(catalog: Sequence[CatalogEntry], chosen: LearningPath | None =
     return "\n".join(rows)
 
 
-def _format_path_progress(lessons: Sequence[CatalogEntry], solved_at: Mapping[str, str]) -> str:
+def _format_path_progress(lessons: Catalog, solved_at: SolvedAt) -> str:
     """Describe the progress on a path. Optional exercises don't count."""
     solved, total = count_required(lessons, solved_at)
     done = sum(not lesson.unsolved_required(solved_at) for lesson in lessons)
     return f"{done} of {len(lessons)} lessons done, {solved} of {total} exercises solved"
 
 
-def _format_lessons(lessons: Sequence[CatalogEntry], solved_at: Mapping[str, str]) -> str:
+def _format_lessons(lessons: Catalog, solved_at: SolvedAt) -> str:
     rows = ["| Lesson | Minutes | Solved |", "|:--|--:|:--|"]
     for lesson in lessons:
         state = "" if lesson.unsolved_required(solved_at) else "✓ "
@@ -307,7 +309,7 @@ def _read_exercise_titles(lesson: CatalogEntry) -> dict[str, str]:
     return {}
 
 
-def _format_time_remaining(lesson: CatalogEntry, solved_at: Mapping[str, str]) -> str:
+def _format_time_remaining(lesson: CatalogEntry, solved_at: SolvedAt) -> str:
     """Estimate how long the rest of a lesson takes."""
     share = len(lesson.upcoming(solved_at)) / max(1, len(lesson.unsolved_required(())))
     minutes = max(5, 5 * round(lesson.minutes * share / 5))

@@ -17,7 +17,7 @@ from aurora_lab.common.wording import pluralize
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.facts import strip_emphasis
 from aurora_lab.course.formats.notebooks import cell_mark, read
-from aurora_lab.course.places import CatalogEntry, CoursePaths
+from aurora_lab.course.places import Catalog, CoursePaths
 from aurora_lab.course.records.progress import FORGOTTEN, ProgressLog
 
 MAX_QUESTIONS_PER_REVIEW = 5
@@ -112,7 +112,7 @@ def _parse_options(prose: str) -> Iterator[tuple[str, str]]:
 class ReviewSchedule:
     """The due dates of a learner's review questions."""
 
-    def __init__(self, home: Home, lessons: Sequence[CatalogEntry]) -> None:
+    def __init__(self, home: Home, lessons: Catalog) -> None:
         self._progress = ProgressLog(home)
         self._reviewable = {exercise for lesson in lessons for exercise in lesson.prediction_exercises}
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import shlex
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
@@ -21,6 +21,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 
 from aurora_lab.common.home import RegionInfo
 from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.common.type_aliases import LineWriter
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.real_aws.backup_tags import enable_backup_tagging
 from aurora_lab.course.real_aws.errors import RealAwsError, translate_aws_errors
@@ -45,6 +46,7 @@ from aurora_lab.course.real_aws.resources import (
     TAG_KEY,
     TAG_VALUE,
     Resource,
+    ResourceKey,
 )
 from aurora_lab.course.real_aws.session import (
     open_lab_session,
@@ -85,7 +87,7 @@ class RealAws:
         endpoint_url: str | None = None,
         hours: float = DEFAULT_EXPIRY_HOURS,
         budget: float = DEFAULT_BUDGET_DOLLARS,
-        print_line: Callable[[str], None] = print_line,
+        print_line: LineWriter = print_line,
         *,
         regions: Sequence[str] | None = None,
         is_profile_explicit: bool = True,
@@ -108,7 +110,7 @@ class RealAws:
         self._expires = ""
         self._has_scanned = False
         self._preflight_enabled = True
-        self._previewed_keys: set[tuple[str, str, str]] = set()
+        self._previewed_keys: set[ResourceKey] = set()
         """The keys of the resources that were last listed for the user to confirm their deletion."""
 
     @property
@@ -428,9 +430,13 @@ class RealAws:
         self, inventory: Inventory, unnamed: bool, lesson: str | None = None
     ) -> list[str]:
         """Return instructions for removing resources without an owner tag, if there are any."""
-        return inventory.unowned_resource_hints(
-            unnamed, self.teardown_command_for(inventory.resources_to_delete(include_unowned=True), lesson)
-        )
+        if unnamed or not inventory.unowned:
+            return []
+        command = self.teardown_command_for(inventory.resources_to_delete(include_unowned=True), lesson)
+        return [
+            "Resources without an owner are kept. To delete them too, run remove_everything(unnamed=True) in a "
+            f"notebook, or `{command} --unnamed` in a terminal."
+        ]
 
     def deployment_reminders(self, inventory: Inventory, lesson: str | None = None) -> list[str]:
         """Return a reminder for each deployment from this computer that the inventory omits. Raise RealAwsError."""

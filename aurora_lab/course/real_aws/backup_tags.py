@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.real_aws.resources import TAG_KEY, TAG_VALUE
 
 CLUSTER_BACKUP_TYPE = "cluster-auto-backup"
@@ -29,7 +30,7 @@ def enable_backup_tagging(rds: Any, on_lab: bool) -> None:
     The lab's region supports these tags only in CreateDBCluster.
     """
 
-    def add_backup_tags(params: dict[str, Any], model: Any, **_: Any) -> None:
+    def add_backup_tags(params: Document, model: Any, **_: Any) -> None:
         has_lesson_tag = {"Key": TAG_KEY, "Value": TAG_VALUE} in params.get("Tags", [])
         # Skip cluster instances, which have no backup of their own, and express configuration, where AWS chooses the
         # settings.

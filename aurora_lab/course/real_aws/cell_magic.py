@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from aurora_lab.common.type_aliases import LineWriter
 from aurora_lab.course.real_aws.api import RealAws
 from aurora_lab.course.real_aws.errors import RealAwsError
 from aurora_lab.course.real_aws.free_plan import FREE_PLAN_EXPLANATION, adapt_to_free_plan, is_free_plan_error
@@ -15,7 +16,7 @@ OPT_IN_HINT = 'lab.use_real_aws("PROFILE"), with a profile of your own'
 class RealAwsMagic:
     """The `%%real_aws` cell magic. It skips cells until `lab.use_real_aws` has been called in this kernel."""
 
-    def __init__(self, run: Callable[[str], None], print_line: Callable[[str], None]) -> None:
+    def __init__(self, run: Callable[[str], None], print_line: LineWriter) -> None:
         self._run = run
         self._print = print_line
         self._aws: RealAws | None = None

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Any
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.real_aws.resource_kinds import (
     BACKUP,
     CLUSTER,
@@ -16,10 +16,9 @@ from aurora_lab.course.real_aws.resource_kinds import (
     ResourceKind,
 )
 from aurora_lab.course.real_aws.session import PRICE_REGION
+from aurora_lab.emulator.client.metering import SERVERLESS_CLASS
 from aurora_lab.models.billing import HOURS_PER_MONTH
 from aurora_lab.models.price_book import PriceBookError, price_book
-
-SERVERLESS = "db.serverless"
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,7 +32,7 @@ class Cost:
         return self.description
 
 
-def estimate_cost(kind: ResourceKind, item: Mapping[str, Any], max_acus: float = 0.0) -> Cost:
+def estimate_cost(kind: ResourceKind, item: Document, max_acus: float = 0.0) -> Cost:
     """Return the cost of a resource from its description. `max_acus` is its cluster's maximum capacity, if known."""
     if kind is INSTANCE:
         return _instance_cost(item, max_acus)
@@ -64,7 +63,7 @@ def format_total_cost(costs: Iterable[Cost]) -> str:
     return f"{dollars} (prices of {PRICE_REGION}) plus resources whose prices are unknown"
 
 
-def _instance_cost(item: Mapping[str, Any], max_acus: float) -> Cost:
+def _instance_cost(item: Document, max_acus: float) -> Cost:
     instance_class = str(item.get("DBInstanceClass", ""))
     is_aurora = str(item.get("Engine", "")).startswith("aurora")
     multi_az = bool(item.get("MultiAZ")) and not is_aurora
@@ -72,7 +71,7 @@ def _instance_cost(item: Mapping[str, Any], max_acus: float) -> Cost:
     is_running = item.get("DBInstanceStatus") != "stopped"
     book = price_book()
     try:
-        if instance_class == SERVERLESS and max_acus:
+        if instance_class == SERVERLESS_CLASS and max_acus:
             hourly = max_acus * float(book.get("acu.io-optimized" if io_optimized else "acu.standard").price)
         else:
             hourly = float(
@@ -90,4 +89,4 @@ def _instance_cost(item: Mapping[str, Any], max_acus: float) -> Cost:
         return Cost(description=f"the price book has no price for {instance_class or 'it'}", is_known=False)
     if item.get("StorageType") in ("io1", "io2"):
         return Cost(hourly, f"at least ${hourly:.3f} an hour, plus its provisioned IOPS", is_known=False)
-    return Cost(hourly, f"{'up to ' if instance_class == SERVERLESS else ''}${hourly:.3f} an hour")
+    return Cost(hourly, f"{'up to ' if instance_class == SERVERLESS_CLASS else ''}${hourly:.3f} an hour")

@@ -17,11 +17,12 @@ import botocore.session
 from botocore import configprovider, credentials, utils
 from botocore.exceptions import CredentialRetrievalError
 
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.emulator.client.environment import is_lab_environment, user_environment
 from aurora_lab.emulator.client.launchers import find_aws_cli, lab_bin_folders
 
 
-def original_environment(environ: Mapping[str, str]) -> dict[str, str]:
+def original_environment(environ: Environment) -> dict[str, str]:
     """Return the environment of the user's shell, by undoing the lab's changes to `environ`."""
     original = user_environment(environ)
     path = os.get_exec_path(original)
@@ -32,7 +33,7 @@ def original_environment(environ: Mapping[str, str]) -> dict[str, str]:
 
 
 def build_botocore_session(
-    profile: str | None, region: str, environ: Mapping[str, str]
+    profile: str | None, region: str, environ: Environment
 ) -> botocore.session.Session:
     """Return a session that reads `environ` instead of `os.environ`. Raise BotoCoreError.
 
@@ -57,7 +58,7 @@ def build_botocore_session(
 
 
 def _build_credential_resolver(
-    session: Any, region: str, environ: Mapping[str, str]
+    session: Any, region: str, environ: Environment
 ) -> credentials.CredentialResolver:
     """Return botocore's default chain, replacing the providers that read the environment or start a process."""
     profile = session.get_config_variable("profile") or "default"
@@ -95,7 +96,7 @@ def _build_credential_resolver(
 class _SourceProfileBuilder(credentials.ProfileProviderBuilder):
     """Builds the providers for the `source_profile` at the end of a role chain."""
 
-    def __init__(self, session: Any, region: str, environ: Mapping[str, str]) -> None:
+    def __init__(self, session: Any, region: str, environ: Environment) -> None:
         super().__init__(session, cache={}, region_name=region)
         self._build_process_provider = partial(_UserProcessProvider, session=session, environ=environ)
 
@@ -111,7 +112,7 @@ class _SourceProfileBuilder(credentials.ProfileProviderBuilder):
 class _UserProcessProvider(credentials.ProcessProvider):
     """Runs a profile's `credential_process` in `environ`, including for later refreshes."""
 
-    def __init__(self, profile: str, session: Any, environ: Mapping[str, str]) -> None:
+    def __init__(self, profile: str, session: Any, environ: Environment) -> None:
         super().__init__(profile, lambda: session.full_config, popen=self._start_process)
         self._environ = environ
         self._subject = f"the credential_process of the profile {profile!r}"

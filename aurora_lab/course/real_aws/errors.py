@@ -16,6 +16,8 @@ from aurora_lab.course.display.output import WithoutTraceback
 from aurora_lab.course.real_aws.credentials import original_environment
 from aurora_lab.emulator.client import launchers
 
+RequestError = BotoCoreError | ClientError
+
 EXPIRED_CREDENTIALS_CODES = frozenset({"ExpiredToken", "ExpiredTokenException", "RequestExpired"})
 INVALID_CREDENTIALS_CODES = frozenset(
     {
@@ -61,7 +63,7 @@ def translate_aws_errors() -> Iterator[None]:
         raise to_real_aws_error(error) from error
 
 
-def to_real_aws_error(error: BotoCoreError | ClientError) -> RealAwsError:
+def to_real_aws_error(error: RequestError) -> RealAwsError:
     """Convert a botocore exception to an error that tells the account's owner what to do."""
     if isinstance(error, ClientError):
         return _convert_client_error(error)

@@ -13,7 +13,12 @@ from botocore.exceptions import BotoCoreError, ClientError
 
 from aurora_lab.course.display.error_advice import error_code
 from aurora_lab.course.real_aws.costs import format_total_cost
-from aurora_lab.course.real_aws.errors import INVALID_CREDENTIALS_CODES, RealAwsError, to_real_aws_error
+from aurora_lab.course.real_aws.errors import (
+    INVALID_CREDENTIALS_CODES,
+    RealAwsError,
+    RequestError,
+    to_real_aws_error,
+)
 from aurora_lab.course.real_aws.owners import Owner
 from aurora_lab.course.real_aws.resource_kinds import CLUSTER, INSTANCE, RESOURCE_KINDS
 from aurora_lab.course.real_aws.resources import (
@@ -52,26 +57,13 @@ class Inventory:
     def resources_to_delete(self, include_unowned: bool) -> tuple[Resource, ...]:
         return (*self.mine, *(self.unowned if include_unowned else ()))
 
-    def unowned_resource_hints(
-        self, include_unowned: bool, command: str = "aurora-lab aws teardown"
-    ) -> list[str]:
-        """Return instructions for removing unowned resources too. `command` is the teardown command to extend."""
-        if include_unowned or not self.unowned:
-            return []
-        return [
-            "Resources without an owner are kept. To delete them too, run remove_everything(unnamed=True) in a "
-            "notebook, or "
-            f"`{command} --unnamed` in a terminal."
-        ]
-
     def require_complete(self) -> None:
         """Raise RealAwsError if clusters or instances couldn't be listed."""
         if self.is_incomplete:
             raise RealAwsError(f"Some of your resources may be left. {' '.join(self.warnings)}")
 
-    def format_lines(self, now: datetime | None = None) -> list[str]:
+    def format_lines(self) -> list[str]:
         """Return a readable list of the resources and their costs."""
-        now = now or datetime.now(UTC)
         lines = []
         for title, resources in (
             ("Yours", self.mine),
@@ -84,7 +76,7 @@ class Inventory:
                 owner_suffix = (
                     f"; made by {resource.owner}" if resource.owner and resources is not self.mine else ""
                 )
-                lines.append(f"  {_format_resource(resource, now)}{owner_suffix}")
+                lines.append(f"  {_format_resource(resource)}{owner_suffix}")
         return [*lines, *self.warnings]
 
 
@@ -164,7 +156,7 @@ def _permission_warnings(scans: Mapping[str, RegionScan]) -> Iterator[str]:
 
 
 def _failed_region_warnings(
-    errors: Mapping[str, BotoCoreError | ClientError], opted_in_regions: Callable[[], Collection[str]]
+    errors: Mapping[str, RequestError], opted_in_regions: Callable[[], Collection[str]]
 ) -> Iterator[str]:
     """Yield warnings about the Regions whose search failed.
 
@@ -188,18 +180,18 @@ def _failed_region_warnings(
         )
 
 
-def _format_resource(resource: Resource, now: datetime) -> str:
+def _format_resource(resource: Resource) -> str:
     status = f" ({resource.status})" if resource.status else ""
-    return f"{resource} in {resource.region}{status}: {_format_origin(resource, now)}; {resource.cost}"
+    return f"{resource} in {resource.region}{status}: {_format_origin(resource)}; {resource.cost}"
 
 
-def _format_origin(resource: Resource, now: datetime) -> str:
+def _format_origin(resource: Resource) -> str:
     if not resource.tags:
         return f"of cluster {resource.cluster}"
     lesson = f"lesson {resource.tags[LESSON_KEY]}" if LESSON_KEY in resource.tags else "no lesson named"
     try:
         expires = datetime.fromisoformat(resource.tags[EXPIRES_KEY])
-        hours = (expires - now).total_seconds() / 3600
+        hours = (expires - datetime.now(UTC)).total_seconds() / 3600
     except (KeyError, ValueError, TypeError):
         return lesson
     return (

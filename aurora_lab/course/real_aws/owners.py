@@ -40,7 +40,7 @@ class Owner:
         return not tag or bool(self.role_prefix and tag.startswith(self.role_prefix) and tag != self.tag)
 
 
-def identify_owner(arn: str, computer: str = "") -> Owner:
+def identify_owner(arn: str) -> Owner:
     """Return the owner for a caller's ARN.
 
     An assumed role's session name is ignored, because programs generate a new one each time. The exception is a name
@@ -50,7 +50,7 @@ def identify_owner(arn: str, computer: str = "") -> Owner:
     match = _ASSUMED_ROLE_PATTERN.fullmatch(arn)
     if match and not (match["name"].startswith(IDENTITY_CENTER_PREFIX) or "@" in match["session"]):
         role_prefix = f"{_to_tag_value(match['role'])}="
-        return Owner(f"{role_prefix}{_short_hash(computer or user_at_host())}", role_prefix)
+        return Owner(f"{role_prefix}{_short_hash(user_at_host())}", role_prefix)
     return Owner(_to_tag_value(arn))
 
 

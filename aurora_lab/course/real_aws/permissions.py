@@ -14,8 +14,13 @@ from typing import Any, Final
 
 from botocore.exceptions import ClientError
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.display.error_advice import error_code
 from aurora_lab.course.real_aws.errors import ACCESS_DENIED_CODES
+from aurora_lab.course.real_aws.resources import Tags
+
+ClientFactory = Callable[[str], Any]
+"""Returns a boto3 client for a service."""
 
 COMMON_ACTIONS: Final = (
     "rds:AddTagsToResource",
@@ -90,11 +95,11 @@ class AccessReport:
 
 
 def check_access(
-    create_client: Callable[[str], Any],
+    create_client: ClientFactory,
     principal: Principal,
     actions: Collection[str],
     cluster: str,
-    tags: Mapping[str, str],
+    tags: Tags,
 ) -> AccessReport:
     """Check whether the principal may perform the actions. Raise ClientError or BotoCoreError.
 
@@ -120,8 +125,8 @@ def check_access(
 
 
 def _simulate_policies(
-    iam: Any, principal: Principal, actions: Collection[str], cluster: str, tags: Mapping[str, str]
-) -> Iterator[dict[str, Any]]:
+    iam: Any, principal: Principal, actions: Collection[str], cluster: str, tags: Tags
+) -> Iterator[Document]:
     # AmazonRDSFullAccess allows a service-linked role only on the condition that it names the service.
     context = {"aws:RequestedRegion": principal.region, "iam:AWSServiceName": RDS_SERVICE}
     for key, value in tags.items():
@@ -171,7 +176,7 @@ def _policy_source_arn(iam: Any, principal: Principal) -> str:
 
 
 def _probe_access(
-    create_client: Callable[[str], Any], principal: Principal, actions: Collection[str]
+    create_client: ClientFactory, principal: Principal, actions: Collection[str]
 ) -> AccessReport:
     """Test permissions with harmless calls. The permissions to create and delete remain unverified."""
     missing_name = f"aurora-lab-probe-{uuid.uuid4().hex}"

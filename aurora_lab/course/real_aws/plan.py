@@ -15,16 +15,15 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from types import MappingProxyType
 from typing import Final
 
 from aurora_lab.course.facts import Fact, load_facts
-from aurora_lab.course.real_aws.costs import SERVERLESS, format_rates
+from aurora_lab.course.real_aws.costs import format_rates
 from aurora_lab.course.real_aws.errors import RealAwsError
-from aurora_lab.course.real_aws.ledger import format_teardown_command
 from aurora_lab.course.real_aws.session import PRICE_REGION
+from aurora_lab.emulator.client.metering import SERVERLESS_CLASS
 from aurora_lab.models.billing import HOURS_PER_MONTH
-from aurora_lab.models.price_book import price_book
+from aurora_lab.models.price_book import Price, price_book
 
 MAGIC = "%%real_aws"
 DEFAULT_BUDGET_DOLLARS = 3.0
@@ -33,9 +32,9 @@ DEFAULT_EXPIRY_HOURS = 2.0
 """How long a lesson is planned to take. After it, its resources are listed as overdue, but nothing deletes them."""
 OR_EXPRESS = "or express"
 PLAN_EXAMPLE = "`NN | 2 Aurora db.t4g.medium | 1 RDS Multi-AZ db.t4g.medium 20 GB`"
-RDS_STORAGE_PRICE: Final = (float(price_book().get("rds.gp3").price), price_book().get("rds.gp3").fact)
+RDS_STORAGE_PRICE: Final = price_book().get("rds.gp3")
 """Dollars per GB-month of gp3, Single-AZ. Multi-AZ is twice that (FACTS 8.23)."""
-ACU_PRICE: Final = (float(price_book().get("acu.standard").price), price_book().get("acu.standard").fact)
+ACU_PRICE: Final = price_book().get("acu.standard")
 """Dollars per hour of an Aurora capacity unit, Standard."""
 FREE_PLAN_MAX_ACUS = 4
 """A cluster's maximum capacity on AWS's free plan (FACTS 8.44)."""
@@ -47,19 +46,16 @@ MIN_BILLING_FACT = "8.34"
 _ITEM_PATTERN = re.compile(r"(\d+) (Aurora|RDS(?: Multi-AZ)?) (db\.\S+)(?: (\d+) GB)?")
 
 
-def _hourly_prices(family: str) -> Mapping[str, tuple[float, str]]:
-    prices = {item.removeprefix(f"{family}."): price for item, price in price_book().prices.items()}
-    return MappingProxyType(
-        {
-            instance_class: (float(price.price), price.fact)
-            for instance_class, price in prices.items()
-            if instance_class.startswith("db.")
-        }
-    )
+def _hourly_prices(family: str) -> Mapping[str, Price]:
+    return {
+        item.removeprefix(f"{family}."): price
+        for item, price in price_book().prices.items()
+        if item.startswith(f"{family}.db.")
+    }
 
 
 AURORA_PRICES: Final = _hourly_prices("instance")
-"""For each instance class, dollars per hour (Aurora Standard, us-east-1) and the number of its fact."""
+"""The hourly price of each instance class (Aurora Standard, us-east-1)."""
 RDS_PRICES: Final = _hourly_prices("rds")
 """The same for RDS for PostgreSQL, Single-AZ. Multi-AZ is twice that (FACTS 4.17, 8.22)."""
 
@@ -76,33 +72,37 @@ class PlanItem:
     """The provisioned storage per instance. Only RDS has it."""
 
     @property
+    def _unit_price(self) -> Price:
+        """The hourly price of one instance, or of one ACU."""
+        if self.instance_class == SERVERLESS_CLASS:
+            return ACU_PRICE
+        return (AURORA_PRICES if self.product == "Aurora" else RDS_PRICES)[self.instance_class]
+
+    @property
     def hourly_cost(self) -> float:
-        if self.instance_class == SERVERLESS:
-            return self.count * FREE_PLAN_MAX_ACUS * ACU_PRICE[0]
+        hourly = float(self._unit_price.price)
+        if self.instance_class == SERVERLESS_CLASS:
+            return self.count * FREE_PLAN_MAX_ACUS * hourly
         if self.product == "Aurora":
-            return self.count * AURORA_PRICES[self.instance_class][0]
+            return self.count * hourly
         machines = self.count * (2 if self.product == "RDS Multi-AZ" else 1)
-        return machines * (
-            RDS_PRICES[self.instance_class][0] + self.gigabytes * RDS_STORAGE_PRICE[0] / HOURS_PER_MONTH
-        )
+        return machines * (hourly + self.gigabytes * float(RDS_STORAGE_PRICE.price) / HOURS_PER_MONTH)
 
     @property
     def fact_numbers(self) -> list[str]:
         """The numbers of the facts that the price comes from."""
-        if self.instance_class == SERVERLESS:
-            return [ACU_PRICE[1]]
-        if self.product == "Aurora":
-            return [AURORA_PRICES[self.instance_class][1]]
-        return [RDS_PRICES[self.instance_class][1], *([RDS_STORAGE_PRICE[1]] if self.gigabytes else [])]
+        if self.gigabytes and self.product != "Aurora":
+            return [self._unit_price.fact, RDS_STORAGE_PRICE.fact]
+        return [self._unit_price.fact]
 
     def __str__(self) -> str:
-        if self.instance_class == SERVERLESS:
+        if self.instance_class == SERVERLESS_CLASS:
             return f"{self.count} x Aurora serverless with express configuration, up to {FREE_PLAN_MAX_ACUS} ACUs"
         storage = f" with {self.gigabytes} GB" if self.gigabytes else ""
         return f"{self.count} x {self.product} {self.instance_class}{storage}"
 
 
-EXPRESS_ITEM: Final = PlanItem(1, "Aurora", SERVERLESS)
+EXPRESS_ITEM: Final = PlanItem(1, "Aurora", SERVERLESS_CLASS)
 """The cluster and writer that one call with express configuration creates on the free plan."""
 
 
@@ -134,9 +134,9 @@ class LessonPlan:
             for number in dict.fromkeys([*numbers, *USAGE_PRICE_FACTS, MIN_BILLING_FACT])
         ]
 
-    def format_lines(self, region: str, hours: float, teardown: str = "") -> list[str]:
+    def format_lines(self, region: str, hours: float, teardown: str) -> list[str]:
         """Return lines that list the resources and their prices. `teardown` is the command that deletes them."""
-        teardown = teardown or format_teardown_command(self.lesson, None, None)
+
         lines = [f"Lesson {self.lesson} creates these resources in {region}:"]
         for item in self.items:
             dates = "; ".join(f"[{number}], {load_facts().get(number).date}" for number in item.fact_numbers)

@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Collection
+from collections.abc import Collection
 from dataclasses import dataclass
-from typing import Any
 
 from botocore.exceptions import ClientError
 
 from aurora_lab.course.display.error_advice import error_code
 from aurora_lab.course.real_aws.errors import ACCESS_DENIED_CODES
-from aurora_lab.course.real_aws.permissions import AccessReport
+from aurora_lab.course.real_aws.permissions import AccessReport, ClientFactory
 
 MIN_ZONES = 2
 """The number of Availability Zones that a DB subnet group must cover (FACTS 8.47)."""
@@ -28,9 +27,7 @@ class PreflightFindings:
         return PreflightFindings((*self.errors, *other.errors), (*self.warnings, *other.warnings))
 
 
-def check_default_vpc(
-    create_client: Callable[[str], Any], region: str, profile: str | None
-) -> PreflightFindings:
+def check_default_vpc(create_client: ClientFactory, region: str, profile: str | None) -> PreflightFindings:
     """Check the default VPC, which RDS uses because the cells name no DB subnet group.
 
     Raise ClientError or BotoCoreError.
@@ -50,7 +47,7 @@ def check_default_vpc(
     return PreflightFindings(errors=(problem,) if problem else ())
 
 
-def _find_vpc_problem(create_client: Callable[[str], Any], region: str, options: str) -> str:
+def _find_vpc_problem(create_client: ClientFactory, region: str, options: str) -> str:
     # In the lab's shell, `aws` would send these commands to the lab.
     shell_hint = "in a shell of your own"
     ec2 = create_client("ec2")

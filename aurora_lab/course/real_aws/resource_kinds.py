@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any, Final
+from typing import Final
 
-RETAINED_ONLY: Final[Mapping[str, Any]] = {"Filters": [{"Name": "status", "Values": ["retained"]}]}
-MANUAL_ONLY: Final[Mapping[str, Any]] = {"SnapshotType": "manual"}
-WITHOUT_BACKUPS: Final[Mapping[str, Any]] = {"SkipFinalSnapshot": True, "DeleteAutomatedBackups": True}
+from aurora_lab.common.type_aliases import Document
+
+RETAINED_ONLY: Final[Document] = {"Filters": [{"Name": "status", "Values": ["retained"]}]}
+MANUAL_ONLY: Final[Document] = {"SnapshotType": "manual"}
+WITHOUT_BACKUPS: Final[Document] = {"SkipFinalSnapshot": True, "DeleteAutomatedBackups": True}
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -23,8 +24,8 @@ class ResourceKind:
     """The identifier's name, both in the describe response and in the delete request."""
     arn_field: str
     delete_operation: str
-    delete_params: Mapping[str, Any] = field(default_factory=dict)
-    describe_params: Mapping[str, Any] = field(default_factory=dict)
+    delete_params: Document = field(default_factory=dict)
+    describe_params: Document = field(default_factory=dict)
     modify_operation: str = ""
     """The operation that turns off deletion protection, if the kind has it."""
 

@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from botocore.exceptions import ClientError
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.display.error_advice import error_code
 from aurora_lab.course.real_aws.costs import Cost, estimate_cost
 from aurora_lab.course.real_aws.errors import ACCESS_DENIED_CODES, NOT_FOUND_SUFFIXES
@@ -23,6 +24,10 @@ from aurora_lab.course.real_aws.resource_kinds import (
     RESOURCE_KINDS,
     ResourceKind,
 )
+
+Tags = dict[str, str]
+ResourceKey = tuple[str, str, str]
+"""The Region, the kind's title and the name."""
 
 TAG_KEY = "made-by"
 TAG_VALUE = "aurora-lab"
@@ -42,7 +47,7 @@ class Resource:
 
     kind: ResourceKind
     name: str
-    tags: Mapping[str, str]
+    tags: Tags
     """Empty if the resource belongs to a lesson only through its cluster."""
     status: str
     cluster: str
@@ -60,7 +65,7 @@ class Resource:
         return f"{self.kind.title} {self.name}"
 
     @property
-    def key(self) -> tuple[str, str, str]:
+    def key(self) -> ResourceKey:
         """A key that is unique within the account."""
         return self.region, self.kind.title, self.name
 
@@ -94,24 +99,23 @@ def find_resources(
     They include the instances and custom endpoints of a lesson's cluster, which must be deleted first. `skip_unknown`
     ignores kinds that the lab's region doesn't implement.
     """
-    scanner = _RegionScanner(rds, region, lesson, skip_unknown)
-    return scanner.scan(kinds)
+    return _RegionScanner(rds, region, lesson, skip_unknown).scan(kinds)
 
 
+@dataclass
 class _RegionScanner:
     """Lists a Region's resources once."""
 
-    def __init__(self, rds: Any, region: str, lesson: str | None, skip_unknown: bool) -> None:
-        self._rds = rds
-        self._region = region
-        self._lesson = lesson
-        self._skip_unknown = skip_unknown
-        self._denied: dict[ResourceKind, DeniedKind] = {}
+    rds: Any
+    region: str
+    lesson: str | None
+    skip_unknown: bool
+    denied: dict[ResourceKind, DeniedKind] = field(default_factory=dict)
 
     def scan(self, kinds: Sequence[ResourceKind]) -> RegionScan:
         described = {kind: list(self._describe_all(kind)) for kind in kinds}
         clusters = {item[CLUSTER.id_field]: item for item in described.get(CLUSTER, [])}
-        if INSTANCE in self._denied:
+        if INSTANCE in self.denied:
             # Fall back to the clusters' member lists, because instances must be deleted before their cluster.
             described[INSTANCE] = [
                 {INSTANCE.id_field: member[INSTANCE.id_field], CLUSTER.id_field: name}
@@ -136,13 +140,13 @@ class _RegionScanner:
             for kind, items in described.items()
             for item in items
         )
-        return RegionScan(tuple(resource for resource in resources if resource), tuple(self._denied.values()))
+        return RegionScan(tuple(resource for resource in resources if resource), tuple(self.denied.values()))
 
     def _build_resource(
         self,
         kind: ResourceKind,
-        item: dict[str, Any],
-        clusters: Mapping[str, dict[str, Any]],
+        item: Document,
+        clusters: Mapping[str, Document],
         member_of: Mapping[str, str],
     ) -> Resource | None:
         cluster_name = (
@@ -151,8 +155,8 @@ class _RegionScanner:
         cluster = clusters.get(cluster_name, {})
         cluster_tags = _tags_to_dict(cluster.get("TagList", []))
         tags = _infer_backup_tags(kind, item) | _tags_to_dict(self._fetch_tags(kind, item))
-        has_lesson_tags = _matches_lesson(tags, self._lesson)
-        if not has_lesson_tags and not _matches_lesson(cluster_tags, self._lesson):
+        has_lesson_tags = _matches_lesson(tags, self.lesson)
+        if not has_lesson_tags and not _matches_lesson(cluster_tags, self.lesson):
             return None
         arn = str(item.get(kind.arn_field) or "")
         scaling = cluster.get("ServerlessV2ScalingConfiguration") or {}
@@ -163,31 +167,31 @@ class _RegionScanner:
             str(item.get("Status") or item.get("DBInstanceStatus") or ""),
             cluster_name,
             bool(item.get("DeletionProtection")),
-            self._region,
+            self.region,
             tags.get(OWNER_KEY) or cluster_tags.get(OWNER_KEY, ""),
             arn,
             str(member_of.get(arn) or item.get(GLOBAL_CLUSTER.id_field) or "") if kind is CLUSTER else "",
             estimate_cost(kind, item, float(scaling.get("MaxCapacity") or 0)),
         )
 
-    def _describe_all(self, kind: ResourceKind) -> Iterator[dict[str, Any]]:
+    def _describe_all(self, kind: ResourceKind) -> Iterator[Document]:
         try:
-            for page in self._rds.get_paginator(kind.describe_operation).paginate(**kind.describe_params):
+            for page in self.rds.get_paginator(kind.describe_operation).paginate(**kind.describe_params):
                 for item in page[kind.list_field]:
                     # A cluster's built-in endpoints and AWS's default groups can't be deleted.
                     if item.get("EndpointType", "CUSTOM") == "CUSTOM" and not _is_default_group(item, kind):
                         yield item
         except ClientError as error:
-            if not (self._skip_unknown and error_code(error) == "NotImplemented"):
+            if not (self.skip_unknown and error_code(error) == "NotImplemented"):
                 self._record_denial(kind, error)
 
-    def _fetch_tags(self, kind: ResourceKind, item: Mapping[str, Any]) -> list[dict[str, str]]:
+    def _fetch_tags(self, kind: ResourceKind, item: Document) -> list[Document]:
         if "TagList" in item:
             return list(item["TagList"])
-        if kind not in KINDS_LISTED_WITHOUT_TAGS or kind.arn_field not in item or kind in self._denied:
+        if kind not in KINDS_LISTED_WITHOUT_TAGS or kind.arn_field not in item or kind in self.denied:
             return []
         try:
-            return list(self._rds.list_tags_for_resource(ResourceName=item[kind.arn_field])["TagList"])
+            return list(self.rds.list_tags_for_resource(ResourceName=item[kind.arn_field])["TagList"])
         except ClientError as error:
             if not error_code(error).endswith(NOT_FOUND_SUFFIXES):
                 self._record_denial(kind, error)
@@ -198,14 +202,14 @@ class _RegionScanner:
         code = error_code(error)
         if code not in ACCESS_DENIED_CODES:
             raise error
-        self._denied[kind] = DeniedKind(kind, f"{error.operation_name}: {code}")
+        self.denied[kind] = DeniedKind(kind, f"{error.operation_name}: {code}")
 
 
-def _is_default_group(item: Mapping[str, Any], kind: ResourceKind) -> bool:
+def _is_default_group(item: Document, kind: ResourceKind) -> bool:
     return kind in GROUP_KINDS and str(item[kind.id_field]).startswith("default")
 
 
-def _infer_backup_tags(kind: ResourceKind, item: Mapping[str, Any]) -> dict[str, str]:
+def _infer_backup_tags(kind: ResourceKind, item: Document) -> Tags:
     """Infer a retained backup's tags from the name of its cluster or instance.
 
     A backup has no tags of its own, unless they were requested for it when the cluster or instance was created."""
@@ -214,9 +218,9 @@ def _infer_backup_tags(kind: ResourceKind, item: Mapping[str, Any]) -> dict[str,
     return {TAG_KEY: TAG_VALUE, LESSON_KEY: match[1]} if match else {}
 
 
-def _tags_to_dict(tag_list: list[dict[str, str]]) -> dict[str, str]:
+def _tags_to_dict(tag_list: list[Document]) -> Tags:
     return {tag["Key"]: tag.get("Value", "") for tag in tag_list}
 
 
-def _matches_lesson(tags: Mapping[str, str], lesson: str | None) -> bool:
+def _matches_lesson(tags: Tags, lesson: str | None) -> bool:
     return tags.get(TAG_KEY) == TAG_VALUE and lesson in (None, tags.get(LESSON_KEY))

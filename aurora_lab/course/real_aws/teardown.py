@@ -15,12 +15,14 @@ from botocore.exceptions import BotoCoreError, ClientError, HTTPClientError, SSL
 from botocore.exceptions import ConnectionError as ClientConnectionError
 
 from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.common.type_aliases import LineWriter
 from aurora_lab.course.display.error_advice import error_code
 from aurora_lab.course.real_aws.costs import format_total_cost
 from aurora_lab.course.real_aws.errors import (
     NOT_FOUND_SUFFIXES,
     CredentialsError,
     RealAwsError,
+    RequestError,
     to_real_aws_error,
 )
 from aurora_lab.course.real_aws.resource_kinds import (
@@ -31,7 +33,7 @@ from aurora_lab.course.real_aws.resource_kinds import (
     INSTANCE,
     RESOURCE_KINDS,
 )
-from aurora_lab.course.real_aws.resources import Resource, find_resources
+from aurora_lab.course.real_aws.resources import Resource, ResourceKey, find_resources
 
 TEARDOWN_STALL_SECONDS = 1800.0
 POLL_SECONDS = 15.0
@@ -44,7 +46,7 @@ THROTTLING_CODES = ("Throttl", "RequestLimitExceeded", "TooManyRequests", "SlowD
 MIN_SERVER_ERROR_STATUS = 500
 
 
-def is_transient_error(error: BotoCoreError | ClientError) -> bool:
+def is_transient_error(error: RequestError) -> bool:
     if isinstance(error, ClientError):
         code = error_code(error)
         status = error.response.get("ResponseMetadata", {}).get("HTTPStatusCode", 0)
@@ -58,9 +60,9 @@ class Teardown:
     def __init__(
         self,
         clients: Mapping[str, Any],
-        print_line: Callable[[str], None],
-        poll_seconds: float = POLL_SECONDS,
-        on_lab: bool = False,
+        print_line: LineWriter,
+        poll_seconds: float,
+        on_lab: bool,
     ) -> None:
         """`clients` maps each Region to an RDS client."""
         self._clients = clients
@@ -68,16 +70,14 @@ class Teardown:
         self._poll_seconds = poll_seconds
         self._on_lab = on_lab
         self._printed: set[str] = set()
-        self._last_errors: dict[tuple[str, str, str], str] = {}
+        self._last_errors: dict[ResourceKey, str] = {}
         """AWS's latest reason for not deleting each resource."""
-        self._undeletable: dict[tuple[str, str, str], Resource] = {}
+        self._undeletable: dict[ResourceKey, Resource] = {}
         """Resources that AWS refuses to delete, for a reason that waiting won't fix."""
         self._shared_clusters: set[tuple[str, str]] = set()
         """The (Region, name) of clusters that contain another person's resource."""
 
-    def delete_resources(
-        self, confirmed: Collection[Resource], seconds: float = TEARDOWN_STALL_SECONDS
-    ) -> None:
+    def delete_resources(self, confirmed: Collection[Resource], seconds: float) -> None:
         """Delete the resources, and wait until they are gone or for `seconds` without progress.
 
         Raise RealAwsError if some remain, or CredentialsError.
@@ -222,9 +222,7 @@ class Teardown:
             self._printed.add(message)
             self._print(message)
 
-    def _aborted_error(
-        self, remaining: Collection[Resource], error: BotoCoreError | ClientError
-    ) -> RealAwsError:
+    def _aborted_error(self, remaining: Collection[Resource], error: RequestError) -> RealAwsError:
         converted = to_real_aws_error(error)
         return type(converted)(
             f"{converted} {self._format_remaining(remaining)} Once that is fixed, run the teardown again."

@@ -17,6 +17,7 @@ from filelock import FileLock
 from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.common.changes import Change
 from aurora_lab.common.home import Home
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 
 MAX_EVIDENCE_BYTES = 64_000
@@ -65,12 +66,11 @@ class LessonRecord:
         self.lesson = lesson
         self.path = home.folder / "course" / f"lesson-{lesson}.json"
 
-    def entry(self, exercise: str) -> dict[str, Any]:
+    def entry(self, exercise: str) -> Document:
         """Return an exercise's recorded prediction, evidence, tries, hints and pass."""
-        entry = self._read().get(exercise)
-        return entry if isinstance(entry, dict) else {}
+        return self.entries().get(exercise, {})
 
-    def entries(self) -> dict[str, dict[str, Any]]:
+    def entries(self) -> dict[str, Document]:
         return {name: entry for name, entry in self._read().items() if isinstance(entry, dict)}
 
     def has_activity(self) -> bool:
@@ -148,7 +148,7 @@ class LessonRecord:
         return archived
 
     @contextmanager
-    def _edit(self, exercise: str) -> Iterator[dict[str, Any]]:
+    def _edit(self, exercise: str) -> Iterator[Document]:
         """Yield an exercise's entry, and then save it."""
         self.path.parent.mkdir(parents=True, exist_ok=True)
         # A notebook and `aurora-lab watch` may both write.
@@ -160,7 +160,7 @@ class LessonRecord:
             yield entry
             write_atomically(self.path, json.dumps(entries, indent=1), fsync=True)
 
-    def _read(self) -> dict[str, Any]:
+    def _read(self) -> Document:
         try:
             entries = json.loads(self.path.read_bytes())
         except (FileNotFoundError, ValueError):

@@ -21,8 +21,11 @@ from datetime import datetime
 from aurora_lab.common.home import Home
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.learning_paths import ALTERNATIVE_LESSONS, LEARNING_PATHS, LearningPath
-from aurora_lab.course.places import HOME_PAGE, CatalogEntry
+from aurora_lab.course.places import HOME_PAGE, Catalog, CatalogEntry
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
+
+SolvedAt = Mapping[str, str]
+"""The time of each solved exercise's first pass, by exercise id."""
 
 PROGRESS = "progress.txt"
 FILE_HEADER = (
@@ -43,7 +46,7 @@ class ProgressLog:
     def __init__(self, home: Home) -> None:
         self.path = home.folder / PROGRESS
 
-    def solved_exercises(self) -> dict[str, str]:
+    def solved_exercises(self) -> SolvedAt:
         """Return the time of each solved exercise's first pass, by exercise id."""
         return {name: events[0][1] for name, events in self.history().items()}
 
@@ -112,7 +115,7 @@ class ProgressLog:
             file.write(f"{prefix}{line}\n".encode())
 
 
-def progress_card(entries: Sequence[CatalogEntry], progress: ProgressLog) -> Card:
+def progress_card(entries: Catalog, progress: ProgressLog) -> Card:
     """Return a card that shows how much of each lesson on the learner's path is done."""
     solved_at = progress.solved_exercises()
     path = progress.chosen_path()
@@ -134,20 +137,20 @@ def progress_card(entries: Sequence[CatalogEntry], progress: ProgressLog) -> Car
     return Card(Status.INFO if upcoming or solved < total else Status.PASS, title, tuple(rows))
 
 
-def count_required(entries: Sequence[CatalogEntry], solved_at: Mapping[str, str]) -> tuple[int, int]:
+def count_required(entries: Catalog, solved_at: SolvedAt) -> tuple[int, int]:
     """Return how many required exercises are solved, and how many there are."""
     required = [name for entry in entries for name in entry.unsolved_required(())]
     return sum(name in solved_at for name in required), len(required)
 
 
-def format_marks(entry: CatalogEntry, solved_at: Mapping[str, str]) -> str:
+def format_marks(entry: CatalogEntry, solved_at: SolvedAt) -> str:
     """Return a circle for each required exercise, and the count. Optional ones appear only once they are solved."""
     marks = "".join("●" if name in solved_at else "○" for name in entry.unsolved_required(()))
     extras = len(entry.optional_exercises & solved_at.keys())
     return f"{marks} {marks.count('●')} of {len(marks)}{f', and {extras} optional' if extras else ''}"
 
 
-def list_skipped(entries: Sequence[CatalogEntry], solved: Collection[str]) -> list[str]:
+def list_skipped(entries: Catalog, solved: Collection[str]) -> list[str]:
     return [
         name
         for entry in entries
@@ -171,8 +174,8 @@ def alternative_lesson(lesson: CatalogEntry, path: LearningPath | None) -> str:
 
 def format_lesson_progress(
     entry: CatalogEntry,
-    solved_at: Mapping[str, str],
-    catalog: Sequence[CatalogEntry] = (),
+    solved_at: SolvedAt,
+    catalog: Catalog = (),
     path: LearningPath | None = None,
 ) -> str:
     """Describe how much of a lesson is done, and what is next in it or on the path."""
@@ -193,9 +196,7 @@ def format_lesson_progress(
     return f"{done} Next is lesson {lesson.number}, {lesson.title}{choice}."
 
 
-def next_exercise(
-    entries: Sequence[CatalogEntry], solved_at: Mapping[str, str], path: LearningPath | None = None
-) -> str | None:
+def next_exercise(entries: Catalog, solved_at: SolvedAt, path: LearningPath | None = None) -> str | None:
     """Return the next exercise to do. Search the most recent lesson, then later ones, then earlier ones.
 
     A skipped exercise is never next. On a short `path`, neither is an optional one, so the result is None at its end.

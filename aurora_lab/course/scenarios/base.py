@@ -6,6 +6,7 @@ from typing import Any
 
 import psycopg
 
+from aurora_lab.course.display.rows import Row
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.waiting import ProgressProbe, cluster_progress_probe
 
@@ -30,9 +31,13 @@ class Scenario:
         """Connect as `$PGUSER`, by default to the cluster endpoint."""
         return psycopg.connect(host=host or self._host, autocommit=autocommit, **options)
 
-    def _rows(self, query: str, *values: Any) -> list[tuple[Any, ...]]:
+    def _rows(self, query: str, *values: Any) -> list[Row]:
         """Run a query that returns rows on the writer."""
         return self.cluster.query(query, *values) or []
+
+    def _wait_for_available_status(self) -> None:
+        """Wait only for the cluster's own status. Its instances and its endpoint may still be changing."""
+        self.cluster.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.cluster.name)
 
     def _progress_probe(self) -> ProgressProbe:
         return cluster_progress_probe(self.cluster.rds, self.cluster.name)

@@ -14,25 +14,30 @@ import psycopg
 
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.display.cards import Status
 from aurora_lab.course.display.outage_advice import describe_lost_read_quorum
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.display.rows import Rows
-from aurora_lab.course.scenarios.global_database import Document, leave_global_database, wait_for_global_sync
-from aurora_lab.course.scenarios.helpers import CREATE_SECONDS, wait_until_available
+from aurora_lab.course.scenarios.global_database import leave_global_database, wait_for_global_sync
+from aurora_lab.course.scenarios.helpers import CREATE_SECONDS, delete_instance, wait_until_available
 from aurora_lab.course.scenarios.shown_calls import create_client
 from aurora_lab.course.scenarios.unreachable_hosts import STOPPED_STATUSES
 from aurora_lab.course.scenarios.waiting import (
     StillWaitingError,
+    cluster_filters,
     cluster_progress_probe,
+    find_cluster,
     poll_while_pending,
     query_with_retry,
     wait_while,
 )
 from aurora_lab.emulator.client.client import region_status
+from aurora_lab.emulator.client.metering import SERVERLESS_CLASS
+from aurora_lab.testing.temporary_region import ConnectParams
 
 DEFAULT_INSTANCE_CLASS = "db.t4g.medium"
-SERVERLESS_CLASS = "db.serverless"
+
 MYSQL_ENGINE = "aurora-mysql"
 QUERY_RETRY_SECONDS = 15.0
 """Stall timeout for reaching the writer. It is longer than a failover takes."""
@@ -171,8 +176,7 @@ class LabCluster:
         """Delete instances one by one with DeleteDBInstance, and wait until they are gone."""
         for name in names:
             wait_until_available(self.rds, name)
-            self.rds.delete_db_instance(DBInstanceIdentifier=name)
-            self.rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier=name)
+            delete_instance(self.rds, name)
 
     def wait_until_available(self) -> None:
         """Wait until the cluster and its instances are available, and the cluster endpoint resolves to the writer.
@@ -295,11 +299,11 @@ class LabCluster:
         The cluster leaves its global database first. If it is the primary, the other members leave too. A running
         upgrade is allowed to finish. Raise StillWaitingError on a timeout; it is safe to call this again.
         """
-        clusters = self.rds.describe_db_clusters(Filters=self.filters)["DBClusters"]
-        if not clusters:
+        cluster = find_cluster(self.rds, self.name)
+        if cluster is None:
             return
-        if wait_for_global_sync(self.rds, clusters[0]):
-            leave_global_database(self.rds, clusters[0])
+        if wait_for_global_sync(self.rds, cluster):
+            leave_global_database(self.rds, cluster)
             self._wait_for_available_status()
         progress = cluster_progress_probe(self.rds, self.name)
         upgrading = f"{self.name} is being upgraded. It will be deleted as soon as the upgrade finishes."
@@ -330,8 +334,8 @@ class LabCluster:
 
     def _status(self) -> str:
         """Return the cluster's status, or "" if it doesn't exist."""
-        clusters = self.rds.describe_db_clusters(Filters=self.filters)["DBClusters"]
-        return str(clusters[0]["Status"]) if clusters else ""
+        cluster = find_cluster(self.rds, self.name)
+        return str(cluster["Status"]) if cluster else ""
 
     def query(self, query: str, *values: Any) -> Rows | None:
         """Run SQL on the writer as `$PGUSER`. Return the rows of its last statement, or None if that returns none.
@@ -369,7 +373,7 @@ class LabCluster:
             for item in region_status(home)["clusters"]
         )
 
-    def _token_params(self, cluster: Document) -> dict[str, Any]:
+    def _token_params(self, cluster: Document) -> ConnectParams:
         user = cluster["MasterUsername"]
         port = cluster["Port"]
         token = self.rds.generate_db_auth_token(cluster["Endpoint"], port, user)
@@ -403,4 +407,4 @@ class LabCluster:
     @property
     def filters(self) -> list[Document]:
         """The `Filters` parameter that limits a Describe call to this cluster."""
-        return [{"Name": "db-cluster-id", "Values": [self.name]}]
+        return cluster_filters(self.name)

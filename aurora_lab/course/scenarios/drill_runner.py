@@ -22,7 +22,7 @@ from aurora_lab.course.scenarios.drill_timeline import format_timeline
 from aurora_lab.course.scenarios.random_cuts import RandomCuts, RelayedCluster, open_relay
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.runtime import ownership
-from aurora_lab.testing.cluster import READY_TIMEOUT_SECONDS, ProgramCluster
+from aurora_lab.testing.cluster import READY_TIMEOUT_SECONDS, AddressesByHost, JsonRows, ProgramCluster
 from aurora_lab.testing.connection_env import build_program_environment
 from aurora_lab.testing.drill import report
 from aurora_lab.testing.drill.findings import describe_findings
@@ -30,6 +30,7 @@ from aurora_lab.testing.drill.incidents import INCIDENTS
 from aurora_lab.testing.drill.outcome import Limits, Outcome
 from aurora_lab.testing.drill.output import describe_exit
 from aurora_lab.testing.drill.program import ProgramUnderTest
+from aurora_lab.testing.drill.recorder import execute_on_writer
 from aurora_lab.testing.drill.run import Drill, DrillError
 from aurora_lab.testing.name_resolution import resolvable_endpoints
 from aurora_lab.testing.temporary_region import require_region_info
@@ -61,7 +62,7 @@ class NotebookCluster(ProgramCluster):
         """A learner may have chosen another port than the region's."""
         return int(self.describe()["Port"])
 
-    def endpoint_addresses(self) -> dict[str, str]:
+    def endpoint_addresses(self) -> AddressesByHost:
         """Return the address of each endpoint, by host name."""
         info = require_region_info(self.home)
         addresses = super().endpoint_addresses()
@@ -72,7 +73,7 @@ class NotebookCluster(ProgramCluster):
         """Whether administrative statements run as a superuser."""
         return bool(require_region_info(self.home).token)
 
-    def execute_as_admin(self, instance: str, sql: str, *values: Any) -> list[list[Any]]:
+    def execute_as_admin(self, instance: str, sql: str, *values: Any) -> JsonRows:
         """Run a statement on one instance, and return its rows."""
         if self.has_superuser:
             return super().execute_as_admin(instance, sql, *values)
@@ -152,7 +153,7 @@ def run_cell_drill(
 
 def _print_timeline(cluster: ProgramCluster, outcome: Outcome) -> None:
     """A single failover ends the first path, whose learners look for their own rows. The check gives the verdict."""
-    rows = cluster.execute_as_admin(cluster.writer_and_readers()[0], FAILOVER_WRITES_SQL)
+    rows = execute_on_writer(cluster, FAILOVER_WRITES_SQL)
     timeline = format_timeline([(at, table, row) for at, table, row in rows], outcome)
     print_line("\n" + "\n".join(timeline))
     if outcome.exit_code is not None:  # The advice for that would be the exercise's answer.

@@ -9,9 +9,13 @@ from typing import Any
 import boto3  # type: ignore[import-untyped]
 from botocore.exceptions import BotoCoreError, ClientError
 
-from aurora_lab.course.scenarios.waiting import cluster_progress_probe, poll_while_pending, wait_while
-
-Document = dict[str, Any]
+from aurora_lab.common.type_aliases import Document
+from aurora_lab.course.scenarios.waiting import (
+    cluster_filters,
+    cluster_progress_probe,
+    poll_while_pending,
+    wait_while,
+)
 
 SWITCHOVER_SECONDS = 60.0
 """Stall timeout for a switchover, or for rebuilding the old primary. Either usually takes seconds."""
@@ -78,7 +82,7 @@ def wait_for_global_switchovers(region: str) -> None:
             states[:] = [global_cluster["Status"]]
             for member in global_cluster["GlobalClusterMembers"]:
                 *_, member_region, _, _, name = member["DBClusterArn"].split(":")
-                filters = [{"Name": "db-cluster-id", "Values": [name]}]
+                filters = cluster_filters(name)
                 instances = _describe_in_region(member_region, "describe_db_instances", Filters=filters)[
                     "DBInstances"
                 ]

@@ -18,6 +18,7 @@ from botocore.exceptions import ClientError
 
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.display.cards import Card, DisplayedCard, Status
 from aurora_lab.course.display.outage_advice import outage_rows
 from aurora_lab.course.display.output import print_line
@@ -130,8 +131,7 @@ class LabHelpers:
         rds = create_client("rds")
         for name in instances:
             self.wait_until_available(name)
-            rds.delete_db_instance(DBInstanceIdentifier=name, SkipFinalSnapshot=True)
-            rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier=name)
+            delete_instance(rds, name, SkipFinalSnapshot=True)
         time.sleep(self.dns_ttl())
 
     def take_orders(
@@ -304,6 +304,12 @@ def _find_fault_error(fault: str) -> str:
     return ""
 
 
-def describe_instance(rds: Any, name: str) -> dict[str, Any]:
-    instance: dict[str, Any] = rds.describe_db_instances(DBInstanceIdentifier=name)["DBInstances"][0]
+def describe_instance(rds: Any, name: str) -> Document:
+    instance: Document = rds.describe_db_instances(DBInstanceIdentifier=name)["DBInstances"][0]
     return instance
+
+
+def delete_instance(rds: Any, name: str, **params: Any) -> None:
+    """Call DeleteDBInstance, and wait until the instance is gone."""
+    rds.delete_db_instance(DBInstanceIdentifier=name, **params)
+    rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier=name)

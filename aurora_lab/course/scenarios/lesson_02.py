@@ -7,6 +7,7 @@ from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.helpers import (
     QUERY_RETRY_SECONDS,
     ZONES,
+    delete_instance,
     describe_instance,
     wait_until_available,
 )
@@ -55,8 +56,7 @@ class TwoShopsScenario(Scenario):
     def _recreate_replica(self) -> None:
         rds = self.cluster.rds
         wait_until_available(rds, REPLICA)
-        rds.delete_db_instance(DBInstanceIdentifier=REPLICA, SkipFinalSnapshot=True)
-        rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier=REPLICA)
+        delete_instance(rds, REPLICA, SkipFinalSnapshot=True)
         rds.create_db_instance_read_replica(
             DBInstanceIdentifier=REPLICA, SourceDBInstanceIdentifier=PRIMARY, AvailabilityZone=REPLICA_ZONE
         )

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Any
 
 from aurora_lab.common.home import Home, default_home
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.cluster import LabCluster
@@ -147,7 +148,7 @@ class StorageScenario(Scenario):
         print_line(rebuilt["Message"])
         return self.repair_time(node)
 
-    def _find_repair_events(self, node: str) -> list[dict[str, Any]]:
+    def _find_repair_events(self, node: str) -> list[Document]:
         """Return the latest events of a node's destruction and of its rebuild. A missing one is empty."""
         pages = self.cluster.rds.get_paginator("describe_events").paginate(
             SourceType="db-cluster", SourceIdentifier=self.cluster.name, Duration=24 * 60

@@ -10,18 +10,22 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from datetime import UTC, datetime, timedelta
 from itertools import pairwise
-from typing import Any
 
 import psycopg
 
 from aurora_lab.common.home import Home, default_home
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.display.output import overwrite_line, print_line
 from aurora_lab.course.scenarios.base import Scenario
-from aurora_lab.course.scenarios.cluster import SERVERLESS_CLASS, LabCluster
+from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.waiting import LastingCauseError, poll_while_pending
 from aurora_lab.course.views import plot_style
 from aurora_lab.emulator.client import client
+from aurora_lab.emulator.client.metering import SERVERLESS_CLASS
 from aurora_lab.models.serverless import MIN_ACUS, TIERS_SCALED_WITH_WRITER
+
+Step = tuple[float, float]
+"""A time, and the ACUs from then on."""
 
 BURN_CPU_SQL = """do $$ declare ends timestamptz := clock_timestamp() + interval '{seconds:f} s';
   begin while clock_timestamp() < ends loop perform sqrt(2); end loop; end $$"""
@@ -44,13 +48,13 @@ POLL_SECONDS = 0.5
 """Longer than in other waits, because each poll makes several calls to the region."""
 
 
-def _clip_to_lead(steps: Sequence[tuple[float, float]], interval_minutes: float) -> list[tuple[float, float]]:
+def _clip_to_lead(steps: Sequence[Step], interval_minutes: float) -> list[Step]:
     """Return the steps, as (minutes since the load began, ACUs), from LEAD_MINUTES before the load.
 
     The region applies a measurement to the whole interval since its last one, so it may date the rise before the load.
     """
     before = [step for step in steps if step[0] < 0]
-    early_rise: list[tuple[float, float]] = []
+    early_rise: list[Step] = []
     while len(before) > 1 and before[-1][0] > -interval_minutes and before[-1][1] > before[-2][1] > 0:
         early_rise.insert(0, (0.0, before.pop()[1]))
     earlier = [acus for at, acus in before if at <= -LEAD_MINUTES]
@@ -318,9 +322,7 @@ class ServerlessScenario(Scenario):
             if instance["DBInstanceStatus"] == "stopped":
                 raise LastingCauseError(f"{name} is stopped. Start it with rds.start_db_cluster(...).")
 
-    def _require_able_to_pause(
-        self, names: Sequence[str], statuses: Mapping[str, Any], seconds: float
-    ) -> None:
+    def _require_able_to_pause(self, names: Sequence[str], statuses: Document, seconds: float) -> None:
         """Raise LastingCauseError if one of these instances can't pause within `seconds`."""
         scaling = self.cluster.describe()["ServerlessV2ScalingConfiguration"]
         if scaling["MinCapacity"] > 0:
@@ -348,7 +350,7 @@ class ServerlessScenario(Scenario):
                 f"{scaling['SecondsUntilAutoPause']}. Lower that, or speed up the clock with lab.clock(50)."
             )
 
-    def _list_lasting_clients(self, instance: Mapping[str, Any]) -> str:
+    def _list_lasting_clients(self, instance: Document) -> str:
         """Return the names of the programs that stay connected to an instance, or "" if there are none."""
         try:
             with self._connect(instance["Endpoint"]["Address"]) as session:
@@ -372,6 +374,6 @@ class ServerlessScenario(Scenario):
         curves = sorted(history["instances"], key=lambda curve: curve["until"])  # a name may have been reused
         return {curve["instance"]: curve["points"] for curve in curves}
 
-    def _instance_statuses(self) -> dict[str, Any]:
+    def _instance_statuses(self) -> Document:
         clusters = client.region_status(Home(default_home()))["clusters"]
         return {instance["id"]: instance for cluster in clusters for instance in cluster["instances"]}

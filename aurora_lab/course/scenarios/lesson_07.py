@@ -13,11 +13,11 @@ from typing import Any
 import psycopg
 
 from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.common.wording import pluralize
 from aurora_lab.course.display.output import overwrite_line, print_line
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.cluster import LabCluster
-from aurora_lab.course.scenarios.global_database import Document
 from aurora_lab.course.scenarios.reader_limits import AUTO_SCALED_PREFIX, ScalingState
 from aurora_lab.course.scenarios.readers_plot import ReaderSample, plot_readers
 from aurora_lab.course.scenarios.waiting import poll_while_pending

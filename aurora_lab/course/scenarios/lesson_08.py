@@ -111,7 +111,7 @@ class FailoverScenario(Scenario):
             print_line(f"{name}: the client gave up after {attempts.downtime:.1f} s.\n{attempts}")
             return
         self.cluster.query("insert into measurement values (%s, %s)", name, attempts.story)
-        self.cluster.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.cluster.name)
+        self._wait_for_available_status()
         if attempts.has_hung:
             print_line(
                 f"{name}: after {MAX_SILENCE_SECONDS:g} s, the client was still waiting, without any error. The lab "
@@ -213,7 +213,7 @@ class FailoverScenario(Scenario):
             INCIDENT_STALL_SECONDS,
             self._progress_probe(),
         )
-        self.cluster.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.cluster.name)
+        self._wait_for_available_status()
         attempts.faults = tuple(injected_faults[earlier_fault_count:])
         return attempts
 

@@ -16,10 +16,13 @@ from botocore.exceptions import ClientError
 
 from aurora_lab.common.home import Home, default_home
 from aurora_lab.common.timeouts import wait_until
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.display.output import WithoutTraceback, print_line
+from aurora_lab.course.display.rows import Row
 from aurora_lab.course.scenarios.cluster import QUERY_RETRY_SECONDS, LabCluster
 from aurora_lab.course.scenarios.faults import inject_fault
 from aurora_lab.course.scenarios.waiting import query_with_retry
+from aurora_lab.course.views import plot_style
 from aurora_lab.emulator.client import client
 
 Sell = Callable[[str, str], int]
@@ -135,13 +138,13 @@ class GlobalShopScenario:
 
 def run_fan_visits(
     fans: Sequence[str], buy: Callable[[str], Any], my_seats: Callable[[str], Any]
-) -> dict[str, Any]:
+) -> Document:
     """Simulate fans' visits under high replication lag.
 
     All fans view their pages first. Then each buys a ticket and immediately reloads the page.
     """
 
-    def visit(fan: str) -> dict[str, Any]:
+    def visit(fan: str) -> Document:
         visit_started_at = time.monotonic()
         bought = buy(fan)
         return {
@@ -251,8 +254,6 @@ def _print_sales_timeline(clients: Sequence[SalesClient], started_at: float) -> 
 
 def _plot_sales(clients: Sequence[SalesClient], started_at: float) -> None:
     """Plot a bar for each client that shows when it could sell."""
-    from aurora_lab.course.views import plot_style  # noqa: PLC0415 - matplotlib is slow to import
-
     figure, axes = plot_style.subplots(height=2.4)
     ended_at = max(at for item in clients for at, _ in item.attempts) + ATTEMPT_PAUSE_SECONDS
     styles = {True: ("selling", plot_style.GOOD, ""), False: ("failing", plot_style.BAD, "////")}
@@ -387,16 +388,16 @@ def _wait_for_attempts(clients: Sequence[SalesClient]) -> None:
     )
 
 
-def _query(host: str, statements: str, *values: Any) -> list[tuple[Any, ...]]:
+def _query(host: str, statements: str, *values: Any) -> list[Row]:
     return query_with_retry(lambda: {"host": host}, statements, values, QUERY_RETRY_SECONDS)
 
 
-def _describe_global_cluster(cluster: LabCluster) -> dict[str, Any]:
+def _describe_global_cluster(cluster: LabCluster) -> Document:
     return dict(
         cluster.rds.describe_global_clusters(GlobalClusterIdentifier=GLOBAL_CLUSTER)["GlobalClusters"][0]
     )
 
 
-def _primary_cluster_name(global_cluster: Mapping[str, Any]) -> str:
+def _primary_cluster_name(global_cluster: Document) -> str:
     arns = [item["DBClusterArn"] for item in global_cluster["GlobalClusterMembers"] if item["IsWriter"]]
     return str(arns[0]).rpartition(":")[2] if arns else "nobody"

@@ -19,8 +19,10 @@ import psycopg
 from psycopg.errors import SerializationFailure
 
 from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.display.output import WithoutTraceback, overwrite_line, print_line
 from aurora_lab.course.scenarios.replays import format_steps, register_replay
+from aurora_lab.course.views import plot_style
 
 Sale = Callable[[Any, str], object]
 Sell = Callable[[Any, Sale, str], object]
@@ -148,10 +150,10 @@ class ConflictTrials:
         return attempts > 1
 
 
-_cached_result: list[tuple[Sell, dict[str, Any]]] = []
+_cached_result: list[tuple[Sell, Document]] = []
 
 
-def run_conflict_trials(sell: Sell, sale: Sale, connect: Callable[..., Any]) -> dict[str, Any]:
+def run_conflict_trials(sell: Sell, sale: Sale, connect: Callable[..., Any]) -> Document:
     """Test `sell`, unless it was the last one tested. Raise EndlessRetryError if it never stops retrying.
 
     For the check, return the number of sales and whether `sell` hid a permanent error.
@@ -276,8 +278,6 @@ class TicketSalesScenario:
 
     def compare(self, sell: Sell, sales: Mapping[str, Sale]) -> None:
         """Run each of the labeled sales with 1, 4 and 8 clients, and plot the attempts per customer."""
-        from aurora_lab.course.views import plot_style  # noqa: PLC0415 - matplotlib is slow to import
-
         results: dict[str, list[float]] = {label: [] for label in sales}
         runs = [(label, clients) for label in sales for clients in COMPARED_CLIENTS]
         for number, (label, clients) in enumerate(runs, start=1):
@@ -299,8 +299,6 @@ class TicketSalesScenario:
 
     def plot_attempts(self, title: str) -> None:
         """Plot each attempt of the latest run as a bar, with one row per client."""
-        from aurora_lab.course.views import plot_style  # noqa: PLC0415 - matplotlib is slow to import
-
         if not self._attempts:
             print_line("There are no attempts to plot: no sale has run.")
             return

@@ -22,6 +22,7 @@ import psycopg
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.attempts import summarize_error
 from aurora_lab.course.scenarios.base import Scenario
+from aurora_lab.course.scenarios.trials import NumberedCall
 from aurora_lab.course.scenarios.waiting import PERMANENT_CONNECT_ERROR, wait_while
 
 # The number of customers in a rush, and how many of them order concurrently.
@@ -83,7 +84,7 @@ class FlowerShopScenario(Scenario):
             self.cluster.rds.failover_db_cluster(
                 DBClusterIdentifier=self.cluster.name, TargetDBInstanceIdentifier=new_writer
             )
-            self.cluster.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=self.cluster.name)
+            self._wait_for_available_status()
             self.cluster.rds.get_waiter("db_instance_available").wait(Filters=self.cluster.filters)
             print_line(
                 f"{new_writer} is now the writer, but the client's DNS cache still points to {old_writer}."
@@ -243,7 +244,7 @@ class FlowerShopScenario(Scenario):
         return any(item["DBProxyName"] == self.cluster.name for item in proxies)
 
     def _send_customers(
-        self, sell: Callable[[int], object], name: str, customers: int, moved_to: str | None = None
+        self, sell: NumberedCall, name: str, customers: int, moved_to: str | None = None
     ) -> None:
         first = self._record_rush(name, customers, moved_to)
         errors: Counter[str] = Counter()

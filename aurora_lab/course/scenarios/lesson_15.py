@@ -15,7 +15,9 @@ from functools import partial
 from threading import Event
 
 from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.display.output import print_line
+from aurora_lab.course.scenarios import attempts_plot
 from aurora_lab.course.scenarios.attempts import (
     ATTEMPT_PAUSE_SECONDS,
     INCIDENT_DELAY_SECONDS,
@@ -25,7 +27,6 @@ from aurora_lab.course.scenarios.attempts import (
 )
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.cluster import LabCluster
-from aurora_lab.course.scenarios.global_database import Document
 from aurora_lab.course.scenarios.waiting import wait_while
 
 CHANGE_SECONDS = 110.0
@@ -127,8 +128,6 @@ class ParcelDepotScenario(Scenario):
 
     def plot_downtime(self) -> None:
         """Plot a timeline for each label of `measure` that had downtime."""
-        from aurora_lab.course.scenarios import attempts_plot  # noqa: PLC0415 - matplotlib is slow to import
-
         if self._outages:
             attempts_plot.plot_attempts(self._outages, event="the request")
         else:

@@ -13,9 +13,10 @@ from typing import Any
 
 from aurora_lab.common.timeouts import wait_until
 from aurora_lab.course.display.output import print_line
+from aurora_lab.course.display.rows import Row
 from aurora_lab.course.learner_files import set_learners_file_aside
 from aurora_lab.course.scenarios.base import Scenario
-from aurora_lab.course.scenarios.trials import MAX_CALL_SECONDS, call_with_timeout
+from aurora_lab.course.scenarios.trials import MAX_CALL_SECONDS, NumberedCall, call_with_timeout
 
 GRADES = "(1,1,81),(2,1,74),(3,2,95),(4,2,88),(5,3,67),(6,3,79),(7,4,90),(8,4,85)"
 DUMP = f"""\
@@ -133,7 +134,7 @@ class SchoolScenario(Scenario):
         with self._connect_mysql() as session, session.cursor() as cursor:
             cursor.executemany("insert into outcomes values (%s, %s)", list(errors.items()))
 
-    def _hand_in_with_stale_dns(self, hand_in: Callable[[int], object], number: int, new_writer: str) -> str:
+    def _hand_in_with_stale_dns(self, hand_in: NumberedCall, number: int, new_writer: str) -> str:
         """Fail over, and let one student start while DNS still resolves to the old writer. Return their last error."""
         old_writer = self.cluster.writer()
         self.cluster.inject_fault("dns", self.cluster.name)
@@ -187,7 +188,7 @@ class SchoolScenario(Scenario):
         print_line(f"{executed_at}  {description}")
         return executed_at
 
-    def _execute_on_writer(self, *statements: str) -> list[tuple[Any, ...]]:
+    def _execute_on_writer(self, *statements: str) -> list[Row]:
         """Run the statements in one session, and return the rows of the last."""
         with self._connect_mysql() as session, session.cursor() as cursor:
             for statement in statements:
@@ -212,7 +213,7 @@ class SchoolScenario(Scenario):
         )
 
 
-def _hand_in_with_retries(hand_in: Callable[[int], object], number: int, attempts: int = MAX_ATTEMPTS) -> str:
+def _hand_in_with_retries(hand_in: NumberedCall, number: int, attempts: int = MAX_ATTEMPTS) -> str:
     """Call `hand_in` until it succeeds, printing each new error. Return the last error, or "" on success."""
     last_error = ""
     for _ in range(attempts):

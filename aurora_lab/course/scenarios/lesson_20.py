@@ -19,13 +19,20 @@ from typing import TYPE_CHECKING, Any
 import boto3  # type: ignore[import-untyped]
 import psycopg
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.display.output import WithoutTraceback, print_line
+from aurora_lab.course.display.rows import Row
 from aurora_lab.course.learner_files import is_lab_file, set_learners_file_aside
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.checkout import Checkout
 from aurora_lab.course.scenarios.cluster import LabCluster
-from aurora_lab.course.scenarios.helpers import ZONES, describe_instance, wait_until_available
-from aurora_lab.course.scenarios.waiting import poll_while_pending, query_with_retry
+from aurora_lab.course.scenarios.helpers import (
+    ZONES,
+    delete_instance,
+    describe_instance,
+    wait_until_available,
+)
+from aurora_lab.course.scenarios.waiting import find_cluster, poll_while_pending, query_with_retry
 from aurora_lab.course.views import plot_style
 
 if TYPE_CHECKING:
@@ -155,9 +162,7 @@ class ShopMoveScenario(Scenario):
             print_line(f"Loading {PAST_ORDERS:,} past orders ...")
             _query(self.old_host, SCHEMA_SQL)
             _query(self.old_host, "vacuum analyze orders")
-        elif not rds.describe_db_clusters(Filters=[{"Name": "db-cluster-id", "Values": [TRIAL_CLUSTER]}])[
-            "DBClusters"
-        ]:
+        elif not find_cluster(rds, TRIAL_CLUSTER):
             # The lesson starts over. The dump must not grant privileges to a role that the new cluster lacks.
             _query(self.old_host, DROP_APP_ROLE_SQL)
         if all_tables and self._find_new_cluster() is None:
@@ -326,7 +331,7 @@ class ShopMoveScenario(Scenario):
     def wait_for_alarm(self, name: str) -> None:
         """Wait up to three lab minutes for an alarm to go off. Print its state and the reason."""
         cloudwatch = self.cluster.cloudwatch
-        alarms: list[dict[str, Any]] = []
+        alarms: list[Document] = []
 
         def pending_reason() -> str:
             alarms[:] = cloudwatch.describe_alarms(AlarmNames=[name])["MetricAlarms"]
@@ -362,8 +367,7 @@ class ShopMoveScenario(Scenario):
                 rds.modify_db_instance(
                     DBInstanceIdentifier=OLD_INSTANCE, DeletionProtection=False, ApplyImmediately=True
                 )
-            rds.delete_db_instance(DBInstanceIdentifier=OLD_INSTANCE, SkipFinalSnapshot=True)
-            rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier=OLD_INSTANCE)
+            delete_instance(rds, OLD_INSTANCE, SkipFinalSnapshot=True)
         self._delete_network()
         if is_lab_file(DUMP_FILE, _is_lessons_dump):
             DUMP_FILE.unlink()
@@ -411,14 +415,13 @@ class ShopMoveScenario(Scenario):
     def _ec2(self) -> Any:
         return _silent_client("ec2")
 
-    def _find_old_instance(self) -> dict[str, Any] | None:
+    def _find_old_instance(self) -> Document | None:
         with suppress(self.cluster.rds.exceptions.DBInstanceNotFoundFault):
             return self.describe_old_instance()
         return None
 
-    def _find_new_cluster(self) -> dict[str, Any] | None:
-        clusters = self.cluster.rds.describe_db_clusters(Filters=self.cluster.filters)["DBClusters"]
-        return next(iter(clusters), None)
+    def _find_new_cluster(self) -> Document | None:
+        return find_cluster(self.cluster.rds, self.cluster.name)
 
     def _is_unpromoted_replica(self, name: str) -> bool:
         """Return whether the shop has failed on a replica whose promotion nobody has requested."""
@@ -531,5 +534,5 @@ def _is_lessons_dump(content: bytes) -> bool:
     return DUMP_MARK.encode() in content
 
 
-def _query(host: str, sql: str, retry_seconds: float = QUERY_SECONDS) -> list[tuple[Any, ...]]:
+def _query(host: str, sql: str, retry_seconds: float = QUERY_SECONDS) -> list[Row]:
     return query_with_retry(lambda: {"host": host, "connect_timeout": 3}, sql, (), retry_seconds)

@@ -13,6 +13,7 @@ import psycopg
 
 from aurora_lab.common.environment import replace_environment
 from aurora_lab.common.home import Home, default_home
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.checking.checker import is_being_graded
 from aurora_lab.course.display.output import WithoutTraceback, print_line
 from aurora_lab.course.iac import terraform_plans
@@ -98,7 +99,7 @@ class ToyShopScenario(Scenario):
         os.environ["TF_CLI_ARGS"] = "-no-color"  # color codes would get in the way of grep
         self._is_set_up = True
 
-    def create_plan(self) -> terraform_plans.Document:
+    def create_plan(self) -> Document:
         """Run `terraform plan -out=tfplan`, and return a summary for the check. Discard a destructive plan."""
         if not self._is_set_up:  # `lab.resume()` restores only the scenario, and not the kernel's PATH
             self.set_up()

@@ -8,6 +8,7 @@ from typing import Any
 
 import boto3  # type: ignore[import-untyped]
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.views import plot_style
 
@@ -47,7 +48,7 @@ def show_database_load(instance: str, minutes: float) -> None:
         )
         return
     end = datetime.now(UTC)
-    params: dict[str, Any] = {
+    params: Document = {
         "ServiceType": "RDS",
         "Identifier": instances[name]["DbiResourceId"],
         "StartTime": end - timedelta(minutes=minutes),
@@ -82,7 +83,7 @@ def show_database_load(instance: str, minutes: float) -> None:
         print_line(f"{key['Total']:4.2f}  {top_wait:<16}  {statement[:MAX_STATEMENT_CHARS]}")
 
 
-def _plot_load(name: str, by_wait: list[dict[str, Any]], end: datetime) -> None:
+def _plot_load(name: str, by_wait: list[Document], end: datetime) -> None:
     # Stack the CPU at the bottom, and the waits above it.
     by_wait = sorted(by_wait, key=lambda item: item["Key"]["Dimensions"]["db.wait_event.name"] != CPU)
     offsets = [(point["Timestamp"] - end).total_seconds() for point in by_wait[0]["DataPoints"]]

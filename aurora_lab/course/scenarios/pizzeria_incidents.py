@@ -120,15 +120,18 @@ def choose_culprit(number: int, seed: int) -> str:
     return Random(f"{number} {seed}").choice(INCIDENTS[number].programs)
 
 
+@dataclass(frozen=True)
 class ProgramFactory:
     """Builds the programs for an incident, or for normal operation (number 0). They depend only on the seed."""
 
-    def __init__(self, host: str, number: int, seed: int, functions: LearnerFunctions) -> None:
-        self.host = host
-        self.number = number
-        self.seed = seed
-        self.functions = functions
-        self.culprit = choose_culprit(number, seed) if number else ""
+    host: str
+    number: int
+    seed: int
+    functions: LearnerFunctions
+
+    @property
+    def culprit(self) -> str:
+        return choose_culprit(self.number, self.seed) if self.number else ""
 
     def build_programs(self) -> list[Program]:
         """Return all programs, not yet started, in the order in which to start them."""

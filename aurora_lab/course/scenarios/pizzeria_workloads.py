@@ -42,19 +42,16 @@ class UnpaidError(Exception):
     """An order was stored without payment, or before it."""
 
 
+def sell_pizza(session: Session, price: int, rng: Random) -> None:
+    """Sell one of a random product. Two tills rarely update the same row."""
+    with session.transaction():
+        product = rng.randrange(PRODUCTS) + 1
+        session.execute("update stock set remaining = remaining - 1 where product = %s", [product])
+        session.execute("insert into orders (price) values (%s)", [price])
+
+
 def build_sale_work(rng: Random) -> Work:
-    """Return work that sells one pizza. Two tills rarely update the same row."""
-
-    def work(session: Session, _stop_event: Event) -> None:
-        price = rng.randrange(5, 25)
-        with session.transaction():
-            session.execute(
-                "update stock set remaining = remaining - 1 where product = %s",
-                [rng.randrange(PRODUCTS) + 1],
-            )
-            session.execute("insert into orders (price) values (%s)", [price])
-
-    return work
+    return lambda session, _stop_event: sell_pizza(session, rng.randrange(5, 25), rng)
 
 
 def build_lookup_work(column: str, rng: Random) -> Work:

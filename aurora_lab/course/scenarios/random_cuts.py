@@ -8,7 +8,7 @@ from contextlib import closing, contextmanager
 
 from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.course.display.output import overwrite_line, print_line
-from aurora_lab.testing.cluster import ProgramCluster
+from aurora_lab.testing.cluster import AddressesByHost, ProgramCluster
 from aurora_lab.testing.cut_relay import ANSWERED, RELAY_HOST, CutRelay, plan_cuts
 from aurora_lab.testing.drill import triggers
 from aurora_lab.testing.drill.incidents import Incident, IncidentContext
@@ -52,7 +52,7 @@ class RelayedCluster(ProgramCluster):
     def router_address(self) -> str:
         return RELAY_HOST
 
-    def endpoint_addresses(self) -> dict[str, str]:
+    def endpoint_addresses(self) -> AddressesByHost:
         """Map every endpoint to the relay's address. The region also recognizes an endpoint by its host name."""
         return dict.fromkeys(self._endpoints, RELAY_HOST)
 
@@ -104,9 +104,9 @@ class RandomCuts:
                     f"It wrote {table} (number = {number}) more than once."
                     for table, number in triggers.query_recorder(cluster, writer, REPEATED_NUMBERS_SQL)
                 ]
-                scene.duplicates = len(scene.repeated_rows)
+
             self.passed_by_seed[seed] = (
-                recovered and not scene.duplicates and not self._record_missing_row(scene, writer, since)
+                recovered and not scene.repeated_rows and not self._record_missing_row(scene, writer, since)
             )
             passed = sum(self.passed_by_seed.values())
             overwrite_line(f"       {passed} of {len(self.passed_by_seed)} trials passed.")

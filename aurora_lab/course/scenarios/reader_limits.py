@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from operator import attrgetter
 
-from aurora_lab.course.scenarios.global_database import Document
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.models.target_tracking import desired_readers
 
 AUTO_SCALED_PREFIX = "application-autoscaling-"

@@ -10,6 +10,7 @@ from typing import Any
 import boto3  # type: ignore[import-untyped]
 from botocore import xform_name
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.display.output import ipython_shell, print_line
 
 READ_ONLY_OPERATION = re.compile(r"Describe|List|Get|Download|Head|Filter|Lookup|BatchGet|Receive")
@@ -26,7 +27,7 @@ def create_client(service: str, region: str | None = None) -> Any:
     return client
 
 
-def format_call(service: str, method: str, params: Mapping[str, Any]) -> str:
+def format_call(service: str, method: str, params: Document) -> str:
     """Return a call as one would type it in Python, without its secrets."""
     arguments = [
         f"{name}={'...' if SECRET_PARAMETER.search(name) and isinstance(value, str) else _format_value(value)}"
@@ -42,7 +43,7 @@ def format_call(service: str, method: str, params: Mapping[str, Any]) -> str:
     return "\n".join(lines) + ")"
 
 
-def _print_call(params: Mapping[str, Any], model: Any, **_: Any) -> None:
+def _print_call(params: Document, model: Any, **_: Any) -> None:
     if not READ_ONLY_OPERATION.match(model.name):
         print_line(f"→ {format_call(model.service_model.service_name, xform_name(model.name), params)}")
 

@@ -19,10 +19,14 @@ import psycopg
 
 from aurora_lab.common.timeouts import StallTimeout, wait_until
 from aurora_lab.course.display.output import overwrite_line, print_line
+from aurora_lab.course.display.rows import Row
 from aurora_lab.course.scenarios.attempts import summarize_error
 from aurora_lab.course.scenarios.base import Scenario
 from aurora_lab.course.scenarios.replays import format_steps, register_replay
 from aurora_lab.testing.cut_relay import ANSWERED, RELAY_HOST, RESPONSE_LOST, CutRelay, plan_cuts
+
+NumberedCall = Callable[[int], object]
+"""A learner's function that stores one row for the number that it is given."""
 
 SEEDS = range(1, 21)
 MAX_CALL_SECONDS = 11.0
@@ -132,14 +136,14 @@ class ConnectionCutScenario(Scenario):
                 f"Seed {seed} failed: {result.failure_cause}, and {result.final_state}. Replay it: lab.replay({seed})"
             )
 
-    def _replay_trial(self, call: Callable[[int], object], count: str, seed: int) -> None:
+    def _replay_trial(self, call: NumberedCall, count: str, seed: int) -> None:
         with self._trial_runner(call, count) as runner:
             runner.run_baseline(None)
             result = runner.run_trial(seed, None)
         print_line(f"{format_steps(result.steps)}\nIn the end, {result.final_state}.{result.error_suffix}")
 
     @contextmanager
-    def _trial_runner(self, call: Callable[[int], object], count: str) -> Iterator[_TrialRunner]:
+    def _trial_runner(self, call: NumberedCall, count: str) -> Iterator[_TrialRunner]:
         """Route this process's new connections through a relay, and yield a runner that uses it."""
         self.cluster.wait_until_available()
         self.cluster.query(CREATE_TRIALS_SQL)
@@ -162,19 +166,19 @@ class ConnectionCutScenario(Scenario):
                 relay.close()
 
 
+@dataclass
 class _TrialRunner:
     """Calls a function whose connections go through a relay."""
 
-    def __init__(self, call: Callable[[int], object], count: str, relay: CutRelay, session: Any) -> None:
-        self._function = call
-        self._count_query = count
-        self._relay = relay
-        self._session = session
-        self._statement_count = 1
+    function: NumberedCall
+    count_query: str
+    relay: CutRelay
+    session: Any
+    statement_count: int = 1
 
-    def fetch_rows(self, query: str, *values: Any) -> list[tuple[Any, ...]]:
+    def fetch_rows(self, query: str, *values: Any) -> list[Row]:
         """Run a query on a connection that bypasses the relay."""
-        rows: list[tuple[Any, ...]] = self._session.execute(query.encode(), values or None).fetchall()
+        rows: list[Row] = self.session.execute(query.encode(), values or None).fetchall()
         return rows
 
     def run_baseline(self, run_started_at: Any) -> TrialResult:
@@ -185,17 +189,17 @@ class _TrialRunner:
             # connection, and try again.
             self.fetch_rows(TERMINATE_OTHER_SESSIONS_SQL)
             result = self.run_trial(0, run_started_at)
-        self._statement_count = max(1, result.steps.count(ANSWERED))
+        self.statement_count = max(1, result.steps.count(ANSWERED))
         return result
 
     def run_trial(self, seed: int, run_started_at: Any) -> TrialResult:
         """Call the function once, with the cuts that `seed` selects. Seed 0 means no cuts."""
         ((number,),) = self.fetch_rows(START_TRIAL_SQL, seed, run_started_at)
-        self._relay.schedule_cuts(plan_cuts(seed, self._statement_count) if seed else ())
-        error, timed_out = call_with_timeout(self._function, number)
-        relay_steps = tuple(self._relay.events)
-        self._relay.schedule_cuts([])
-        ((rows,),) = self.fetch_rows(self._count_query, number)
+        self.relay.schedule_cuts(plan_cuts(seed, self.statement_count) if seed else ())
+        error, timed_out = call_with_timeout(self.function, number)
+        relay_steps = tuple(self.relay.events)
+        self.relay.schedule_cuts([])
+        ((rows,),) = self.fetch_rows(self.count_query, number)
         result = TrialResult(int(rows), error, timed_out, relay_steps)
         if result.is_inconclusive:
             self.fetch_rows(DELETE_TRIAL_SQL, number)
@@ -204,7 +208,7 @@ class _TrialRunner:
         return result
 
 
-def call_with_timeout(function: Callable[[int], object], number: int) -> tuple[str, bool]:
+def call_with_timeout(function: NumberedCall, number: int) -> tuple[str, bool]:
     """Call a learner's function, and stop it if it times out. Return its error (or "") and whether it timed out."""
     errors: list[str] = []
 

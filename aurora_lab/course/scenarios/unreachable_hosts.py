@@ -9,14 +9,13 @@ from typing import Any
 from botocore.exceptions import BotoCoreError, ClientError
 
 from aurora_lab.common.home import Home, default_home
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.display.error_advice import error_code
 from aurora_lab.course.scenarios.shown_calls import create_client
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.client.environment import is_connected_to_region
 from aurora_lab.emulator.endpoints.names import EndpointKind, HostName, parse_host_name
-
-Document = dict[str, Any]
 
 STOPPED_STATUSES = ("stopped", "inaccessible-encryption-credentials-recoverable")
 """Statuses that a cluster keeps until it is started."""

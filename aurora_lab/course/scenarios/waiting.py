@@ -12,10 +12,12 @@ from typing import Any
 import psycopg
 
 from aurora_lab.common.timeouts import StallTimeout
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.display.output import WithoutTraceback, print_line
 from aurora_lab.course.display.rows import Rows, fetch_last_result
 from aurora_lab.course.scenarios.unreachable_hosts import find_lasting_cause
 from aurora_lab.emulator.runtime.progress_bar import ProgressLine, download_heartbeat, download_progress
+from aurora_lab.testing.temporary_region import ConnectParams
 
 ProgressProbe = Callable[[], Hashable]
 
@@ -101,7 +103,7 @@ def is_permanent_error(error: BaseException | None) -> bool:
 
 
 def query_with_retry(
-    get_connect_params: Callable[[], dict[str, Any]],
+    get_connect_params: Callable[[], ConnectParams],
     query: str,
     values: tuple[Any, ...],
     seconds: float,
@@ -145,7 +147,7 @@ def query_with_retry(
 
 def cluster_progress_probe(rds: Any, cluster: str) -> ProgressProbe:
     """Return a probe whose value changes with the cluster's statuses, its writer and its events."""
-    filters = [{"Name": "db-cluster-id", "Values": [cluster]}]
+    filters = cluster_filters(cluster)
     started_at = datetime.now(UTC)
 
     def probe() -> Hashable:
@@ -159,3 +161,13 @@ def cluster_progress_probe(rds: Any, cluster: str) -> ProgressProbe:
         )
 
     return probe
+
+
+def cluster_filters(name: str) -> list[Document]:
+    return [{"Name": "db-cluster-id", "Values": [name]}]
+
+
+def find_cluster(rds: Any, name: str) -> Document | None:
+    """Return a cluster's entry in DescribeDBClusters, or None if there is no such cluster."""
+    clusters = rds.describe_db_clusters(Filters=cluster_filters(name))["DBClusters"]
+    return clusters[0] if clusters else None

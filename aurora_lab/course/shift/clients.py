@@ -12,8 +12,8 @@ import psycopg
 
 from aurora_lab.course.scenarios.attempts import summarize_error
 from aurora_lab.course.scenarios.pizzeria_programs import Program, Session
-from aurora_lab.course.scenarios.pizzeria_schema import ORDERS, PRODUCTS
-from aurora_lab.course.scenarios.pizzeria_workloads import BATCH_LOOKUP_SQL
+from aurora_lab.course.scenarios.pizzeria_schema import ORDERS
+from aurora_lab.course.scenarios.pizzeria_workloads import BATCH_LOOKUP_SQL, sell_pizza
 
 PRICE_DOLLARS = 15
 """The income from each customer."""
@@ -74,10 +74,7 @@ class Seller(ShopClient):
         self._next_customer = number + 1
         try:
             self._prepare(session)
-            with session.transaction():
-                product = self._rng.randrange(PRODUCTS) + 1
-                session.execute("update stock set remaining = remaining - 1 where product = %s", [product])
-                session.execute("insert into orders (price) values (%s)", [PRICE_DOLLARS])
+            sell_pizza(session, PRICE_DOLLARS, self._rng)
         except psycopg.errors.ReadOnlySqlTransaction as error:
             self.error = summarize_error(error)
             if not self.keeps_read_only_connection:

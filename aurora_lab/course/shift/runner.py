@@ -73,7 +73,7 @@ class ShiftRunner:
         self._planned_count = len(planned)
         self._replayed_incidents = [item.incident.name for item in planned] if is_replay else []
         slot_seconds = self.minutes * 60 / len(planned)
-        record.save_shift(self.shop.cluster.home, self._build_record())
+        self._save_record()
         try:
             for item in planned:
                 self._wait_until(time.monotonic() + slot_seconds * CALM_FRACTION)
@@ -81,8 +81,7 @@ class ShiftRunner:
                 if self._outage_reason:
                     break
         finally:
-            result = self._build_record()
-            record.save_shift(self.shop.cluster.home, result)
+            result = self._save_record()
         return result
 
     def _try_incident(self, planned: PlannedIncident, limit_seconds: float) -> list[Outcome]:
@@ -245,7 +244,7 @@ class ShiftRunner:
         )
         self._interval_start = now
         self._income.append([earned, expected])
-        record.save_shift(self.shop.cluster.home, self._build_record())
+        self._save_record()
 
     def _diagnosis_words(self) -> list[str]:
         return [self._diagnosis.program, self._diagnosis.cause] if self._diagnosis else []
@@ -266,9 +265,10 @@ class ShiftRunner:
             * PRICE_DOLLARS
         )
 
-    def _build_record(self) -> ShiftRecord:
+    def _save_record(self) -> ShiftRecord:
+        """Save the shift as it stands, and return that record."""
         now = time.monotonic()
-        return ShiftRecord(
+        shift = ShiftRecord(
             self.seed,
             self.minutes,
             f"{datetime.now(UTC):%Y-%m-%d}",
@@ -284,3 +284,5 @@ class ShiftRunner:
             self._outage_reason,
             self._replayed_incidents,
         )
+        record.save_shift(self.shop.cluster.home, shift)
+        return shift

@@ -18,6 +18,7 @@ from aurora_lab.course.scenarios import pizzeria_schema, pizzeria_workloads
 from aurora_lab.course.scenarios.cluster import LabCluster
 from aurora_lab.course.scenarios.pizzeria_incidents import READ_STOCK_SQL
 from aurora_lab.course.scenarios.pizzeria_programs import Program
+from aurora_lab.course.scenarios.waiting import cluster_filters, find_cluster
 from aurora_lab.course.shift.clients import (
     Seller,
     SeparateConnectionQuery,
@@ -26,7 +27,7 @@ from aurora_lab.course.shift.clients import (
     build_order_lookup,
 )
 from aurora_lab.emulator.client.client import RegionError
-from aurora_lab.testing.cluster import DEFAULT_INSTANCE_CLASS, Login, ProgramCluster, create_cluster
+from aurora_lab.testing.cluster import DEFAULT_INSTANCE_CLASS, JsonRows, Login, ProgramCluster, create_cluster
 from aurora_lab.testing.temporary_region import aws_client
 
 CLUSTER = "pizzeria"
@@ -163,7 +164,7 @@ class Shop:
             str(item["endpoint"]) for item in self.cluster.status()["instances"] if item["id"] == instance
         )
 
-    def admin_query(self, sql: str, *values: Any, instance: str = "") -> list[list[Any]]:
+    def admin_query(self, sql: str, *values: Any, instance: str = "") -> JsonRows:
         """Run a statement as the administrator, who can always connect, on `instance` or else on the writer."""
         timeout = StallTimeout(RECOVERY_TIMEOUT_SECONDS)
         while True:
@@ -207,9 +208,9 @@ class Shop:
 
     def instance_classes(self) -> dict[str, str]:
         """Return each instance's class, by identifier."""
-        documents = self.cluster.rds.describe_db_instances(
-            Filters=[{"Name": "db-cluster-id", "Values": [self.cluster.name]}]
-        )["DBInstances"]
+        documents = self.cluster.rds.describe_db_instances(Filters=cluster_filters(self.cluster.name))[
+            "DBInstances"
+        ]
         return {item["DBInstanceIdentifier"]: item["DBInstanceClass"] for item in documents}
 
     def restore_cluster(self) -> bool:
@@ -349,15 +350,13 @@ def recreate_cluster(home: Home) -> ProgramCluster:
     Raise RegionError if a cluster with that name exists and wasn't created by a shift.
     """
     rds = aws_client(home)
-    existing = rds.describe_db_clusters(Filters=[{"Name": "db-cluster-id", "Values": [CLUSTER]}])[
-        "DBClusters"
-    ]
-    if existing and SHIFT_TAG not in existing[0]["TagList"]:
+    existing = find_cluster(rds, CLUSTER)
+    if existing and SHIFT_TAG not in existing["TagList"]:
         raise RegionError(
             f"There's a cluster {CLUSTER} that isn't from a shift. Delete it first, or choose another region "
             "with --home."
         )
-    if existing and existing[0]["Status"] == "stopped":  # a stopped cluster can't be deleted
+    if existing and existing["Status"] == "stopped":  # a stopped cluster can't be deleted
         rds.start_db_cluster(DBClusterIdentifier=CLUSTER)
         old = ProgramCluster(home, CLUSTER, Login("", ""))
         wait_or_raise(lambda: old.status()["status"] == "available", f"the old {CLUSTER} is available")

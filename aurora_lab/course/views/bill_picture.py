@@ -8,6 +8,7 @@ from html import escape
 from types import MappingProxyType
 from typing import Final
 
+from aurora_lab.course.display.cards import MimeBundle
 from aurora_lab.course.views.drawing import (
     BACKGROUND_COLOR,
     DIM_TEXT_COLOR,
@@ -65,7 +66,7 @@ def bill_image(bills: Sequence[Bill], comparison: BreakEven | None = None) -> st
     return html_image(bill_svg(bills, comparison), WIDTH, f"bill of {titles}")
 
 
-def bill_mime_bundle(bills: Sequence[Bill], text: str) -> dict[str, str]:
+def bill_mime_bundle(bills: Sequence[Bill], text: str) -> MimeBundle:
     """Return a notebook's output: a bar for each bill, above a text with the amounts."""
     # JupyterLab would take text between two dollar signs for a formula.
     html = f'{bill_image(bills)}<pre class="mathjax_ignore">{escape(text)}</pre>'
@@ -75,7 +76,7 @@ def bill_mime_bundle(bills: Sequence[Bill], text: str) -> dict[str, str]:
 def _draw_bars(bills: Sequence[Bill]) -> Iterator[str]:
     hours = bills[0].hours
     period = "one month" if hours == HOURS_PER_MONTH else _format_hours(hours)
-    yield svg_text(LEFT_MARGIN, 26, f"The bill for {period}", 14, TEXT_COLOR, bold=True)
+    yield svg_text(LEFT_MARGIN, 26, f"The bill for {period}", 14, bold=True)
     max_total = max((item.total for item in bills), default=Fraction(0)) or Fraction(1)
     plot_width = WIDTH - LEFT_MARGIN - RIGHT_MARGIN
     top = 44.0
@@ -85,7 +86,6 @@ def _draw_bars(bills: Sequence[Bill]) -> Iterator[str]:
             top + BAR_HEIGHT * 0.7,
             _truncate_title(item.title),
             13,
-            TEXT_COLOR,
             anchor="end",
         )
         x = float(LEFT_MARGIN)
@@ -100,7 +100,7 @@ def _draw_bars(bills: Sequence[Bill]) -> Iterator[str]:
             if width > CHAR_WIDTH * len(name) + 12:
                 yield svg_text(x + width / 2, top + BAR_HEIGHT * 0.66, name, 12, "#fff", anchor="middle")
             x += width
-        yield svg_text(x + 8, top + BAR_HEIGHT * 0.7, format_money(item.total), 13, TEXT_COLOR)
+        yield svg_text(x + 8, top + BAR_HEIGHT * 0.7, format_money(item.total), 13)
         top += BAR_HEIGHT + BAR_GAP
     x = float(LEFT_MARGIN)
     for name in [name for name in SECTIONS if any(item.section(name) for item in bills)]:
@@ -127,9 +127,7 @@ def _draw_break_even_chart(comparison: BreakEven) -> Iterator[str]:
             cost / max_cost
         ) * CHART_HEIGHT
 
-    yield svg_text(
-        LEFT_MARGIN, 14, "Standard or I/O-Optimized: cost by number of I/Os", 14, TEXT_COLOR, bold=True
-    )
+    yield svg_text(LEFT_MARGIN, 14, "Standard or I/O-Optimized: cost by number of I/Os", 14, bold=True)
     yield (
         f"<path d='M{LEFT_MARGIN} {axis_y - CHART_HEIGHT:g} V{axis_y:g} H{WIDTH - RIGHT_MARGIN}' "
         f"fill='none' stroke='{DIM_TEXT_COLOR}'/>"
@@ -147,7 +145,7 @@ def _draw_break_even_chart(comparison: BreakEven) -> Iterator[str]:
             f"<line x1='{x1:.1f}' y1='{y1:.1f}' x2='{x2:.1f}' y2='{y2:.1f}' stroke='{TEXT_COLOR}' stroke-width='2.5'"
             f"{dashes}/>"
         )
-        yield svg_text(x2 + 6, y2 + 4, name, 12, TEXT_COLOR)
+        yield svg_text(x2 + 6, y2 + 4, name, 12)
         yield svg_text(
             LEFT_MARGIN - 10,
             y1 + 4 + offset,
@@ -167,7 +165,6 @@ def _draw_break_even_chart(comparison: BreakEven) -> Iterator[str]:
         axis_y + 18,
         f"same cost at {format_io_count(comparison.ios)} I/Os",
         12,
-        TEXT_COLOR,
         anchor="middle",
     )
     if spent:
@@ -178,7 +175,6 @@ def _draw_break_even_chart(comparison: BreakEven) -> Iterator[str]:
             axis_y + 36,
             f"yours: {format_io_count(spent / comparison.io_price)}",
             12,
-            TEXT_COLOR,
             anchor="middle",
         )
 

@@ -5,9 +5,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 from datetime import datetime
 from fractions import Fraction
-from typing import Any
 
-from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, Home, RegionInfo
+from aurora_lab.common.home import Home
+from aurora_lab.course.display.cards import MimeBundle
+from aurora_lab.course.region_view import create_region_client
 from aurora_lab.course.views.bill_picture import bill_mime_bundle
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.metering import (
@@ -41,7 +42,7 @@ class ClusterBill:
         lines += [f"  not measured: {missing}" for missing in self.bill.not_measured]
         return "\n".join([*lines, *(f"  {assumption}" for assumption in self.metered.assumptions)])
 
-    def _repr_mimebundle_(self, **_: object) -> dict[str, str]:
+    def _repr_mimebundle_(self, **_: object) -> MimeBundle:
         return bill_mime_bundle([self.bill], repr(self))
 
 
@@ -61,7 +62,7 @@ def compute_cluster_bill(
     ledger = client.call_lab_api(home, "ledger")
     info = home.info()
     assert info is not None, "the region has just responded"
-    metrics = CloudWatchMetrics(_create_cloudwatch_client(info))
+    metrics = CloudWatchMetrics(create_region_client(info, "cloudwatch"))
     metered = measure_cluster_usage(
         ledger,
         metrics,
@@ -80,17 +81,3 @@ def _current_volume_bytes(home: Home, cluster: str) -> int | None:
             # 0 means that it hasn't been counted yet.
             return int(volume["bytes_used"]) or None
     return None
-
-
-def _create_cloudwatch_client(info: RegionInfo) -> Any:
-    import botocore.session  # noqa: PLC0415 - slow to import
-    from botocore.config import Config  # noqa: PLC0415
-
-    return botocore.session.Session().create_client(
-        "cloudwatch",
-        region_name=info.region,
-        endpoint_url=info.url,
-        aws_access_key_id=DUMMY_KEY,
-        aws_secret_access_key=DUMMY_SECRET,
-        config=Config(proxies={}),
-    )

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from html import escape
 
+from aurora_lab.course.display.cards import MimeBundle
 from aurora_lab.course.views import text_map
 from aurora_lab.course.views.drawing import html_image
 from aurora_lab.course.views.failover_steps import (
@@ -31,7 +32,7 @@ class ClusterMap:
     def __repr__(self) -> str:
         return self.text
 
-    def mime_bundle(self) -> dict[str, str]:
+    def mime_bundle(self) -> MimeBundle:
         """Return the text and HTML forms by MIME type, as a notebook stores them."""
         html = html_image(self.svg, WIDTH, f"cluster map: {self.text}")
         for title, lines in self.recent_activity:
@@ -42,7 +43,7 @@ class ClusterMap:
             html += f"<details><summary>Steps of the {title}</summary><ol>{steps}</ol></details>"
         return {"text/plain": self.text, "text/html": html}
 
-    def _repr_mimebundle_(self, **_: object) -> dict[str, str]:
+    def _repr_mimebundle_(self, **_: object) -> MimeBundle:
         return self.mime_bundle()
 
 

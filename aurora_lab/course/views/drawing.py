@@ -29,7 +29,7 @@ def svg_text(
     y: float,
     content: str,
     size: int,
-    color: str,
+    color: str = TEXT_COLOR,
     *,
     bold: bool = False,
     max_width: float = 0,

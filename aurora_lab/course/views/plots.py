@@ -8,6 +8,7 @@ from __future__ import annotations
 import struct
 from typing import Any
 
+from aurora_lab.course.display.cards import MimeBundle
 from aurora_lab.course.views.drawing import html_image
 
 PIXEL_RATIO = 2
@@ -23,7 +24,7 @@ def register_plot_formatter(shell: Any) -> None:
     formatter.for_type_by_name("matplotlib.figure", "Figure", figure_mime_bundle)
 
 
-def figure_mime_bundle(figure: Any) -> dict[str, str]:
+def figure_mime_bundle(figure: Any) -> MimeBundle:
     """Return the figure as an HTML image by MIME type, or {} for an empty figure."""
     from IPython.core.pylabtools import print_figure  # noqa: PLC0415 - IPython is present wherever a figure is shown
 

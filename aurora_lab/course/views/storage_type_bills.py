@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
+from aurora_lab.course.display.cards import MimeBundle
 from aurora_lab.course.views.bill_picture import bill_mime_bundle
 from aurora_lab.models.break_even import BreakEven
 from aurora_lab.models.money import format_money
@@ -30,7 +31,7 @@ class StorageTypeBills:
         notes = filter(None, (self.comparison.scope, *self.notes))
         return "\n".join([*lines, *(f"note: {note}" for note in notes)])
 
-    def _repr_mimebundle_(self, **_: object) -> dict[str, str]:
+    def _repr_mimebundle_(self, **_: object) -> MimeBundle:
         bills = [
             replace(self.comparison.standard, title="Standard"),
             replace(self.comparison.io_optimized, title="I/O-Optimized"),

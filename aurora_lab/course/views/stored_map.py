@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from aurora_lab.common.type_aliases import Document
+
 WIDGET_VIEW_MIME_TYPE = "application/vnd.jupyter.widget-view+json"
 
 
@@ -24,7 +26,7 @@ def strip_widgets(notebook: Any) -> None:
                 data.pop(WIDGET_VIEW_MIME_TYPE, None)
 
 
-def before_save(model: dict[str, Any], **_: object) -> None:
+def before_save(model: Document, **_: object) -> None:
     """JupyterLab's pre-save hook. It strips widgets from the saved file, and doesn't affect the screen."""
     if model.get("type") == "notebook" and isinstance(model.get("content"), dict):
         strip_widgets(model["content"])

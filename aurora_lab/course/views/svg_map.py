@@ -47,6 +47,8 @@ HIGHLIGHT = "fill='none' stroke='#e6b800' stroke-opacity='0.55' stroke-width='11
 """A halo around what a failover's step is about."""
 STANDBY = "standby"
 """An RDS Multi-AZ instance's standby serves no clients, so it must not look like a reader."""
+Section = tuple[str, float]
+"""The markup of a part of the map, and its height."""
 Rect = tuple[float, float, float, float]
 """Left, top, width and height."""
 
@@ -82,13 +84,13 @@ def render_svg_volume(volume: LiveState, caption: Sequence[str]) -> str:
     """Render only the map's storage part, above the lines of a caption."""
     markup, height = _draw_volume(volume, GAP, WIDTH)
     lines = [
-        (svg_text(MARGIN + 6, 14, line, 16, TEXT_COLOR, bold=True, max_width=WIDTH - 2 * MARGIN), 22.0)
+        (svg_text(MARGIN + 6, 14, line, 16, bold=True, max_width=WIDTH - 2 * MARGIN), 22.0)
         for line in caption
     ]
     return _stack_sections([(markup, height + 2 * GAP), *lines], WIDTH)
 
 
-def _stack_sections(sections: Iterable[tuple[str, float]], map_width: int) -> str:
+def _stack_sections(sections: Iterable[Section], map_width: int) -> str:
     parts = []
     top = 0.0
     for markup, height in sections:
@@ -108,7 +110,7 @@ def _draw_sections(
     rds_instances: Sequence[LiveState],
     empty_message: str,
     map_width: int,
-) -> Iterable[tuple[str, float]]:
+) -> Iterable[Section]:
     """Yield (markup, height) for each section of the map, from top to bottom."""
     zones = [str(state["region"]) + letter for letter in "abc"]
     if not clusters and not rds_instances:
@@ -123,7 +125,7 @@ def _draw_sections(
         yield _draw_problems(rds_instances, map_width)
 
 
-def _draw_client(cluster: LiveState, map_width: int) -> tuple[str, float]:
+def _draw_client(cluster: LiveState, map_width: int) -> Section:
     """Draw a program for a failover's step, with a line down to the cluster endpoint in the next section."""
     state, can_write = cluster["client"]
     width = (map_width - 2 * MARGIN) / len(text_map.endpoint_routes(cluster))
@@ -138,10 +140,10 @@ def _draw_client(cluster: LiveState, map_width: int) -> tuple[str, float]:
         f"fill='none' stroke-width='2' {line}/>"
         f"<path d='M {x:g} 34 v {PILL_TOP}' stroke-width='2' {line}/>"
     )
-    return markup + svg_text(MARGIN + 14, 26, text, 13, TEXT_COLOR, bold=True), 34
+    return markup + svg_text(MARGIN + 14, 26, text, 13, bold=True), 34
 
 
-def _draw_problems(items: Iterable[LiveState], map_width: int) -> tuple[str, float]:
+def _draw_problems(items: Iterable[LiveState], map_width: int) -> Section:
     """Draw the reasons why servers aren't running. They are wrapped and not truncated, because they say what to do."""
     max_chars = int(chars_that_fit(map_width - 2 * MARGIN - 12, 12, bold=True))
     lines = [line for cause in text_map.unique_problems(items) for line in wrap(f"✗ {cause}", max_chars)]
@@ -158,7 +160,8 @@ class _ClusterLayout:
     def __init__(self, cluster: LiveState, zones: Sequence[str], map_width: int) -> None:
         self.map_width = map_width
         self.endpoints = text_map.endpoint_routes(cluster)
-        self.zones = {zone: _in_zone(cluster["instances"], zone) for zone in zones}
+        by_zone = text_map.group_by_zone(cluster["instances"])
+        self.zones = {zone: by_zone.get(zone, []) for zone in zones}
         self.column_width = (map_width - 2 * MARGIN) / len(zones)
         self.top = PILL_TOP + PILL_HEIGHT + 14 + 7 * len(self.endpoints)
         max_per_zone = max(map(len, self.zones.values()))
@@ -186,18 +189,13 @@ class _ClusterLayout:
         return left - self.gutter + 10 + number * LANE_WIDTH
 
 
-def _in_zone(items: Iterable[LiveState], zone: str) -> list[LiveState]:
-    return [item for item in items if item["az"] == zone]
-
-
-def _draw_cluster(cluster: LiveState, zones: Sequence[str], map_width: int) -> tuple[str, float]:
+def _draw_cluster(cluster: LiveState, zones: Sequence[str], map_width: int) -> Section:
     layout = _ClusterLayout(cluster, zones, map_width)
     markup = svg_text(
         map_width / 2,
         24,
         f"cluster {cluster['id']}: {text_map.format_cluster_status(cluster)}",
         15,
-        TEXT_COLOR,
         bold=True,
         max_width=map_width - 2 * MARGIN if map_width < WIDTH else 0,
         anchor="middle",
@@ -268,12 +266,8 @@ def _draw_endpoint(layout: _ClusterLayout, number: int, endpoint: EndpointRoute,
         markup + f"<g><title>{escape(endpoint.label)} points to {escape(endpoint.target_text)}</title>"
         f"<rect x='{left:g}' y='{PILL_TOP}' width='{width:g}' height='{PILL_HEIGHT}' rx='12' fill='{BACKGROUND_COLOR}' "
         f"stroke='{color}' stroke-width='2'{dashes}/>"
-        + svg_text(
-            middle, PILL_TOP + 17, label, 13, TEXT_COLOR, bold=True, max_width=width - 12, anchor="middle"
-        )
-        + svg_text(
-            middle, PILL_TOP + 34, f"→ {target}", 12, TEXT_COLOR, max_width=width - 12, anchor="middle"
-        )
+        + svg_text(middle, PILL_TOP + 17, label, 13, bold=True, max_width=width - 12, anchor="middle")
+        + svg_text(middle, PILL_TOP + 34, f"→ {target}", 12, max_width=width - 12, anchor="middle")
         + "</g>"
     )
 
@@ -358,22 +352,18 @@ def _draw_box(rect: Rect, text: _BoxText, role: str, *, is_healthy: bool) -> str
     )
     for number, line in enumerate(text.name_lines):
         y = top + 22 + number * LINE_HEIGHT
-        markup += svg_text(left + 30, y, line, text.name_size, TEXT_COLOR, bold=True, max_width=width - 36)
+        markup += svg_text(left + 30, y, line, text.name_size, bold=True, max_width=width - 36)
     for number, line in enumerate(text.lines, len(text.name_lines)):
-        markup += svg_text(
-            left + 14, top + 23 + number * LINE_HEIGHT, line, 12, TEXT_COLOR, max_width=width - 20
-        )
+        markup += svg_text(left + 14, top + 23 + number * LINE_HEIGHT, line, 12, max_width=width - 20)
     return markup + "</g>"
 
 
-def _draw_volume(volume: LiveState | None, top: float, map_width: int) -> tuple[str, float]:
+def _draw_volume(volume: LiveState | None, top: float, map_width: int) -> Section:
     middle = map_width / 2
     max_width = map_width - 60
     is_narrow = map_width < WIDTH
     if not volume or not volume["nodes"]:
-        label = svg_text(
-            middle, top + 23, "cluster volume, spread over the three AZs", 13, TEXT_COLOR, anchor="middle"
-        )
+        label = svg_text(middle, top + 23, "cluster volume, spread over the three AZs", 13, anchor="middle")
         return _draw_volume_frame(top, 36, map_width) + label, 36
     title = f"cluster volume: {text_map.format_volume_health(volume)}"
     markup = svg_text(
@@ -381,7 +371,6 @@ def _draw_volume(volume: LiveState | None, top: float, map_width: int) -> tuple[
         top + 20,
         title,
         12 if is_narrow else 13,
-        TEXT_COLOR,
         bold=True,
         max_width=max_width,
         anchor="middle",
@@ -435,15 +424,13 @@ def _draw_storage_node(node: LiveState, left: float, top: float, width: float) -
         f"<g class='al-node' data-id='{escape(node['id'])}'><title>{escape(str(node['id']))} {escape(state)}</title>"
         f"<rect x='{left:g}' y='{top:g}' width='{width:g}' height='{NODE_HEIGHT}' rx='5' "
         f"fill='{PANEL_COLOR if is_healthy else BACKGROUND_COLOR}' {line}/>"
-        + svg_text(left + 7, top + 17, f"{symbol} {node['id']} {state}", 12, TEXT_COLOR, max_width=width - 7)
-        + svg_text(left + 7, top + 34, text_map.format_node_scl(node), 12, TEXT_COLOR, max_width=width - 9)
+        + svg_text(left + 7, top + 17, f"{symbol} {node['id']} {state}", 12, max_width=width - 7)
+        + svg_text(left + 7, top + 34, text_map.format_node_scl(node), 12, max_width=width - 9)
         + "</g>"
     )
 
 
-def _draw_rds_instances(
-    rds_instances: Sequence[LiveState], zones: Sequence[str], map_width: int
-) -> tuple[str, float]:
+def _draw_rds_instances(rds_instances: Sequence[LiveState], zones: Sequence[str], map_width: int) -> Section:
     """Draw each RDS instance and standby in its AZ. An instance's box names the target of its endpoint."""
     boxes_by_zone: dict[str, list[tuple[str, list[str], str, bool]]] = {zone: [] for zone in zones}
     for item in rds_instances:
@@ -479,7 +466,7 @@ def _draw_rds_instances(
     height = 20 + LINE_HEIGHT * max(text.line_count for text in texts.values())
     max_per_zone = max(map(len, boxes_by_zone.values()))
     bottom = top + 30 + max_per_zone * (height + BOX_GAP)
-    markup = svg_text(map_width / 2, 22, "RDS DB instances", 15, TEXT_COLOR, bold=True, anchor="middle")
+    markup = svg_text(map_width / 2, 22, "RDS DB instances", 15, bold=True, anchor="middle")
     for number, (zone, boxes) in enumerate(boxes_by_zone.items()):
         left = MARGIN + number * column + GAP / 2
         markup += _draw_zone(left, top, column - GAP, bottom, zone)

@@ -18,12 +18,15 @@ Checks inspect the region as they do for a notebook, using the evidence that the
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Protocol
 
+from aurora_lab.common.type_aliases import LineWriter
+from aurora_lab.course.checking.checker import ExerciseMetadata
 from aurora_lab.course.display.cards import Card, Status
+from aurora_lab.course.exercises import Evidence
 from aurora_lab.course.formats.lesson_source import GIVEN, SourceError
 from aurora_lab.course.formats.notebooks import Notebook, NotebookError, cell_mark
 from aurora_lab.course.lab import Lab
@@ -52,10 +55,8 @@ CHECK_KEYS = ("\r", "\n", " ")
 class TerminalLab(Lab):
     """A Lab outside a notebook. It uses the evidence that a notebook's kernel has recorded."""
 
-    def _collect_evidence(self, metadata: Mapping[str, Any]) -> dict[str, Any]:
-        evidence: dict[str, Any] = (
-            self._lesson_record(metadata["id"]).entry(metadata["id"]).get("evidence", {})
-        )
+    def _collect_evidence(self, metadata: ExerciseMetadata) -> Evidence:
+        evidence: Evidence = self._lesson_record(metadata["id"]).entry(metadata["id"]).get("evidence", {})
         return evidence
 
     def _solution_instructions(self, _exercise: str, /) -> str:
@@ -83,7 +84,7 @@ class WatchContext:
     """Returns the solution of an exercise. Raises CourseError, SourceError."""
     back_up: Callable[[Path], Path]
     """Copies the learner's file, and returns the path of the copy."""
-    print_line: Callable[[str], None]
+    print_line: LineWriter
     show_card: Callable[[Card], None]
 
 

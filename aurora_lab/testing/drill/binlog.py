@@ -25,7 +25,7 @@ from aurora_lab.common.timeouts import load_factor, wait_until
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.dataplane.mysql.binlog import list_binlog_files
 from aurora_lab.emulator.runtime.mysql.binaries import ensure_mysql_binaries
-from aurora_lab.testing.cluster import MySqlCluster
+from aurora_lab.testing.cluster import JsonRows, MySqlCluster
 from aurora_lab.testing.drill.recorder import (
     MAX_COMPARED_ROWS,
     MAX_RECORDS,
@@ -35,6 +35,10 @@ from aurora_lab.testing.drill.recorder import (
     Recorder,
     RefusalCounter,
     RowChange,
+    RowValues,
+    TableColumn,
+    UniqueIndex,
+    execute_on_writer,
 )
 from aurora_lab.testing.write_probe import PROBE_TIMEOUT_SECONDS, DrillProbe, ProbeSession, longest_gap
 
@@ -172,8 +176,8 @@ class BinlogRecorder(Recorder):
         self._last_ddl_time = 0.0
         """The latest time at which a table's columns may have changed."""
 
-    def _query_writer(self, sql: str, *values: Any) -> list[list[Any]]:
-        return self._cluster.execute_as_admin(self._cluster.writer_and_readers()[0], sql, *values)
+    def _query_writer(self, sql: str, *values: Any) -> JsonRows:
+        return execute_on_writer(self._cluster, sql, *values)
 
     def _qualify(self, schema: str, table: str) -> str:
         return table if schema == self._cluster.login.database else f"{schema}.{table}"
@@ -225,7 +229,7 @@ class BinlogRecorder(Recorder):
                     self._last_ddl_time = entry.committed_at
         return self._events
 
-    def _events_between(self, begin: float, end: float = float("inf")) -> list[RowEvent]:
+    def _events_between(self, begin: float, end: float = math.inf) -> list[RowEvent]:
         return [event for event in self._read_events() if begin <= event.committed_at <= end]
 
     def _fetch_columns(self) -> dict[tuple[str, str], list[Column]]:
@@ -308,7 +312,7 @@ class BinlogRecorder(Recorder):
             for event in (events[-MAX_COMPARED_ROWS:] if last else events[:MAX_COMPARED_ROWS])
         ]
 
-    def volatile_columns(self, tables: list[str]) -> set[tuple[str, str]]:
+    def volatile_columns(self, tables: list[str]) -> set[TableColumn]:
         keys = {(table, column) for table, columns in self.unique_indexes(tables) for column in columns}
         return keys | {
             (self._qualify(schema, table), column.name)
@@ -317,7 +321,7 @@ class BinlogRecorder(Recorder):
             if column.volatile
         }
 
-    def unique_indexes(self, tables: list[str]) -> list[tuple[str, list[str]]]:
+    def unique_indexes(self, tables: list[str]) -> list[UniqueIndex]:
         indexes: dict[tuple[str, str], list[str]] = {}
         for schema, table, index, column in self._query_writer(UNIQUE_INDEXES_SQL):
             if (name := self._qualify(schema, table)) in tables:
@@ -393,7 +397,7 @@ class BinlogRecorder(Recorder):
     def table_names(self) -> set[str]:
         return {table for _, table in self._fetch_columns()}
 
-    def statement_counts(self, instance: str) -> list[list[Any]]:
+    def statement_counts(self, instance: str) -> JsonRows:
         return self._cluster.execute_as_admin(instance, STATEMENT_COUNTS_SQL, self._cluster.login.database)
 
     @contextmanager
@@ -471,7 +475,7 @@ def _is_steady(times: set[float], end: float) -> bool:
     return len(times) >= 4 and end - max(times) <= max(3 * usual_interval, 0.3)
 
 
-def _name_values(columns: list[Column], values: list[str]) -> dict[str, Any]:
+def _name_values(columns: list[Column], values: list[str]) -> RowValues:
     return {
         column.name: parse_column_value(value, unsigned=column.unsigned)
         for column, value in zip(columns, values, strict=False)

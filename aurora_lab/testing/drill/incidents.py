@@ -61,10 +61,8 @@ class IncidentContext:
     """Transactions that were stored but not acknowledged to the program."""
     lost_rows: list[str] = field(default_factory=list)
     """Rows that the program wrongly believed to be stored, in the form `orders 4711`."""
-    duplicates: int = 0
-    """The number of rows that the incident itself has found twice."""
     repeated_rows: list[str] = field(default_factory=list)
-    """A sentence about each of them."""
+    """A sentence about each row that the incident itself has found twice."""
     note: str = ""
     """A remark for the report, shown if the program made no mistake."""
     started_at: float = field(default_factory=time.time)

@@ -6,6 +6,9 @@ import re
 import signal
 from collections.abc import Callable, Sequence
 
+OutputLine = tuple[float, str]
+"""The Unix time at which the program printed a line, and its text."""
+
 READ_ONLY_PATTERN = re.compile(r"read.only (transaction|option|mode)|ReadOnlySqlTransaction", re.IGNORECASE)
 """Matches the messages of PostgreSQL's SQLSTATE 25006 and of MySQL's errors 1290 and 1836."""
 DUPLICATE_KEY_PATTERN = re.compile(r"duplicate (key|entry)|UniqueViolation", re.IGNORECASE)
@@ -51,7 +54,7 @@ def last_new_error(lines: Sequence[str], baseline: Sequence[str]) -> str:
     return last_error_line(list(filter(_new_error_filter(baseline), lines)))
 
 
-def has_recurring_errors(lines: Sequence[tuple[float, str]], baseline: Sequence[str], now: float) -> bool:
+def has_recurring_errors(lines: Sequence[OutputLine], baseline: Sequence[str], now: float) -> bool:
     """Return whether new connection errors keep coming. The lines of a single error all arrive at once."""
     is_new = _new_error_filter(baseline)
     timestamps = [at for at, line in lines if is_new(line) and last_error_line([line])]
@@ -83,7 +86,7 @@ def describe_exit(code: int) -> str:
     return f"ended with exit code {code}"
 
 
-def lines_before_exit(lines: Sequence[tuple[float, str]]) -> list[str]:
+def lines_before_exit(lines: Sequence[OutputLine]) -> list[str]:
     """Return the final burst of output, given (timestamp, line) pairs."""
     return [line for at, line in lines if at >= lines[-1][0] - EXIT_WINDOW_SECONDS]
 

@@ -10,14 +10,17 @@ import subprocess
 import threading
 import time
 from collections import deque
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import IO
 
 import psutil
 
+from aurora_lab.common.type_aliases import Environment
+from aurora_lab.emulator.endpoints.addresses import SocketAddress
 from aurora_lab.emulator.runtime import ownership
+from aurora_lab.testing.drill.output import OutputLine
 from aurora_lab.testing.name_resolution import ResolutionStrategy
 
 CONFIRMATION_PATTERN = re.compile(r"\bconfirmed (\S+) (\S+)\s*$")
@@ -44,7 +47,7 @@ class ProgramUnderTest:
     def __init__(
         self,
         command: Sequence[str],
-        environment: Mapping[str, str],
+        environment: Environment,
         strategy: ResolutionStrategy,
         log: IO[str] | None,
     ) -> None:
@@ -52,7 +55,7 @@ class ProgramUnderTest:
         self._environment = {**environment, **strategy.variables}
         self._log = log
         self.resolution = strategy
-        self._lines: deque[tuple[float, str]] = deque(maxlen=MAX_OUTPUT_LINES)
+        self._lines: deque[OutputLine] = deque(maxlen=MAX_OUTPUT_LINES)
         self._reader: threading.Thread | None = None
         self.start_count = 0
         self.confirmed_writes: list[ConfirmedWrite] = []
@@ -94,9 +97,9 @@ class ProgramUnderTest:
                 paths += [file.path for file in process.open_files()]
         return paths
 
-    def client_addresses(self, port: int) -> set[tuple[str, int]]:
+    def client_addresses(self, port: int) -> set[SocketAddress]:
         """Return the local (address, port) of each of the program's IPv4 connections to `port`."""
-        addresses: set[tuple[str, int]] = set()
+        addresses: set[SocketAddress] = set()
         for process in self._processes():
             with contextlib.suppress(psutil.Error):
                 local_addresses = [
@@ -120,7 +123,7 @@ class ProgramUnderTest:
         """Return the lines printed after the Unix time `since`, without confirmations."""
         return [line for _, line in self.timestamped_output(since)]
 
-    def timestamped_output(self, since: float) -> list[tuple[float, str]]:
+    def timestamped_output(self, since: float) -> list[OutputLine]:
         """Return `recent_output` as (timestamp, line) pairs."""
         if self._reader is not None and self.exit_code is not None:
             self._reader.join(1)

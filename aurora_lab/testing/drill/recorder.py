@@ -10,9 +10,17 @@ import math
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Sequence
 from contextlib import AbstractContextManager
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Protocol
 
+from aurora_lab.testing.cluster import JsonRows, Login
 from aurora_lab.testing.write_probe import DrillProbe
+
+RowValues = dict[str, Any]
+"""By column name."""
+TableColumn = tuple[str, str]
+"""A table and one of its columns."""
+UniqueIndex = tuple[str, list[str]]
+"""Its table and its columns."""
 
 RECORDER_USER = "aurora_lab_drill"
 """The drill's database user. The schema with its records has the same name."""
@@ -39,8 +47,8 @@ class RowChange(NamedTuple):
     at: float
     table: str
     operation: str
-    before: dict[str, Any]
-    after: dict[str, Any]
+    before: RowValues
+    after: RowValues
 
     def describe(self, key: Collection[str], columns: Collection[str]) -> str:
         """Quote the row by its table, its `key`, and what was written to `columns`."""
@@ -58,6 +66,26 @@ def _quote(value: Any) -> str:
 
 def unqualified(table: str) -> str:
     return table.rpartition(".")[2]
+
+
+class RecordableCluster(Protocol):
+    """A cluster in which the recorder can run administrative SQL."""
+
+    login: Login
+
+    @property
+    def has_superuser(self) -> bool:
+        """Whether `execute_as_admin` runs with superuser privileges."""
+
+    def writer_and_readers(self) -> tuple[str, list[str]]:
+        """Return the identifiers of the writer and of the readers."""
+
+    def execute_as_admin(self, instance: str, sql: str, *values: Any) -> JsonRows:
+        """Run a statement on one instance and return its rows."""
+
+
+def execute_on_writer(cluster: RecordableCluster, sql: str, *values: Any) -> JsonRows:
+    return cluster.execute_as_admin(cluster.writer_and_readers()[0], sql, *values)
 
 
 class Recorder(ABC):
@@ -118,11 +146,11 @@ class Recorder(ABC):
         """Return the first or `last` `MAX_COMPARED_ROWS` changes after `begin` and until `end`, oldest first."""
 
     @abstractmethod
-    def volatile_columns(self, tables: list[str]) -> set[tuple[str, str]]:
+    def volatile_columns(self, tables: list[str]) -> set[TableColumn]:
         """Return the (table, column) pairs that differ between retries: keys, computed defaults and times."""
 
     @abstractmethod
-    def unique_indexes(self, tables: list[str]) -> list[tuple[str, list[str]]]:
+    def unique_indexes(self, tables: list[str]) -> list[UniqueIndex]:
         """Return the table and the columns of each unique index, with primary keys first."""
 
     @abstractmethod
@@ -148,7 +176,7 @@ class Recorder(ABC):
         """Return the names of the program's tables and views."""
 
     @abstractmethod
-    def statement_counts(self, instance: str) -> list[list[Any]]:
+    def statement_counts(self, instance: str) -> JsonRows:
         """Return the text and the number of successful calls of each of the program's statements on an instance."""
 
     # Fault injection

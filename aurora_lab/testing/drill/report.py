@@ -6,12 +6,12 @@ import textwrap
 from collections.abc import Sequence
 from dataclasses import asdict
 from itertools import groupby
-from typing import Any
 from xml.etree import ElementTree
 
 from rich.console import Console
 from rich.table import Table
 
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.common.xml_text import strip_invalid_xml
 from aurora_lab.testing.drill.findings import (
     DNS_CACHING,
@@ -172,9 +172,7 @@ def print_table(outcomes: Sequence[Outcome], console: Console) -> None:
             console.print(f"Not checked in {outcome.incident}: {', '.join(others)}.", markup=False)
 
 
-def build_json_report(
-    outcomes: Sequence[Outcome], seed: int, downtime: float | None = None
-) -> dict[str, Any]:
+def build_json_report(outcomes: Sequence[Outcome], seed: int, downtime: float | None = None) -> Document:
     incidents = [
         {
             **{JSON_NAMES.get(name, name): value for name, value in asdict(outcome).items()},

@@ -12,6 +12,7 @@ import pymysql
 from botocore.exceptions import BotoCoreError, ClientError
 
 from aurora_lab.common.timeouts import StallTimeout, wait_until
+from aurora_lab.common.type_aliases import LineWriter
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.endpoints.packet_loss import can_drop_packets
 from aurora_lab.testing.cluster import READY_TIMEOUT_SECONDS, ProgramCluster
@@ -77,7 +78,7 @@ class Drill:
         program: ProgramUnderTest,
         limits: Limits,
         seed: int,
-        progress: Callable[[str], None] = lambda _step: None,
+        progress: LineWriter = lambda _step: None,
         *,
         skip_reasons: Mapping[str, str] | None = None,
         restart_on_exit: bool = False,

@@ -14,11 +14,13 @@ import socket
 from collections.abc import Collection
 from pathlib import Path
 
+from aurora_lab.emulator.endpoints.addresses import SocketAddress
+
 TCP_ESTABLISHED = "01"
 IPV4_ADDRESS_CHARACTERS = len("0100007F:1538")
 
 
-def clients_with_pending_requests(clients: Collection[tuple[str, int]]) -> set[tuple[str, int]]:
+def clients_with_pending_requests(clients: Collection[SocketAddress]) -> set[SocketAddress]:
     """Return the clients, as (address, port), that have sent data that their server hasn't acknowledged or read."""
     senders: set[str] = set()
     for table in ("tcp", "tcp6"):  # Java connects to IPv4 addresses through IPv6 sockets

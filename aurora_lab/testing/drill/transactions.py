@@ -8,15 +8,15 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
 
-from aurora_lab.testing.drill.recorder import RowChange
+from aurora_lab.testing.drill.recorder import RowChange, RowValues, TableColumn, UniqueIndex
 
 UNIX_TIME_SCALES = (1, 1e3, 1e6, 1e9)
 SECONDS_PER_HOUR = 3600
 WHOLE_ROW = ""
 """Stands for all of a row's values together, where a column's name is expected."""
 
-Column = tuple[str, str]
-"""A table and one of its columns."""
+RowId = tuple[str, str]
+"""A table, and the primary key of one of its rows as text."""
 Kind = tuple[str, tuple[str, ...]]
 """A table, and the columns that an update changes. An insert has none."""
 
@@ -26,11 +26,11 @@ class Effect:
     """An inserted row, or an update that changes more than times."""
 
     change: RowChange
-    key: dict[str, Any]
+    key: RowValues
     """The row's primary key. The rows of a table without a unique index can't be told apart."""
-    values: dict[str, Any]
+    values: RowValues
     """What was inserted or, in an update, set or added."""
-    added: dict[str, Any]
+    added: RowValues
     generated: set[str]
     """The columns that any retry may fill anew: keys, times and computed defaults."""
 
@@ -39,7 +39,7 @@ class Effect:
         return self.change.table, tuple(self.values) if self.change.before else ()
 
     @cached_property
-    def row(self) -> tuple[str, str]:
+    def row(self) -> RowId:
         return self.change.table, serialize(self.key)
 
     @cached_property
@@ -79,7 +79,7 @@ class Transaction:
 
 
 def group_transactions(
-    rows: Sequence[RowChange], volatile: Collection[Column], unique_indexes: Sequence[tuple[str, list[str]]]
+    rows: Sequence[RowChange], volatile: Collection[TableColumn], unique_indexes: Sequence[UniqueIndex]
 ) -> list[Transaction]:
     """Return the transactions that have effects or delete rows, in the order of their first rows."""
     rows_by_transaction: dict[str, list[RowChange]] = {}
@@ -128,7 +128,7 @@ def _to_effect(row: RowChange, key_columns: Sequence[str], generated: set[str]) 
     return Effect(row, key, values, added, generated)
 
 
-def _unique_keys(row: RowChange, unique_indexes: Sequence[tuple[str, list[str]]]) -> set[str]:
+def _unique_keys(row: RowChange, unique_indexes: Sequence[UniqueIndex]) -> set[str]:
     return {
         serialize([table, {column: row.after[column] for column in columns}])
         for table, columns in unique_indexes

@@ -18,7 +18,7 @@ from contextlib import contextmanager, nullcontext, suppress
 from functools import cached_property, partial
 from importlib.resources import files
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Any
 
 import psycopg
 from psycopg.conninfo import make_conninfo
@@ -27,18 +27,22 @@ from psycopg.sql import SQL
 
 from aurora_lab.common.timeouts import wait_or_raise, wait_until
 from aurora_lab.emulator.client import client
-from aurora_lab.testing.cluster import Login, ProgramCluster
+from aurora_lab.testing.cluster import JsonRows, ProgramCluster
 from aurora_lab.testing.drill.recorder import (
     MAX_COMPARED_ROWS,
     MAX_RECORDS,
     OPEN_TRANSACTION_SECONDS,
     RECORDER_USER,
     TRANSACTION_WAIT_SECONDS,
+    RecordableCluster,
     Recorder,
     RefusalCounter,
     RowChange,
+    TableColumn,
+    UniqueIndex,
+    execute_on_writer,
 )
-from aurora_lab.testing.temporary_region import require_region_info
+from aurora_lab.testing.temporary_region import ConnectParams, require_region_info
 from aurora_lab.testing.write_probe import PostgreSqlProbe
 
 HIDDEN_SCHEMA = "pg_catalog"
@@ -168,22 +172,6 @@ STATEMENT_COUNTS_SQL = (
 """pg_stat_statements counts only the calls that succeeded."""
 
 
-class RecordableCluster(Protocol):
-    """A cluster in which the recorder can run administrative SQL."""
-
-    login: Login
-
-    @property
-    def has_superuser(self) -> bool:
-        """Whether `execute_as_admin` runs with superuser privileges."""
-
-    def writer_and_readers(self) -> tuple[str, list[str]]:
-        """Return the identifiers of the writer and of the readers."""
-
-    def execute_as_admin(self, instance: str, sql: str, *values: Any) -> list[list[Any]]:
-        """Run a statement on one instance and return its rows."""
-
-
 def install_recorder(cluster: RecordableCluster) -> str:
     """Install the recording triggers in the program's database. Return the password of the recorder's role."""
     password = secrets.token_hex(12)
@@ -193,8 +181,8 @@ def install_recorder(cluster: RecordableCluster) -> str:
         text = "\n".join(folder.joinpath(file_name).read_text(encoding="utf-8") for file_name in file_names)
         text = text.replace("{schema}", HIDDEN_SCHEMA if cluster.has_superuser else RECORDER_USER)
         text = text.replace("{password}", password)
-        cluster.execute_as_admin(
-            cluster.writer_and_readers()[0],
+        execute_on_writer(
+            cluster,
             (ALLOW_CATALOG_CHANGES_SQL if cluster.has_superuser else "") + text,
         )
 
@@ -211,7 +199,7 @@ def install_recorder(cluster: RecordableCluster) -> str:
 
 def _require_no_subscriber(cluster: RecordableCluster) -> None:
     """Raise RegionError if the recorder's rows might reach a subscriber, which would stop at the unknown table."""
-    if rows := cluster.execute_as_admin(cluster.writer_and_readers()[0], SUBSCRIBED_PUBLICATIONS_SQL):
+    if rows := execute_on_writer(cluster, SUBSCRIBED_PUBLICATIONS_SQL):
         publication, slot = rows[0]
         raise client.RegionError(
             f"The publication {publication} is FOR ALL TABLES, so the tables that record your program's writes could "
@@ -219,7 +207,7 @@ def _require_no_subscriber(cluster: RecordableCluster) -> None:
         )
 
 
-def query_recorder(cluster: RecordableCluster, writer: str, sql: str, *values: Any) -> list[list[Any]]:
+def query_recorder(cluster: RecordableCluster, writer: str, sql: str, *values: Any) -> JsonRows:
     """Run a statement that refers to `aurora_lab_drill.NAME`, mapping those names to the installed objects."""
     schema = HIDDEN_SCHEMA if cluster.has_superuser else RECORDER_USER
     return cluster.execute_as_admin(
@@ -235,7 +223,7 @@ def uninstall_recorder(cluster: RecordableCluster, history_table: str = "") -> N
             cluster.writer_and_readers()[0],
             f"CREATE TABLE {history_table} AS TABLE {RECORDER_USER}.writes",
         )
-    cluster.execute_as_admin(cluster.writer_and_readers()[0], UNINSTALL_SQL)
+    execute_on_writer(cluster, UNINSTALL_SQL)
 
 
 class TriggerRecorder(Recorder):
@@ -256,11 +244,11 @@ class TriggerRecorder(Recorder):
         assert isinstance(self._cluster, ProgramCluster)
         return self._cluster
 
-    def _query_writer(self, sql: str, *values: Any) -> list[list[Any]]:
+    def _query_writer(self, sql: str, *values: Any) -> JsonRows:
         return query_recorder(self._cluster, self._cluster.writer_and_readers()[0], sql, *values)
 
     def start(self) -> None:
-        local_options: dict[str, Any] = (
+        local_options: ConnectParams = (
             {}
             if self._conninfo
             else {
@@ -350,10 +338,10 @@ class TriggerRecorder(Recorder):
             for transaction, session, at, table, operation, before, after in (rows[::-1] if last else rows)
         ]
 
-    def volatile_columns(self, tables: list[str]) -> set[tuple[str, str]]:
+    def volatile_columns(self, tables: list[str]) -> set[TableColumn]:
         return {(table, column) for table, column in self._query_writer(VOLATILE_COLUMNS_SQL, tables)}
 
-    def unique_indexes(self, tables: list[str]) -> list[tuple[str, list[str]]]:
+    def unique_indexes(self, tables: list[str]) -> list[UniqueIndex]:
         return [(table, columns) for table, columns in self._query_writer(UNIQUE_INDEXES_SQL, tables)]
 
     def key_columns(self, table: str) -> list[str]:
@@ -376,7 +364,7 @@ class TriggerRecorder(Recorder):
     def table_names(self) -> set[str]:
         return {name for (name,) in self._query_writer(TABLE_NAMES_SQL)}
 
-    def _query_admin_database(self, instance: str, sql: str, *values: Any) -> list[list[Any]]:
+    def _query_admin_database(self, instance: str, sql: str, *values: Any) -> JsonRows:
         params = {
             "instance": instance,
             "database": ADMIN_DATABASE,
@@ -385,7 +373,7 @@ class TriggerRecorder(Recorder):
         }
         return list(client.call_lab_api(self._local_cluster.home, "sql", params)["rows"])
 
-    def statement_counts(self, instance: str) -> list[list[Any]]:
+    def statement_counts(self, instance: str) -> JsonRows:
         if not self._has_pg_stat_statements:
             self._query_admin_database(
                 self._cluster.writer_and_readers()[0], "CREATE EXTENSION IF NOT EXISTS pg_stat_statements"

@@ -11,8 +11,8 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
-from aurora_lab.testing.drill.recorder import Recorder, RowChange
-from aurora_lab.testing.drill.transactions import is_number
+from aurora_lab.testing.drill.recorder import Recorder, RowChange, TableColumn
+from aurora_lab.testing.drill.transactions import RowId, is_number
 
 MIN_ROWS = 4
 """The number of rows that make a step or a value usual, and that must overtake a row before it counts as stuck."""
@@ -32,7 +32,7 @@ class Step(NamedTuple):
 class _Visit(NamedTuple):
     """The last write of one transaction to one row."""
 
-    row: tuple[str, str]
+    row: RowId
     step: Step
     change: RowChange
 
@@ -43,7 +43,7 @@ class UnfinishedWorkDetector:
     def __init__(self, recorder: Recorder) -> None:
         self._recorder = recorder
         self._usual_values: set[tuple[str, str, str]] = set()
-        self._counters: set[tuple[str, str]] = set()
+        self._counters: set[TableColumn] = set()
         self._usual: set[Step] = set()
         self._intermediate: set[Step] = set()
         self._unacknowledged: set[Step] = set()
@@ -90,7 +90,7 @@ class UnfinishedWorkDetector:
         self._intermediate -= {step for (_, step), count in per_row.items() if count > 1}
 
     def _list_visits(self, changes: Sequence[RowChange], keys: dict[str, list[str]]) -> list[_Visit]:
-        visits: dict[tuple[str, tuple[str, str]], _Visit] = {}
+        visits: dict[tuple[str, RowId], _Visit] = {}
         for change in changes:
             values = [value for value in _changed_values(change) if value[:2] not in self._counters]
             if (columns := keys.get(change.table)) and (values or change.operation != "UPDATE"):
@@ -114,7 +114,7 @@ def _changed_values(change: RowChange) -> list[tuple[str, str, str]]:
     ]
 
 
-def _find_counters(changes: Sequence[RowChange]) -> set[tuple[str, str]]:
+def _find_counters(changes: Sequence[RowChange]) -> set[TableColumn]:
     """Return the columns whose numbers are amounts, such as a stock. A job's numbered states are few, and rise."""
     values = defaultdict(set)
     falling = set()
@@ -129,7 +129,7 @@ def _find_counters(changes: Sequence[RowChange]) -> set[tuple[str, str]]:
 
 def _find_overtaken(visits: Sequence[_Visit]) -> list[_Visit]:
     """Return the last visit of each row that stayed at a step, while `MIN_ROWS` later rows passed it."""
-    seen: set[tuple[str, str]] = set()
+    seen: set[RowId] = set()
     passed: defaultdict[Step, int] = defaultdict(int)
     overtaken = []
     for visit in reversed(visits):

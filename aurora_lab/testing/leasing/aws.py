@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import secrets
 import tempfile
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from functools import cached_property
 from getpass import getuser
@@ -22,15 +22,16 @@ from filelock import FileLock
 from psycopg import sql
 
 from aurora_lab.common.timeouts import wait_or_raise
+from aurora_lab.common.type_aliases import Document, Environment
 from aurora_lab.emulator.endpoints import names
-from aurora_lab.testing.cluster import Login
+from aurora_lab.emulator.endpoints.addresses import POSTGRESQL_PORT
+from aurora_lab.testing.cluster import AddressesByHost, JsonRows, Login
 from aurora_lab.testing.connection_env import build_connection_variables
 from aurora_lab.testing.drill.incidents import UnsupportedIncidentError
 from aurora_lab.testing.drill.recorder import RECORDER_USER
 from aurora_lab.testing.drill.triggers import TriggerRecorder
 from aurora_lab.testing.leasing.lease import CONNECT_TIMEOUT_SECONDS, Lease
 
-POSTGRESQL_PORT = 5432
 CHINA_SUFFIX = ".cn"
 """The suffix of host names in AWS's China Regions."""
 FAILOVER_TIMEOUT_SECONDS = 300.0
@@ -72,15 +73,15 @@ class AwsLease(Lease):
         wait_or_raise(can_connect, "the reader has the test's database")
         return url
 
-    def connection_variables(self) -> dict[str, str]:
+    def connection_variables(self) -> Environment:
         return build_connection_variables(
             self.login, (self.endpoint, self._port), (self.reader_endpoint, self._port)
         )
 
-    def environment(self, environ: Mapping[str, str]) -> dict[str, str]:
+    def environment(self, environ: Environment) -> Environment:
         return {**environ, **self.connection_variables()}
 
-    def with_names(self, environ: Mapping[str, str]) -> list[str]:  # noqa: ARG002 - unused: real DNS resolves the names
+    def with_names(self, environ: Environment) -> list[str]:  # noqa: ARG002 - unused: real DNS resolves the names
         return []
 
     def rds_client_options(self) -> dict[str, str]:
@@ -134,7 +135,7 @@ class AwsLease(Lease):
         (writer,) = (name for name, is_writer in members.items() if is_writer)
         return writer, [name for name in members if name != writer]
 
-    def execute_as_admin(self, _instance: str, statement: str, *values: Any) -> list[list[Any]]:
+    def execute_as_admin(self, _instance: str, statement: str, *values: Any) -> JsonRows:
         """Run a statement on the writer and return its rows."""
         try:
             with psycopg.connect(self.url, autocommit=True) as writer:
@@ -143,7 +144,7 @@ class AwsLease(Lease):
         except psycopg.errors.InsufficientPrivilege as error:
             _raise_unsupported(f"the user {self.login.user} lacks the required privileges: {error}")
 
-    def _describe_cluster(self) -> dict[str, Any]:
+    def _describe_cluster(self) -> Document:
         response = self._rds.describe_db_clusters(DBClusterIdentifier=self._host.name)
         return dict(response["DBClusters"][0])
 
@@ -200,7 +201,7 @@ class AwsLeaseProvider:
         file = Path(tempfile.gettempdir()) / f"aurora-lab-{getuser()}-{host.name}.{host.dns_id}.lock"
         self._lock = FileLock(file, thread_local=False)
 
-    def endpoint_addresses(self) -> dict[str, str]:
+    def endpoint_addresses(self) -> AddressesByHost:
         """Return no addresses, because real DNS resolves the names."""
         return {}
 

@@ -5,11 +5,12 @@ from __future__ import annotations
 import math
 import time
 from abc import ABC, abstractmethod
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
 from functools import cached_property
 
 from aurora_lab.common.timeouts import wait_or_raise, wait_until
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.testing.drill.recorder import Recorder, RefusalCounter
 from aurora_lab.testing.write_probe import DrillProbe
 
@@ -41,14 +42,14 @@ class Lease(ABC):
         """Wait until the database exists on the reader, and return the reader endpoint's URL."""
 
     @abstractmethod
-    def connection_variables(self) -> dict[str, str]:
+    def connection_variables(self) -> Environment:
         """Return only the environment variables that programs need to connect."""
 
     @abstractmethod
-    def environment(self, environ: Mapping[str, str]) -> dict[str, str]: ...
+    def environment(self, environ: Environment) -> Environment: ...
 
     @abstractmethod
-    def with_names(self, environ: Mapping[str, str]) -> list[str]: ...
+    def with_names(self, environ: Environment) -> list[str]: ...
 
     @abstractmethod
     def rds_client_options(self) -> dict[str, str]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, suppress
 from copy import copy
 from dataclasses import replace
@@ -14,17 +14,18 @@ import pymysql
 
 from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, Home
 from aurora_lab.common.timeouts import wait_or_raise
+from aurora_lab.common.type_aliases import Environment
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import endpoint_socket_addresses
 from aurora_lab.emulator.endpoints.addresses import SocketAddress
-from aurora_lab.testing.cluster import MYSQL, POSTGRESQL, ProgramCluster, create_cluster
+from aurora_lab.testing.cluster import MYSQL, POSTGRESQL, AddressesByHost, ProgramCluster, create_cluster
 from aurora_lab.testing.connection_env import (
     build_connection_variables,
     build_database_url,
     build_program_environment,
 )
 from aurora_lab.testing.drill.incidents import UNSUPPORTED_INCIDENTS, UnsupportedIncidentError, replica_lag
-from aurora_lab.testing.drill.recorder import Recorder, RefusalCounter
+from aurora_lab.testing.drill.recorder import Recorder, RefusalCounter, execute_on_writer
 from aurora_lab.testing.drill.recorder_factory import create_recorder
 from aurora_lab.testing.leasing.lease import Lease
 from aurora_lab.testing.name_resolution import resolvable_endpoints
@@ -70,17 +71,17 @@ class LocalLease(Lease):
             self._cluster.login, self._addresses[self.reader_endpoint], self._cluster.engine
         )
 
-    def connection_variables(self) -> dict[str, str]:
+    def connection_variables(self) -> Environment:
         self.reader_url()
         addresses = self._addresses[self.endpoint], self._addresses[self.reader_endpoint]
         # The certificates don't list these addresses, so they can't be verified.
         tls = {"PGSSLMODE": "require"} if self._cluster.engine == POSTGRESQL else {}
         return {**build_connection_variables(self._cluster.login, *addresses, self._cluster.engine), **tls}
 
-    def environment(self, environ: Mapping[str, str]) -> dict[str, str]:
+    def environment(self, environ: Environment) -> Environment:
         return {**build_program_environment(self._cluster, environ), **self.connection_variables()}
 
-    def with_names(self, environ: Mapping[str, str]) -> list[str]:
+    def with_names(self, environ: Environment) -> list[str]:
         strategy = self.cleanup.enter_context(
             resolvable_endpoints(self._cluster.endpoint_addresses(), environ, self._cluster.router_address)
         )
@@ -100,9 +101,7 @@ class LocalLease(Lease):
         self.cleanup.callback(cluster.rds.modify_db_cluster, **params, EnableIAMDatabaseAuthentication=False)
         cluster.rds.modify_db_cluster(**params, EnableIAMDatabaseAuthentication=True)
         cluster.wait_until_healthy()
-        cluster.execute_as_admin(
-            cluster.writer_and_readers()[0], CREATE_TOKEN_ROLE_SQL.format(user=cluster.login.user)
-        )
+        execute_on_writer(cluster, CREATE_TOKEN_ROLE_SQL.format(user=cluster.login.user))
         return TOKEN_USER
 
     def fail_over(self, downtime: float = 0) -> None:
@@ -182,7 +181,7 @@ class LocalLeaseProvider:
         """Remove the replacement regions. The first region belongs to the caller."""
         self._replacement_regions.close()
 
-    def endpoint_addresses(self) -> dict[str, str]:
+    def endpoint_addresses(self) -> AddressesByHost:
         """Return the IP address of each endpoint, by host name."""
         return self._cluster.endpoint_addresses()
 

@@ -22,6 +22,7 @@ from socketserver import ThreadingTCPServer
 from typing import TYPE_CHECKING, Any
 
 from aurora_lab.common.environment import isolated_environment
+from aurora_lab.common.type_aliases import Document
 from aurora_lab.testing.temporary_region import start_region_in_background
 
 if TYPE_CHECKING:
@@ -68,7 +69,7 @@ class LeaseServer:
         self._step = "making a cluster"
         self._providers[engine] = self._stack.enter_context(closing(LocalLeaseProvider(home, engine)))
 
-    def acquire(self, engine: str, database: str | None, for_test: bool) -> dict[str, Any]:
+    def acquire(self, engine: str, database: str | None, for_test: bool) -> Document:
         """Lease `database`, which must already be in use, or a fresh database if it is None."""
         provider = self._providers[engine]
 
@@ -116,7 +117,7 @@ class LeaseServer:
         return handle
 
 
-def dispatch_request(lease_server: LeaseServer, method: str, arguments: list[Any]) -> dict[str, Any]:
+def dispatch_request(lease_server: LeaseServer, method: str, arguments: list[Any]) -> Document:
     try:
         return {"value": getattr(lease_server, method)(*arguments)}
     except Exception as error:

@@ -33,6 +33,7 @@ from aurora_lab.course.real_aws.plan import (
     parse_plan,
     read_notebook_plan,
 )
+from aurora_lab.models.price_book import Price
 from support.course.aws_environment import patch_lab_shell
 from support.course.lesson_sources import load_source, real_aws_lessons
 from support.fakes.aws_account import ADA
@@ -212,8 +213,8 @@ def fact_figures(row: str) -> set[float]:
 
 
 @pytest.mark.parametrize(("size", "price"), [*AURORA_PRICES.items(), *RDS_PRICES.items()])
-def test_each_instance_price_matches_dated_fact(size: str, price: tuple[float, str]) -> None:
-    dollars, row = price
+def test_each_instance_price_matches_dated_fact(size: str, price: Price) -> None:
+    dollars, row = float(price.price), price.fact
     family, _, large = size.removeprefix("db.").partition(".")
     assert row.startswith("8.")
     assert family in load_facts().get(row).text
@@ -223,8 +224,8 @@ def test_each_instance_price_matches_dated_fact(size: str, price: tuple[float, s
 
 
 def test_storage_and_multi_az_prices_match_facts() -> None:
-    assert RDS_STORAGE_PRICE[0] in fact_figures(RDS_STORAGE_PRICE[1])
-    assert 2 * RDS_STORAGE_PRICE[0] in fact_figures(RDS_STORAGE_PRICE[1])
+    assert float(RDS_STORAGE_PRICE.price) in fact_figures(RDS_STORAGE_PRICE.fact)
+    assert 2 * float(RDS_STORAGE_PRICE.price) in fact_figures(RDS_STORAGE_PRICE.fact)
     assert "**Multi-AZ = ×2**" in load_facts().get("8.22").text
     assert "10-minute minimum" in load_facts().get("8.34").text.replace("**", "")
 

@@ -189,9 +189,12 @@ def test_owner_tag_is_valid_and_unique_per_person(one: str, other: str, same: bo
         assert not INVALID_TAG_CHARS.search(value)
 
 
-def test_users_of_shared_role_are_distinguished_by_computer() -> None:
+def test_users_of_shared_role_are_distinguished_by_computer(monkeypatch: pytest.MonkeyPatch) -> None:
     arn = f"{ROLE}/Developer/botocore-session-17"
-    me, colleague = identify_owner(arn), identify_owner(arn, "bob@elsewhere")
+    me = identify_owner(arn)
+    with monkeypatch.context() as patch:
+        patch.setattr("aurora_lab.course.real_aws.owners.user_at_host", lambda: "bob@elsewhere")
+        colleague = identify_owner(arn)
     assert me == identify_owner(f"{ROLE}/Developer/botocore-session-18")
     assert me.name_suffix != colleague.name_suffix
     account = FakeAccount(arn)

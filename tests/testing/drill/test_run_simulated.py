@@ -337,7 +337,7 @@ def test_lost_acknowledgements_aim_at_each_table_in_turn(simulate):
 def test_results_of_the_incident_itself_reach_the_outcome(simulate):
     def inject(context):
         context.lost_rows = ["orders 7"]
-        context.duplicates = 2
+        context.repeated_rows = ["It wrote orders 5 twice.", "It wrote orders 6 twice."]
         context.note = "It used a reader."
         yield
 

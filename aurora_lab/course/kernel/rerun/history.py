@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
@@ -12,10 +12,12 @@ from IPython.utils.capture import capture_output
 
 from aurora_lab.common.changes import Preview, Verb
 from aurora_lab.common.home import Home
+from aurora_lab.common.type_aliases import LineWriter
 from aurora_lab.course.kernel.definitions import cell_definitions, execute_definitions
 from aurora_lab.course.kernel.rerun import kernel_state, lesson_files
 from aurora_lab.course.kernel.rerun.kernel_state import KernelState
 from aurora_lab.course.kernel.rerun.lesson_cells import LessonCell, LessonCells
+from aurora_lab.course.kernel.rerun.lesson_files import Contents
 from aurora_lab.course.kernel.rerun.savepoint_client import SavepointClient
 from aurora_lab.course.records.run_journal import CellRun, read_journal, write_journal
 from aurora_lab.emulator.client import client
@@ -28,7 +30,7 @@ MYSQL_PORT = 3306
 class ActiveRun:
     run: CellRun
     state: KernelState
-    files: dict[str, str]
+    files: Contents
     sessions: set[int]
     connections: list[Any]
     is_in_place: bool
@@ -39,9 +41,7 @@ class ActiveRun:
 class History:
     """Its methods raise RegionError and OSError."""
 
-    def __init__(
-        self, shell: Any, home: Home, cells: LessonCells, show_progress: Callable[[str], None]
-    ) -> None:
+    def __init__(self, shell: Any, home: Home, cells: LessonCells, show_progress: LineWriter) -> None:
         self._shell = shell
         self._home = home
         self._cells = cells
@@ -65,7 +65,7 @@ class History:
 
         That is an earlier one if given cells have opened connections that the rollback ends.
         """
-        self._describe_lesson(runs)
+        self._savepoints.set_workload_tables(runs)
         preview = self._savepoints.preview([run.start for run in runs[first:]])
         target = first
         if preview.changes or any(run.closes_sessions for run in runs[first:]):
@@ -111,7 +111,7 @@ class History:
 
     def supersede(self, runs: Sequence[CellRun], cell: LessonCell) -> None:
         """Forget the connections of the cell's last run. If it changed nothing else, no rollback does that."""
-        self._describe_lesson(runs)
+        self._savepoints.set_workload_tables(runs)
         for run in runs:
             if run.cell_id == cell.id and run.period:
                 self._savepoints.supersede(*run.period)
@@ -151,7 +151,7 @@ class History:
     ) -> str:
         """Start a run after `runs`. Return the problem that keeps it from being undone later, if any."""
         run = CellRun(cell.id, cell.role, cell.exercise, source, start)
-        self._describe_lesson([*runs, run])
+        self._savepoints.set_workload_tables([*runs, run])
         problem = ""
         if not start:
             run.start, problem = self._savepoints.begin([earlier.start for earlier in runs])
@@ -200,9 +200,6 @@ class History:
             after = []  # Their savepoints lack this run's changes.
         write_journal(self._home, self._cells.lesson, runs := [*before, run, *after])
         return runs
-
-    def _describe_lesson(self, runs: Sequence[CellRun]) -> None:
-        self._savepoints.workload_tables = sorted({table for run in runs for table in run.workload_tables})
 
     def _open_sessions(self) -> set[int]:
         info = self._home.info()

@@ -7,7 +7,7 @@ import gc
 import os
 import pickle
 import re
-from collections.abc import Iterable, Mapping, MutableMapping
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import date, timedelta
@@ -17,7 +17,9 @@ from typing import Any
 import psutil
 import psycopg
 
+from aurora_lab.course.kernel.definitions import Namespace
 from aurora_lab.course.scenarios.base import Scenario
+from aurora_lab.testing.temporary_region import ConnectParams
 
 MAX_VALUE_BYTES = 200_000
 CONTAINERS = (list, dict, set)
@@ -32,17 +34,17 @@ MISSING = object()
 class KernelState:
     """The variables and the environment at one moment, or the earlier values of those that have changed since."""
 
-    variables: dict[str, Any]
+    variables: Namespace
     contents: dict[int, tuple[Any, Any]]
     """The variables' containers and scenarios, each with a shallow copy, by `id`."""
     environment: dict[str, str | None]
-    logins: dict[str, dict[str, Any]] = field(default_factory=dict)
+    logins: dict[str, ConnectParams] = field(default_factory=dict)
     """The settings of each variable that is an open database connection."""
     clients: dict[Scenario, Any] = field(default_factory=dict)
     """The background clients of the scenarios that restart their own."""
 
     @classmethod
-    def capture(cls, namespace: Mapping[str, Any]) -> KernelState:
+    def capture(cls, namespace: Namespace) -> KernelState:
         variables = {name: value for name, value in namespace.items() if not KERNEL_NAMES.fullmatch(name)}
         containers = [value for value in variables.values() if isinstance(value, CONTAINERS)]
         for scenario in find_scenarios(variables):
@@ -56,14 +58,12 @@ class KernelState:
             for name, value in variables.items()
             if isinstance(value, psycopg.Connection) and not value.closed
         }
-        environment = {
-            name: value for name, value in os.environ.items() if not LAB_ENVIRONMENT.fullmatch(name)
-        }
+
         clients = {scenario: scenario._describe_clients() for scenario in find_scenarios(variables)}
         return cls(
             variables,
             {id(item): (item, _copy(item)) for item in containers},
-            {**environment},
+            {name: value for name, value in os.environ.items() if not LAB_ENVIRONMENT.fullmatch(name)},
             logins,
             {scenario: described for scenario, described in clients.items() if described is not None},
         )
@@ -90,7 +90,7 @@ class KernelState:
             self.clients,
         )
 
-    def restore(self, namespace: MutableMapping[str, Any]) -> None:
+    def restore(self, namespace: Namespace) -> None:
         for name, value in self.variables.items():
             replaced = namespace.pop(name, None)
             if value is not MISSING:
@@ -106,7 +106,7 @@ class KernelState:
             else:
                 os.environ[name] = text
 
-    def reconnect(self, namespace: MutableMapping[str, Any]) -> None:
+    def reconnect(self, namespace: Namespace) -> None:
         """Replace the connections that a rollback has ended."""
         for name, login in self.logins.items():
             with suppress(psycopg.Error):  # Its token may have expired. The cell that uses it then says so.
@@ -121,7 +121,7 @@ class KernelState:
         for scenario in find_scenarios(namespace):
             scenario._after_rollback(self.clients.get(scenario))
 
-    def assigned_values(self, namespace: Mapping[str, Any]) -> dict[str, str]:
+    def assigned_values(self, namespace: Namespace) -> dict[str, str]:
         """For an undo log, return the new values that another kernel can load."""
         mutated = [name for name, value in namespace.items() if id(value) in self.contents]
         values = {}
@@ -133,18 +133,18 @@ class KernelState:
         return values
 
 
-def load_values(values: Mapping[str, str], namespace: MutableMapping[str, Any]) -> None:
+def load_values(values: Mapping[str, str], namespace: Namespace) -> None:
     """Load values that this user's own kernel has stored in the private part of the home."""
     for name, text in values.items():
         with suppress(Exception):  # Its class may have changed with an update.
             namespace[name] = pickle.loads(base64.b64decode(text))
 
 
-def find_scenarios(namespace: Mapping[str, Any]) -> list[Scenario]:
+def find_scenarios(namespace: Namespace) -> list[Scenario]:
     return list({id(value): value for value in namespace.values() if isinstance(value, Scenario)}.values())
 
 
-def find_open_connections(namespace: Mapping[str, Any]) -> list[Any]:
+def find_open_connections(namespace: Namespace) -> list[Any]:
     """Return the open connections and pools in variables and in the scenarios' lists."""
     values = list(namespace.values())
     for scenario in find_scenarios(namespace):

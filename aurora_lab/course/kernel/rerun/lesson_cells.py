@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
+
+from aurora_lab.common.type_aliases import Document
 
 VS_CODE_CELL_PREFIX = "vscode-notebook-cell:"
 """VS Code sends a handle instead of the notebook's cell id, and the cell's metadata, which has the lab's id."""
@@ -39,7 +40,7 @@ class LessonCells:
         self.cells: dict[str, LessonCell] = {}
         self._read_if_changed()
 
-    def identify(self, source: str, metadata: Mapping[str, Any]) -> LessonCell | None:
+    def identify(self, source: str, metadata: Document) -> LessonCell | None:
         """Return the given cell or answer cell that a request with this metadata runs, or None for any other."""
         with suppress(OSError, ValueError):  # The file is being saved, or was renamed.
             self._read_if_changed()

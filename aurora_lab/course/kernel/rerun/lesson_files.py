@@ -17,7 +17,7 @@ FileChanges = Mapping[str, Sequence[str | None]]
 """Each file's content before and after a run. None means that there was no such file."""
 
 
-def read_files(root: Path, folders: Iterable[str]) -> dict[str, str]:
+def read_files(root: Path, folders: Iterable[str]) -> Contents:
     paths = (path for folder in folders for path in (root / folder).glob("*") if path.is_file())
     return {str(path.relative_to(root)): _read(path) for path in paths}
 

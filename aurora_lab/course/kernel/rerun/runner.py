@@ -132,10 +132,11 @@ class CellRunner:
         if self._depth > 1:  # A cell magic runs its body.
             return
         self._status_display = ""
-        cell = self._identify(info.raw_cell)
         request = self._shell.get_parent()
+        metadata = request.get("metadata") or {}
+        cell = self._cells.identify(info.raw_cell, metadata)
         is_run_all = False
-        if (request.get("metadata") or {}).get("cellId"):  # An editor also sends requests of its own.
+        if metadata.get("cellId"):  # An editor also sends requests of its own.
             is_run_all = self._run_all.start_cell(request["header"]["date"], cell.index if cell else None)
         if cell is not None:  # The region guards the cell's requests even if the rest fails.
             self._attribution.enter_context(attributed_to(self._cells.lesson))
@@ -164,9 +165,6 @@ class CellRunner:
         if self._region is not None and (info != self._region or not psutil.pid_exists(info.pid)):
             info = connect_to_region(self._home, os.environ)
         self._region = info
-
-    def _identify(self, source: str) -> LessonCell | None:
-        return self._cells.identify(source, self._shell.get_parent().get("metadata") or {})
 
     def _prepare(self, cell: LessonCell, source: str, *, is_run_all: bool) -> None:
         question, self._question = self._question, None

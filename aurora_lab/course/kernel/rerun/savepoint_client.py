@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection, Sequence
 from concurrent.futures import Future, wait
 from contextlib import suppress
 from threading import Thread
@@ -10,6 +10,8 @@ from typing import Any
 
 from aurora_lab.common.changes import Change, Preview, read_changes
 from aurora_lab.common.home import Home
+from aurora_lab.common.type_aliases import Document, LineWriter
+from aurora_lab.course.records.run_journal import CellRun
 from aurora_lab.emulator.client import client
 
 REQUEST_TIMEOUT_SECONDS = 3600.0
@@ -22,11 +24,15 @@ MIN_REPORTED_BYTES = 200_000_000
 class SavepointClient:
     """Its methods raise RegionError."""
 
-    def __init__(self, home: Home, lesson: str, show_progress: Callable[[str], None]) -> None:
+    def __init__(self, home: Home, lesson: str, show_progress: LineWriter) -> None:
         self._home = home
         self._lesson = lesson
         self._show_progress = show_progress
-        self.workload_tables: Sequence[str] = ()
+        self._workload_tables: list[str] = []
+
+    def set_workload_tables(self, runs: Sequence[CellRun]) -> None:
+        """Name the tables to which these runs' background clients write, in all further requests."""
+        self._workload_tables = sorted({table for run in runs for table in run.workload_tables})
 
     def begin(self, keep: Sequence[str]) -> tuple[str, str]:
         """Return a new savepoint's id, and the problem that left it without a copy, if any."""
@@ -52,7 +58,7 @@ class SavepointClient:
         body = {
             "action": action,
             "lesson": self._lesson,
-            "workload_tables": list(self.workload_tables),
+            "workload_tables": self._workload_tables,
             "savepoints": list(dict.fromkeys(filter(None, savepoints))),
             **options,
         }
@@ -71,11 +77,11 @@ class SavepointClient:
     def _fetch_progress(self) -> int:
         return int(self._send({"action": "progress", "lesson": self._lesson})["bytes"])
 
-    def _send_into(self, body: dict[str, Any], response: Future[Any]) -> None:
+    def _send_into(self, body: Document, response: Future[Any]) -> None:
         try:
             response.set_result(self._send(body))
         except Exception as error:
             response.set_exception(error)
 
-    def _send(self, body: dict[str, Any]) -> Any:
+    def _send(self, body: Document) -> Any:
         return client.call_lab_api(self._home, "savepoints", body, REQUEST_TIMEOUT_SECONDS)
