@@ -36,12 +36,9 @@ class LearnerIndex:
         self._keys_by_name: defaultdict[str, set[LearnerKey]] = defaultdict(set)
         for submission, key in keyed:
             self._keys_by_name[_submitter_name(submission)].add(key)
-        self._by_location = {
-            _submission_location(submission): self._build_learner(submission, key)
-            for submission, key in keyed
-        }
-        self.by_key = {learner.key: learner for learner in self._by_location.values()}
-        """All learners who have submitted something."""
+        self.by_key = {key: self._build_learner(submission, key) for submission, key in keyed}
+        """All learners who have submitted something. Each has one name, however their files spell it."""
+        self._by_location = {_submission_location(submission): self.by_key[key] for submission, key in keyed}
 
     def learner_for(self, submission: Submission) -> Learner:
         return self._by_location[_submission_location(submission)]

@@ -132,3 +132,10 @@ def test_anonymous_download_from_canvas_gets_advice_that_fits(graded: GradedClas
     assert "| anon_12345 | 00 | 3 of 6, late |\n| anon_a1B2c | 00 | 6 of 6 |" in graded.read_report(
         "grades.md"
     )
+
+
+def test_two_spellings_of_a_name_are_one_learner_in_the_report(graded: GradedClass) -> None:
+    graded.submit("Ann/a.ipynb", 6)
+    graded.submit("ann/b.ipynb", 2, "01")
+    graded.grade()
+    assert "not graded" not in graded.read_report("grades.md")
