@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import base64
-import binascii
 import re
 import zlib
 from collections.abc import Mapping
@@ -64,11 +63,8 @@ class Paginator:
 
     def slice_output(self, output: dict[str, Any], start: int, size: int) -> dict[str, Any]:
         """Return one page of an output. An output that already has a next marker is returned unchanged."""
-        container = _parent_dict(output, self.items_path)
-        items = container.get(self.items_path[-1])
-        if _parent_dict(output, self.next_marker_path).get(self.next_marker_path[-1]) or not isinstance(
-            items, list
-        ):
+        items = _value_at(output, self.items_path)
+        if _value_at(output, self.next_marker_path) or not isinstance(items, list):
             return output
         if start == 0 and len(items) <= size:
             return output
@@ -84,7 +80,7 @@ class Paginator:
     def _decode_marker(self, marker: str) -> int | None:
         try:
             data = base64.b64decode(marker.encode("ascii"), altchars=b"-_", validate=True)
-        except (ValueError, binascii.Error):
+        except ValueError:
             return None
         start, _, operation = data[4:].partition(b":")
         if data[:4] != zlib.crc32(data[4:]).to_bytes(4) or operation != self.operation.encode():
@@ -96,25 +92,17 @@ class Paginator:
 def find_paginator(service: str, operation: str) -> Paginator | None:
     """Return an operation's paginator, or None if it has no pages or its output isn't a list (log files)."""
     model = service_model(service).operation_model(operation)
-    config = paginator_configs(service).get(operation)
+    config = paginator_configs(service).get(operation) or _infer_paginator_config(model)
     if config is None or "more_results" in config:
-        config = _infer_paginator_config(model) if config is None else None
-    if config is None:
         return None
-    marker_param = _first(config["input_token"])
-    items_key = _first(config["result_key"])
     limit_param = config.get("limit_key", "")
-    low, high, default = _page_sizes(service, model, limit_param)
-    next_marker_path = tuple(_first(config["output_token"]).split("."))
     return Paginator(
         operation,
-        marker_param,
+        _first(config["input_token"]),
         limit_param,
-        next_marker_path,
-        tuple(items_key.split(".")),
-        low,
-        high,
-        default,
+        tuple(_first(config["output_token"]).split(".")),
+        tuple(_first(config["result_key"]).split(".")),
+        *_page_sizes(service, model, limit_param),
     )
 
 
@@ -158,10 +146,10 @@ def _first(value: str | list[str]) -> str:
     return value if isinstance(value, str) else value[0]
 
 
-def _parent_dict(output: dict[str, Any], path: tuple[str, ...]) -> dict[str, Any]:
-    for step in path[:-1]:
-        output = output.get(step) or {}
-    return output
+def _value_at(value: Any, path: tuple[str, ...]) -> Any:
+    for step in path:
+        value = (value or {}).get(step)
+    return value
 
 
 def _with_value_at(output: dict[str, Any], path: tuple[str, ...], value: Any) -> dict[str, Any]:

@@ -30,7 +30,8 @@ After that, the DDL waits for its lock on the server instead, because two schema
 """
 INTERNAL_FUNCTION_CONTEXT = "function sys.lab_"
 EMPTY_STATEMENT = Statement("", ())
-_COMPLETION_MESSAGES = {b"P": b"1", b"B": b"2", b"C": b"3"}
+_COMPLETION_MESSAGES = {b"P": b"1", b"B": b"2", b"C": b"3", b"D": b"T", b"E": b"C", b"Q": b"Z", b"S": b"Z"}
+"""For each type of client message, the type of server message that completes the response."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,7 +111,7 @@ class DsqlSession:
         if self._skip_until_sync:
             # The client sent no Sync after an error. Without one, the server would ignore the query.
             self._skip_until_sync = False
-            self._send_internal(b"S", b"", b"Z")
+            self._send_internal(b"S")
         statements = split_statements(sql)
         if not statements:
             self._client.queue_message(b"I")
@@ -138,7 +139,7 @@ class DsqlSession:
         self._transaction.before_statement(statement)
         if statement.kind is StatementKind.COMMIT:
             self._transaction.apply_changes()
-        tag = self._forward(b"Q", encode_cstring(self._rewrite_sql(statement)), b"Z", statement)
+        tag = self._forward(b"Q", encode_cstring(self._rewrite_sql(statement)), statement)
         self._transaction.after_statement(statement, tag, self._rewrite_sql(statement))
         if autocommit:
             self._transaction.end_implicit(commit=True)
@@ -156,12 +157,7 @@ class DsqlSession:
             elif kind == b"E":
                 self._handle_execute(body)
             elif kind in (b"D", b"C"):
-                self._forward(
-                    kind,
-                    _alias_unnamed_statement(body),
-                    _COMPLETION_MESSAGES.get(kind, b"T"),
-                    EMPTY_STATEMENT,
-                )
+                self._forward(kind, _alias_unnamed_statement(body))
             # Any other message is left over from a COPY that has already ended, and is ignored.
         except RefusedError as error:
             self._report_error(error)
@@ -210,19 +206,16 @@ class DsqlSession:
                 self._prepare_on_server(name, statement, prepared.parameter_types)
         self._portals[portal] = statement
         self._forward(
-            b"B",
-            encode_cstring(portal) + encode_cstring(name or UNNAMED_STATEMENT_ALIAS) + body[rest:],
-            b"2",
-            EMPTY_STATEMENT,
+            b"B", encode_cstring(portal) + encode_cstring(name or UNNAMED_STATEMENT_ALIAS) + body[rest:]
         )
 
     def _handle_execute(self, body: bytes) -> None:
         statement = self._portals.get(wire.read_cstring(body)[0], EMPTY_STATEMENT)
         self._transaction.raise_if_preempted(statement)
-        tag = self._forward(b"E", body, b"C", statement)
+        tag = self._forward(b"E", body, statement)
         if statement.kind in (StatementKind.BEGIN, StatementKind.COMMIT, StatementKind.ROLLBACK):
             # Only ReadyForQuery reports whether the client is now in a block.
-            self._send_internal(b"S", b"", b"Z")
+            self._send_internal(b"S")
         self._transaction.after_statement(statement, tag, self._rewrite_sql(statement))
         if tag:
             self._pending_tag = encode_cstring(tag)
@@ -238,7 +231,7 @@ class DsqlSession:
                 self._report_error(error)
         self._send_pending_tag()
         self._skip_until_sync = False
-        self._send_internal(b"S", b"", b"Z")
+        self._send_internal(b"S")
         self._send_ready_for_query()
 
     def _send_pending_tag(self) -> None:
@@ -254,12 +247,13 @@ class DsqlSession:
         copied = self._transaction.copied_relations()
         return statement.redirect_to_temp_schema(copied) if copied else statement.text
 
-    def _forward(self, kind: bytes, body: bytes, final_kind: bytes, statement: Statement) -> str:
-        """Send a message to the server, and forward its responses up to one of type `final_kind`.
+    def _forward(self, kind: bytes, body: bytes, statement: Statement = EMPTY_STATEMENT) -> str:
+        """Send a message to the server, and forward its responses up to the one that completes it.
 
         Return the command tag instead of forwarding it. Raise RefusedError if the server reports an error.
         """
         self._backend.send_and_flush(kind, body)
+        final_kind = _COMPLETION_MESSAGES[kind]
         tag = ""
         error: RefusedError | None = None
         while True:
@@ -296,15 +290,15 @@ class DsqlSession:
                 self._backend.channel.flush()
                 return
 
-    def _send_internal(self, kind: bytes, body: bytes, final_kind: bytes = b"") -> None:
+    def _send_internal(self, kind: bytes, body: bytes = b"") -> None:
         """Send a message to the server and discard its responses. Raises RefusedError."""
-        final_kind = final_kind or _COMPLETION_MESSAGES[kind]
+
         self._backend.send_and_flush(kind, body)
         while True:
             response_kind, response_body = self._backend.read_message()
             if response_kind == b"E":
                 raise _ServerError(response_body)
-            if response_kind == final_kind:
+            if response_kind == _COMPLETION_MESSAGES[kind]:
                 return
 
     def _report_error(self, error: RefusedError) -> None:
@@ -321,7 +315,7 @@ class DsqlSession:
 
     def _sync_and_roll_back(self) -> None:
         """Roll back the implicit block. After an error in the extended protocol, the server needs a Sync first."""
-        self._send_internal(b"S", b"", b"Z")
+        self._send_internal(b"S")
         self._transaction.end_implicit(commit=False)
 
     def _send_ready_for_query(self) -> None:

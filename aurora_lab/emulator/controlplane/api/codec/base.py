@@ -97,16 +97,13 @@ def _format_member_path(path: ParamPath) -> str:
 
 
 def _format_constraint(violation: ParamViolation) -> str:
-    low = violation.minimum
-    high = violation.maximum
-    bounds = {
-        "range": ("value greater than or equal to", "value less than or equal to"),
-        "length": ("length greater than or equal to", "length less than or equal to"),
-    }
-    if violation.rule in bounds:
-        lower, upper = bounds[violation.rule]
-        texts = [f"Member must have {lower} {low}"] if low is not None else []
-        return ", ".join(texts + ([f"Member must have {upper} {high}"] if high is not None else []))
+    if measure := {"range": "value", "length": "length"}.get(violation.rule):
+        bounds = {"greater": violation.minimum, "less": violation.maximum}
+        return ", ".join(
+            f"Member must have {measure} {relation} than or equal to {bound}"
+            for relation, bound in bounds.items()
+            if bound is not None
+        )
     return {
         "required": "Member must not be null",
         "enum": f"Member must satisfy enum value set: [{violation.expected}]",

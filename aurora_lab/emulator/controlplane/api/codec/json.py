@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import base64
 import json
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, NoReturn
@@ -42,7 +41,15 @@ if TYPE_CHECKING:
     from botocore.model import OperationModel, ServiceModel
 
 
-Decoder = Callable[[Any, Any, ParamPath], Any]
+JSON_TYPES: Mapping[str, tuple[type, ...]] = {
+    "structure": (dict,),
+    "map": (dict,),
+    "list": (list,),
+    **dict.fromkeys((*INTEGER_BITS, "float", "double"), (int, float)),
+    "boolean": (bool,),
+    "timestamp": (str, int, float),
+}
+"""The JSON values that each type of shape accepts. All other types are written as strings."""
 
 MAX_NESTING_DEPTH = 64
 """The maximum depth of a request's document. A limit is needed because some shapes are recursive."""
@@ -73,9 +80,9 @@ def decode_value(shape: Any, value: Any, path: ParamPath = ()) -> Any:
         raise InvalidInputError(
             ParamViolation(path[:3], "type", "...", f"nested at most {MAX_NESTING_DEPTH} levels deep")
         )
-    decoder: Decoder = _DECODERS.get(shape.type_name, _decode_string)
+
     try:
-        return decoder(shape, value, path)
+        return _decode(shape, value, path)
     except TypeMismatchError as error:
         raise InvalidInputError(
             ParamViolation(path, "type", value, TYPE_DESCRIPTIONS[shape.type_name])
@@ -103,86 +110,44 @@ def _find_unmodelled(shape: Any, value: Any, prefix: str = "") -> list[str]:
     return names
 
 
-def _decode_structure(shape: Any, value: Any, path: ParamPath) -> Any:
-    if shape.is_document_type:
+def _decode(shape: Any, value: Any, path: ParamPath) -> Any:
+    """Raise TypeMismatchError for this value, and InvalidInputError for one inside it."""
+    kind = shape.type_name
+    if kind == "structure" and shape.is_document_type:
         return value
-    if not isinstance(value, dict):
+    if type(value) not in JSON_TYPES.get(kind, (str,)):  # For isinstance, a boolean would be an integer.
         raise TypeMismatchError
-    parsed = {}
-    for name, member in shape.members.items():
-        item = value.get(wire_name(member, name))
-        if item is not None:
-            parsed[name] = decode_value(member, item, (*path, name))
-    return parsed
+    if kind == "structure":
+        return {
+            name: decode_value(member, item, (*path, name))
+            for name, member in shape.members.items()
+            if (item := value.get(wire_name(member, name))) is not None
+        }
+    if kind == "list":
+        return [decode_value(shape.member, item, (*path, index)) for index, item in enumerate(value, start=1)]
+    if kind == "map":
+        return {
+            decode_value(shape.key, key, (*path, "key")): decode_value(shape.value, item, (*path, key))
+            for key, item in value.items()
+        }
+    return _decode_scalar(kind, value)
 
 
-def _decode_list(shape: Any, value: Any, path: ParamPath) -> list[Any]:
-    if not isinstance(value, list):
-        raise TypeMismatchError
-    return [decode_value(shape.member, item, (*path, index)) for index, item in enumerate(value, start=1)]
-
-
-def _decode_map(shape: Any, value: Any, path: ParamPath) -> dict[str, Any]:
-    if not isinstance(value, dict):
-        raise TypeMismatchError
-    return {
-        decode_value(shape.key, key, (*path, "key")): decode_value(
-            shape.value, item, (*path, require_storable_text(key))
-        )
-        for key, item in value.items()
-    }
-
-
-def _decode_integer(shape: Any, value: Any, _path: ParamPath) -> int:
-    if isinstance(value, float) and value.is_integer():
-        value = int(value)
-    if not isinstance(value, int) or isinstance(value, bool):
-        raise TypeMismatchError
-    return require_integer_range(shape.type_name, value)
-
-
-def _decode_float(_shape: Any, value: Any, _path: ParamPath) -> float:
-    if not isinstance(value, (int, float)) or isinstance(value, bool):
-        raise TypeMismatchError
-    try:
-        return require_finite(float(value))
-    except OverflowError as error:
-        raise TypeMismatchError from error
-
-
-def _decode_boolean(_shape: Any, value: Any, _path: ParamPath) -> bool:
-    if not isinstance(value, bool):
-        raise TypeMismatchError
-    return value
-
-
-def _decode_timestamp(_shape: Any, value: Any, _path: ParamPath) -> Any:
-    if isinstance(value, bool) or not isinstance(value, (str, int, float)):
-        raise TypeMismatchError
-    return parse_timestamp(value)
-
-
-def _decode_blob(_shape: Any, value: Any, _path: ParamPath) -> bytes:
-    return decode_base64(_decode_string(_shape, value, _path))
-
-
-def _decode_string(_shape: Any, value: Any, _path: ParamPath) -> str:
-    if not isinstance(value, str):
-        raise TypeMismatchError
-    return require_storable_text(value)
-
-
-_DECODERS: dict[str, Decoder] = {
-    "structure": _decode_structure,
-    "list": _decode_list,
-    "map": _decode_map,
-    **dict.fromkeys(INTEGER_BITS, _decode_integer),
-    "float": _decode_float,
-    "double": _decode_float,
-    "boolean": _decode_boolean,
-    "timestamp": _decode_timestamp,
-    "blob": _decode_blob,
-}
+def _decode_scalar(kind: str, value: Any) -> Any:
+    if kind in INTEGER_BITS:
+        if isinstance(value, float) and not value.is_integer():
+            raise TypeMismatchError
+        return require_integer_range(kind, int(value))
+    if kind in ("float", "double"):
+        try:
+            return require_finite(float(value))
+        except OverflowError as error:
+            raise TypeMismatchError from error
+    if kind == "timestamp":
+        return parse_timestamp(value)
+    if kind == "blob":
+        return decode_base64(value)
+    return value if kind == "boolean" else require_storable_text(value)
 
 
 def encode_value(shape: Any, value: Any) -> Any:
@@ -306,7 +271,7 @@ def _cbor_to_json(value: Any) -> Any:
         return [_cbor_to_json(item) for item in value]
     if isinstance(value, datetime):
         return value.timestamp()
-    return base64.b64encode(value).decode() if isinstance(value, bytes) else value
+    return encode_base64(value) if isinstance(value, bytes) else value
 
 
 def _tag_timestamps(shape: Any, value: Any) -> Any:

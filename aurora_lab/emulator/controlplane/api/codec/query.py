@@ -25,7 +25,7 @@ from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpRequest, HttpRes
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 
 if TYPE_CHECKING:
-    from botocore.model import OperationModel, ServiceModel, Shape
+    from botocore.model import OperationModel, ServiceModel
 
 MAX_FIELD_DEPTH = 12
 """The maximum number of dots in a field's name. No operation needs this many."""
@@ -128,7 +128,7 @@ class QueryCodec:
         parts: list[str] = []
         if shape is not None:
             wrapper = shape.serialization.get("resultWrapper", f"{name}Result")
-            _write_structure(parts, wrapper, shape, output)
+            _write_value(parts, wrapper, shape, output)
         body = (
             f'<{name}Response xmlns="{escape_xml(self.namespace)}">{"".join(parts)}'
             f"<ResponseMetadata><RequestId>{request_id}</RequestId></ResponseMetadata></{name}Response>"
@@ -189,6 +189,12 @@ def _find_unmodelled(shape: Any, node: FieldNode, prefix: str) -> Iterator[str]:
 
 def _parse_value(shape: Any, node: FieldNode, path: ParamPath) -> Any:
     kind = shape.type_name
+    if node.value and kind in (
+        "structure",
+        "list",
+        "map",
+    ):  # An empty value is how clients send an empty list.
+        raise _type_error(shape, node.value, path)
     if kind == "structure":
         return _parse_structure(shape, node, path)
     if kind == "list":
@@ -204,7 +210,6 @@ def _parse_value(shape: Any, node: FieldNode, path: ParamPath) -> Any:
 
 
 def _parse_structure(shape: Any, node: FieldNode, path: ParamPath) -> dict[str, Any]:
-    _reject_scalar_value(shape, node, path)
     parsed = {}
     for name, member in shape.members.items():
         child = node.children.get(wire_name(member, name))
@@ -214,7 +219,6 @@ def _parse_structure(shape: Any, node: FieldNode, path: ParamPath) -> dict[str, 
 
 
 def _parse_list(shape: Any, node: FieldNode, path: ParamPath) -> list[Any]:
-    _reject_scalar_value(shape, node, path)
     # RDS has its own item names (`Tags.Tag.1`), but its documentation mostly uses `Tags.member.1`. Accept both.
     item_name = wire_name(shape.member, "member")
     containers = [node.children[n] for n in {item_name, "member"} if n in node.children]
@@ -231,7 +235,6 @@ def _parse_list(shape: Any, node: FieldNode, path: ParamPath) -> list[Any]:
 
 
 def _parse_map(shape: Any, node: FieldNode, path: ParamPath) -> dict[str, Any]:
-    _reject_scalar_value(shape, node, path)
     container = node.children.get("entry", FieldNode())
     key_name = wire_name(shape.key, "key")
     value_name = wire_name(shape.value, "value")
@@ -246,12 +249,6 @@ def _parse_map(shape: Any, node: FieldNode, path: ParamPath) -> dict[str, Any]:
     if not parsed and node.children:
         raise _type_error(shape, next(iter(node.children)), path)
     return parsed
-
-
-def _reject_scalar_value(shape: Shape, node: FieldNode, path: ParamPath) -> None:
-    # An empty value is how clients send an empty list; any other value is not a list or a structure.
-    if node.value:
-        raise _type_error(shape, node.value, path)
 
 
 def _type_error(shape: Any, value: str, path: ParamPath) -> InvalidInputError:
@@ -292,38 +289,23 @@ def _format_violation(violation: ParamViolation, name: str) -> str:
 
 def _write_value(parts: list[str], name: str, shape: Any, value: Any) -> None:
     kind = shape.type_name
-    if kind == "structure":
-        _write_structure(parts, name, shape, value)
-    elif kind == "list":
-        _write_list(parts, name, shape, value)
-    elif kind == "map":
-        _write_map(parts, name, shape, value)
-    else:
+    if kind not in ("structure", "list", "map"):
         parts.append(f"<{name}>{escape_xml(format_scalar(shape, value))}</{name}>")
-
-
-def _write_structure(parts: list[str], name: str, shape: Any, value: Mapping[str, Any]) -> None:
+        return
     parts.append(f"<{name}>")
-    for key, member in shape.members.items():
-        if (item := value.get(key)) is not None:
-            _write_value(parts, wire_name(member, key), member, item)
-    parts.append(f"</{name}>")
-
-
-def _write_list(parts: list[str], name: str, shape: Any, value: Sequence[Any]) -> None:
-    if isinstance(value, (str, bytes, Mapping)):
-        raise TypeError(f"{name} must be a list, not {type(value).__name__}")
-    parts.append(f"<{name}>")
-    for item in value:
-        _write_value(parts, wire_name(shape.member, "member"), shape.member, item)
-    parts.append(f"</{name}>")
-
-
-def _write_map(parts: list[str], name: str, shape: Any, value: Mapping[str, Any]) -> None:
-    parts.append(f"<{name}>")
-    for key, item in value.items():
-        parts.append("<entry>")
-        _write_value(parts, wire_name(shape.key, "key"), shape.key, key)
-        _write_value(parts, wire_name(shape.value, "value"), shape.value, item)
-        parts.append("</entry>")
+    if kind == "structure":
+        for key, member in shape.members.items():
+            if (item := value.get(key)) is not None:
+                _write_value(parts, wire_name(member, key), member, item)
+    elif kind == "list":
+        if isinstance(value, (str, bytes, Mapping)):
+            raise TypeError(f"{name} must be a list, not {type(value).__name__}")
+        for item in value:
+            _write_value(parts, wire_name(shape.member, "member"), shape.member, item)
+    else:
+        for key, item in value.items():
+            parts.append("<entry>")
+            _write_value(parts, wire_name(shape.key, "key"), shape.key, key)
+            _write_value(parts, wire_name(shape.value, "value"), shape.value, item)
+            parts.append("</entry>")
     parts.append(f"</{name}>")

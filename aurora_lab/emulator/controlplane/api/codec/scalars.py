@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import base64
-import binascii
 import math
 import re
 from datetime import UTC, datetime, timedelta
@@ -85,7 +84,7 @@ def decode_base64(text: str) -> bytes:
     """Raise TypeMismatchError if `text` is not valid Base64."""
     try:
         return base64.b64decode(text, validate=True)
-    except (binascii.Error, ValueError) as error:
+    except ValueError as error:
         raise TypeMismatchError from error
 
 
@@ -120,8 +119,10 @@ def format_scalar(shape: Shape, value: Any) -> str:
     if shape.type_name == "timestamp":
         utc = to_utc_datetime(value)
         return f"{utc:%Y-%m-%dT%H:%M:%S}.{utc.microsecond // 1000:03d}Z"
-    if isinstance(value, (bool, bytes)):
-        return encode_base64(value) if isinstance(value, bytes) else ("true" if value else "false")
+    if isinstance(value, bytes):
+        return encode_base64(value)
+    if isinstance(value, bool):
+        return "true" if value else "false"
     if isinstance(value, float) and not math.isfinite(value):
         return "NaN" if math.isnan(value) else ("Infinity" if value > 0 else "-Infinity")
     return str(value)
