@@ -89,21 +89,6 @@ DESCRIBE_BRANCHES = RequestRules(
 )
 
 
-def new_branch(
-    region: RegionState, name: str, *, ttl: int, scaling: BranchScaling, root: str, source: str
-) -> Branch:
-    identifier = random_id(26, LOWERCASE_ALNUM)
-    return {
-        "BranchName": name,
-        "BranchResourceId": f"branch-{identifier}",
-        "BranchCreateTime": region.now(),
-        "TtlSeconds": ttl,
-        "Status": "creating",
-        "ScalingConfiguration": scaling,
-        "_lab": {"root": root, "source": source, "cluster": f"branch-{identifier[:10]}"},
-    }
-
-
 def branch_arn(region: RegionState, branch: Branch) -> str:
     return region.arn("branch", branch["BranchResourceId"])
 
@@ -275,8 +260,20 @@ class BranchActions(Actions):
                 now = datetime.now(UTC)
                 ttl = round((branch_expiry_time(region, source) - now).total_seconds() * region.clock.scale)
             resource = root["DbClusterResourceId"]
-            source_id = source["BranchResourceId"] if source else resource
-            branch = new_branch(region, BranchName, ttl=ttl, scaling=scaling, root=resource, source=source_id)
+            identifier = random_id(26, LOWERCASE_ALNUM)
+            branch: Branch = {
+                "BranchName": BranchName,
+                "BranchResourceId": f"branch-{identifier}",
+                "BranchCreateTime": region.now(),
+                "TtlSeconds": ttl,
+                "Status": "creating",
+                "ScalingConfiguration": scaling,
+                "_lab": {
+                    "root": resource,
+                    "source": source["BranchResourceId"] if source else resource,
+                    "cluster": f"branch-{identifier[:10]}",
+                },
+            }
             region.store.put(BRANCH, branch["BranchResourceId"], branch)
             store_initial_tags(region, branch_arn(region, branch), Tags)
         region.component(BranchController).wake()
@@ -300,7 +297,7 @@ class BranchActions(Actions):
                 )
             branches = [self._get_branch(root, BranchName)]
         else:
-            branches = region.store.all(BRANCH) if root is None else self._list_branches(root)
+            branches = self._list_branches(root)
         descriptions = [format_branch(region, branch) for branch in branches]
         names = {item["BranchArn"]: item["BranchName"] for item in descriptions}
         return {
@@ -383,16 +380,20 @@ class BranchActions(Actions):
 
     def _get_branch(self, root: Cluster | None, name: str) -> Branch:
         """Return the branch with this name or ARN. Raises BranchNotFoundFault."""
-        for branch in self.region.store.all(BRANCH) if root is None else self._list_branches(root):
+        for branch in self._list_branches(root):
             if name == branch_arn(self.region, branch) or (
                 root and branch["BranchName"].lower() == name.lower()
             ):
                 return branch
         raise aws_error("BranchNotFoundFault", f"There is no branch named {name}.")
 
-    def _list_branches(self, root: Cluster) -> list[Branch]:
-        resource = root["DbClusterResourceId"]
-        return [branch for branch in self.region.store.all(BRANCH) if branch["_lab"]["root"] == resource]
+    def _list_branches(self, root: Cluster | None) -> list[Branch]:
+        """Return a cluster's branches, or those of all clusters for None."""
+        return [
+            branch
+            for branch in self.region.store.all(BRANCH)
+            if root is None or branch["_lab"]["root"] == root["DbClusterResourceId"]
+        ]
 
 
 def _parse_scaling(requested: dict[str, Any]) -> BranchScaling:

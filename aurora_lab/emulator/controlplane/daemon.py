@@ -135,12 +135,12 @@ def run_region(
     home: Home,
     runtime_name: str,
     scale: float,
-    templates: Path | None = None,
-    template_from: Path | None = None,
+    templates: Path | None,
+    template_from: Path | None,
     *,
-    short_lived: bool = False,
-    published: PublishedPorts | None = None,
-    is_owner_alive: Callable[[], bool] = lambda: True,
+    short_lived: bool,
+    published: PublishedPorts | None,
+    is_owner_alive: Callable[[], bool],
 ) -> None:
     """Lock the home, open the region, and serve until it is stopped, loses its home, or its owner exits."""
     home_lock = HomeLock(home)

@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from pkgutil import resolve_name
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from aurora_lab.emulator.controlplane.api.access_control import GuestList
 from aurora_lab.emulator.controlplane.api.application import ApiApplication, LazyServiceMap
@@ -38,6 +38,12 @@ PROVIDERS: Final = LazyServiceMap[type](_PROVIDER_PATHS, lambda name: resolve_na
 """The provider classes by botocore service name. Each is imported at its first request."""
 
 
+class _RegionServices(NamedTuple):
+    app: ApiApplication
+    lab_api: LabApi
+    moto: MotoMount
+
+
 class HttpApplications:
     """Holds one application per Region. `app` is the first Region's, and forwards requests for the others."""
 
@@ -51,47 +57,50 @@ class HttpApplications:
         self._guests = GuestList(
             first_region.home.guests_file, allow_short_names=first_region.frontend.published is not None
         )
-        self._mounts: dict[str, MotoMount] = {}
-        self._moto = self._mount_moto(first_region)
         self._lock = threading.Lock()
         self._savepoints: Callable[[Document], Any] | None = None
-        self._lab_api = LabApi(
-            first_region,
-            *self._lab_api_args,
-            self._find_lab_api,
-            lab_routes={"savepoints": self._serve_savepoints},
-        )
-        self._by_region: dict[str, tuple[ApiApplication, LabApi]] = {}
-        self.app = self._build_application(first_region, self._moto, self._lab_api)
+        self._by_region: dict[str, _RegionServices] = {}
+        self.app = self._get_or_build(first_region).app
 
     def _serve_savepoints(self, body: Document) -> Any:
         from aurora_lab.emulator.controlplane.savepoints.api import SavepointApi  # noqa: PLC0415 - only for notebooks
 
         with self._lock:
-            self._savepoints = self._savepoints or SavepointApi(self._regions.first, self._find_mount)
+            self._savepoints = self._savepoints or SavepointApi(
+                self._regions.first, lambda region: self._get_or_build(region).moto
+            )
         return self._savepoints(body)
 
-    def _find_mount(self, region: RegionState) -> MotoMount:
-        if region.name not in self._mounts:
-            self._get_or_build(region)
-        return self._mounts[region.name]
+    def _open_application(self, name: str) -> ApiApplication | None:
+        """Return a Region's application, opening the Region if necessary."""
+        region = self._regions.open(name)
+        return self._get_or_build(region).app if region is not None else None
 
-    def _mount_moto(self, region: RegionState, first_mount: MotoMount | None = None) -> MotoMount:
+    def _find_lab_api(self, name: str) -> LabApi | None:
+        region = self._regions.get(name)
+        return self._get_or_build(region).lab_api if region is not None else None
+
+    def _get_or_build(self, region: RegionState) -> _RegionServices:
+        with self._lock:
+            if region.name not in self._by_region:
+                self._by_region[region.name] = self._build_services(region)
+            return self._by_region[region.name]
+
+    def _build_services(self, region: RegionState) -> _RegionServices:
+        first = self._by_region.get(self._regions.first.name)  # None while the first Region's are built
         moto = MotoMount(
             region.account,
             region.name,
-            first_mount,
+            first.moto if first else None,
             before_hooks=_collect_moto_hooks(region, lambda component: component.before_moto_hooks),
             after_hooks=_collect_moto_hooks(region, lambda component: component.after_moto_hooks),
             long_poll_slots=self._long_poll_slots,
             persist_in=region,
         )
         region.component(EventPublisher).attach_moto(moto.locked_backend)
-        self._mounts[region.name] = moto
-        return moto
-
-    def _build_application(self, region: RegionState, moto: MotoMount, lab_api: LabApi) -> ApiApplication:
-        return ApiApplication(
+        lab_routes = None if first else {"savepoints": self._serve_savepoints}
+        lab_api = LabApi(region, *self._lab_api_args, self._find_lab_api, lab_routes=lab_routes)
+        app = ApiApplication(
             LazyServiceMap(PROVIDERS, lambda service: PROVIDERS[service](region)),
             moto,
             lab_api,
@@ -102,23 +111,7 @@ class HttpApplications:
             is_down=partial(is_region_down, region),
             guests=self._guests,
         )
-
-    def _open_application(self, name: str) -> ApiApplication | None:
-        """Return a Region's application, opening the Region if necessary."""
-        region = self._regions.open(name)
-        return self._get_or_build(region)[0] if region is not None else None
-
-    def _find_lab_api(self, name: str) -> LabApi | None:
-        region = self._regions.get(name)
-        return self._get_or_build(region)[1] if region is not None else None
-
-    def _get_or_build(self, region: RegionState) -> tuple[ApiApplication, LabApi]:
-        with self._lock:
-            if region.name not in self._by_region:
-                lab_api = LabApi(region, *self._lab_api_args)
-                app = self._build_application(region, self._mount_moto(region, self._moto), lab_api)
-                self._by_region[region.name] = (app, lab_api)
-            return self._by_region[region.name]
+        return _RegionServices(app, lab_api, moto)
 
 
 def _collect_moto_hooks(

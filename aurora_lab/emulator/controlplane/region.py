@@ -202,7 +202,7 @@ class Region(ManagedRegion):
             if isinstance(component, Reconciler):
                 component.wake()
 
-    def parameters_changed(self, _kind: str, _group: str) -> None:
+    def parameters_changed(self) -> None:
         self.controllers.wake_all()
 
     def failure_lookup(self, resource_id: str) -> Callable[[str], str] | None:
@@ -258,14 +258,7 @@ class Region(ManagedRegion):
         for instance in self.store.view(INSTANCE).values():
             if is_rds_instance(instance):
                 self.wake_controller(instance["_lab"]["plane"])
-        self._allocated_ports |= {
-            port
-            for item in self.store.view(INSTANCE).values()
-            for port in instance_server_ports(item).values()
-        }
-        self._allocated_ports |= {
-            port for component in self.components for port in component.server_ports().values()
-        }
+        self._allocated_ports.update(self._server_ports().values())
         self.publish_changes()
         self._dns_publisher.start()
         for component in self.components:
@@ -327,13 +320,17 @@ class Region(ManagedRegion):
         ports = [item["Endpoint"]["Port"] for item in rds_instances]
         return {*ports, *(item["Port"] for item in self.store.view(CLUSTER).values())}
 
+    def _server_ports(self) -> dict[str, int]:
+        """Return the port of each server, running or not, by its resource id."""
+        ports: dict[str, int] = {}
+        for instance in self.store.view(INSTANCE).values():
+            ports |= instance_server_ports(instance)
+        for component in self.components:
+            ports |= component.server_ports()
+        return ports
+
     def _kill_orphans(self) -> None:
-        known_servers = {
-            server.lower()
-            for item in self.store.view(INSTANCE).values()
-            for server in instance_server_ports(item)
-        }
-        known_servers |= {server for component in self.components for server in component.server_ports()}
+        known_servers = {server.lower() for server in self._server_ports()}
         for server in self.runtime.find_orphans(self.home.data, known_servers):
             if server.spec.data.is_relative_to(self.home.regions_data_folder.resolve()):
                 continue  # Each additional Region cleans up its own orphans.
@@ -341,7 +338,7 @@ class Region(ManagedRegion):
             with suppress(ProcessLookupError):
                 server.kill()
         clusters = self.home.data / "clusters"
-        cluster_ids = {str(item["DbClusterResourceId"]).lower() for item in self.store.view(CLUSTER).values()}
+        cluster_ids = {item["DbClusterResourceId"].lower() for item in self.store.view(CLUSTER).values()}
         stop_orphaned_mysql_servers(self.home, cluster_ids)
         for folder in self.runtime.find_background_tools(clusters.resolve()):
             owner = folder.relative_to(clusters.resolve()).parts[0]

@@ -47,6 +47,8 @@ MOTO_SERVICES: Final[Mapping[str, Kind[Document]]] = {
 }
 """The moto services that support tags, each with the kind of document under which its resources are persisted."""
 
+TAGGABLE_SERVICES: Final = {"rds", "dsql", "cloudwatch", *MOTO_SERVICES}
+
 SERVICE = "resourcegroupstaggingapi"
 DEFAULT_RESOURCES_PER_PAGE = 50
 TAGS_PER_PAGE_RANGE = range(100, 501)
@@ -58,12 +60,12 @@ class UnknownResourceError(Exception):
 
 def tagged_resources(region: RegionState, services: Iterable[str]) -> Iterator[tuple[str, Tags]]:
     """Yield the ARN and tags of each resource that has or had tags. Empty `services` selects all services."""
-    selected = set(services)
-    if not selected or "rds" in selected:
+    selected = set(services) or TAGGABLE_SERVICES
+    if "rds" in selected:
         yield from _tagged_rds_resources(region)
-    if not selected or "dsql" in selected:
+    if "dsql" in selected:
         yield from ((item["arn"], item["tags"]) for item in region.store.all(DSQL_CLUSTER) if item["tags"])
-    if not selected or "cloudwatch" in selected:
+    if "cloudwatch" in selected:
         yield from (
             (arn, dict(item["tags"])) for arn, item in taggable_resources(region).items() if item["tags"]
         )
@@ -71,7 +73,7 @@ def tagged_resources(region: RegionState, services: Iterable[str]) -> Iterator[t
         # Loading one of moto's services takes seconds and memory, and an unused service has no tags.
         owner = region.regions.first if service == "s3" else region
         is_used = f"moto.{service}.models" in sys.modules or bool(owner.store.all(kind))
-        if is_used and (not selected or service in selected):
+        if is_used and service in selected:
             yield from _tagged_moto_resources(region, service)
 
 
@@ -121,7 +123,7 @@ def _tagged_moto_resources(region: RegionState, service: str) -> list[tuple[str,
 
 def _require_service(region: RegionState, arn: str) -> str:
     parsed = parse_arn(arn)
-    if parsed is None or parsed.service not in {"rds", "dsql", "cloudwatch", *MOTO_SERVICES}:
+    if parsed is None or parsed.service not in TAGGABLE_SERVICES:
         raise UnknownResourceError(
             f"{arn} belongs to a service whose tags this local region doesn't support."
         )

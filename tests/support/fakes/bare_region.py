@@ -70,7 +70,7 @@ class BareRegion:
         self.store = store
         self.engines = FakeEngines()
         self.time = "2026-11-23T12:00:00.000Z"
-        self.changed_groups: list[tuple[str, str]] = []
+        self.parameter_change_count = 0
 
     @property
     def catalogue(self) -> FakeCatalogue:
@@ -101,8 +101,8 @@ class BareRegion:
         }
         self.store.add_event(self.now(), document)
 
-    def parameters_changed(self, kind: str, group: str) -> None:
-        self.changed_groups.append((kind, group))
+    def parameters_changed(self) -> None:
+        self.parameter_change_count += 1
 
 
 class BareRegionClient(ValidatingClient):

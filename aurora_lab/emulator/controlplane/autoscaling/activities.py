@@ -37,6 +37,7 @@ from aurora_lab.emulator.controlplane.autoscaling.documents import (
 )
 from aurora_lab.emulator.controlplane.clusters.documents import load_cluster_instances
 from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, Cluster
+from aurora_lab.emulator.controlplane.state.databases import find_writer
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import pick_fields
 from aurora_lab.models.target_tracking import NotScaledReason, ScalingDecision, ScalingHistory
@@ -191,7 +192,7 @@ def _create_and_delete_readers(
 ) -> None:
     for name in activity["_lab"]["add"]:
         if region.store.get(INSTANCE, name) is None:
-            writer = region.store.get(INSTANCE, cluster["_lab"]["writer"] or "")
+            writer = find_writer(region.store, cluster)
             if writer is None:
                 raise AwsError("InvalidDBClusterStateFault", "the DB cluster has no writer")
             instance_actions.create_db_instance(

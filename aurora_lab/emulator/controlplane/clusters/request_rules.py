@@ -5,9 +5,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any
-
 from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
 
 PRODUCT = "Aurora"
@@ -270,12 +267,3 @@ RESTORE_TO_POINT_IN_TIME = RequestRules(
     recorded=_RESTORE_RECORDED,
     refused=_RESTORE_REFUSED,
 )
-
-
-def without_no_op_values(params: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the parameters to check against the request rules: all except those that match `NO_OP_VALUES`."""
-    return {
-        name: value
-        for name, value in params.items()
-        if name not in NO_OP_VALUES or value != NO_OP_VALUES[name]
-    }

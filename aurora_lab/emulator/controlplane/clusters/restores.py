@@ -24,9 +24,9 @@ from aurora_lab.emulator.controlplane.clusters.documents import (
 from aurora_lab.emulator.controlplane.clusters.monitoring import INSIGHTS_KEY_PARAM
 from aurora_lab.emulator.controlplane.clusters.network_access import validate_new_network_access
 from aurora_lab.emulator.controlplane.clusters.request_rules import (
+    NO_OP_VALUES,
     RESTORE_FROM_SNAPSHOT,
     RESTORE_TO_POINT_IN_TIME,
-    without_no_op_values,
 )
 from aurora_lab.emulator.controlplane.clusters.snapshot_controller import ClusterSnapshotController
 from aurora_lab.emulator.controlplane.clusters.snapshots import get_cluster_snapshot
@@ -74,7 +74,7 @@ class ClusterRestoreActions(Actions):
     ) -> Document:
         """Create a cluster from a manual or automated snapshot."""
         region = self.region
-        RESTORE_FROM_SNAPSHOT.reject_unsupported(without_no_op_values(params))
+        RESTORE_FROM_SNAPSHOT.reject_unsupported(params, NO_OP_VALUES)
         identifier = normalize_identifier(DBClusterIdentifier, "DBClusterIdentifier")
         require_aurora_engine(Engine)
         snapshot = get_cluster_snapshot(region, SnapshotIdentifier)
@@ -108,7 +108,7 @@ class ClusterRestoreActions(Actions):
     ) -> Document:
         """Create a cluster from another cluster's data at a point in time, or as a clone (FACTS 11.2, 11.4, 11.8)."""
         region = self.region
-        RESTORE_TO_POINT_IN_TIME.reject_unsupported(without_no_op_values(params))
+        RESTORE_TO_POINT_IN_TIME.reject_unsupported(params, NO_OP_VALUES)
         identifier = normalize_identifier(DBClusterIdentifier, "DBClusterIdentifier")
         restore_type = RestoreType or FULL_COPY
         if restore_type not in (FULL_COPY, CLONE):

@@ -18,7 +18,7 @@ from aurora_lab.emulator.controlplane.clusters.request_rules import (
     CREATE_INSTANCE,
     MODIFY_CLUSTER,
     MODIFY_INSTANCE,
-    without_no_op_values,
+    NO_OP_VALUES,
 )
 from aurora_lab.emulator.controlplane.controllers.failures import failure_cause
 from aurora_lab.emulator.controlplane.engines.registry import AURORA_ENGINE_NAMES, ENGINES, get_engine
@@ -89,7 +89,7 @@ def validate_create_cluster(engine: str, params: dict[str, Any]) -> None:
             f"A Multi-AZ DB cluster (Engine {engine}) is not offered by this local region. For an Aurora cluster, use "
             "the engine aurora-postgresql or aurora-mysql."
         )
-    CREATE_CLUSTER.reject_unsupported(without_no_op_values(params))
+    CREATE_CLUSTER.reject_unsupported(params, NO_OP_VALUES)
     validate_master_authentication(engine, params, bool(params.get("EnableIAMDatabaseAuthentication")))
     generate_password_if_managed(params)
     if params.get("MasterUserAuthenticationType") == IAM_DB_AUTH:
@@ -126,7 +126,7 @@ def validate_modify_cluster(params: dict[str, Any]) -> None:
         raise invalid_parameter_combination(
             "The DB engine mode can be modified only from serverless to provisioned."
         )
-    MODIFY_CLUSTER.reject_unsupported(without_no_op_values(params))
+    MODIFY_CLUSTER.reject_unsupported(params, NO_OP_VALUES)
     _validate_cluster_values(params)
 
 
@@ -212,7 +212,7 @@ def validate_create_instance(engine: str, class_name: str, params: dict[str, Any
         raise invalid_parameter_combination(
             "MultiAZ is not supported for Aurora: add a reader in another zone instead."
         )
-    CREATE_INSTANCE.reject_unsupported(without_no_op_values(params))
+    CREATE_INSTANCE.reject_unsupported(params, NO_OP_VALUES)
     validate_instance_class(class_name)
     _validate_instance_values(params)
 
@@ -225,7 +225,7 @@ def validate_modify_instance(params: dict[str, Any]) -> None:
                 "The specified DB Instance is a member of a cluster. "
                 f"Modify {setting} for the DB Cluster using the ModifyDbCluster API"
             )
-    MODIFY_INSTANCE.reject_unsupported(without_no_op_values(params))
+    MODIFY_INSTANCE.reject_unsupported(params, NO_OP_VALUES)
     if params.get("DBInstanceClass") is not None:
         validate_instance_class(params["DBInstanceClass"])
     _validate_instance_values(params)

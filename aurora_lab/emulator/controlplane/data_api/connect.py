@@ -16,7 +16,6 @@ from aurora_lab.emulator.controlplane.data_api.session import (
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
-    INSTANCE,
     Cluster,
     is_replica_cluster,
 )
@@ -27,6 +26,7 @@ from aurora_lab.emulator.controlplane.secrets_manager import (
 )
 from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
 from aurora_lab.emulator.controlplane.state.auto_pause import pause_state
+from aurora_lab.emulator.controlplane.state.databases import find_writer
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 
 SESSION_CLASSES = {
@@ -81,7 +81,7 @@ def _require_usable_cluster(region: RegionState, cluster_arn: str) -> Cluster:
             " The HTTP endpoint still has the cluster's old name. Disable it, and enable it again.",
         )
     name = cluster["DBClusterIdentifier"]
-    writer = region.store.get(INSTANCE, cluster["_lab"]["writer"] or "")
+    writer = find_writer(region.store, cluster)
     if writer is None:
         problem = (
             "is a read replica, and has no writer" if is_replica_cluster(cluster) else "has no DB instance"

@@ -159,7 +159,7 @@ class DsqlComponent(Component):
 
     def server_ports(self) -> dict[str, int]:
         return {
-            server_resource_id(cluster["identifier"]): int(cluster["_lab"]["port"])
+            server_resource_id(cluster["identifier"]): cluster["_lab"]["port"]
             for cluster in self.region.store.all(DSQL_CLUSTER)
         }
 
@@ -177,14 +177,13 @@ class DsqlComponent(Component):
 
     def cluster_summaries(self) -> list[Document]:
         """Return a summary of each cluster for the lab API."""
-        port = self.region.default_port
         return [
             {
                 "id": cluster["identifier"],
                 "status": self.reported_status(cluster),
                 "problem": self.failure_reason(cluster),
                 "endpoint": cluster["endpoint"],
-                "port": port,
+                "port": self.region.default_port,
                 "master_username": MASTER_USER,
                 "tags": cluster["tags"],
             }
@@ -202,7 +201,7 @@ class DsqlComponent(Component):
     def reported_status(self, cluster: DsqlCluster) -> str:
         """Return the status that clients see, which is `INACTIVE` if the server can't be started."""
         is_inactive = cluster["status"] == "ACTIVE" and self.failure_reason(cluster)
-        return "INACTIVE" if is_inactive else str(cluster["status"])
+        return "INACTIVE" if is_inactive else cluster["status"]
 
     def dns_records(self) -> dict[str, Record]:
         addresses = self.backend_addresses()

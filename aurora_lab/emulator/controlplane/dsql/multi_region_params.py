@@ -98,14 +98,9 @@ def _build_properties(
 def _validate_peer(region: RegionState, arn: str, witness: str | None) -> str:
     """Return a peer's Region. Raise AwsError unless the peer is PENDING_SETUP and has this witness."""
     parsed = parse_arn(arn)
-    if parsed is None or (parsed.service, parsed.account, parsed.kind) != (
-        SERVICE,
-        region.account,
-        "cluster",
-    ):
-        raise cluster_not_found_error(arn)
     _, peer = find_cluster_by_arn(region, arn)
-    if peer is None:
+    expected = (SERVICE, region.account, "cluster")
+    if parsed is None or peer is None or (parsed.service, parsed.account, parsed.kind) != expected:
         raise cluster_not_found_error(arn)
     if peer["status"] != "PENDING_SETUP":
         raise validation_error(

@@ -76,8 +76,8 @@ class DsqlProvider:
         """Create a cluster, empty or from a `source`. A retry with the same client token returns the same cluster."""
         CREATE_CLUSTER_RULES.reject_unsupported(other_params, DEFAULT_PARAMS)
         region = self.region
-        store = self.region.store
-        component = self.region.component(DsqlComponent)
+        store = region.store
+        component = region.component(DsqlComponent)
         with component.link_lock:
             clusters = store.all(DSQL_CLUSTER)
             for existing in clusters:
@@ -143,7 +143,7 @@ class DsqlProvider:
         clusters = self.region.store.all(DSQL_CLUSTER) + (
             self.region.store.all(DELETED_DSQL_CLUSTER) if includeDeleted else []
         )
-        return {"clusters": [{key: cluster[key] for key in ("identifier", "arn")} for cluster in clusters]}
+        return {"clusters": [pick_fields(cluster, ("identifier", "arn")) for cluster in clusters]}
 
     def list_streams(self, *, clusterIdentifier: str) -> Document:
         """Return an empty list, because streams aren't emulated."""

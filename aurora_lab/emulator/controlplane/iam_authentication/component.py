@@ -35,6 +35,7 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     replica_source,
 )
 from aurora_lab.emulator.controlplane.state.component import Component
+from aurora_lab.emulator.controlplane.state.databases import find_writer
 from aurora_lab.emulator.controlplane.state.global_databases import find_global_database, member_clusters
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane import servers
@@ -152,10 +153,12 @@ class IamAuthentication(Component):
             listener.close()
 
     def _is_enabled(self, instance: Instance) -> bool:
-        if is_rds_instance(instance):
-            return bool(instance["IAMDatabaseAuthenticationEnabled"])
-        cluster = self.region.store.get(CLUSTER, instance["DBClusterIdentifier"])
-        return cluster is not None and bool(cluster["IAMDatabaseAuthenticationEnabled"])
+        database = (
+            instance
+            if is_rds_instance(instance)
+            else self.region.store.view(CLUSTER).get(instance["DBClusterIdentifier"])
+        )
+        return database is not None and database["IAMDatabaseAuthenticationEnabled"]
 
     def _ensure_listener(self, instance: Instance) -> IamAuthListener:
         """Return the instance's listener, and start it if necessary.
@@ -172,11 +175,11 @@ class IamAuthentication(Component):
         with self._lock:
             if resource_id not in self._listeners:
                 callbacks = InstanceCallbacks(
-                    lambda: self._server_address(resource_id),
-                    lambda user: self._needs_token(resource_id, user),
-                    lambda token, user: self._instance_rejection_reason(resource_id, token, user),
-                    lambda user: self._lease_password(resource_id, user),
-                    lambda *details: self._log_refusal(resource_id, *details),
+                    partial(self._server_address, resource_id),
+                    partial(self._needs_token, resource_id),
+                    partial(self._instance_rejection_reason, resource_id),
+                    partial(self._lease_password, resource_id),
+                    partial(self._log_refusal, resource_id),
                 )
                 name = instance["DBInstanceIdentifier"]
                 listener = IamAuthListener(name, self.region.certificate, self.region.key, callbacks)
@@ -293,7 +296,7 @@ class IamAuthentication(Component):
             return _rds_role_source(region, upstream) if upstream is not None else None
         if (global_database := find_global_database(region, cluster)) is not None:
             region, cluster = member_clusters(region, global_database)[0]
-        writer = region.store.get(INSTANCE, cluster["_lab"]["writer"] or "")
+        writer = find_writer(region.store, cluster)
         return _RoleSource(region, writer, cluster["DbClusterResourceId"]) if writer is not None else None
 
     def _require_role_source(self, resource_id: str) -> _RoleSource:

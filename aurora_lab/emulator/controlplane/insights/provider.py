@@ -60,9 +60,7 @@ class InsightsProvider(Actions):
         metric_list = []
         for query in MetricQueries:
             metric, statistic = _parse_metric(query["Metric"], STATISTICS)
-            matching_samples = filter_sessions(
-                _samples_between(samples, begin, end), _parse_filter(query.get("Filter"))
-            )
+            matching_samples = _select_samples(samples, begin, end, query.get("Filter"))
             periods = group_by_period(matching_samples, begin, period)
             keys: list[tuple[str, ...]] = [()]
             dimensions, limit = _parse_group_by(query.get("GroupBy"))
@@ -102,10 +100,7 @@ class InsightsProvider(Actions):
         """Return the load in a time range by the keys of a group, the largest first."""
         _parse_metric(Metric)
         begin, end, _ = _align_to_period(StartTime, EndTime, PeriodInSeconds)
-        matching_samples = filter_sessions(
-            _samples_between(self._require_samples(ServiceType, Identifier), begin, end),
-            _parse_filter(Filter),
-        )
+        matching_samples = _select_samples(self._require_samples(ServiceType, Identifier), begin, end, Filter)
         dimensions, limit = _parse_group_by(GroupBy)
         partition_dimensions, partition_limit = _parse_group_by(PartitionBy)
         totals = compute_db_load(matching_samples, dimensions).most_common(limit)
@@ -229,11 +224,14 @@ def _parse_group_by(group_by: Mapping[str, Any] | None) -> tuple[tuple[str, ...]
     return dimensions, group_by.get("Limit") or DEFAULT_KEY_LIMIT
 
 
-def _parse_filter(requested: Mapping[str, str] | None) -> Mapping[str, str]:
+def _select_samples(
+    samples: Sequence[SessionSample], begin: float, end: float, requested: Mapping[str, str] | None
+) -> list[SessionSample]:
+    """Return the samples of a time range, with only the sessions that have the `requested` dimensions."""
     valid = {name for names in DIMENSION_GROUPS.values() for name in names}
     if unknown := set(requested or ()) - valid:
         raise _invalid_argument_error(f"There is no dimension {', '.join(sorted(unknown))} to filter by.")
-    return requested or {}
+    return filter_sessions([sample for sample in samples if begin <= sample.at < end], requested or {})
 
 
 def _align_to_period(start: datetime, end: datetime, period: int | None) -> tuple[float, float, int]:
@@ -260,10 +258,6 @@ def _align_to_period(start: datetime, end: datetime, period: int | None) -> tupl
             f"The result would have more than {MAX_POINTS:,} points. Use a longer PeriodInSeconds."
         )
     return math.floor(begin / period) * period, math.ceil(until / period) * period, period
-
-
-def _samples_between(samples: Sequence[SessionSample], begin: float, end: float) -> list[SessionSample]:
-    return [sample for sample in samples if begin <= sample.at < end]
 
 
 def _to_datetime(at: float) -> datetime:

@@ -48,12 +48,12 @@ from aurora_lab.emulator.controlplane.lab_api.status import (
     summarize_clusters,
     summarize_rds_instances,
 )
-from aurora_lab.emulator.controlplane.proxies.controller import PROXY_PORT
 from aurora_lab.emulator.controlplane.release import recorded_releases
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     PROXY,
     PROXY_ENDPOINT,
+    Cluster,
     Instance,
     active_server_id,
 )
@@ -67,11 +67,13 @@ from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerStartError, ToolError
+from aurora_lab.emulator.runtime.lazy_imports import psycopg
 from aurora_lab.emulator.runtime.mysql.binaries import default_version, ensure_mysql_binaries
 
 log = logging.getLogger(__name__)
 
 MAX_BODY_BYTES = 1 << 20
+JSON_TYPES = (str, int, float, type(None), list, dict)
 
 
 class LabApi:
@@ -251,11 +253,15 @@ class LabApi:
         Times are in seconds since the epoch. A point's ACUs and clock scale apply until the next point. The last point
         applies until the time in the "until" field.
         """
-        cluster = self._region.store.get(CLUSTER, cluster_id.lower())
-        if cluster is None:
-            raise LabError(f"There is no cluster {cluster_id!r}.")
+        cluster = self._require_cluster(cluster_id)
         curves = get_cluster_controller(self._region, cluster).scaling.capacity_log.curves()
         return {"instances": [asdict(curve) | {"acu_seconds": curve.acu_seconds()} for curve in curves]}
+
+    def _require_cluster(self, name: object) -> Cluster:
+        cluster = self._region.store.get(CLUSTER, str(name or "").lower())
+        if cluster is None:
+            raise LabError(f"There is no cluster {name!r}.")
+        return cluster
 
     # POST requests.
 
@@ -286,9 +292,7 @@ class LabApi:
 
     def _compare_master_password(self, body: Document) -> Document:
         """Return whether a cluster's latest master password is the given one. Without instances, no login can tell."""
-        cluster = self._region.store.get(CLUSTER, str(body.get("cluster", "")).lower())
-        if cluster is None:
-            raise LabError(f"There is no cluster {body.get('cluster')!r}.")
+        cluster = self._require_cluster(body.get("cluster"))
         password = cluster["_lab"].get("new_password") or cluster["_lab"].get("master_password")
         return {"matches": password == body.get("password")}
 
@@ -348,20 +352,15 @@ class LabApi:
                 cursor = connection.execute(str(body.get("sql", "")), body.get("parameters"))
                 rows = cursor.fetchall() if cursor.description else []
                 columns = [column.name for column in cursor.description or ()]
-        except NotReachableError as error:
-            if pause_state(instance) is not None:
+        except ClusterError as error:  # The server is unreachable, or isn't PostgreSQL.
+            if isinstance(error, NotReachableError) and (state := pause_state(instance)):
                 raise LabError(
-                    f"{instance['DBInstanceIdentifier']} is {pause_state(instance)}: connect to its endpoint to "
-                    "resume it."
+                    f"{instance['DBInstanceIdentifier']} is {state}: connect to its endpoint to resume it."
                 ) from error
             raise LabError(str(error)) from error
-        except ClusterError as error:  # the server isn't PostgreSQL
-            raise LabError(str(error)) from error
-        except Exception as error:
-            if not type(error).__module__.startswith("psycopg"):
-                raise
-            raise LabError(f"{getattr(error, 'sqlstate', None) or ''} {error}".strip()) from error
-        return {"columns": columns, "rows": [[_to_json_value(value) for value in row] for row in rows]}
+        except psycopg.Error as error:
+            raise LabError(f"{error.sqlstate or ''} {error}".strip()) from error
+        return {"columns": columns, "rows": _to_json_rows(rows)}
 
     def _run_mysql_sql(self, body: Document) -> Document:
         """Run one statement on a MySQL instance. No database is selected, so table names must be qualified."""
@@ -372,11 +371,11 @@ class LabApi:
             rows = plane.query_mysql(active_server_id(instance), statement, body.get("parameters") or ())
         except ClusterError as error:
             raise LabError(str(error)) from error
-        return {"rows": [[_to_json_value(value) for value in row] for row in rows]}
+        return {"rows": _to_json_rows(rows)}
 
 
-def _to_json_value(value: object) -> object:
-    return value if isinstance(value, (str, int, float, bool, type(None), list, dict)) else str(value)
+def _to_json_rows(rows: Iterable[Iterable[object]]) -> list[list[object]]:
+    return [[value if isinstance(value, JSON_TYPES) else str(value) for value in row] for row in rows]
 
 
 def _process_memory_bytes(pid: int | None) -> int:
@@ -390,9 +389,9 @@ def _process_memory_bytes(pid: int | None) -> int:
 
 def _blocked_connection_reasons(region: RegionState) -> list[str]:
     """Return each distinct reason why security groups keep users' programs from an instance or a proxy."""
+    endpoints = (*region.store.all(PROXY), *region.store.all(PROXY_ENDPOINT))
     reasons = [
         *find_blocked_instances(region).values(),
-        *(proxy_blocked_reason(region, item, PROXY_PORT) for item in region.store.all(PROXY)),
-        *(proxy_blocked_reason(region, item, PROXY_PORT) for item in region.store.all(PROXY_ENDPOINT)),
+        *(proxy_blocked_reason(region, item) for item in endpoints),
     ]
     return list(dict.fromkeys(filter(None, reasons)))

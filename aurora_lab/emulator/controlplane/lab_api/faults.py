@@ -22,10 +22,10 @@ A lesson's cell can't aim a fault at somebody else's database, and its outage of
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
-from aurora_lab.emulator.controlplane.clusters.controller import get_cluster_controller
+from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, get_cluster_controller
 from aurora_lab.emulator.controlplane.controllers.controller import Controller
 from aurora_lab.emulator.controlplane.controllers.registry import instance_controller
 from aurora_lab.emulator.controlplane.dsql.controller import DsqlComponent
@@ -59,9 +59,6 @@ from aurora_lab.emulator.controlplane.store import Document, DocumentView
 from aurora_lab.emulator.dataplane.quorum_commit import FAULT_STATES, NODE_NAMES
 from aurora_lab.emulator.endpoints.names import cluster_endpoint, reader_endpoint
 from aurora_lab.emulator.endpoints.outages import MAX_HOLD_SECONDS
-
-if TYPE_CHECKING:
-    from aurora_lab.emulator.controlplane.clusters.controller import ClusterController
 
 FAULT_KINDS = ("storage-node", "az", "instance", "network", "region", "dns", "downtime")
 UNDO = "undo"

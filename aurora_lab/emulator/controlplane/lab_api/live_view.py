@@ -9,8 +9,11 @@ from __future__ import annotations
 
 import logging
 import threading
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import dataclass
 from time import monotonic
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, get_cluster_controller
 from aurora_lab.emulator.controlplane.clusters.replica_lag import get_replica_lag_ms
@@ -27,10 +30,6 @@ from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.dataplane.quorum_commit import VolumeStatus
 from aurora_lab.emulator.dataplane.types import ClusterError, Measurement
 from aurora_lab.emulator.runtime.base import ToolError
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
 
 log = logging.getLogger(__name__)
 
@@ -104,8 +103,11 @@ class LiveView:
                 controller = get_cluster_controller(self._region, cluster)
                 volumes[controller.resource_id] = controller.plane.volume_monitor.status(with_memory=False)
             for instance in self._region.store.view(INSTANCE).values():
+                owner = instance_controller(self._region, instance)
                 for server_id in instance_server_ports(instance):
-                    self._measure_server(instance_controller(self._region, instance), server_id, servers)
+                    if server_id in owner.serving_servers() and owner.plane.is_running(server_id):
+                        with suppress(ClusterError, ToolError):
+                            servers[server_id] = owner.plane.measure(server_id, brief=True)
         except Exception:
             # A cluster is being created or deleted. The next request measures again.
             log.debug("measuring for the live map failed", exc_info=True)
@@ -113,35 +115,20 @@ class LiveView:
             self._server_measurements = servers
             self._volumes = volumes
 
-    def _measure_server(
-        self, controller: Controller[Any], server_id: str, servers: dict[str, Measurement]
-    ) -> None:
-        if server_id not in controller.serving_servers() or not controller.plane.is_running(server_id):
-            return
-        try:
-            servers[server_id] = controller.plane.measure(server_id, brief=True)
-        except (ClusterError, ToolError):
-            return
 
-
+@dataclass(frozen=True, slots=True)
 class _CachedMetrics:
     """A `MetricsSource` with the previous measurements. Connection counts come from the router."""
 
-    def __init__(
-        self,
-        servers: Mapping[str, Measurement],
-        volumes: Mapping[str, VolumeStatus | None],
-        open_connections: Mapping[str, int],
-    ) -> None:
-        self._servers = servers
-        self._volumes = volumes
-        self._open_connections = open_connections
+    servers: Mapping[str, Measurement]
+    volumes: Mapping[str, VolumeStatus | None]
+    open_connections: Mapping[str, int]
 
     def server_metrics(
         self, controller: Controller[Any], server_id: str, identifier: str, is_running: bool, _is_frozen: bool
     ) -> Document:
-        measurement = self._servers.get(server_id) or controller.measurements.get(server_id)
-        return format_server_metrics(measurement, is_running, self._open_connections.get(identifier, 0))
+        measurement = self.servers.get(server_id) or controller.measurements.get(server_id)
+        return format_server_metrics(measurement, is_running, self.open_connections.get(identifier, 0))
 
     def volume_status(self, controller: ClusterController) -> VolumeStatus | None:
-        return self._volumes.get(controller.resource_id)
+        return self.volumes.get(controller.resource_id)

@@ -15,7 +15,6 @@ from aurora_lab.emulator.controlplane.controllers.failures import displayed_stat
 from aurora_lab.emulator.controlplane.controllers.metrics_collector import read_billed_io
 from aurora_lab.emulator.controlplane.controllers.registry import instance_controller
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
-from aurora_lab.emulator.controlplane.proxies.controller import PROXY_PORT
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     INSTANCE,
@@ -40,6 +39,7 @@ from aurora_lab.emulator.controlplane.security_groups.rules import (
 )
 from aurora_lab.emulator.controlplane.simple_resources.instance_classes import is_serverless
 from aurora_lab.emulator.controlplane.state.auto_pause import is_paused, pause_state
+from aurora_lab.emulator.controlplane.state.databases import is_reader
 from aurora_lab.emulator.controlplane.state.global_databases import secondary_storage_server
 from aurora_lab.emulator.controlplane.state.outages import storage_node_zone
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
@@ -94,7 +94,7 @@ def _blocked_proxy_reasons(region: RegionState, target_id: str, instances: list[
             name = proxy["DBProxyName"]
             source = proxy_traffic_source(region, proxy)
             endpoints = [proxy, *region.store.group_by(PROXY_ENDPOINT, "DBProxyName").get(name, ())]
-            blocked = (proxy_blocked_reason(region, item, PROXY_PORT) for item in endpoints)
+            blocked = (proxy_blocked_reason(region, item) for item in endpoints)
             reasons += [f"Proxy {name}: {reason}" for reason in blocked if reason]
             reasons += filter(None, (instance_blocked_reason(region, item, source) for item in instances))
     return list(dict.fromkeys(reasons))
@@ -209,7 +209,7 @@ def _summarize_aurora_instance(
     endpoint = (instance.get("Endpoint") or {}).get("Address")
     return {
         "id": identifier,
-        "role": "writer" if identifier == cluster["_lab"]["writer"] else "reader",
+        "role": "reader" if is_reader(cluster, instance) else "writer",
         "status": displayed_status(region, instance),
         "problem": failure_cause(region, instance) or find_blocked_instances(region).get(identifier, ""),
         "az": instance["AvailabilityZone"],

@@ -59,7 +59,8 @@ class SubscriptionActions(Actions):
                 "The parameter SubscriptionName must have fewer than 255 characters, and only letters, digits "
                 "and hyphens."
             )
-        region.component(EventPublisher).collect_new_events()
+        publisher = region.component(EventPublisher)
+        publisher.collect_new_events()
         subscription: EventSubscription = {
             "CustomerAwsId": region.account,
             "CustSubscriptionId": SubscriptionName,
@@ -88,8 +89,8 @@ class SubscriptionActions(Actions):
             store_initial_tags(region, subscription["EventSubscriptionArn"].lower(), Tags)
             region.store.put(SUBSCRIPTION, SubscriptionName.lower(), subscription)
         if Enabled:
-            region.component(EventPublisher).enqueue(build_confirmation_message(subscription))
-        region.component(EventPublisher).wake()
+            publisher.enqueue(build_confirmation_message(subscription))
+        publisher.wake()
         return {"EventSubscription": format_subscription(region, subscription, "creating")}
 
     def describe_event_subscriptions(

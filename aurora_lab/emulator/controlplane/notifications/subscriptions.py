@@ -15,7 +15,7 @@ from aurora_lab.emulator.controlplane.state.events import (
     PARAMETER_GROUP_SOURCE,
 )
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.store import Document, Kind
+from aurora_lab.emulator.controlplane.store import Document, Kind, pick_fields
 
 SNS_TOPIC: Final = Kind[Document]("SnsTopic")
 """Stored by ARN."""
@@ -68,5 +68,5 @@ def subscription_matches_event(subscription: EventSubscription, event: Document)
 def format_subscription(region: RegionState, subscription: EventSubscription, status: str = "") -> Document:
     """Return the subscription as the API describes it. Pass `status` while it is being changed."""
     topic_exists = region.store.get(SNS_TOPIC, subscription["SnsTopicArn"]) is not None
-    fields = {name: value for name, value in subscription.items() if value is not None}
+    fields = pick_fields(subscription, subscription)
     return {**fields, "Status": status or ("active" if topic_exists else "topic-not-exist")}

@@ -376,5 +376,5 @@ def _store_changes(
             if any(item["value"] is not None for item in history):
                 document["_lab"]["changes"][parameter] = history
         region.store.put(kind.store_kind, kind.name(document), document)
-    region.parameters_changed(kind.store_kind, kind.name(document))
+    region.parameters_changed()
     return {kind.name_field: kind.name(document)}

@@ -119,8 +119,7 @@ class ProxyActions(Actions):
         """Change a proxy. A new name changes its endpoint."""
         region = self.region
         MODIFY_PROXY_RULES.reject_unsupported(params, DEFAULT_PARAMS)
-        with region.store.transaction():
-            proxy = get_proxy(region, DBProxyName)
+        with region.component(ProxyController).edit_proxy(DBProxyName) as proxy:
             require_available(proxy)
             if params.get("Auth") is not None:
                 proxy["Auth"] = _validate_auth(params["Auth"])
@@ -140,9 +139,7 @@ class ProxyActions(Actions):
             if new_name != proxy["DBProxyName"]:
                 self._rename_proxy(proxy, new_name)
             proxy["UpdatedDate"] = region.now()
-            put_proxy(region, proxy)
             emit_proxy_event(region, proxy, PROXY_MODIFIED)
-        region.component(ProxyController).notify_changed()
         return {"DBProxy": public_fields(proxy)}
 
     def delete_db_proxy(self, *, DBProxyName: str) -> Document:

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import threading
 from collections import deque
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from time import monotonic
@@ -20,7 +21,9 @@ from aurora_lab.emulator.controlplane.iam_authentication.token_validation import
 from aurora_lab.emulator.controlplane.pgwire.messages import RefusedError
 from aurora_lab.emulator.controlplane.proxies.documents import (
     additional_endpoints,
+    describe_proxy_endpoints,
     find_proxy_targets,
+    get_proxy,
     merge_duplicate_proxies,
     proxy_resource_id,
     put_proxy,
@@ -55,7 +58,6 @@ if TYPE_CHECKING:
     from aurora_lab.emulator.controlplane.proxies.pool import ConnectionPool, PoolConfig
 
 
-PROXY_PORT = 5432
 POLL_SECONDS = 0.5
 METRICS_INTERVAL_SECONDS = 60.0
 MAX_IDLE_SECONDS = 300.0
@@ -140,6 +142,15 @@ class ProxyController(ReconcilingComponent):
                 self._record_metrics(proxy)
         return POLL_SECONDS
 
+    @contextmanager
+    def edit_proxy(self, name: str) -> Iterator[Proxy]:
+        """Let an action change a proxy in a transaction. Then store it, and reconcile."""
+        with self.region.store.transaction():
+            proxy = get_proxy(self.region, name)
+            yield proxy
+            put_proxy(self.region, proxy)
+        self.notify_changed()
+
     def notify_changed(self) -> None:
         """Clear the cache and reconcile, after the documents of proxies or their targets have changed."""
         self._target_cache.clear()
@@ -182,7 +193,7 @@ class ProxyController(ReconcilingComponent):
             is_available = proxy["Status"] == "available"
             for endpoint in (proxy, *additional_endpoints(self.region, proxy)):
                 host = endpoint["Endpoint"]
-                is_blocked = bool(proxy_blocked_reason(self.region, endpoint, PROXY_PORT))
+                is_blocked = bool(proxy_blocked_reason(self.region, endpoint))
                 targets = tuple(
                     Target(name, *address, is_blocked)
                     for address in (self.backend_addresses() if is_available else ())
@@ -226,10 +237,9 @@ class ProxyController(ReconcilingComponent):
 
     def _resolve_host(self, host: str) -> EndpointConfig:
         for proxy in self.region.store.all(PROXY):
-            roles = {proxy["Endpoint"]: "READ_WRITE"}
-            roles |= {
+            roles = {
                 endpoint["Endpoint"]: endpoint["TargetRole"]
-                for endpoint in additional_endpoints(self.region, proxy)
+                for endpoint in describe_proxy_endpoints(self.region, proxy)
             }
             if host in roles:
                 if proxy["_lab"]["target"] is None:
@@ -342,7 +352,7 @@ class ProxyController(ReconcilingComponent):
                 instance["_lab"].get("parameters", {}).get("max_connections", 0)
                 for instance in cached.instances
             )
-            max_connections = max([*(int(limit) for limit in instance_limits), 0]) or DEFAULT_MAX_CONNECTIONS
+            max_connections = max(map(int, instance_limits), default=0) or DEFAULT_MAX_CONNECTIONS
             cached.pool_config = PoolConfig(
                 max(1, max_connections * settings["MaxConnectionsPercent"] // 100),
                 max_connections * settings["MaxIdleConnectionsPercent"] // 100,
@@ -362,11 +372,8 @@ class ProxyController(ReconcilingComponent):
         pool = self._get_pool(proxy)
         listener = self._listener
         pool_metrics, pool.metrics = pool.metrics, PoolMetrics()
-        hosts = [
-            proxy["Endpoint"],
-            *(endpoint["Endpoint"] for endpoint in additional_endpoints(self.region, proxy)),
-        ]
-        clients = sum(listener.count_clients(host) for host in hosts) if listener is not None else 0
+        endpoints = (proxy, *additional_endpoints(self.region, proxy))
+        clients = sum(listener.count_clients(item["Endpoint"]) for item in endpoints) if listener else 0
         values: dict[str, Any] = {
             "ClientConnections": clients,
             "DatabaseConnections": pool.open_count,

@@ -138,7 +138,7 @@ def describe_proxy_endpoints(region: RegionState, proxy: Proxy) -> list[Document
         "CreatedDate",
     )
     default_endpoint = {**default_fields, **pick_fields(proxy, inherited_keys)}
-    return [default_endpoint, *(public_fields(endpoint) for endpoint in additional_endpoints(region, proxy))]
+    return [default_endpoint, *map(public_fields, additional_endpoints(region, proxy))]
 
 
 def find_proxy_targets(region: RegionState, proxy: Proxy) -> tuple[Cluster | None, list[Instance]]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
@@ -17,7 +17,6 @@ from aurora_lab.emulator.controlplane.proxies.documents import (
     find_proxy_targets,
     get_proxy,
     merge_pool_config,
-    put_proxy,
     validate_target_group_name,
 )
 from aurora_lab.emulator.controlplane.schema.documents import (
@@ -41,6 +40,7 @@ from aurora_lab.emulator.controlplane.simple_resources.placement import require_
 from aurora_lab.emulator.controlplane.state.auto_pause import pause_state
 from aurora_lab.emulator.controlplane.state.common import invalid_parameter_combination, reject_filters
 from aurora_lab.emulator.controlplane.state.component import Actions
+from aurora_lab.emulator.controlplane.state.databases import is_reader
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.validation import require_not_replica, require_vpc_networking
 from aurora_lab.emulator.controlplane.store import Document
@@ -66,11 +66,10 @@ class ProxyTargetActions(Actions):
         identifiers = [*(DBInstanceIdentifiers or ()), *(DBClusterIdentifiers or ())]
         if len(identifiers) != 1:
             raise invalid_parameter_combination("Specify one DB cluster, or one DB instance.")
-        with self._editing_proxy(DBProxyName) as proxy:
+        with region.component(ProxyController).edit_proxy(DBProxyName) as proxy:
+            name = identifiers[0]
             target = (
-                get_cluster(region, identifiers[0])
-                if DBClusterIdentifiers
-                else _require_rds_instance(region, identifiers[0])
+                get_cluster(region, name) if DBClusterIdentifiers else _require_rds_instance(region, name)
             )
             get_engine(target).require_feature("RDS Proxy")
             if is_cluster(target):
@@ -84,12 +83,9 @@ class ProxyTargetActions(Actions):
                 )
             proxy["_lab"]["target"] = resource_id(target)
         targets = describe_targets(region, proxy)
-        if DBClusterIdentifiers:
+        if is_cluster(target):
             # The cluster comes first, because Terraform identifies the registration by the first target.
-            tracked = {
-                **describe_tracked_cluster(get_cluster(region, identifiers[0])),
-                "TargetHealth": {"State": "REGISTERING"},
-            }
+            tracked = {**describe_tracked_cluster(target), "TargetHealth": {"State": "REGISTERING"}}
             targets = [tracked, *(item for item in targets if item["Type"] != TRACKED_CLUSTER)]
         return {"DBProxyTargets": targets}
 
@@ -104,13 +100,12 @@ class ProxyTargetActions(Actions):
         """Remove a proxy's target."""
         region = self.region
         validate_target_group_name(TargetGroupName)
-        with self._editing_proxy(DBProxyName) as proxy:
+        with region.component(ProxyController).edit_proxy(DBProxyName) as proxy:
             for name in (*(DBInstanceIdentifiers or ()), *(DBClusterIdentifiers or ())):
                 target = (
                     get_cluster(region, name) if DBClusterIdentifiers else _require_rds_instance(region, name)
                 )
-                target_id = resource_id(target)
-                if proxy["_lab"]["target"] != target_id:
+                if proxy["_lab"]["target"] != resource_id(target):
                     raise aws_error("DBProxyTargetNotFoundFault", f"DBProxyTarget {name} not found.")
             proxy["_lab"]["target"] = None
         return {}
@@ -136,19 +131,10 @@ class ProxyTargetActions(Actions):
         """Change how many connections a proxy has, and how long clients wait for one."""
         region = self.region
         validate_target_group_name(TargetGroupName)
-        with self._editing_proxy(DBProxyName) as proxy:
+        with region.component(ProxyController).edit_proxy(DBProxyName) as proxy:
             lab_fields = proxy["_lab"]
             lab_fields["pool"] = merge_pool_config(lab_fields["pool"], ConnectionPoolConfig or {})
         return {"DBProxyTargetGroup": describe_target_group(region, proxy)}
-
-    @contextmanager
-    def _editing_proxy(self, name: str) -> Iterator[Proxy]:
-        """Yield a proxy in a transaction, then store it and notify its controller."""
-        with self.region.store.transaction():
-            proxy = get_proxy(self.region, name)
-            yield proxy
-            put_proxy(self.region, proxy)
-        self.region.component(ProxyController).notify_changed()
 
 
 def _require_rds_instance(region: RegionState, name: str) -> Instance:
@@ -166,13 +152,12 @@ def describe_targets(region: RegionState, proxy: Proxy) -> list[Document]:
     login_failure = _find_login_failure(region, proxy)
     targets = []
     for instance in instances:
-        is_writer = cluster is None or cluster["_lab"]["writer"] == instance["DBInstanceIdentifier"]
         target = {
             "Endpoint": instance["Endpoint"]["Address"],
             "RdsResourceId": instance["DBInstanceIdentifier"],
             "Port": instance["Endpoint"]["Port"],
             "Type": "RDS_INSTANCE",
-            "Role": "READ_WRITE" if is_writer else "READ_ONLY",
+            "Role": "READ_ONLY" if cluster and is_reader(cluster, instance) else "READ_WRITE",
             "TargetHealth": _target_health(region, proxy, instance, login_failure),
         }
         targets.append(

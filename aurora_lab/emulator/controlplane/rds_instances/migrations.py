@@ -13,8 +13,8 @@ from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combin
 from aurora_lab.emulator.controlplane.clusters.actions import store_new_cluster
 from aurora_lab.emulator.controlplane.clusters.documents import format_cluster
 from aurora_lab.emulator.controlplane.clusters.request_rules import (
+    NO_OP_VALUES,
     RESTORE_FROM_SNAPSHOT,
-    without_no_op_values,
 )
 from aurora_lab.emulator.controlplane.clusters.restores import build_restore_params
 from aurora_lab.emulator.controlplane.clusters.snapshot_documents import new_snapshot_folder_name
@@ -43,7 +43,7 @@ class MigrationActions(Actions):
     ) -> Document:
         """Create a cluster with the data of an RDS DB instance."""
         region = self.region
-        RESTORE_FROM_SNAPSHOT.reject_unsupported(without_no_op_values(params))
+        RESTORE_FROM_SNAPSHOT.reject_unsupported(params, NO_OP_VALUES)
         identifier = normalize_identifier(DBClusterIdentifier, "DBClusterIdentifier")
         if Engine != AURORA_POSTGRESQL:
             require_aurora_engine(Engine)

@@ -163,9 +163,8 @@ class ChunkStore:
                 digests.append(digest := hashlib.sha256(chunk).hexdigest())
                 if digest not in self._stored:
                     self.reserve(len(chunk))
-                    self._stored[digest] = len(
-                        chunk
-                    )  # First, so that an incomplete one is removed as unused.
+                    # Register it first, so that an incomplete one is removed as unused.
+                    self._stored[digest] = len(chunk)
                     (self._folder / digest).write_bytes(chunk)
                 self.bytes_done += len(chunk)
         return " ".join(digests)

@@ -16,7 +16,7 @@ from aurora_lab.emulator.controlplane.savepoints.storage import Copy, Mark, Save
 from aurora_lab.emulator.controlplane.state.authors import Author, find_owner, hand_over
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
-from aurora_lab.emulator.controlplane.state.resource_kinds import ATTRIBUTED_KINDS, identity
+from aurora_lab.emulator.controlplane.state.resource_kinds import ATTRIBUTED_KINDS
 from aurora_lab.emulator.controlplane.store import USER, Store
 
 
@@ -38,7 +38,7 @@ class LessonOwnership:
         """Take the user's resources with an `adopted` name. Return the lesson's own, and others that have its names."""
         for item, store, holding in self._list_owned():
             if holding.owner == USER and item.parent is None and self._matches(item, adopted):
-                hand_over(store, identity(item.kind, item.key, item.document), self._lesson)
+                hand_over(store, item.local_id, self._lesson)
         return [
             holding
             for item, _, holding in self._list_owned()
@@ -61,13 +61,13 @@ class LessonOwnership:
         taken = []
         for item, store, holding in users:
             if holding.name not in needed or self._matches(item, self._names):
-                hand_over(store, identity(item.kind, item.key, item.document), self._lesson)
+                hand_over(store, item.local_id, self._lesson)
                 taken.append(holding)
         return taken
 
     def preview_removal(self) -> Preview:
         plan, kept = self._plan_removal()
-        roots = [item for item in plan.replaced if item.rules.noun and item.parent is None]
+        roots = [item for item in plan.replaced if item.is_root]
         blocking = [describe(Verb.PROTECTED, item) for item in kept if self._matches(item, self._names)]
         return Preview(
             changes=tuple(describe(Verb.CREATED, item) for item in roots),

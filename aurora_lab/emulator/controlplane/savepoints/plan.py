@@ -15,7 +15,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from aurora_lab.common.changes import Change, Verb
-from aurora_lab.emulator.controlplane.savepoints.resources import Resource, add_parts, find_uses
+from aurora_lab.emulator.controlplane.savepoints.resources import (
+    Resource,
+    add_parts,
+    all_addresses,
+    find_uses,
+)
 from aurora_lab.emulator.controlplane.state.authors import Author
 
 NO_AUTHOR = Author(creator="", changes={})
@@ -43,12 +48,9 @@ def plan_rollback(lesson: str, now: State, saved: State, needed: Sequence[Resour
     roots = {
         item.id: item
         for item in now.resources
-        if item.rules.noun
-        and item.parent is None
-        and (item.id in saved_ids or now.authors[item.id]["creator"] == lesson)
+        if item.is_root and (item.id in saved_ids or now.authors[item.id]["creator"] == lesson)
     }
-    existing = {address for item in now.resources for address in item.addresses}
-    former = {address for item in saved.resources for address in item.addresses} - existing
+    former = all_addresses(saved.resources) - all_addresses(now.resources)
     own = Author(creator=lesson, changes={})
     kept = []
     while True:
@@ -65,7 +67,7 @@ def plan_rollback(lesson: str, now: State, saved: State, needed: Sequence[Resour
     foreign = [
         describe(Verb.NAME_TAKEN, item)
         for item in saved.resources
-        if item.rules.noun and item.parent is None and now.authors.get(item.id, own)["creator"] != lesson
+        if item.is_root and now.authors.get(item.id, own)["creator"] != lesson
     ]
     obstacles = [*foreign, *_find_links(replaced, others, saved_ids), *_find_missing(saved, others, needed)]
     return Plan(

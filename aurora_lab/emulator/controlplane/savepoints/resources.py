@@ -43,7 +43,17 @@ class Resource(NamedTuple):
     @property
     def id(self) -> str:
         """Identifies it in the lab, across a rename."""
-        return f"{self.region} {identity(self.kind, self.key, self.document)}"
+        return f"{self.region} {self.local_id}"
+
+    @property
+    def local_id(self) -> str:
+        """Identifies it in its Region, across a rename."""
+        return identity(self.kind, self.key, self.document)
+
+    @property
+    def is_root(self) -> bool:
+        """Whether it has an author, and isn't a part of another resource."""
+        return bool(self.rules.noun) and self.parent is None
 
     @property
     def name(self) -> str:
@@ -94,7 +104,7 @@ def read_authors(first_region: RegionState, resources: Iterable[Resource]) -> di
     """Return the authors of the resources, by id. The resources needn't exist anymore."""
     stores = {region.name: region.store for region in first_region.regions.all()}
     return {
-        item.id: find_author(stores[item.region], identity(item.kind, item.key, item.document))
+        item.id: find_author(stores[item.region], item.local_id)
         for item in resources
         if item.rules.noun and item.region in stores
     }
@@ -104,12 +114,12 @@ def select_for_lesson(
     resources: Sequence[Resource], authors: Mapping[str, Author], lesson: str
 ) -> list[Resource]:
     """Return what a savepoint copies: the lesson's own resources, with their parts."""
-    roots = [
-        item
-        for item in resources
-        if item.rules.noun and item.parent is None and authors[item.id]["creator"] == lesson
-    ]
+    roots = [item for item in resources if item.is_root and authors[item.id]["creator"] == lesson]
     return add_parts(roots, resources)
+
+
+def all_addresses(resources: Iterable[Resource]) -> set[Address]:
+    return {address for item in resources for address in item.addresses}
 
 
 def add_parts(

@@ -9,6 +9,7 @@ from __future__ import annotations
 import base64
 import zlib
 from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
@@ -27,6 +28,7 @@ from aurora_lab.emulator.controlplane.savepoints.chunk_store import ChunkStore
 from aurora_lab.emulator.controlplane.savepoints.resources import (
     Resource,
     add_parts,
+    all_addresses,
     find_folders,
     find_plane,
     list_resources,
@@ -53,29 +55,22 @@ MAX_SCALE_WHILE_STARTING = 10.0
 MountFinder = Callable[[RegionState], MotoMount]
 
 
+@dataclass(frozen=True, slots=True)
 class Rollback:
-    def __init__(
-        self,
-        first_region: RegionState,
-        find_mount: MountFinder,
-        chunks: ChunkStore,
-        savepoint: Savepoint,
-        copy: Copy,
-    ) -> None:
-        self._first_region = first_region
-        self._find_mount = find_mount
-        self._chunks = chunks
-        self._savepoint = savepoint
-        self._copy = copy
+    first_region: RegionState
+    find_mount: MountFinder
+    chunks: ChunkStore
+    savepoint: Savepoint
+    copy: Copy
 
     def run(self, replaced: Sequence[Resource], changed_settings: Collection[str], lesson: str) -> bool:
         """Return whether the servers accept connections again. Raises OSError."""
-        first_region = self._first_region
+        first_region = self.first_region
         self._stop_servers(replaced)
         replaced = self._read_again(replaced)
-        folders = find_folders(first_region, [*replaced, *self._copy.resources])
+        folders = find_folders(first_region, [*replaced, *self.copy.resources])
         self._delete_documents(replaced)
-        settings.restore_settings(first_region, self._savepoint.start.settings, changed_settings, lesson)
+        settings.restore_settings(first_region, self.savepoint.start.settings, changed_settings, lesson)
         scale = first_region.clock.scale
         settings.set_clock_scale(first_region, min(scale, MAX_SCALE_WHILE_STARTING))
         try:
@@ -90,7 +85,7 @@ class Rollback:
 
     def _stop_servers(self, replaced: Sequence[Resource]) -> None:
         # Stop all controllers first, because those of a global database act on each other's servers.
-        controllers = find_controllers(self._first_region, replaced)
+        controllers = find_controllers(self.first_region, replaced)
         for controller in controllers:
             controller.request_stop()
         for controller in controllers:
@@ -101,16 +96,15 @@ class Rollback:
 
     def _read_again(self, replaced: Sequence[Resource]) -> list[Resource]:
         """Return the resources as they are now, because a step may have stored more until its controller stopped."""
-        resources = list_resources(self._first_region)
+        resources = list_resources(self.first_region)
         ids = {item.id for item in replaced}
         roots = [item for item in resources if item.id in ids and item.parent is None]
-        existing = {address for item in resources for address in item.addresses}
-        former = {address for item in (*replaced, *self._copy.resources) for address in item.addresses}
-        return add_parts(roots, resources, former - existing)
+        former = all_addresses([*replaced, *self.copy.resources]) - all_addresses(resources)
+        return add_parts(roots, resources, former)
 
     def _delete_documents(self, replaced: Sequence[Resource]) -> None:
-        addresses = {address for item in replaced for address in item.addresses}
-        for region in self._first_region.regions.all():
+        addresses = all_addresses(replaced)
+        for region in self.first_region.regions.all():
             with region.store.transaction():
                 for item in _in(region, replaced):
                     if not _outlasts_servers(item):
@@ -124,27 +118,27 @@ class Rollback:
             region.publish_changes()
 
     def _restore_files(self, folders: Sequence[Path]) -> None:
-        self._chunks.restore(folders, self._copy.files)
-        for directory, text in self._savepoint.statistics.items():
-            if f"{directory}/global/pg_control" in self._copy.files:
+        self.chunks.restore(folders, self.copy.files)
+        for directory, text in self.savepoint.statistics.items():
+            if f"{directory}/global/pg_control" in self.copy.files:
                 install_statistics(
-                    self._first_region.home.data / directory, zlib.decompress(base64.b64decode(text))
+                    self.first_region.home.data / directory, zlib.decompress(base64.b64decode(text))
                 )
 
     def _restore_records(self, region: RegionState, replaced: Sequence[Resource]) -> None:
         now = {(item.kind, item.key): item for item in replaced if item.rules.service}
         saved = {
-            (item.kind, item.key): item for item in _in(region, self._copy.resources) if item.rules.service
+            (item.kind, item.key): item for item in _in(region, self.copy.resources) if item.rules.service
         }
         changes: dict[str, dict[tuple[str, str], Document | None]] = {}
         for key, item in (now | saved).items():
             if now.get(key) != saved.get(key):
                 changes.setdefault(item.rules.service, {})[key] = item.document if key in saved else None
         for service, records in changes.items():
-            self._find_mount(region).replace_records(service, records)
+            self.find_mount(region).replace_records(service, records)
 
     def _put_documents(self, region: RegionState, replaced: Sequence[Resource]) -> None:
-        saved = _in(region, self._copy.resources)
+        saved = _in(region, self.copy.resources)
         saved_ids = {item.id for item in saved}
         with region.store.transaction():
             for item in replaced:
@@ -154,34 +148,34 @@ class Rollback:
             for item in sorted(saved, key=lambda item: (item.kind != LEDGER_ENTRY, item.kind)):
                 if not item.rules.service:
                     region.store.put(Kind[Document](item.kind), item.key, item.document)
-            for name in saved_ids & self._copy.authors.keys():
-                region.store.put(AUTHOR, name.removeprefix(f"{region.name} "), self._copy.authors[name])
+            for name in saved_ids & self.copy.authors.keys():
+                region.store.put(AUTHOR, name.removeprefix(f"{region.name} "), self.copy.authors[name])
             _ignore_metrics_for(region, saved, START_TIMEOUT_SECONDS)
 
     def _start_servers(self, replaced: Sequence[Resource]) -> bool:
-        regions = self._first_region.regions.all()
+        regions = self.first_region.regions.all()
         for region in regions:
-            for item in _in(region, self._copy.resources):
+            for item in _in(region, self.copy.resources):
                 if item.kind == DSQL_CLUSTER:
                     region.component(DsqlComponent).wake()
                 elif item.plane_id:
                     region.wake_controller(item.plane_id)
             region.wake_components()
             region.publish_changes()
-        running = [region for region in regions if region.name not in failed_regions(self._first_region)]
+        running = [region for region in regions if region.name not in failed_regions(self.first_region)]
         is_ready = wait_until(
             lambda: all(map(self._is_ready, running)) or self._is_any_quorum_lost(),
             START_TIMEOUT_SECONDS,
             POLL_SECONDS,
         )
         for region in regions:
-            _ignore_metrics_for(region, _in(region, self._copy.resources), RECONNECT_SECONDS)
-            if identifiers := {item.key for item in _in(region, [*replaced, *self._copy.resources])}:
+            _ignore_metrics_for(region, _in(region, self.copy.resources), RECONNECT_SECONDS)
+            if identifiers := {item.key for item in _in(region, [*replaced, *self.copy.resources])}:
                 self._discard_history(region, identifiers)
         return is_ready
 
     def _is_ready(self, region: RegionState) -> bool:
-        for name, servers in self._copy.serving.items():
+        for name, servers in self.copy.serving.items():
             if (controller := region.component(ControllerRegistry).find(name)) is not None:
                 # A server may pause or be deleted right after it has started.
                 expected = {
@@ -191,7 +185,7 @@ class Rollback:
                 }
                 if not expected.intersection(servers) <= controller.serving_servers():
                     return False
-        return all(self._is_available_again(region, item) for item in _in(region, self._copy.resources))
+        return all(self._is_available_again(region, item) for item in _in(region, self.copy.resources))
 
     def _is_available_again(self, region: RegionState, item: Resource) -> bool:
         before: Any = item.document
@@ -203,7 +197,7 @@ class Rollback:
             return bool(now[status] == "available")
         if item.kind == DSQL_CLUSTER and before["status"] == "ACTIVE" and owns_server(before):
             try:
-                plane = find_plane(self._first_region, item)
+                plane = find_plane(self.first_region, item)
                 return plane is not None and bool(plane.last_transaction(item.plane_id))
             except ClusterError:
                 return False
@@ -211,12 +205,12 @@ class Rollback:
 
     def _is_any_quorum_lost(self) -> bool:
         return any(
-            _lacks_quorum(item.plane) for item in find_controllers(self._first_region, self._copy.resources)
+            _lacks_quorum(item.plane) for item in find_controllers(self.first_region, self.copy.resources)
         )
 
     def _discard_history(self, region: RegionState, identifiers: Collection[str]) -> None:
         """Drop the evidence of what was undone, and of the restart. Otherwise a check could pass without its answer."""
-        since = self._savepoint.at
+        since = self.savepoint.at
         region.store.delete_events(since, identifiers)
         region.connection_log.discard(since, identifiers)
         region.metrics.discard(datetime.fromisoformat(since), identifiers)

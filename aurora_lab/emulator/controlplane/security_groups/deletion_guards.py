@@ -15,10 +15,13 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     PROXY,
     PROXY_ENDPOINT,
     SUBNET_GROUP,
+    Cluster,
+    Instance,
     Proxy,
     is_rds_instance,
 )
 from aurora_lab.emulator.controlplane.schema.shapes import DBProxyEndpoint
+from aurora_lab.emulator.controlplane.simple_resources.placement import attached_security_groups
 from aurora_lab.emulator.controlplane.simple_resources.subnets import (
     DEFAULT_GROUP_NAME,
     get_subnet_group,
@@ -76,23 +79,16 @@ def install_deletion_guards(region: RegionState, backend: Any) -> None:
 
 def security_group_ids_in_use(region: RegionState) -> set[str]:
     """Return the ids of the security groups that databases and proxies use, or are about to."""
-    # An Aurora instance has its cluster's groups, and its own document isn't updated when they change.
-    rds_instances = (item for item in region.store.all(INSTANCE) if is_rds_instance(item))
-    database_group_ids = {
-        group["VpcSecurityGroupId"]
-        for item in (*region.store.all(CLUSTER), *rds_instances)
-        for group in item.get("VpcSecurityGroups", ())
-    }
+    database_group_ids = {name for item in _databases(region) for name in attached_security_groups(item)}
     others = (*_proxies_and_endpoints(region), *_pending_moves_into_vpcs(region))
     return database_group_ids | {name for item in others for name in item["VpcSecurityGroupIds"]}
 
 
 def subnet_ids_in_use(region: RegionState) -> set[str]:
     """Return the ids of the subnets that databases and proxies use, or are about to."""
-    # An Aurora instance is in its cluster's subnets.
-    rds_instances = (item for item in region.store.all(INSTANCE) if is_rds_instance(item))
-    clusters = (item for item in region.store.all(CLUSTER) if not item.get("InternetAccessGatewayEnabled"))
-    names = {*map(subnet_group_name, clusters), *map(subnet_group_name, rds_instances)}
+    names = {
+        subnet_group_name(item) for item in _databases(region) if not item.get("InternetAccessGatewayEnabled")
+    }
     names |= {item["DBSubnetGroupName"].lower() for item in _pending_moves_into_vpcs(region)}
     groups = (get_subnet_group(region, DEFAULT_GROUP_NAME), *region.store.all(SUBNET_GROUP))
     database_subnet_ids = {
@@ -104,6 +100,11 @@ def subnet_ids_in_use(region: RegionState) -> set[str]:
     return database_subnet_ids | {
         name for item in _proxies_and_endpoints(region) for name in item["VpcSubnetIds"]
     }
+
+
+def _databases(region: RegionState) -> list[Cluster | Instance]:
+    # An Aurora instance has its cluster's groups and subnets, and its own document isn't updated when they change.
+    return [*region.store.all(CLUSTER), *filter(is_rds_instance, region.store.all(INSTANCE))]
 
 
 def _pending_moves_into_vpcs(region: RegionState) -> list[Document]:

@@ -10,15 +10,13 @@ from typing import Any
 from aurora_lab.common.patching import patched
 from aurora_lab.emulator.controlplane.security_groups.vpc_summaries import (
     SUBNET_RECORD,
-    keep_unrestored,
-    store_document_changes,
+    store_summaries,
     store_vpc_summaries,
 )
 from aurora_lab.emulator.controlplane.simple_resources.subnets import (
     DEFAULT_SECURITY_GROUP,
     DEFAULT_SUBNETS,
     DEFAULT_VPC_ID,
-    EC2_SECURITY_GROUP,
     SUBNET,
 )
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
@@ -26,7 +24,7 @@ from aurora_lab.emulator.controlplane.state.region_state import RegionState
 
 def store_network_summaries(region: RegionState, backend: Any) -> None:
     """Bring the summaries in line with moto's backend and the stored security groups."""
-    store_vpc_summaries(region, backend, region.store.view(EC2_SECURITY_GROUP).values())
+    store_vpc_summaries(region, backend)
     subnets = {
         subnet.id: {
             "SubnetId": subnet.id,
@@ -37,8 +35,7 @@ def store_network_summaries(region: RegionState, backend: Any) -> None:
         for subnet in zone_subnets.values()
         if subnet.id not in DEFAULT_SUBNETS
     }
-    stored = region.store.view(SUBNET)
-    store_document_changes(region, SUBNET, stored, keep_unrestored(region, SUBNET_RECORD, stored, subnets))
+    store_summaries(region, SUBNET, SUBNET_RECORD, subnets)
 
 
 @contextmanager

@@ -10,12 +10,13 @@ database they connect to (`user_programs_source`).
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any
 
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE, Instance, Proxy
+from aurora_lab.emulator.controlplane.simple_resources.placement import attached_security_groups
 from aurora_lab.emulator.controlplane.simple_resources.subnets import (
     DEFAULT_SECURITY_GROUP,
     DEFAULT_VPC_ID,
@@ -28,6 +29,7 @@ from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.endpoints.dns import Record, Target
 
+PROXY_PORT = 5432
 PROXY_HOST_MARKER = ".proxy-"
 """A substring of every proxy's host name."""
 # The positions of the addresses that users' programs and proxies have within a subnet.
@@ -91,13 +93,13 @@ def proxy_traffic_source(region: RegionState, proxy: Proxy) -> TrafficSource:
 
 
 def port_blocked_reason(
-    groups_by_id: Mapping[str, Document], security_group_ids: Iterable[str], port: int, source: TrafficSource
+    groups_by_id: Mapping[str, Document], group_ids: Sequence[str], port: int, source: TrafficSource
 ) -> str:
     """Return why these security groups keep `source` from reaching a port, or "" if they allow it.
 
     This is the explanation that the map, the checks, the console and a proxy's target health show.
     """
-    group_ids = list(security_group_ids)
+
     if not group_ids or any(group_id not in groups_by_id for group_id in group_ids):
         return ""
     rules = [rule for group_id in group_ids for rule in groups_by_id[group_id]["Ingress"]]
@@ -121,17 +123,17 @@ def instance_blocked_reason(
         return ""
     # A cluster's groups apply to its instances, too.
     database = region.store.view(CLUSTER).get(instance.get("DBClusterIdentifier", "")) or instance
-    groups = [item["VpcSecurityGroupId"] for item in database["VpcSecurityGroups"]]
+
     port = int((instance.get("Endpoint") or {}).get("Port") or 5432)
     source = source or user_programs_source(region, resource_vpc_id(region, database))
-    return port_blocked_reason(groups_by_id, groups, port, source)
+    return port_blocked_reason(groups_by_id, attached_security_groups(database), port, source)
 
 
-def proxy_blocked_reason(region: RegionState, endpoint: Mapping[str, Any], port: int) -> str:
+def proxy_blocked_reason(region: RegionState, endpoint: Mapping[str, Any]) -> str:
     """Return why security groups keep users' programs from reaching one of a proxy's endpoints, or ""."""
     source = user_programs_source(region, endpoint["VpcId"])
     return port_blocked_reason(
-        region.store.view(EC2_SECURITY_GROUP), endpoint["VpcSecurityGroupIds"], port, source
+        region.store.view(EC2_SECURITY_GROUP), endpoint["VpcSecurityGroupIds"], PROXY_PORT, source
     )
 
 

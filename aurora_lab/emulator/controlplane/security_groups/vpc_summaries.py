@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import importlib
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from typing import Any, Final, TypeVar
 
 from aurora_lab.emulator.controlplane.simple_resources.subnets import (
@@ -35,7 +35,8 @@ def add_rule_to_new_default_groups(region: RegionState, backend: Any) -> None:
             )
 
 
-def store_vpc_summaries(region: RegionState, backend: Any, groups: Iterable[Document]) -> None:
+def store_vpc_summaries(region: RegionState, backend: Any) -> None:
+    groups = region.store.view(EC2_SECURITY_GROUP).values()
     stored = region.store.view(VPC_SUMMARY)
     default_groups = {
         group["VpcId"]: group["GroupId"] for group in groups if group["GroupName"] == DEFAULT_GROUP_NAME
@@ -48,16 +49,17 @@ def store_vpc_summaries(region: RegionState, backend: Any, groups: Iterable[Docu
     current = {}
     for vpc in backend.vpcs.values():
         stored_blocks = stored.get(vpc.id, {}).get("SubnetCidrBlocks", {})
-        blocks = keep_unrestored(region, SUBNET_RECORD, stored_blocks, subnet_blocks.get(vpc.id, {}))
+        blocks = _keep_unrestored(region, SUBNET_RECORD, stored_blocks, subnet_blocks.get(vpc.id, {}))
         current[vpc.id] = _summarize(backend, vpc, blocks, default_groups.get(vpc.id))
-    current = keep_unrestored(region, VPC_RECORD, stored, current)
-    store_document_changes(region, VPC_SUMMARY, stored, current)
+    store_summaries(region, VPC_SUMMARY, VPC_RECORD, current)
 
 
-def store_document_changes(
-    region: RegionState, kind: Kind[Document], before: Mapping[str, Document], after: Mapping[str, Document]
+def store_summaries(
+    region: RegionState, kind: Kind[Document], record_kind: Kind[Document], current: Mapping[str, Document]
 ) -> None:
-    """Apply the difference between `before` and `after`, both by id, to the stored documents of a kind."""
+    """Make the stored summaries of a kind match `current`, by id. Those of unrestored records stay."""
+    before = region.store.view(kind)
+    after = _keep_unrestored(region, record_kind, before, current)
     if after == before:
         return
     store = region.store
@@ -70,7 +72,7 @@ def store_document_changes(
     region.publish_changes()
 
 
-def keep_unrestored(
+def _keep_unrestored(
     region: RegionState, record_kind: Kind[Document], stored: Mapping[str, T], current: Mapping[str, T]
 ) -> dict[str, T]:
     """Return `current`, plus the entries of `stored` for resources that moto lacks although they have a record.

@@ -108,13 +108,10 @@ class ServerLogActions(Actions):
         log_path = server_log_path(self.region.home, instance, cluster)
         if (paths := get_engine(instance).list_log_files(log_path)) is not None:
             # The writer's log is in the volume's folder, but its upgrade logs are in the `instances` folder.
-            paths = {
-                **paths,
-                **find_upgrade_logs(
-                    log_path.parent.with_name("instances") / f"{active_server_id(instance).lower()}.log"
-                ),
-            }
-            return describe_whole_files(paths)
+            instance_log = (
+                log_path.parent.with_name("instances") / f"{active_server_id(instance).lower()}.log"
+            )
+            return describe_whole_files({**paths, **find_upgrade_logs(instance_log)})
         include_csv = include_csv and "csvlog" in user_parameter_values(store, cluster, instance).get(
             "log_destination", ""
         )

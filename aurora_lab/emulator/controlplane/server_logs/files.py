@@ -81,7 +81,7 @@ class LogFile:
 
 def server_log_path(home: Home, instance: Instance, cluster: Cluster | None) -> Path:
     """Return the path of a DB instance's server log. `cluster` is None for an RDS instance."""
-    resource = str(cluster["DbClusterResourceId"] if cluster else instance["_lab"]["plane"])
+    resource = cluster["DbClusterResourceId"] if cluster else instance["_lab"]["plane"]
     return get_engine(instance).server_log_path(
         home.data / "clusters" / resource.lower(), active_server_id(instance).lower()
     )

@@ -61,9 +61,9 @@ class CertificateActions(Actions):
     ) -> Document:
         """List all CAs, or the named one, ignoring case. Raises CertificateNotFound."""
         reject_filters(Filters)
-        default, _overridden = self._default_authority()
+
         return {
-            "DefaultCertificateForNewLaunches": default,
+            "DefaultCertificateForNewLaunches": self._find_override() or DEFAULT_AUTHORITY,
             "Certificates": [
                 self._format_certificate(name)
                 for name in AUTHORITY_NAMES
@@ -87,21 +87,21 @@ class CertificateActions(Actions):
         store.put(REGION, "certificate-override", {"CertificateIdentifier": name})
         return {"Certificate": self._format_certificate(name)}
 
-    def _default_authority(self) -> tuple[str, bool]:
-        """Return the CA for new instances, and whether the user has overridden it."""
+    def _find_override(self) -> str | None:
+        """Return the CA that the user has chosen for new instances, if any."""
         override = self.region.store.get(REGION, "certificate-override")
-        return (override["CertificateIdentifier"], True) if override else (DEFAULT_AUTHORITY, False)
+        return override["CertificateIdentifier"] if override else None
 
     def _format_certificate(self, name: str) -> Document:
         valid_from, valid_until = AUTHORITIES[name]
-        default, overridden = self._default_authority()
+
         response: Document = {
             "CertificateIdentifier": name,
             "CertificateType": "CA",
             "ValidFrom": valid_from,
             "ValidTill": valid_until,
             "CertificateArn": f"arn:aws:rds:{self.region.name}::cert:{name}",
-            "CustomerOverride": overridden and name == default,
+            "CustomerOverride": name == self._find_override(),
         }
         if response["CustomerOverride"]:
             response["CustomerOverrideValidTill"] = valid_until

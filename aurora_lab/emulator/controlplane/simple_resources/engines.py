@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from datetime import date, timedelta
+from operator import itemgetter
 from typing import Any, Final
 
 from aurora_lab.emulator.controlplane.engines.engine import Engine, SupportDates
@@ -150,11 +151,11 @@ class EngineActions(Actions):
             ],
             Filters,
             {
-                "db-parameter-group-family": lambda item: item["DBParameterGroupFamily"],
-                "engine": lambda item: item["Engine"],
+                "db-parameter-group-family": itemgetter("DBParameterGroupFamily"),
+                "engine": itemgetter("Engine"),
                 "engine-mode": lambda item: item.get("SupportedEngineModes", []),
-                "engine-version": lambda item: item["EngineVersion"],
-                "status": lambda item: item["Status"],
+                "engine-version": itemgetter("EngineVersion"),
+                "status": itemgetter("Status"),
             },
         )
         return {"DBEngineVersions": versions}

@@ -82,12 +82,12 @@ class EventActions(Actions):
                 f"Invalid value {minutes} for parameter Duration: it must be at least 1 minute."
             )
         now = to_utc_datetime(self.region.now())
-        last = to_utc_datetime(end) if end is not None else now
+        last = to_utc_datetime(end or now)
         # The duration applies only without a start, and counts back from the end.
         duration = (
             min(timedelta(minutes=minutes), EVENT_RETENTION) if minutes is not None else DEFAULT_DURATION
         )
-        first = to_utc_datetime(start) if start is not None else last - duration
+        first = to_utc_datetime(start or last - duration)
         if first > last:
             raise invalid_parameter_combination("StartTime must be earlier than EndTime.")
         return max(first, now - EVENT_RETENTION), last

@@ -88,7 +88,7 @@ def vcpus_and_memory(class_name: str) -> tuple[int, int] | None:
 
 
 def is_serverless(instance: Instance) -> bool:
-    return bool(instance.get("DBInstanceClass") == SERVERLESS_CLASS)
+    return instance.get("DBInstanceClass") == SERVERLESS_CLASS
 
 
 def aurora_class_names() -> list[str]:
@@ -105,9 +105,9 @@ def unknown_class_error(class_name: str) -> AwsError:
 
 def unsupported_class_error(class_name: str, engine: str, version: str | None) -> AwsError:
     """Return AWS's error for a class that only other engines have (FACTS 21.18)."""
-    combination = f"DBInstanceClass={class_name}, Engine={engine}" + f", EngineVersion={version}" * bool(
-        version
-    )
+    combination = f"DBInstanceClass={class_name}, Engine={engine}"
+    if version:
+        combination += f", EngineVersion={version}"
     return invalid_parameter_combination(
         f"RDS does not support creating a DB instance with the following combination: {combination}. "
         "describe-orderable-db-instance-options lists the engine's classes."

@@ -7,6 +7,7 @@ members of it.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from operator import itemgetter
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
@@ -70,7 +71,7 @@ def resolve_option_group_name(region: RegionState, name: str | None) -> str | No
             f"The option group {group['OptionGroupName']} is for the engine {group['EngineName']}, so it cannot "
             f"be used for {ENGINE}."
         )
-    return str(group["OptionGroupName"])
+    return group["OptionGroupName"]
 
 
 class OptionGroupActions(Actions):
@@ -145,14 +146,14 @@ class OptionGroupActions(Actions):
             if EngineName in (None, item["EngineName"])
             and MajorEngineVersion in (None, item["MajorEngineVersion"])
         ]
-        return {"OptionGroupsList": sorted(groups, key=lambda item: str(item["OptionGroupName"]))}
+        return {"OptionGroupsList": sorted(groups, key=itemgetter("OptionGroupName"))}
 
     def delete_option_group(self, *, OptionGroupName: str) -> Document:
         """Raises OptionGroupNotFoundFault, or InvalidOptionGroupStateFault for a default group or one in use."""
         region = self.region
         with region.store.transaction():
             group = get_option_group(region, OptionGroupName)
-            name = str(group["OptionGroupName"])
+            name = group["OptionGroupName"]
             if name.startswith(DEFAULT_GROUP_PREFIX):
                 raise aws_error(
                     "InvalidOptionGroupStateFault", f"The default option group {name} cannot be deleted."

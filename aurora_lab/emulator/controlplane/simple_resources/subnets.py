@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
+from operator import itemgetter
 from typing import Any, Final
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
@@ -97,11 +98,7 @@ class SubnetGroupActions(Actions):
         if DBSubnetGroupName is not None:
             return {"DBSubnetGroups": [public_fields(get_subnet_group(self.region, DBSubnetGroupName))]}
         groups = [get_subnet_group(self.region, DEFAULT_SUBNET_GROUP), *self.region.store.all(SUBNET_GROUP)]
-        return {
-            "DBSubnetGroups": sorted(
-                map(public_fields, groups), key=lambda item: str(item["DBSubnetGroupName"])
-            )
-        }
+        return {"DBSubnetGroups": sorted(map(public_fields, groups), key=itemgetter("DBSubnetGroupName"))}
 
     def modify_db_subnet_group(
         self, *, DBSubnetGroupName: str, SubnetIds: Sequence[str], DBSubnetGroupDescription: str | None = None
@@ -109,8 +106,8 @@ class SubnetGroupActions(Actions):
         region = self.region
         with region.store.transaction():
             current = self._get_custom_group(DBSubnetGroupName)
-            name = str(current["DBSubnetGroupName"])
-            description = DBSubnetGroupDescription or str(current["DBSubnetGroupDescription"])
+            name = current["DBSubnetGroupName"]
+            description = DBSubnetGroupDescription or current["DBSubnetGroupDescription"]
             group = _build_subnet_group(region, name, description, _validate_subnets(region, SubnetIds))
             _validate_subnet_change(region, current, group)
             region.store.put(SUBNET_GROUP, name, group)
@@ -121,7 +118,7 @@ class SubnetGroupActions(Actions):
         region = self.region
         with region.store.transaction():
             group = self._get_custom_group(DBSubnetGroupName)
-            name = str(group["DBSubnetGroupName"])
+            name = group["DBSubnetGroupName"]
             if user := _find_group_user(region, name):
                 raise aws_error(
                     "InvalidDBSubnetGroupStateFault",
@@ -148,7 +145,7 @@ def subnet_group_name(document: Cluster | Instance) -> str:
 
 def resource_vpc_id(region: RegionState, document: Cluster | Instance) -> str:
     group = region.store.get(SUBNET_GROUP, subnet_group_name(document))
-    return str(group["VpcId"]) if group is not None else DEFAULT_VPC_ID
+    return group["VpcId"] if group is not None else DEFAULT_VPC_ID
 
 
 def common_vpc_id(region: RegionState, subnets: Sequence[str]) -> str:
@@ -175,10 +172,10 @@ def common_vpc_id(region: RegionState, subnets: Sequence[str]) -> str:
 
 def group_subnet_ids(region: RegionState, subnet_group: str) -> list[str]:
     """Raises DBSubnetGroupNotFoundFault."""
-    return [item["SubnetIdentifier"] for item in get_subnet_group(region, subnet_group)["Subnets"]]
+    return list(_zones_by_subnet(get_subnet_group(region, subnet_group)))
 
 
-def known_vpc_id(region: RegionState, subnet_ids: Sequence[str]) -> str | None:
+def known_vpc_id(region: RegionState, subnet_ids: Collection[str]) -> str | None:
     """Return the VPC of the subnets that exist in EC2, or None if all of them are made up."""
     if any(item in DEFAULT_SUBNETS for item in subnet_ids):
         return DEFAULT_VPC_ID
@@ -203,8 +200,7 @@ def usable_zones(region: RegionState, subnet_group: str) -> list[str]:
     would otherwise lack the two zones that it was accepted for. A deleted subnet is in no zone.
     """
     zones = availability_zones(region.name)
-    subnets = get_subnet_group(region, subnet_group)["Subnets"]
-    subnet_zones = {item["SubnetIdentifier"]: item["SubnetAvailabilityZone"]["Name"] for item in subnets}
+    subnet_zones = _zones_by_subnet(get_subnet_group(region, subnet_group))
     remaining = {item: zone for item, zone in subnet_zones.items() if not is_subnet_deleted(region, item)}
     if not all(known_vpc_id(region, [item]) for item in remaining):
         return zones
@@ -213,16 +209,15 @@ def usable_zones(region: RegionState, subnet_group: str) -> list[str]:
     return [zone for zone in zones if zone in remaining.values()] or zones
 
 
+def _zones_by_subnet(group: DBSubnetGroup) -> dict[str, str]:
+    return {item["SubnetIdentifier"]: item["SubnetAvailabilityZone"]["Name"] for item in group["Subnets"]}
+
+
 def _validate_subnet_change(region: RegionState, old: DBSubnetGroup, new: DBSubnetGroup) -> None:
     """Raise InvalidParameterValue if a group would change its VPC, or lose the subnet of an instance (FACTS 3.33)."""
-    old_zones, new_zones = (
-        {item["SubnetIdentifier"]: item["SubnetAvailabilityZone"]["Name"] for item in group["Subnets"]}
-        for group in (old, new)
-    )
-    if known_vpc_id(region, list(old_zones)) and known_vpc_id(region, list(new_zones)) not in (
-        None,
-        old["VpcId"],
-    ):
+    old_zones = _zones_by_subnet(old)
+    new_zones = _zones_by_subnet(new)
+    if known_vpc_id(region, old_zones) and known_vpc_id(region, new_zones) not in (None, old["VpcId"]):
         raise invalid_parameter_value("The new Subnets are not in the same Vpc as the existing subnet group")
     clusters = region.store.view(CLUSTER)
     occupied_zones = {

@@ -210,7 +210,7 @@ class RegionState(ABC):
         """Wake every component's reconcile loop."""
 
     @abstractmethod
-    def parameters_changed(self, _kind: str, _group: str) -> None:
+    def parameters_changed(self) -> None:
         """Have the controllers compare a changed parameter group with the values that they last applied."""
 
     @abstractmethod

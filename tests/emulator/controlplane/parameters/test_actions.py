@@ -189,7 +189,7 @@ def test_modified_value_is_described_with_user_source_and_apply_method(
 
     response = modify_group(call_rds, level, "MINE", work_mem=("8192", "immediate"), max_connections="200")
     assert response == {name_field(level): "mine"}
-    assert bare_region.changed_groups == [(f"DB{level}ParameterGroup", "mine")]
+    assert bare_region.parameter_change_count == 1
 
     after = call_rds.describe_parameters("mine", level)
     assert after["work_mem"]["ParameterValue"] == "8192"
@@ -253,7 +253,7 @@ def test_one_invalid_parameter_rejects_whole_request(
     with pytest.raises(AwsError):
         modify_group(call_rds, "Cluster", cluster_parameter_group, work_mem="8192", nothing="1")
     assert call_rds.describe_parameters(cluster_parameter_group, Source="user") == {}
-    assert bare_region.changed_groups == []
+    assert bare_region.parameter_change_count == 0
 
 
 def test_modify_accepts_at_most_twenty_parameters(
