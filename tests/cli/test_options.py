@@ -218,6 +218,7 @@ def test_build_keeps_outputs_only_if_asked(options, call_of):
 
 
 def test_bench_runs_only_the_given_benchmark_and_prints_json(run_cli, monkeypatch):
+    monkeypatch.setattr(bench, "create_cluster_template", lambda *_: None)
     monkeypatch.setattr(bench, "_run_benchmark", lambda title, *_: [bench.ResultRow(title, 1.0, "s")])
     (row,) = json.loads(run_cli("bench", "--only", "router", "--json").stdout)
     assert "router" in row.values()

@@ -4,24 +4,19 @@ from __future__ import annotations
 
 import subprocess
 import sys
-import threading
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager
-from statistics import median
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from functools import partial
 
-import psycopg
-
-from aurora_lab.cli.bench.region import time_call
+from aurora_lab.cli.bench.measuring import background_process, time_call
 from aurora_lab.common.home import Home
 from aurora_lab.common.ports import find_free_port
 from aurora_lab.common.timeouts import wait_or_raise
+from aurora_lab.emulator.dataplane.connections import connect
 from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
-from aurora_lab.emulator.runtime.base import Runtime, Server, ServerSpec
-from aurora_lab.emulator.runtime.select import select_runtime
-
-ROUNDS = 3
-TIMEOUT_SECONDS = 60.0
+from aurora_lab.emulator.runtime.base import BackgroundTool, BackgroundToolSpec, Server, ServerSpec
+from aurora_lab.emulator.runtime.embedded import EmbeddedRuntime
 
 HTTP_SERVER_SCRIPT = """
 import http.server, sys
@@ -29,120 +24,97 @@ server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), http.server.SimpleHTT
 print(server.server_port, flush=True)
 server.serve_forever()
 """
-
 PG_HBA_CONF = "host all all samenet scram-sha-256\nhost replication all samenet scram-sha-256\n"
-
-
-def time_http_server_start() -> float:
-    """Return the median seconds until a bare Python HTTP server in a new process is listening."""
-    durations = []
-    for _ in range(ROUNDS):
-        started = time.perf_counter()
-        process = subprocess.Popen([sys.executable, "-c", HTTP_SERVER_SCRIPT], stdout=subprocess.PIPE)
-        assert process.stdout is not None
-        process.stdout.readline()
-        durations.append(time.perf_counter() - started)
-        process.kill()
-        process.wait()
-        process.stdout.close()
-    return median(durations)
+COUNT_STREAMING_SQL = "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'"
+THREE_SERVERS = "three servers by hand"
 
 
 class ManualCluster:
-    """A writer and two readers, started from the region's template but without a region."""
+    """Servers that are started from the region's template, but without a region. `close` removes them."""
 
     def __init__(self, home: Home) -> None:
-        self.runtime: Runtime
-        self.runtime, _ = select_runtime("embedded", home.folder)
-        template = PostgreSqlTemplate(self.runtime, home.data / "template")
-        self.template_dir = template.ensure_data_dir()
+        self._runtime = EmbeddedRuntime()
+        template = PostgreSqlTemplate(self._runtime, home.data / "template")
+        self._template_dir = template.ensure_data_dir()
         self.password = template.metadata().password
-        self.folder = home.data / "by-hand"
-        self.servers: list[Server] = []
+        self._folder = home.data / "by-hand"
+        self._runtime.make_folder(self._folder)
+        self._processes: list[Server | BackgroundTool] = []
 
-    @contextmanager
-    def running(self) -> Iterator[None]:
-        """Run three servers on copies of the template, with both readers streaming."""
-        try:
-            self._start()
-            yield
-        finally:
-            for server in self.servers:
-                server.kill()
-            self.runtime.remove_tree(self.folder)
+    def close(self) -> None:
+        for process in self._processes:
+            process.kill()
+        self._runtime.remove_tree(self._folder)
 
-    def _start(self) -> None:
-        self.runtime.make_folder(self.folder)
+    def conninfo(self, port: int) -> str:
+        return f"host=127.0.0.1 port={port} user=rdsadmin password={self.password}"
+
+    def start_three_servers(self) -> list[Server]:
+        """Return a writer and two readers, once both readers are streaming and one has answered."""
         ports: list[int] = []
         for _ in range(3):
             ports.append(find_free_port(ports))
-        specs = [self._spec(number, port, ports[0]) for number, port in enumerate(ports)]
-        threads = [threading.Thread(target=self._copy_and_start, args=(spec,)) for spec in specs]
-        for thread in threads:
-            thread.start()
-        for thread in threads:
-            thread.join()
-        with self.connect(0) as writer:
-            streaming = "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'"
+        with ThreadPoolExecutor(3) as threads:
+            servers = list(threads.map(partial(self.start_server, ports[0]), ports))
+        with connect(servers[0].address, self.password) as writer:
             wait_or_raise(
-                lambda: writer.execute(streaming).fetchone() == (2,),
+                lambda: writer.execute(COUNT_STREAMING_SQL).fetchone() == (2,),
                 "the manually started readers are streaming",
-                TIMEOUT_SECONDS,
             )
+        connect(servers[1].address, self.password).close()
+        return servers
 
-    def connect(self, number: int) -> psycopg.Connection[tuple[object, ...]]:
-        """Connect directly to server `number`. The writer is 0."""
-        spec = next(server.spec for server in self.servers if server.spec.name.endswith(str(number)))
-        return psycopg.connect(
-            host="127.0.0.1",
-            port=spec.port,
-            user="rdsadmin",
-            password=self.password,
-            dbname="postgres",
-            autocommit=True,
-        )
-
-    def _spec(self, number: int, port: int, writer_port: int) -> ServerSpec:
+    def start_server(self, writer_port: int, port: int, configuration: str = "") -> Server:
+        """Start the writer if both ports are the same, and otherwise a reader. `configuration` replaces the lab's."""
+        data = self._folder / str(port)
+        self._runtime.copy_tree(self._template_dir, data)
+        self._runtime.write(data / "pg_hba.conf", PG_HBA_CONF)
+        if configuration:
+            self._runtime.write(data / "postgresql.conf", configuration)
         settings = {}
-        if number:
-            conninfo = f"host=127.0.0.1 port={writer_port} user=rdsadmin password={self.password}"
-            settings["primary_conninfo"] = f"{conninfo} application_name=reader{number}"
-        return ServerSpec(
-            name=f"{self.folder.parent.name[:8]}-hand-{number}",
-            root=self.folder,
-            data=self.folder / f"data{number}",
-            port=port,
-            settings=settings,
-        )
+        if port != writer_port:
+            self._runtime.write(data / "standby.signal", "")
+            settings["primary_conninfo"] = self.conninfo(writer_port)
+        server = self._runtime.start(ServerSpec(f"by-hand-{port}", self._folder, data, port, settings))
+        self._processes.append(server)
+        return server
 
-    def _copy_and_start(self, spec: ServerSpec) -> None:
-        self.runtime.copy_tree(self.template_dir, spec.data)
-        self.runtime.write(spec.data / "pg_hba.conf", PG_HBA_CONF)
-        if spec.settings:
-            self.runtime.write(spec.data / "standby.signal", "")
-        self.servers.append(self.runtime.start(spec))
+    def start_wal_receiver(self, name: str, port: int) -> BackgroundTool:
+        folder = self._folder / name
+        self._runtime.make_folder(folder)
+        command = (
+            "pg_receivewal",
+            f"--dbname={self.conninfo(port)} application_name={name}",
+            "--synchronous",
+        )
+        spec = BackgroundToolSpec(zone=f"az-{name[0]}", root=self._folder, folder=folder, command=command)
+        receiver = self._runtime.start_background_tool(spec)
+        self._processes.append(receiver)
+        return receiver
+
+
+def time_http_server_start() -> float:
+    """Return the seconds until a bare Python HTTP server in a new process is listening."""
+    started = time.perf_counter()
+    with background_process([sys.executable, "-c", HTTP_SERVER_SCRIPT], stdout=subprocess.PIPE) as process:
+        assert process.stdout is not None
+        process.stdout.readline()
+        return time.perf_counter() - started
 
 
 def time_manual_cluster_start(home: Home) -> float:
-    """Return the median seconds to start three servers by hand, until both readers are streaming."""
-    durations = []
-    for _ in range(ROUNDS):
-        manual = ManualCluster(home)
-        started = time.perf_counter()
-        with manual.running():
-            for number in (0, 1):
-                with manual.connect(number) as connection:
-                    connection.execute("SELECT 1")
-            durations.append(time.perf_counter() - started)
-    return median(durations)
+    with closing(ManualCluster(home)) as manual:
+        return time_call(manual.start_three_servers)
 
 
-def time_pg_promote(home: Home) -> float:
-    """Return the median seconds that pg_promote() takes on a reader whose writer was killed."""
-    durations = []
-    for _ in range(ROUNDS):
-        manual = ManualCluster(home)
-        with manual.running(), manual.connect(1) as connection:
-            next(server for server in manual.servers if server.spec.name.endswith("0")).kill()
-            durations.append(time_call(lambda: connection.execute("SELECT pg_promote()")))
-    return median(durations)
+def time_manual_failover(home: Home) -> float:
+    """Return the seconds to promote a reader whose writer was killed, and to start a reader in its place.
+
+    pg_promote() alone would be no baseline: it polls every 0.1 s, and so takes that long on any machine.
+    """
+    with closing(ManualCluster(home)) as manual:
+        writer, reader, _ = manual.start_three_servers()
+        with connect(reader.address, manual.password) as connection:
+            writer.kill()
+            promotion = time_call(connection.execute, "SELECT pg_promote()")
+        return promotion + time_call(manual.start_server, reader.spec.port, find_free_port())

@@ -4,19 +4,22 @@ from __future__ import annotations
 
 import io
 import os
+import subprocess
 import sys
 import time
-from collections.abc import Callable
-from contextlib import closing
+from collections.abc import Callable, Iterator
+from contextlib import closing, suppress
 from functools import partial
-from statistics import median
 from typing import Any
 
 import psycopg
 
+from aurora_lab.cli.bench.baselines import time_manual_failover
+from aurora_lab.cli.bench.measuring import median_of
 from aurora_lab.cli.bench.region import PASSWORD, USER, BenchRegion
 from aurora_lab.cli.bench.report import ResultRow
-from aurora_lab.common.timeouts import wait_until
+from aurora_lab.common.environment import PYTHON_COMMAND
+from aurora_lab.common.timeouts import wait_or_raise
 from aurora_lab.emulator.client import client
 from aurora_lab.testing.cluster import ProgramCluster, create_cluster
 from aurora_lab.testing.connection_env import build_program_environment
@@ -28,12 +31,14 @@ from aurora_lab.testing.name_resolution import resolvable_endpoints
 from aurora_lab.testing.temporary_region import psycopg_options
 from aurora_lab.testing.write_probe import ProbeSession, WriteProbe
 
-ROUNDS = 3
-WARMUP_SECONDS = 1.5
+FAILOVER_KINDS = ("killed", "planned")
+WARMUP_SECONDS = 1.0
 """How long the client writes before the failure. This exceeds one DNS TTL on the lab clock (0.5 s), so that the
 client behaves like one that has been connected for a while.
 """
-FAILOVER_TIMEOUT_SECONDS = 30.0
+TIMEOUT_SECONDS = 300.0
+CREATE_TABLE_SQL = "CREATE TABLE IF NOT EXISTS beats (n int)"
+INSERT_SQL = "INSERT INTO beats VALUES (1)"
 
 DRILL_CLIENT_SCRIPT = """
 import os, time, psycopg
@@ -55,93 +60,83 @@ while True:
     last = now
     time.sleep(0.005)
 """
-DRILL_TOLERANCE_SECONDS = 0.1
+
+Connector = Callable[..., psycopg.Connection[Any]]
 
 
-def measure_aurora_downtime(bench: BenchRegion, failover_kind: str) -> float:
-    """Return the median write downtime in seconds, for a "killed" writer or a "planned" failover.
+def measure_failovers(bench: BenchRegion) -> Iterator[ResultRow]:
+    """Take the median of several failovers where there is a target, and otherwise only one."""
+    baseline = median_of(partial(time_manual_failover, bench.home))
+    row = partial(ResultRow, unit="s", floor=baseline, floor_is="pg_promote and a new reader, by hand")
+    cluster = bench.create_cluster(3)
+    for kind in FAILOVER_KINDS:
+        downtime = median_of(partial(measure_failover_downtime, cluster, kind, cluster.connect))
+        yield row(f"write downtime of a plain client, writer {kind}", downtime, at_most=5)
+        command = [
+            *PYTHON_COMMAND,
+            "-m",
+            "aurora_lab.cli.bench.aws_driver",
+            str(bench.home.folder),
+            cluster.name,
+            kind,
+        ]
+        output = subprocess.check_output(command, stderr=subprocess.DEVNULL, timeout=TIMEOUT_SECONDS)
+        yield row("the same, a client of the AWS driver", float(output))
+        yield row("the same, RDS Multi-AZ", _measure_multi_az_downtime(bench, kind))
 
-    The client is plain psycopg, with one connection and one row per commit. It reconnects immediately after an error.
-    """
-    return measure_median_downtime(bench, lambda cluster: measure_failover_downtime(cluster, failover_kind))
 
-
-def measure_median_downtime(bench: BenchRegion, measure_once: Callable[[ProgramCluster], float]) -> float:
-    """Return the median of three measurements, each on a new cluster of three instances."""
-    downtimes = []
-    for _ in range(ROUNDS):
-        with bench.temporary_cluster(3) as cluster:
-            downtimes.append(measure_once(cluster))
-            cluster.wait_until_healthy()
-    return median(downtimes)
-
-
-def measure_failover_downtime(cluster: ProgramCluster, failover_kind: str, host: str = "") -> float:
-    """Fail over, and return the write downtime in seconds at `host` (default: the cluster endpoint)."""
+def measure_failover_downtime(
+    cluster: ProgramCluster, kind: str, connect: Connector, ignored_errors: tuple[type[Exception], ...] = ()
+) -> float:
+    cluster.wait_until_healthy()
     writer = cluster.writer_and_readers()[0]
     return measure_downtime(
-        partial(cluster.connect, host),
-        lambda: trigger_failover(cluster, failover_kind),
+        connect,
+        partial(trigger_failover, cluster, kind),
         lambda: cluster.writer_and_readers()[0] != writer,
+        ignored_errors,
     )
 
 
-def trigger_failover(cluster: ProgramCluster, failover_kind: str) -> None:
-    """Kill the writer if `failover_kind` is "killed". Otherwise, request a planned failover."""
-    if failover_kind == "killed":
+def trigger_failover(cluster: ProgramCluster, kind: str) -> None:
+    if kind == "killed":
         cluster.inject_fault("instance", cluster.writer_and_readers()[0], "kill")
     else:
         cluster.rds.failover_db_cluster(DBClusterIdentifier=cluster.name)
 
 
 def measure_downtime(
-    connect: Callable[..., psycopg.Connection[Any]],
+    connect: Connector,
     fail: Callable[[], object],
     has_failed_over: Callable[[], bool],
-    timeout: float = FAILOVER_TIMEOUT_SECONDS,
+    ignored_errors: tuple[type[Exception], ...] = (),
 ) -> float:
-    """Call `fail`, and return the longest time without a successful write through `connect()`.
+    """Call `fail`, and return a client's longest time without a write, up to its first after `has_failed_over`.
 
-    Stop when `has_failed_over` returns true, or after `timeout` seconds (longer on a busy machine).
+    The client has one connection, and commits each row. After an error that it doesn't ignore, it reconnects at once.
     """
     with connect() as connection:
-        connection.execute("CREATE TABLE IF NOT EXISTS beats (n int)")
+        connection.cursor().execute(CREATE_TABLE_SQL)
 
     def write() -> ProbeSession:
         with connect(connect_timeout=5) as connection:
             while True:
-                yield connection.execute("INSERT INTO beats VALUES (1)")
+                with suppress(*ignored_errors):
+                    yield connection.cursor().execute(INSERT_SQL)
 
     with closing(WriteProbe(write, interval=0.0, reconnect_delay=0.005)) as probe:
+        wait_or_raise(lambda: probe.is_up, "the client writes")
         time.sleep(WARMUP_SECONDS)
         failed_at = time.time()
-
-        def has_recovered() -> bool:
-            return (
-                has_failed_over()
-                and probe.last_success > failed_at + 0.2
-                and probe.longest_downtime(failed_at, probe.last_success) > 0.01
-            )
-
         fail()
-        if wait_until(has_recovered, timeout, 0.02):
-            time.sleep(0.3)
-        return probe.longest_downtime(failed_at, time.time())
+        wait_or_raise(has_failed_over, "there is a new writer", TIMEOUT_SECONDS)
+        failed_over_at = time.time()
+        wait_or_raise(lambda: probe.last_success > failed_over_at, "the client writes again")
+        return probe.longest_downtime(failed_at, probe.last_success)
 
 
-def measure_multi_az_downtime(bench: BenchRegion, failover_kind: str) -> float:
-    """Return the median write downtime in seconds of an RDS Multi-AZ failover, with the same client as Aurora."""
-    downtimes = []
-    for number in range(ROUNDS):
-        name = f"multi-{failover_kind}-{number}"
-        _create_multi_az_instance(bench, name)
-        downtimes.append(_measure_multi_az_failover(bench, name, failover_kind))
-        bench.rds.delete_db_instance(DBInstanceIdentifier=name, SkipFinalSnapshot=True)
-        bench.rds.get_waiter("db_instance_deleted").wait(DBInstanceIdentifier=name)
-    return median(downtimes)
-
-
-def _create_multi_az_instance(bench: BenchRegion, name: str) -> None:
+def _measure_multi_az_downtime(bench: BenchRegion, kind: str) -> float:
+    name = f"multi-{kind}"
     bench.rds.create_db_instance(
         DBInstanceIdentifier=name,
         Engine="postgres",
@@ -153,30 +148,25 @@ def _create_multi_az_instance(bench: BenchRegion, name: str) -> None:
     )
     bench.rds.get_waiter("db_instance_available").wait(DBInstanceIdentifier=name)
 
-
-def _measure_multi_az_failover(bench: BenchRegion, name: str, failover_kind: str) -> float:
-    before = _instance_status(bench, name)
+    def read_status() -> Any:
+        return next(item for item in client.region_status(bench.home)["databases"] if item["id"] == name)
 
     def fail() -> None:
-        if failover_kind == "killed":
+        if kind == "killed":
             client.call_lab_api(bench.home, "fault", {"instance": name, "action": "kill"})
         else:
             bench.rds.reboot_db_instance(DBInstanceIdentifier=name, ForceFailover=True)
 
     def has_failed_over() -> bool:
-        status = _instance_status(bench, name)
+        status = read_status()
         return bool(status["status"] == "available" and status["server_port"] != before["server_port"])
 
-    connect_options = psycopg_options(bench.home, before["endpoint"], USER, PASSWORD)
-    return measure_downtime(partial(psycopg.connect, **connect_options), fail, has_failed_over)
+    before = read_status()
+    options = psycopg_options(bench.home, before["endpoint"], USER, PASSWORD)
+    return measure_downtime(partial(psycopg.connect, **options), fail, has_failed_over)
 
 
-def _instance_status(bench: BenchRegion, name: str) -> dict[str, Any]:
-    instances: list[dict[str, Any]] = client.region_status(bench.home)["databases"]
-    return next(item for item in instances if item["id"] == name)
-
-
-def measure_drill_accuracy(bench: BenchRegion) -> list[ResultRow]:
+def measure_drill_accuracy(bench: BenchRegion) -> Iterator[ResultRow]:
     """Compare the downtime that `drill` reports with the downtime that the program itself measures."""
     cluster = create_cluster(bench.home, "drill", 2, database="app")
     output = io.StringIO()
@@ -188,17 +178,5 @@ def measure_drill_accuracy(bench: BenchRegion) -> list[ResultRow]:
     measured = max(
         float(line.split()[1]) for line in output.getvalue().splitlines() if line.startswith("gap ")
     )
-    target_met = abs(outcome.gap - measured) <= DRILL_TOLERANCE_SECONDS
     label = "write downtime that `drill` reports, planned failover"
-    baseline = "the program's own clock"
-    return [
-        ResultRow(
-            label,
-            outcome.gap,
-            "s",
-            measured,
-            baseline,
-            f"at most {DRILL_TOLERANCE_SECONDS:g} s apart",
-            target_met,
-        )
-    ]
+    yield ResultRow(label, outcome.gap, "s", measured, "the program's own clock", at_least=0.8, at_most=1.2)

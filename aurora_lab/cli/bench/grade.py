@@ -25,13 +25,13 @@ import zipfile
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
-from typing import Any
 
 import click
 import psutil
 from rich.console import Console
 from rich.table import Table
 
+from aurora_lab.cli.bench.measuring import ROUNDS
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.lab import CHECK_MODE_ENV_VAR
 from aurora_lab.course.places import find_places
@@ -42,8 +42,6 @@ from aurora_lab.grader.fresh_region import GRADING_SCALE, fresh_region
 from aurora_lab.grader.grade import GradeOptions
 
 LESSON = "05"
-DEFAULT_SUBMISSION_COUNT = 20
-STARTUP_ROUNDS = 3
 OTTER_REQUIREMENT = "otter-grader==7.0.0"
 NBGRADER_NOTE = "one region per submission, as configured in docker/grading; aws not preloaded"
 OTTER_NOTE = "one shared region, already running; aws not preloaded"
@@ -74,7 +72,7 @@ class GraderResult:
         return 60.0 / self.seconds
 
 
-def measure_graders(count: int = DEFAULT_SUBMISSION_COUNT, sandbox: str = "auto") -> list[GraderResult]:
+def measure_graders(count: int, sandbox: str) -> list[GraderResult]:
     """Measure our grader, nbgrader, ours again, and otter. Report unavailable tools on standard error.
 
     Our result is the mean of both runs, because a shared machine's speed changes within minutes.
@@ -82,35 +80,27 @@ def measure_graders(count: int = DEFAULT_SUBMISSION_COUNT, sandbox: str = "auto"
     # Compile bytecode for all three, as any installation in use would have it.
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     compile_packages()
-    _print_progress(f"Grading {count} submissions of lesson {LESSON} four times. With our grader …")
-    results = measure_our_grader(count, default_job_count(), sandbox)
-    last_result = results[0]
+    _print_progress(f"Grading {count} submissions of lesson {LESSON} four times.")
+    first_run = measure_our_grader(count, sandbox)
+    nbgrader = _measure_other_grader("nbgrader", measure_nbgrader, count)
+    second_run = measure_our_grader(count, sandbox)
+    otter = _measure_other_grader("otter", measure_otter, count)
+    return [*map(_mean_result, first_run, second_run), *filter(None, (nbgrader, otter))]
+
+
+def _measure_other_grader(
+    tool: str, measure: Callable[[Path, Mapping[str, str], int], GraderResult], count: int
+) -> GraderResult | None:
+    _print_progress(f"With {tool} …")
     with (
-        tempfile.TemporaryDirectory(prefix="aurora-lab-bench-") as name,
-        sharing("embedded") as shared,
-        fresh_region(GRADING_SCALE, "embedded", shared) as region,
+        tempfile.TemporaryDirectory(prefix="aurora-lab-bench-") as folder,
+        fresh_region(GRADING_SCALE, "embedded") as region,
     ):
-        environment = region.environment()
-        other_graders: dict[str, Callable[[Path, Mapping[str, str], int], GraderResult]] = {
-            "nbgrader": measure_nbgrader,
-            "otter": measure_otter,
-        }
-        for tool, measure in other_graders.items():
-            folder = Path(name) / tool
-            folder.mkdir()
-            _print_progress(f"{last_result.seconds:.2f} s each. With {tool} …")
-            try:
-                last_result = measure(folder, environment, count)
-                results.append(last_result)
-            except NotMeasuredError as error:
-                _print_progress(f"{tool} was not measured: {error}")
-            if measure is measure_nbgrader:
-                _print_progress(f"{last_result.seconds:.2f} s each. With our grader again …")
-                results[:2] = map(
-                    _mean_result, results[:2], measure_our_grader(count, default_job_count(), sandbox)
-                )
-                last_result = results[0]
-    return results
+        try:
+            return measure(Path(folder), region.environment(), count)
+        except NotMeasuredError as error:
+            _print_progress(f"{tool} was not measured: {error}")
+            return None
 
 
 def _mean_result(first: GraderResult, second: GraderResult) -> GraderResult:
@@ -122,15 +112,17 @@ def _print_progress(message: str) -> None:
     click.echo(message, err=True)
 
 
-def measure_our_grader(count: int, jobs: int, sandbox: str) -> list[GraderResult]:
+def measure_our_grader(count: int, sandbox: str) -> list[GraderResult]:
     """Return two results: with and without the time that regions take to start and stop."""
+    _print_progress("With our grader …")
+    jobs = default_job_count()
     starts = []
     with sharing("embedded") as shared:
-        for _ in range(STARTUP_ROUNDS):
+        for _ in range(ROUNDS):
             with _Stopwatch() as start, fresh_region(GRADING_SCALE, "embedded", shared):
                 pass
             starts.append(start)
-    start = sorted(starts, key=lambda item: item.seconds)[STARTUP_ROUNDS // 2]
+    start = sorted(starts, key=lambda item: item.seconds)[ROUNDS // 2]
     options = GradeOptions(lesson=LESSON, runtime="embedded", scale=GRADING_SCALE, sandbox=sandbox)
     with _Stopwatch() as stopwatch:
         graded = grade_notebooks([_solved_notebook_path()] * count, options, jobs)
@@ -163,17 +155,18 @@ def measure_nbgrader(folder: Path, environment: Mapping[str, str], count: int) -
     shutil.copy(find_places().root / "docker" / "grading" / "nbgrader_config.py", folder)
     source = folder / "source" / "lesson"
     source.mkdir(parents=True)
-    shutil.copy(_solved_notebook_path(), source)
+    solved = _solved_notebook_path()
+    shutil.copy(solved, source)
     _run_tool([*command, "generate_assignment", "lesson"], folder, tool_environment)
-    released = notebooks.read(folder / "release" / "lesson" / _solved_notebook_path().name)
-    answers = {cell.id: cell.source for cell in notebooks.read(_solved_notebook_path()).cells}
+    released = notebooks.read(folder / "release" / "lesson" / solved.name)
+    answers = {cell.id: cell.source for cell in notebooks.read(solved).cells}
     for cell in released.cells:
         if notebooks.cell_mark(cell).get("role") in ("answer", "prediction"):
             cell.source = answers[notebooks.cell_mark(cell)["id"]]
     for number in range(count):
         submitted = folder / "submitted" / f"learner{number:02}" / "lesson"
         submitted.mkdir(parents=True)
-        (submitted / _solved_notebook_path().name).write_text(notebooks.dumps(released), encoding="utf-8")
+        (submitted / solved.name).write_text(notebooks.dumps(released), encoding="utf-8")
     with _Stopwatch() as stopwatch:
         _run_tool([*command, "autograde", "lesson"], folder, tool_environment)
     _run_tool([*command, "export"], folder, tool_environment)
@@ -193,67 +186,51 @@ def measure_otter(folder: Path, environment: Mapping[str, str], count: int) -> G
     uv = shutil.which("uv")
     if uv is None:
         raise NotMeasuredError("uv is needed to install it temporarily, but was not found")
-    command = [uv, "run", "--no-project", "--python", sys.executable, "--with", OTTER_REQUIREMENT]
+    command = [uv, "run", "--no-project", "--python", sys.executable, "--with", OTTER_REQUIREMENT, "otter"]
     # otter's own packages come first, then those of this environment.
     tool_environment = {**environment, "PYTHONPATH": os.pathsep.join(path for path in sys.path if path)}
-    tool_environment = {name: value for name, value in tool_environment.items() if name != "VIRTUAL_ENV"}
-    submission, autograder_zip = _write_otter_files(folder)
-    _run_tool([*command, "otter", "--version"], folder, tool_environment)
+    tool_environment.pop("VIRTUAL_ENV", None)
+    _write_otter_files(folder)
+    _run_tool([*command, "--version"], folder, tool_environment)  # installs it
+    command += ["run", "--no-logo", "-a", str(folder / "autograder.zip"), "-o", str(folder)]
     scores = []
     with _Stopwatch() as stopwatch:
-        for number in range(count):
-            output_dir = folder / f"out{number}"
-            output_dir.mkdir()
-            otter_command = [
-                *command,
-                "otter",
-                "run",
-                "--no-logo",
-                "-a",
-                str(autograder_zip),
-                "-o",
-                str(output_dir),
-                str(submission),
-            ]
-            _run_tool(otter_command, folder, tool_environment)
-    for number in range(count):
-        output_dir = folder / f"out{number}"
-        report: dict[str, Any] = json.loads((output_dir / "results.json").read_text(encoding="utf-8"))
-        scores.append(sum(item["score"] for item in report["tests"] if "score" in item))
+        for _ in range(count):
+            _run_tool([*command, str(folder / "submission.ipynb")], folder, tool_environment)
+            tests = json.loads((folder / "results.json").read_bytes())["tests"]
+            scores.append(sum(test.get("score", 0) for test in tests))
     return GraderResult(
         "otter run", stopwatch.seconds / count, sum(scores) / count, stopwatch.cpu / count, OTTER_NOTE
     )
 
 
-def _write_otter_files(folder: Path) -> tuple[Path, Path]:
-    """Write the solved notebook with otter's checks in place of ours, and its autograder zip. Return both."""
+def _write_otter_files(folder: Path) -> None:
+    """Write the solved notebook with otter's checks in place of ours, its tests, and its autograder zip."""
     notebook = notebooks.read(_solved_notebook_path())
-    names: dict[str, str] = {}
-    for cell in notebook.cells:
-        mark = notebooks.cell_mark(cell)
-        if mark.get("role") == "check":
-            names[mark["exercise"]] = f"q{len(names) + 1}"
-            cell.source = f'grader.check("{names[mark["exercise"]]}")'
-    notebook.cells.insert(0, notebooks.new_code_cell("import otter\ngrader = otter.Notebook()", "otter"))
-    submission = folder / "submission.ipynb"
-    submission.write_text(notebooks.dumps(notebook), encoding="utf-8")
-    archive = folder / "autograder.zip"
-    config = {"lang": "python", "show_stdout": True}
-    with zipfile.ZipFile(archive, "w") as file:
-        file.writestr("otter_config.json", json.dumps(config))
-        for exercise, name in names.items():
-            case = {"code": f">>> lab.check({exercise!r}).passed\nTrue", "hidden": False, "locked": False}
+    (folder / "tests").mkdir()
+    with zipfile.ZipFile(folder / "autograder.zip", "w") as archive:
+        archive.writestr("otter_config.json", json.dumps({"lang": "python", "show_stdout": True}))
+        for number, cell in enumerate(notebook.cells):
+            mark = notebooks.cell_mark(cell)
+            if mark.get("role") != "check":
+                continue
+            name = f"q{number}"
+            cell.source = f'grader.check("{name}")'
+            case = {
+                "code": f">>> lab.check({mark['exercise']!r}).passed\nTrue",
+                "hidden": False,
+                "locked": False,
+            }
             test = {"name": name, "points": 1, "suites": [{"type": "doctest", "cases": [case]}]}
-            file.writestr(f"tests/{name}.py", f"OK_FORMAT = True\n\ntest = {test!r}\n")
-            (folder / "tests").mkdir(exist_ok=True)
-            (folder / "tests" / f"{name}.py").write_text(
-                f"OK_FORMAT = True\n\ntest = {test!r}\n", encoding="utf-8"
-            )
-    return submission, archive
+            file = f"tests/{name}.py"
+            (folder / file).write_text(f"OK_FORMAT = True\n\ntest = {test!r}\n", encoding="utf-8")
+            archive.write(folder / file, file)
+    notebook.cells.insert(0, notebooks.new_code_cell("import otter\ngrader = otter.Notebook()", "otter"))
+    (folder / "submission.ipynb").write_text(notebooks.dumps(notebook), encoding="utf-8")
 
 
 def _solved_notebook_path() -> Path:
-    return find_places().source_path(LESSON).with_suffix(".ipynb")
+    return find_places().solved_notebook_path(LESSON)
 
 
 class _Stopwatch:
@@ -298,9 +275,7 @@ def _run_tool(command: Sequence[str], folder: Path, environment: Mapping[str, st
         raise NotMeasuredError(" ".join(output_lines[-3:]))
 
 
-def run_grading_benchmark(
-    count: int = DEFAULT_SUBMISSION_COUNT, as_json: bool = False, sandbox: str = "auto"
-) -> int:
+def run_grading_benchmark(count: int, as_json: bool, sandbox: str) -> int:
     """Measure and print. Return 0 if our grader is `MIN_SPEEDUP` times as fast as each other tool, else 1."""
     results = measure_graders(count, sandbox)
     our_result = results[0]

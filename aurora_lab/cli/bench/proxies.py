@@ -5,113 +5,78 @@ from __future__ import annotations
 import json
 import os
 import shutil
-import subprocess
 import tempfile
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from statistics import median
-from typing import TYPE_CHECKING, Any
 
 import psycopg
 
-from aurora_lab.cli.bench.failover import measure_failover_downtime
-from aurora_lab.cli.bench.pgbench import (
-    PgbenchLogin,
-    build_tls_login,
-    parse_tps,
-    router_and_server_addresses,
-    run_pgbench,
-)
-from aurora_lab.cli.bench.region import PASSWORD, TIMEOUT_SECONDS, USER, wait_until_connectable
-from aurora_lab.cli.bench.report import ResultRow
+from aurora_lab.cli.bench import pgbench
+from aurora_lab.cli.bench.failover import INSERT_SQL, measure_failover_downtime
+from aurora_lab.cli.bench.measuring import alternate, background_process
+from aurora_lab.cli.bench.region import PASSWORD, USER, BenchRegion, wait_until_connectable
+from aurora_lab.cli.bench.report import ResultRow, compare_rates
 from aurora_lab.common.ports import find_free_port
 from aurora_lab.testing.cluster import ProgramCluster
 from aurora_lab.testing.temporary_region import aws_client
-
-if TYPE_CHECKING:
-    from aurora_lab.cli.bench.region import BenchRegion
 
 CLIENTS = 200
 POOL_SIZE = 9
 """Connections to the database: 2 % of what a db.t4g.medium allows."""
 POOL_PERCENT = 2
-SLICES = 3
-TRANSACTIONS_PER_CLIENT = 200
-"""Each pgbench run (a slice) executes a fixed number of transactions. A time limit would include the time that the
-clients take to connect.
-"""
+SLICE_OPTIONS = f"-S -c {CLIENTS} -j 2 -t 40"
+"""A fixed number of transactions, because a time limit would include the time that the clients take to connect."""
 PROXY_NAME = "bench"
 
 
-def measure_proxy_throughput(bench: BenchRegion) -> list[ResultRow]:
-    """Return the median rates of `pgbench -S` with many clients, measured in alternating slices."""
-    samples: dict[str, list[float]] = {}
-    with (
-        bench.temporary_cluster(1, "db.t4g.medium") as cluster,
-        _temporary_proxy(cluster) as endpoint,
-        _run_pgbouncer(router_and_server_addresses(cluster)[1][1], bench.home.certificates) as port,
-    ):
-        router, server = router_and_server_addresses(cluster)
-        logins = {
-            "direct": build_tls_login(cluster, server),
-            "proxy": build_tls_login(cluster, router, endpoint),
-        }
-        if port is not None:
-            logins["pgbouncer"] = PgbenchLogin("127.0.0.1", port, USER, PASSWORD, {"PGSSLMODE": "require"})
-        run_pgbench(logins["direct"], "-i", "-s", "10", "-q")
-        for _ in range(SLICES):
-            for route, login in logins.items():
-                output = run_pgbench(
-                    login, "-S", "-c", str(CLIENTS), "-j", "2", "-t", str(TRANSACTIONS_PER_CLIENT)
-                )
-                samples.setdefault(route, []).append(parse_tps(output))
-    medians = {route: median(rates) for route, rates in samples.items()}
-    proxy = medians["proxy"]
-    label = f"pgbench -S, {CLIENTS} clients over {POOL_SIZE} connections of an RDS Proxy"
-    rows = [ResultRow(label, proxy, "tps", medians["direct"], "one connection per client")]
-    if pooled := medians.get("pgbouncer"):
-        target_met = proxy >= 0.5 * pooled
-        rows.append(ResultRow("the same", proxy, "tps", pooled, "PgBouncer", "at least 0.50", target_met))
-    return rows
+def measure_proxies(bench: BenchRegion) -> Iterator[ResultRow]:
+    cluster = bench.create_cluster(1, "db.t4g.medium")
+    endpoint = _create_proxy(cluster)
+    yield from _measure_throughput(cluster, endpoint)
+    bench.rds.create_db_instance(
+        DBInstanceIdentifier="reader",
+        DBClusterIdentifier=cluster.name,
+        Engine=cluster.engine,
+        DBInstanceClass="db.t4g.medium",
+    )
+    yield from _measure_failovers(cluster, endpoint)
 
 
-def measure_proxy_failovers(bench: BenchRegion) -> list[ResultRow]:
+def _measure_throughput(cluster: ProgramCluster, endpoint: str) -> Iterator[ResultRow]:
+    direct = pgbench.direct_conninfo(cluster)
+    pgbench.run_pgbench(direct, pgbench.INIT_OPTIONS)
+    through_proxy = partial(pgbench.measure_tps, pgbench.routed_conninfo(cluster, endpoint), SLICE_OPTIONS)
+    label = f"`pgbench -S -c {CLIENTS}` over {POOL_SIZE} connections of an RDS Proxy"
+    rates = [pgbench.measure_tps(direct, SLICE_OPTIONS)]
+    yield compare_rates(label, [through_proxy()], rates, "one connection per client")
+    if program := shutil.which("pgbouncer") or shutil.which("pgbouncer", path="/usr/sbin"):  # Debian's folder
+        with _run_pgbouncer(program, cluster) as conninfo:
+            proxied, pooled = alternate(through_proxy, partial(pgbench.measure_tps, conninfo, SLICE_OPTIONS))
+        yield compare_rates(label, proxied, pooled, "PgBouncer", 0.5)
+
+
+def _measure_failovers(cluster: ProgramCluster, endpoint: str) -> Iterator[ResultRow]:
     """Measure planned failovers, with many idle clients and one that writes."""
-    downtimes: dict[str, list[float]] = {}
-    with (
-        bench.temporary_cluster(2, "db.t4g.medium") as cluster,
-        _temporary_proxy(cluster) as endpoint,
-        ExitStack() as stack,
-    ):
-        idle = [stack.enter_context(cluster.connect(endpoint)) for _ in range(CLIENTS)]
-        for _ in range(SLICES):
-            for host in (endpoint, cluster.endpoint):
-                downtimes.setdefault(host, []).append(measure_failover_downtime(cluster, "planned", host))
-                cluster.wait_until_healthy()
-        lost = sum(not _can_write(item) for item in idle)
-    proxied, direct = (median(item) for item in downtimes.values())
-    label = f"idle RDS Proxy clients disconnected by six failovers, of {CLIENTS}"
-    return [
-        ResultRow(
-            "write downtime of a proxy's client, planned failover", proxied, "s", direct, "without a proxy"
-        ),
-        ResultRow(label, lost, "", None, "", "none", not lost),
-    ]
+    fail_over = partial(measure_failover_downtime, cluster, "planned")
+    connect = partial(cluster.connect, endpoint)
+    with ExitStack() as stack:
+        idle_clients = [stack.enter_context(connect()) for _ in range(CLIENTS)]
+        samples = alternate(partial(fail_over, connect), partial(fail_over, cluster.connect), rounds=2)
+        connected = 0
+        for connection in idle_clients:
+            with suppress(psycopg.Error):
+                connected += connection.execute(INSERT_SQL).rowcount
+    proxied, direct = map(median, samples)
+    yield ResultRow("write downtime of a proxy's client, planned failover", proxied, "s", direct, "no proxy")
+    label = "a proxy's idle clients that can write after four failovers"
+    yield ResultRow(label, connected, "clients", CLIENTS, "before them", at_least=1)
 
 
-def _can_write(connection: psycopg.Connection[Any]) -> bool:
-    """Return whether a connection is still open and reaches the writer."""
-    try:
-        connection.execute("INSERT INTO beats VALUES (1)")
-    except psycopg.Error:
-        return False
-    return True
-
-
-@contextmanager
-def _temporary_proxy(cluster: ProgramCluster) -> Iterator[str]:
-    """Create a proxy for a cluster, and yield its endpoint."""
+def _create_proxy(cluster: ProgramCluster) -> str:
+    """Create a proxy for a cluster, and return its endpoint."""
     secrets = aws_client(cluster.home, "secretsmanager")
     credentials = json.dumps({"username": USER, "password": PASSWORD})
     secret = secrets.create_secret(Name=PROXY_NAME, SecretString=credentials)["ARN"]
@@ -123,37 +88,29 @@ def _temporary_proxy(cluster: ProgramCluster) -> Iterator[str]:
         RoleArn="arn:aws:iam::123456789012:role/proxy",
         VpcSubnetIds=["subnet-0a0000000000000a0"],
     )["DBProxy"]
-    try:
-        rds.register_db_proxy_targets(DBProxyName=PROXY_NAME, DBClusterIdentifiers=[cluster.name])
-        rds.modify_db_proxy_target_group(
-            DBProxyName=PROXY_NAME,
-            TargetGroupName="default",
-            ConnectionPoolConfig={
-                "MaxConnectionsPercent": POOL_PERCENT,
-                "MaxIdleConnectionsPercent": POOL_PERCENT,
-            },
-        )
-        wait_until_connectable(lambda: cluster.connect(proxy["Endpoint"]))
-        yield str(proxy["Endpoint"])
-    finally:
-        rds.delete_db_proxy(DBProxyName=PROXY_NAME)
-        secrets.delete_secret(SecretId=secret, ForceDeleteWithoutRecovery=True)
+    rds.register_db_proxy_targets(DBProxyName=PROXY_NAME, DBClusterIdentifiers=[cluster.name])
+    rds.modify_db_proxy_target_group(
+        DBProxyName=PROXY_NAME,
+        TargetGroupName="default",
+        ConnectionPoolConfig={
+            "MaxConnectionsPercent": POOL_PERCENT,
+            "MaxIdleConnectionsPercent": POOL_PERCENT,
+        },
+    )
+    wait_until_connectable(partial(cluster.connect, proxy["Endpoint"]))
+    return str(proxy["Endpoint"])
 
 
 @contextmanager
-def _run_pgbouncer(server_port: int, certificates: Path) -> Iterator[int | None]:
-    """Run PgBouncer with POOL_SIZE connections to a server. Yield its port, or None if it isn't installed."""
-    program = shutil.which("pgbouncer") or shutil.which("pgbouncer", path="/usr/sbin")  # Debian's folder
-    if program is None:
-        yield None
-        return
+def _run_pgbouncer(program: str, cluster: ProgramCluster) -> Iterator[str]:
+    """Run PgBouncer with POOL_SIZE connections to the cluster's server, and yield its conninfo."""
     port = find_free_port()
     with tempfile.TemporaryDirectory(prefix="aurora-lab-pgbouncer-") as name:
         folder = Path(name)
         folder.chmod(0o755)
         for file in ("server.crt", "server.key"):
             # PgBouncer reads them after it has dropped privileges.
-            shutil.copy(certificates / file, folder)
+            shutil.copy(cluster.home.certificates / file, folder)
             (folder / file).chmod(0o644)
         (folder / "users").write_text(f'"{USER}" "{PASSWORD}"\n')
         settings = {
@@ -175,14 +132,11 @@ def _run_pgbouncer(server_port: int, certificates: Path) -> Iterator[int | None]
         }
         text = "\n".join(f"{name} = {value}" for name, value in settings.items())
         (folder / "ini").write_text(
-            f"[databases]\n* = host=127.0.0.1 port={server_port}\n[pgbouncer]\n{text}\n"
+            f"[databases]\n* = host=127.0.0.1 port={pgbench.server_port(cluster)}\n[pgbouncer]\n{text}\n"
         )
-        with (folder / "log").open("wb") as log:
-            process = subprocess.Popen([program, str(folder / "ini")], stdout=log, stderr=log)
-        try:
-            conninfo = f"host=127.0.0.1 port={port} user={USER} password={PASSWORD} dbname=postgres"
-            wait_until_connectable(lambda: psycopg.connect(conninfo))
-            yield port
-        finally:
-            process.terminate()
-            process.wait(TIMEOUT_SECONDS)
+        conninfo = (
+            f"host=127.0.0.1 port={port} user={USER} password={PASSWORD} dbname=postgres sslmode=require"
+        )
+        with background_process([program, str(folder / "ini")]):
+            wait_until_connectable(partial(psycopg.connect, conninfo))
+            yield conninfo

@@ -1,46 +1,48 @@
-"""Measures what a lesson's cell pays for being undoable, with a lesson's usual data and with 1 GB."""
+"""Measures what a lesson's cell pays for being undoable, with a lesson's usual data and with much more."""
 
 from __future__ import annotations
 
-from statistics import median
+from collections.abc import Iterator
+from functools import partial
 
 from aurora_lab.cli.bench.backups import time_plain_copy
-from aurora_lab.cli.bench.region import BenchRegion, time_call
+from aurora_lab.cli.bench.measuring import median_of, time_call
+from aurora_lab.cli.bench.region import BenchRegion
 from aurora_lab.cli.bench.report import ResultRow
 from aurora_lab.course.exercises import Lesson
 from aurora_lab.course.kernel.lesson_names import LessonNames
 from aurora_lab.course.kernel.rerun.savepoint_client import SavepointClient
 from aurora_lab.testing.cluster import ProgramCluster
 
-ROWS_PER_BATCH = 12_800
-"""100 MB."""
-LARGE_BATCHES = 10
+LESSON_ROWS = 100
+ROWS_PER_100_MB = 12_800
 # Chunks are stored once, so the rows have to differ.
 LOAD_SQL = """INSERT INTO item SELECT string_agg(md5(random()::text), '')
     FROM generate_series(1, %s) n, generate_series(1, 250) GROUP BY n"""
 IDLE_CELLS = 15
-MAX_IDLE_RATIO = 1.5
 
 
-def measure_savepoints(bench: BenchRegion) -> list[ResultRow]:
-    rows: list[ResultRow] = []
+def measure_savepoints(bench: BenchRegion) -> Iterator[ResultRow]:
+    batches = 10 if bench.large else 1
+    size = f"{100 * batches:,} MB"
     idle_seconds = []
-    for label, batches in (("a lesson's data", [100]), ("1 GB", [ROWS_PER_BATCH] * LARGE_BATCHES)):
-        with bench.temporary_cluster(1) as cluster:
-            with cluster.connect() as session:
-                session.execute("CREATE TABLE item (text text STORAGE PLAIN)")
-                for count in batches:
-                    session.execute(LOAD_SQL, [count])
-                session.execute("VACUUM ANALYZE item")
-            plain = time_plain_copy(cluster)
-            first, idle, undo = _time_cells(bench, cluster)
+    for label, row_counts in (("a lesson's data", [LESSON_ROWS]), (size, [ROWS_PER_100_MB] * batches)):
+        cluster = bench.create_cluster(1)
+        with cluster.connect() as session:
+            session.execute("CREATE TABLE item (text text STORAGE PLAIN)")
+            for count in row_counts:
+                session.execute(LOAD_SQL, [count])
+            session.execute("VACUUM ANALYZE item")
+        plain = time_plain_copy(cluster)
+        first, idle, undo = _time_cells(bench, cluster)
+        cluster.delete()
         idle_seconds.append(idle)
-        rows.append(ResultRow(f"first savepoint, {label}", first, "s", plain, "a plain copy of the volume"))
-        rows.append(ResultRow(f"undoing an insert, {label}", undo, "s", plain, "a plain copy of the volume"))
+        yield ResultRow(f"first savepoint, {label}", first, "s", plain, "a plain copy of the volume")
+        yield ResultRow(f"undoing an insert, {label}", undo, "s", plain, "a plain copy of the volume")
     usual, large = idle_seconds
-    is_constant = large <= MAX_IDLE_RATIO * usual
-    label = "a cell that changes nothing, 1 GB"
-    return [*rows, ResultRow(label, large, "s", usual, "with a lesson's data", "at most 1.5 x", is_constant)]
+    yield ResultRow(
+        f"a cell that changes nothing, {size}", large, "s", usual, "with a lesson's data", at_most=1.5
+    )
 
 
 def _time_cells(bench: BenchRegion, cluster: ProgramCluster) -> tuple[float, float, float]:
@@ -63,7 +65,7 @@ def _time_cells(bench: BenchRegion, cluster: ProgramCluster) -> tuple[float, flo
         client.roll_back(savepoints[-1:], client.preview(savepoints[-1:]).losses, restart=True)
 
     first = time_call(begin)
-    idle = median(time_call(run_idle_cell) for _ in range(IDLE_CELLS))
+    idle = median_of(partial(time_call, run_idle_cell), IDLE_CELLS)
     begin()
     with cluster.connect() as session:
         session.execute(LOAD_SQL, [1])

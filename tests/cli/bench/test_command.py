@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Iterator
 from contextlib import nullcontext
 
 import pytest
 from click.testing import CliRunner
 
 from aurora_lab.cli.bench import command
-from aurora_lab.cli.bench.command import BENCHMARK_NAMES
+from aurora_lab.cli.bench.measuring import alternate
 from aurora_lab.cli.bench.report import ResultRow, compare_rates
+from aurora_lab.cli.bench.volume import compare_commits
 from support import marks
 
 pytestmark = marks.isolated_cli
@@ -20,20 +22,22 @@ class StubBenchRegion:
     def __init__(self, _home: object, large: bool) -> None:
         self.large = large
 
-    def time_start(self) -> float:
-        return 0.0
+    def start(self, _templates: object) -> None:
+        pass
 
 
-def failing_benchmark(_bench: object) -> list[ResultRow]:
+def failing_benchmark(_bench: object) -> Iterator[ResultRow]:
+    yield ResultRow("a copy", 2.0, "s")
     raise RuntimeError("the disk [red]\nis full")
 
 
 @pytest.fixture(autouse=True)
 def _three_benchmarks(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(command, "temporary_home", lambda _name, **_options: nullcontext())
+    monkeypatch.setattr(command, "create_cluster_template", lambda *_: None)
     monkeypatch.setattr(command, "BenchRegion", StubBenchRegion)
     benchmarks = {
-        "first": lambda _bench: [ResultRow("a start", 1.5, "s", 0.5, "by hand", "at most 4 x", True)],
+        "first": lambda _bench: [ResultRow("a start", 1.5, "s", 0.5, "by hand", at_most=4)],
         "second": failing_benchmark,
         "third": lambda _bench: [ResultRow("a stop", 250.0, "ms")],
     }
@@ -45,10 +49,12 @@ def test_failing_benchmark_is_reported_and_others_still_run(capsys: pytest.Captu
     assert command.run_benchmarks() == 1
     lines = [" ".join(line.split()) for line in capsys.readouterr().out.splitlines()]
     assert lines == [
-        "benchmark result baseline ratio target",
-        "a start 1.5 s 0.5 s (by hand) 3.00 at most 4 x met",
+        "| benchmark | result | baseline | ratio | target |",
+        "|---|---|---|---|---|",
+        "| a start | 1.5 s | 0.5 s (by hand) | 3.00 | at most 4: met |",
+        "| a copy | 2 s | | | |",
         "second failed: RuntimeError: the disk [red] is full",
-        "a stop 250 ms",
+        "| a stop | 250 ms | | | |",
     ]
 
 
@@ -82,16 +88,42 @@ def test_json_lists_all_rows_and_only_selects_one_benchmark(capsys: pytest.Captu
     rows = json.loads(capsys.readouterr().out)
     assert [(row["what"], row["value"], bool(row["failure"])) for row in rows] == [
         ("a start", 1.5, False),
+        ("a copy", 2.0, False),
         ("second", None, True),
         ("a stop", 250.0, False),
     ]
+    assert rows[0] == {
+        "what": "a start",
+        "value": 1.5,
+        "unit": "s",
+        "floor": 0.5,
+        "floor_is": "by hand",
+        "ratio": 3.0,
+        "limit": "at most 4",
+        "kept": True,
+        "failure": "",
+        "noise": None,
+        "within_noise": False,
+    }
     assert command.run_benchmarks(only=["third"]) == 0
     assert "a start" not in capsys.readouterr().out
 
 
-def test_benchmark_names_match_registered_benchmarks(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.undo()
-    assert tuple(command.BENCHMARKS) == BENCHMARK_NAMES
+@pytest.mark.parametrize("slowdown", [0.1, 1, 10])
+@pytest.mark.parametrize(
+    ("value", "baseline", "exit_code"), [(7, 10, 1), (8, 10, 0), (12, 10, 0), (13, 10, 1), (10, 0, 1)]
+)
+def test_only_the_ratio_decides_and_a_target_without_a_baseline_is_missed(
+    monkeypatch, slowdown, value, baseline, exit_code
+):
+    row = ResultRow("a gap", value * slowdown, "s", baseline * slowdown, at_least=0.75, at_most=1.25)
+    monkeypatch.setattr(command, "BENCHMARKS", {"gap": lambda _bench: [row]})
+    assert command.run_benchmarks() == exit_code
+
+
+def test_measures_take_turns_in_both_orders_and_keep_their_own_samples() -> None:
+    clock = iter(range(6))
+    assert alternate(lambda: next(clock), lambda: -next(clock)) == [[0, 3, 4], [-1, -2, -5]]
 
 
 def test_large_option_selects_large_sizes_and_is_rejected_for_grade(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -116,19 +148,14 @@ def test_target_is_missed_only_if_shortfall_exceeds_noise(
 @pytest.mark.parametrize(
     ("lab", "stock", "limit", "is_met"),
     [
-        ([90] * 4, [90] * 4, "at least 0.90", True),
-        ([80] * 4, [90] * 4, "at least 0.90", False),
-        ([80] * 4, [70, 110, 70, 110], "at least 0.90", True),
-        ([100] * 4, [120] * 4, "at least 1.00", True),
-        ([90] * 4, [80, 160, 80, 160], "at least 1.00", False),
+        ([90] * 4, [90] * 4, "at least 0.9", True),
+        ([80] * 4, [90] * 4, "at least 0.9", False),
+        ([80] * 4, [70, 110, 70, 110], "at least 0.9", True),
+        ([100] * 4, [120] * 4, "at least 1", True),
+        ([90] * 4, [80, 160, 80, 160], "at least 1", False),
     ],
 )
-def test_commit_target_is_lowered_only_to_what_stock_postgresql_reaches(
-    monkeypatch, lab, stock, limit, is_met
-):
+def test_commit_target_is_lowered_only_to_what_stock_postgresql_reaches(lab, stock, limit, is_met):
     local = [100] * 4
-    monkeypatch.setattr(command.volume, "measure_storage_node_memory", lambda _: 1)
-    monkeypatch.setattr(command.volume, "measure_commit_rates", lambda *_: (lab, local, lab, lab))
-    monkeypatch.setattr(command.volume, "measure_stock_commit_rates", lambda *_: (stock, local))
-    (row,) = [row for row in command._measure_volume(None) if "8 clients" in row.what]
+    row, _ = compare_commits("commits", [lab, local, stock, local], 1.0)
     assert (row.limit, row.kept) == (limit, is_met)
