@@ -32,7 +32,7 @@ RUN python3 -m venv /tmp/uv \
     && install -D /tmp/uv/bin/uv /usr/local/bin/uv \
     && rm -rf /tmp/uv /tmp/source
 
-# PostgreSQL, MySQL and PostGIS in every version that this processor has: a container may have no network.
+# PostgreSQL, MySQL and PostGIS in the versions that the lessons use: a container may have no network.
 RUN /opt/aurora-lab/bin/python -m aurora_lab.emulator.runtime.prefetch
 
 # OpenTofu and its AWS provider, for lesson 21. They take 1.5 GB. With TERRAFORM=no, the lesson downloads them.

@@ -1,4 +1,4 @@
-"""Downloads everything that a region would download on first use, for a container image or for offline use.
+"""Downloads the servers and extensions that the lessons use, for a container image or for offline use.
 
     python -m aurora_lab.emulator.runtime.prefetch
 
