@@ -135,9 +135,7 @@ def _is_process_alive(home: Home, info: RegionInfo) -> bool:
     try:
         with FileLock(home.lock_file, timeout=0):
             return False
-    except Timeout:
-        return True
-    except OSError:  # A home that this user can only read.
+    except OSError:  # The lock is held (Timeout), or this user can only read the home.
         return True
 
 

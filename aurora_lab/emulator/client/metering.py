@@ -141,7 +141,7 @@ def measure_cluster_usage(
     begin = datetime.fromisoformat(entry["start"])
     deleted_at = datetime.fromisoformat(entry["end"]) if entry["end"] else None
     lab_time = LabTimeConverter(ledger["scales"], begin)
-    curves = _MetricCurves(metrics, lab_time, begin, deleted_at or now)
+    curves = _MetricCurves(metrics, lab_time, deleted_at or now)
     instance_entries = [item for item in ledger["instances"] if item["cluster"] == entry["id"]]
     first_instance_at = min(
         (datetime.fromisoformat(span["start"]) for item in instance_entries for span in item["spans"]),
@@ -210,12 +210,9 @@ def _extended_support(entry: Mapping[str, Any], now: datetime) -> SupportTier | 
 class _MetricCurves:
     """Turns a cluster's metrics into curves, and records the assumptions and gaps due to missing samples."""
 
-    def __init__(
-        self, metrics: MetricSource, lab_time: LabTimeConverter, begin: datetime, end: datetime
-    ) -> None:
+    def __init__(self, metrics: MetricSource, lab_time: LabTimeConverter, end: datetime) -> None:
         self._metrics = metrics
         self._lab_time = lab_time
-        self._begin = begin
         self._end = end
         self.assumptions: list[str] = []
         self.unmeasured: list[str] = []
@@ -272,7 +269,7 @@ class _MetricCurves:
         return Curve.steps(points)
 
     def _samples(self, metric: str, dimension: str, value: str) -> list[tuple[Fraction, Fraction]]:
-        series = self._metrics.fetch_series(metric, dimension, value, self._begin, self._end)
+        series = self._metrics.fetch_series(metric, dimension, value, self._lab_time.begin, self._end)
         return [(max(Fraction(0), self._lab_time.hours_at(at)), Fraction(sample)) for at, sample in series]
 
     def _record_assumption(self, metric: str, delay_hours: Fraction) -> None:

@@ -55,11 +55,11 @@ class ClusterServers(ABC):
     def find(self, name: str) -> Server | None:
         """Return an instance's running server, even if an earlier region process started it."""
 
-    def stop(self, name: str, mode: str = "fast", seconds: float = STOP_TIMEOUT_SECONDS) -> None:
+    def stop(self, name: str, seconds: float = STOP_TIMEOUT_SECONDS) -> None:
         """Stop an instance's server, if it runs."""
         self.sessions.disconnect(name)
         if (server := self.find(name)) is not None:
-            server.stop(mode, seconds)
+            server.stop(seconds=seconds)
 
     @abstractmethod
     def kill(self, name: str) -> None:
@@ -152,6 +152,11 @@ class ClusterServers(ABC):
         """Kill an instance's server, then remove its data directory."""
         self.kill(name)
         self.remove_data_dir(self.layout.data_dir(name))
+
+    def begin_attempt(self, final: Path) -> Path:
+        """Remove the leftovers of earlier attempts to create `final`, and return a temporary path for the next."""
+        self.remove_stale_files(*self.layout.stale_files(final))
+        return self.layout.temp_path(final)
 
     def remove_stale_files(self, *paths: Path) -> None:
         """Remove the data directories and server logs that interrupted attempts have left."""

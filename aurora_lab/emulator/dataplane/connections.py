@@ -115,7 +115,6 @@ class SessionCache(ABC, Generic[ConnectionT]):
     def __init__(self, resolve_address: Callable[[str], Address | None], password: str) -> None:
         self._resolve_address = resolve_address
         self._password = password
-        self._locks_lock = threading.Lock()
         self._connections: dict[str, ConnectionT] = {}
         self._locks: dict[str, threading.Lock] = {}
 
@@ -124,6 +123,13 @@ class SessionCache(ABC, Generic[ConnectionT]):
         self, name: str, sql: str, *parameters: Any, seconds: float = STATEMENT_TIMEOUT_SECONDS
     ) -> Sequence[Any]:
         """Run one statement and return its rows. Raise NotReachableError or ClusterError."""
+
+    def query_value(
+        self, name: str, sql: str, *parameters: Any, seconds: float = STATEMENT_TIMEOUT_SECONDS
+    ) -> Any:
+        """Like `query`, for a statement that returns one row with one column."""
+        ((value,),) = self.query(name, sql, *parameters, seconds=seconds)
+        return value
 
     @abstractmethod
     def _close_connection(self, cached: ConnectionT) -> None:
@@ -146,8 +152,7 @@ class SessionCache(ABC, Generic[ConnectionT]):
             self.disconnect(name)
 
     def _instance_lock(self, name: str) -> threading.Lock:
-        with self._locks_lock:
-            return self._locks.setdefault(name, threading.Lock())
+        return self._locks.setdefault(name, threading.Lock())
 
 
 class PostgreSqlSessions(SessionCache[AdminConnection]):

@@ -20,7 +20,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from aurora_lab.emulator.dataplane import power_cut, volume
-from aurora_lab.emulator.dataplane.configuration import format_json
+from aurora_lab.emulator.dataplane.configuration import format_json, max_limits
 from aurora_lab.emulator.dataplane.connections import Address
 from aurora_lab.emulator.dataplane.layout import (
     STANDBY_SIGNAL,
@@ -106,9 +106,7 @@ class GlobalPlane(PostgreSqlPlane):
             layout.create_folders()
             servers.install_secrets()
             servers.runtime.write(layout.passfile, source.passfile)
-            layout.set_writer_limits(
-                {key: max(value, source.limits[key]) for key, value in layout.writer_limits().current.items()}
-            )
+            layout.set_writer_limits(max_limits(layout.writer_limits().current, source.limits))
             power_cut.reset_secondary_after_reboot(servers)
             servers.save_spec(spec)
             servers.primary_slots[name] = source.slot
@@ -119,7 +117,7 @@ class GlobalPlane(PostgreSqlPlane):
                 servers.start(spec, reader=True, primary=conninfo)
             else:
                 servers.wait_until_ready(name)
-                if servers.write_postgresql_conf(layout.data_dir(name), name, primary=conninfo):
+                if servers.write_postgresql_conf(name, primary=conninfo):
                     servers.reload(name)
             layout.set_writer_state(WriterState(name))
 
@@ -172,7 +170,7 @@ class GlobalPlane(PostgreSqlPlane):
             if writer is None or self.servers.synchronous_standby_names == standby_names:
                 return False
             self.servers.synchronous_standby_names = standby_names
-            if self.servers.write_postgresql_conf(self.layout.data_dir(writer), writer):
+            if self.servers.write_postgresql_conf(writer):
                 self.servers.reload(writer)
             return True
 
@@ -211,7 +209,7 @@ class GlobalPlane(PostgreSqlPlane):
         """Stop the writer once all WAL is sent. Return the LSN of its last record. Raise ToolError."""
         name = writer.lower()
         self.nodes.disconnect_faulty_nodes(name)
-        self.servers.stop(name, "fast", seconds)
+        self.servers.stop(name, seconds)
         self.servers.kill(name)
         control = run_controldata(self.servers.runtime, self.layout.folder, self.layout.data_dir(name))
         return parse_lsn(parse_controldata_field(control, "Latest checkpoint location"))
@@ -248,8 +246,7 @@ class GlobalPlane(PostgreSqlPlane):
     def _copy_from_primary(self, name: str, source: ReplicationSource) -> None:
         layout = self.layout
         runtime = self.servers.runtime
-        self.servers.remove_stale_files(*layout.stale_files(layout.data_dir(name)))
-        temp_dir = layout.temp_path(layout.data_dir(name))
+        temp_dir = self.servers.begin_attempt(layout.data_dir(name))
         options = ["--checkpoint=fast", "--wal-method=stream", "--no-sync", "--no-manifest"]
         conninfo = self.servers.primary_conninfo(name, source.writer)
         runtime.run_tool(layout.folder, "pg_basebackup", "-D", str(temp_dir), "-d", conninfo, *options)

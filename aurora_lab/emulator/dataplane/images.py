@@ -10,7 +10,6 @@ space, and outlives the backup that it was exported from. An image under its fin
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass
 from pathlib import Path
@@ -18,6 +17,7 @@ from secrets import token_hex
 
 from aurora_lab.emulator.dataplane.configuration import format_json
 from aurora_lab.emulator.dataplane.hard_links import link_or_copy, link_tree
+from aurora_lab.emulator.dataplane.layout import read_json
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.dataplane.wal_files import HISTORY_PATTERN, PARTIAL_SUFFIX, SEGMENT_PATTERN
 from aurora_lab.emulator.runtime.base import Runtime
@@ -75,8 +75,7 @@ def copy_image(runtime: Runtime, source: Path, target: Path) -> None:
 
 def read_image_manifest(folder: Path) -> ImageManifest:
     """Read an image's `image.json`. Raise BackupError if there is none."""
-    try:
-        stored = json.loads((folder / "image.json").read_text(encoding="utf-8"))
-    except FileNotFoundError as error:
-        raise BackupError(f"There is no volume image in {folder}.") from error
+    stored = read_json(folder / "image.json")
+    if not stored:
+        raise BackupError(f"There is no volume image in {folder}.")
     return ImageManifest(stored["first_log"], stored["end_log"], stored["limits"], stored.get("end_lsn", 0))

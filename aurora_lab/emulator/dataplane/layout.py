@@ -29,7 +29,7 @@ from __future__ import annotations
 import json
 import secrets
 from collections.abc import Mapping, Sequence
-from dataclasses import astuple, dataclass, field, replace
+from dataclasses import asdict, astuple, dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -82,8 +82,8 @@ class BootstrapRecord:
 class WriterLimits:
     """The current writer's LIMIT_PARAMETERS, and the highest values that any writer has had."""
 
-    current: Mapping[str, int] = field(default_factory=lambda: dict(DEFAULT_LIMITS))
-    highest: Mapping[str, int] = field(default_factory=lambda: dict(DEFAULT_LIMITS))
+    current: Mapping[str, int]
+    highest: Mapping[str, int]
 
 
 @dataclass(frozen=True, slots=True)
@@ -183,8 +183,7 @@ class ClusterLayout:
         return WriterState(stored.get("writer"), stored.get("successor"))
 
     def set_writer_state(self, state: WriterState) -> None:
-        text = format_json({"writer": state.writer, "successor": state.successor})
-        self._runtime.write(self.volume / "writer.json", text, flush=True)
+        self._write_json(self.volume / "writer.json", asdict(state))
 
     def bootstrap_record(self) -> BootstrapRecord | None:
         stored = read_json(self.volume / "birth.json")
@@ -197,23 +196,23 @@ class ClusterLayout:
 
     def set_bootstrap_record(self, bootstrap: BootstrapRecord) -> None:
         master = astuple(bootstrap.master) if bootstrap.master is not None else None
-        text = format_json(
+        self._write_json(
+            self.volume / "birth.json",
             {
                 "template": str(bootstrap.template),
                 "first_log": bootstrap.first_segment,
                 "master": master,
                 "database": bootstrap.database,
                 "replication": bootstrap.replication_password,
-            }
+            },
         )
-        self._runtime.write(self.volume / "birth.json", text, flush=True)
 
     def clone_fingerprint(self) -> dict[str, str] | None:
         """Return the page fingerprints from when the volume was cloned, or None if it isn't a clone."""
         return read_json(self.volume / "fork.json") or None
 
     def set_clone_fingerprint(self, fingerprint: Mapping[str, str]) -> None:
-        self._runtime.write(self.volume / "fork.json", format_json(dict(fingerprint)), flush=True)
+        self._write_json(self.volume / "fork.json", dict(fingerprint))
 
     def writer_limits(self) -> WriterLimits:
         stored = read_json(self.volume / "limits.json")
@@ -238,8 +237,7 @@ class ClusterLayout:
         if bootstrap is not None and dict(previous) != dict(current):
             self.set_bootstrap_record(replace(bootstrap, first_segment=""))
         highest = max_limits(self.writer_limits().highest, current)
-        text = format_json({"now": dict(current), "ever": highest})
-        self._runtime.write(self.volume / "limits.json", text, flush=True)
+        self._write_json(self.volume / "limits.json", {"now": dict(current), "ever": highest})
 
     def restarting_readers(self) -> list[str]:
         """Return the readers that are being restarted. Any of them that is stopped must be started again."""
@@ -247,8 +245,7 @@ class ClusterLayout:
 
     def set_restarting_readers(self, names: Sequence[str]) -> None:
         """Record the readers that are about to be restarted. Pass an empty list when all are done."""
-        text = format_json({"readers": list(names)})
-        self._runtime.write(self.volume / "restarting.json", text, flush=True)
+        self._write_json(self.volume / "restarting.json", {"readers": list(names)})
 
     def instance_record(self, name: str) -> InstanceRecord | None:
         stored = read_json(self.state_dir(name) / "record.json")
@@ -265,7 +262,8 @@ class ClusterLayout:
         self._runtime.make_folder(self.state_dir(spec.name))
         # No line break, because aurora_db_instance_identifier() returns the file's content.
         self._runtime.write(self.state_dir(spec.name) / "identity", spec.identifier)
-        text = format_json(
+        self._write_json(
+            self.state_dir(spec.name) / "record.json",
             {
                 "identifier": spec.identifier,
                 "resource_id": spec.resource_id,
@@ -273,12 +271,14 @@ class ClusterLayout:
                 "parameters": dict(spec.parameters),
                 "limits": dict(record.limits),
                 "good": dict(record.last_good_parameters),
-            }
+            },
         )
-        self._runtime.write(self.state_dir(spec.name) / "record.json", text, flush=True)
 
     def instance_names(self) -> list[str]:
         return sorted(path.parent.name[:-2] for path in self.instances.glob("*.d/record.json"))
+
+    def _write_json(self, path: Path, value: object) -> None:
+        self._runtime.write(path, format_json(value), flush=True)
 
 
 def read_json(path: Path) -> dict[str, Any]:

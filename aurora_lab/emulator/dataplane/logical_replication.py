@@ -15,6 +15,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from functools import partial
 from typing import Final
 
 from aurora_lab.emulator.dataplane.configuration import format_conninfo
@@ -81,6 +82,28 @@ FINGERPRINT_QUERIES: Final[Mapping[str, str]] = {
 """Queries that fingerprint everything that logical replication leaves out, to detect changes."""
 
 
+class _Writer:
+    """The writer of the source or of the target."""
+
+    def __init__(self, servers: PostgreSqlServers, name: str) -> None:
+        self.servers = servers
+        self.name = name
+        self.query = partial(servers.sessions.query, name)
+
+    def list_databases(self) -> dict[str, int]:
+        """Return the oids of the replicated databases, by name."""
+        return dict(self.query(_DATABASES_SQL))
+
+    @contextmanager
+    def connect(self, database: str) -> Iterator[AdminConnection]:
+        """Yield an administrator's connection to a database. Turn PostgreSQL's errors into ClusterError."""
+        try:
+            with self.servers.sessions.open(self.name, dbname=database) as connection:
+                yield connection
+        except psycopg.Error as error:
+            raise ClusterError(f"{first_error_line(error)} (database {database})") from error
+
+
 class LogicalReplication:
     """Replication from a source to its clone. Methods are idempotent, and raise NotReachableError or ClusterError."""
 
@@ -94,10 +117,8 @@ class LogicalReplication:
     ) -> None:
         """`name` is used for the publications and subscriptions, and as the prefix of the slot names."""
         self.name = name
-        self._source = source
-        self._source_writer = source_writer
-        self._target = target
-        self._target_writer = target_writer
+        self._source = _Writer(source, source_writer)
+        self._target = _Writer(target, target_writer)
 
     def slot_name(self, oid: int) -> str:
         """Return the name of the replication slot for a database of the source."""
@@ -105,8 +126,8 @@ class LogicalReplication:
 
     def publish(self) -> int:
         """Create a publication and a replication slot in each source database. Return the number of databases."""
-        for database, oid in _list_databases(self._source, self._source_writer).items():
-            with _connect(self._source, self._source_writer, database) as connection:
+        for database, oid in self._source.list_databases().items():
+            with self._source.connect(database) as connection:
                 publications = connection.execute(
                     "SELECT FROM pg_publication WHERE pubname = %s", (self.name,)
                 )
@@ -119,15 +140,15 @@ class LogicalReplication:
                 if not slots.fetchall():
                     connection.execute("SELECT pg_create_logical_replication_slot(%s, 'pgoutput')", (slot,))
                 install_grant_warnings(connection)
-        return len(_list_databases(self._source, self._source_writer))
+        return len(self._source.list_databases())
 
     def unreplicated_fingerprints(self) -> dict[str, dict[str, str]]:
         """Return the result of each of FINGERPRINT_QUERIES, by database."""
         fingerprints: dict[str, dict[str, str]] = {name: {} for name in FINGERPRINT_QUERIES}
-        for database in _list_databases(self._source, self._source_writer):
-            with _connect(self._source, self._source_writer, database) as connection:
+        for database in self._source.list_databases():
+            with self._source.connect(database) as connection:
                 for name, query in FINGERPRINT_QUERIES.items():
-                    ((digest,),) = connection.execute(query.encode()).fetchall()
+                    ((digest,),) = connection.execute(query).fetchall()
                     fingerprints[name][database] = str(digest)
         return fingerprints
 
@@ -138,7 +159,7 @@ class LogicalReplication:
             WHERE slot_type = 'logical' AND NOT starts_with(slot_name, %s)
             UNION ALL SELECT 'the subscription ' || subname FROM pg_subscription ORDER BY 1
         """
-        return [str(name) for (name,) in self._source.sessions.query(self._source_writer, query, self.name)]
+        return [str(name) for (name,) in self._source.query(query, self.name)]
 
     def failure_reason(self) -> str:
         """Return why the target isn't replicating, or an empty string if it is."""
@@ -146,11 +167,11 @@ class LogicalReplication:
             "SELECT count(*) FILTER (WHERE NOT active) FROM pg_replication_slots "
             "WHERE starts_with(slot_name, %s)"
         )
-        ((inactive_count,),) = self._source.sessions.query(self._source_writer, inactive_query, self.name)
+        ((inactive_count,),) = self._source.query(inactive_query, self.name)
         if not inactive_count:
             return ""
         errors_query = "SELECT sum(apply_error_count) FROM pg_stat_subscription_stats"
-        ((error_count,),) = self._target.sessions.query(self._target_writer, errors_query)
+        ((error_count,),) = self._target.query(errors_query)
         reason = (
             "a replicated change conflicts with the green cluster's data; see its server log"
             if error_count
@@ -162,7 +183,7 @@ class LogicalReplication:
 
     def clone_lsn(self) -> int:
         """Return the source's LSN up to which the target, a newly opened clone, has everything."""
-        pg_wal = self._target.layout.data_dir(self._target_writer) / "pg_wal"
+        pg_wal = self._target.servers.layout.data_dir(self._target.name) / "pg_wal"
         histories = sorted(pg_wal.glob("*.history"))
         if not histories:
             raise ClusterError(
@@ -173,9 +194,9 @@ class LogicalReplication:
     def subscribe(self, start_lsn: int) -> None:
         """Subscribe the target to the source's changes, starting at `start_lsn`."""
         start = format_lsn(start_lsn)
-        for database, oid in _list_databases(self._source, self._source_writer).items():
-            with _connect(self._target, self._target_writer, database) as connection:
-                if not (rows := connection.execute(_SUBSCRIPTION_SQL.encode(), (self.name,)).fetchall()):
+        for database, oid in self._source.list_databases().items():
+            with self._target.connect(database) as connection:
+                if not (rows := connection.execute(_SUBSCRIPTION_SQL, (self.name,)).fetchall()):
                     connection.execute(
                         sql.SQL(
                             "CREATE SUBSCRIPTION {} CONNECTION {} PUBLICATION {} WITH (enabled = false, "
@@ -187,7 +208,7 @@ class LogicalReplication:
                             sql.Literal(self.slot_name(oid)),
                         )
                     )
-                    rows = connection.execute(_SUBSCRIPTION_SQL.encode(), (self.name,)).fetchall()
+                    rows = connection.execute(_SUBSCRIPTION_SQL, (self.name,)).fetchall()
                 ((subscription, enabled, _),) = rows
                 if not enabled:
                     origin = f"pg_{subscription}"
@@ -198,9 +219,9 @@ class LogicalReplication:
 
     def repoint_subscriptions(self) -> None:
         """Point the target's subscriptions at the source's current writer."""
-        for database in _list_databases(self._target, self._target_writer):
-            with _connect(self._target, self._target_writer, database) as connection:
-                cursor = connection.execute(_SUBSCRIPTION_SQL.encode(), (self.name,))
+        for database in self._target.list_databases():
+            with self._target.connect(database) as connection:
+                cursor = connection.execute(_SUBSCRIPTION_SQL, (self.name,))
                 dsn = self._source_conninfo(database)
                 if any(current_dsn != dsn for _, _, current_dsn in cursor.fetchall()):
                     self._alter_subscription(connection, "CONNECTION {}", dsn)
@@ -216,19 +237,19 @@ class LogicalReplication:
         """
         lsn_text = None if up_to_lsn is None else format_lsn(up_to_lsn)
         max_lag = 0
-        for oid in _list_databases(self._source, self._source_writer).values():
-            rows = self._source.sessions.query(self._source_writer, query, lsn_text, self.slot_name(oid))
+        for oid in self._source.list_databases().values():
+            rows = self._source.query(query, lsn_text, self.slot_name(oid))
             if not rows or not rows[0][0]:
                 return None
             max_lag = max(max_lag, int(rows[0][1]))
         return max_lag
 
     def copy_sequences(self) -> None:
-        for database in _list_databases(self._source, self._source_writer):
-            with _connect(self._source, self._source_writer, database) as connection:
-                values = connection.execute(_SEQUENCES_SQL.encode()).fetchall()
+        for database in self._source.list_databases():
+            with self._source.connect(database) as connection:
+                values = connection.execute(_SEQUENCES_SQL).fetchall()
             with (
-                _connect(self._target, self._target_writer, database) as connection,
+                self._target.connect(database) as connection,
                 connection.transaction(),
             ):
                 for schema, name, value in values:
@@ -236,16 +257,16 @@ class LogicalReplication:
                     connection.execute("SELECT setval(%s::regclass, %s)", (sequence, value))
 
     def unsubscribe(self) -> None:
-        for database in _list_databases(self._target, self._target_writer):
-            with _connect(self._target, self._target_writer, database) as connection:
-                if connection.execute(_SUBSCRIPTION_SQL.encode(), (self.name,)).fetchall():
+        for database in self._target.list_databases():
+            with self._target.connect(database) as connection:
+                if connection.execute(_SUBSCRIPTION_SQL, (self.name,)).fetchall():
                     self._alter_subscription(connection, "DISABLE")
                     self._alter_subscription(connection, "SET (slot_name = NONE)")
                     connection.execute(sql.SQL("DROP SUBSCRIPTION {}").format(sql.Identifier(self.name)))
 
     def unpublish(self) -> None:
-        for database, oid in _list_databases(self._source, self._source_writer).items():
-            with _connect(self._source, self._source_writer, database) as connection:
+        for database, oid in self._source.list_databases().items():
+            with self._source.connect(database) as connection:
                 connection.execute(sql.SQL("DROP PUBLICATION IF EXISTS {}").format(sql.Identifier(self.name)))
                 drop_grant_warnings(connection)
                 connection.execute(
@@ -260,21 +281,20 @@ class LogicalReplication:
 
     def _source_conninfo(self, database: str) -> str:
         """Return the target's connection string to the source. A password file hides the password from SQL."""
-        host, port = self._source.require_running(self._source_writer).peer_address
+        host, port = self._source.servers.require_running(self._source.name).peer_address
         return format_conninfo(
             host=host,
             port=port,
             user=ADMIN_USER,
             dbname=database,
-            passfile=self._target.layout.passfile,
+            passfile=self._target.servers.layout.passfile,
             sslmode="disable",
             gssencmode="disable",
             connect_timeout=3,
         )
 
     def _alter_subscription(self, connection: AdminConnection, change: str, *values: str) -> None:
-        literals = [sql.Literal(value) for value in values]
-        clause = sql.SQL(change).format(*literals) if literals else sql.SQL(change)
+        clause = sql.SQL(change).format(*map(sql.Literal, values))
         connection.execute(sql.SQL("ALTER SUBSCRIPTION {} ").format(sql.Identifier(self.name)) + clause)
 
 
@@ -286,11 +306,11 @@ def drop_deployment_objects(address: Address, password: str) -> None:
     """
     with connect(address, password) as connection:
         connection.execute("ALTER ROLE ALL RESET default_transaction_read_only")
-        databases = [name for name, _ in connection.execute(_DATABASES_SQL.encode())]
+        databases = [name for name, _ in connection.execute(_DATABASES_SQL)]
     for database in databases:
         with connect(address, password, dbname=database) as connection:
-            for (statement,) in connection.execute(_DROP_DEPLOYMENT_OBJECTS_SQL.encode()).fetchall():
-                connection.execute(statement.encode())
+            for (statement,) in connection.execute(_DROP_DEPLOYMENT_OBJECTS_SQL).fetchall():
+                connection.execute(statement)
             drop_grant_warnings(connection)
 
 
@@ -309,7 +329,7 @@ def get_connection_limits(servers: PostgreSqlServers, writer: str) -> dict[str, 
 
 def set_connection_limits(servers: PostgreSqlServers, writer: str, limits: Mapping[str, int]) -> None:
     """Set the maximum number of connections by database. With 0, only the administrator can connect."""
-    with _connect(servers, writer, "postgres") as connection:
+    with _Writer(servers, writer).connect("postgres") as connection:
         for database, limit in limits.items():
             connection.execute(
                 sql.SQL("ALTER DATABASE {} CONNECTION LIMIT {}").format(
@@ -333,31 +353,16 @@ def oldest_write_transaction_age(servers: PostgreSqlServers, writer: str) -> flo
         SELECT coalesce(max(extract(epoch FROM now() - xact_start)), 0)::float FROM pg_stat_activity
         WHERE backend_type = 'client backend' AND backend_xid IS NOT NULL
     """
-    ((seconds,),) = servers.sessions.query(writer, query)
-    return float(seconds)
+    return float(servers.sessions.query_value(writer, query))
 
 
 def current_wal_lsn(servers: PostgreSqlServers, writer: str) -> int:
     """Return the LSN at which the writer's WAL ends."""
-    ((lsn,),) = servers.sessions.query(
-        writer, f"SELECT (({servers.end_of_wal_query()})::pg_lsn - '0/0')::bigint"
+    return int(
+        servers.sessions.query_value(
+            writer, f"SELECT (({servers.end_of_wal_query()})::pg_lsn - '0/0')::bigint"
+        )
     )
-    return int(lsn)
-
-
-def _list_databases(servers: PostgreSqlServers, writer: str) -> dict[str, int]:
-    """Return the oids of the replicated databases, by name."""
-    return {str(name): int(oid) for name, oid in servers.sessions.query(writer, _DATABASES_SQL)}
-
-
-@contextmanager
-def _connect(servers: PostgreSqlServers, writer: str, database: str) -> Iterator[AdminConnection]:
-    """Yield an administrator's connection to a database. Turn PostgreSQL's errors into ClusterError."""
-    try:
-        with servers.sessions.open(writer, dbname=database) as connection:
-            yield connection
-    except psycopg.Error as error:
-        raise ClusterError(f"{first_error_line(error)} (database {database})") from error
 
 
 def install_grant_warnings(connection: AdminConnection) -> None:
@@ -369,9 +374,5 @@ def install_grant_warnings(connection: AdminConnection) -> None:
 
 def drop_grant_warnings(connection: AdminConnection) -> None:
     """Remove the event trigger that `install_grant_warnings` creates, if it exists."""
-    connection.execute(
-        sql.SQL("DROP EVENT TRIGGER IF EXISTS {}").format(sql.Identifier(_WARNING_TRIGGER_NAME))
-    )
-    connection.execute(
-        sql.SQL("DROP FUNCTION IF EXISTS pg_catalog.{}()").format(sql.Identifier(_WARNING_TRIGGER_NAME))
-    )
+    for text in ("DROP EVENT TRIGGER IF EXISTS {}", "DROP FUNCTION IF EXISTS pg_catalog.{}()"):
+        connection.execute(sql.SQL(text).format(sql.Identifier(_WARNING_TRIGGER_NAME)))

@@ -6,7 +6,7 @@ brought to its recorded state: running, frozen or killed.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 
 from aurora_lab.emulator.dataplane.node_records import NodeRecords
@@ -27,8 +27,7 @@ class NodeProcesses:
     def register(self, node: str, process: BackgroundTool) -> None:
         self._by_node[node] = process
 
-    def find_running(self, nodes: Iterable[str]) -> dict[str, BackgroundTool]:
-        nodes = list(nodes)
+    def find_running(self, nodes: Sequence[str]) -> dict[str, BackgroundTool]:
         for node in nodes:
             # This also runs without a lock, so another thread may remove the entry.
             if (process := self._by_node.get(node)) is not None and not process.is_running():
@@ -39,8 +38,7 @@ class NodeProcesses:
                     self._by_node.setdefault(folder.name, discovered)
         return {node: process for node in nodes if (process := self._by_node.get(node)) is not None}
 
-    def kill(self, nodes: Iterable[str]) -> None:
-        nodes = list(nodes)
+    def kill(self, nodes: Sequence[str]) -> None:
         processes = list(self.find_running(nodes).values())
         if processes:
             with ThreadPoolExecutor(len(processes)) as threads:

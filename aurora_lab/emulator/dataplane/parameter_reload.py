@@ -28,7 +28,7 @@ def reload_parameters(servers: PostgreSqlServers, spec: InstanceSpec) -> frozens
     layout = servers.layout
     parameters, errors = filter_parameters(servers.template.metadata(), spec.parameters)
     if errors:
-        raise ParameterError(*next(iter(errors.items())))
+        raise ParameterError(next(iter(errors.values())))
     servers.save_spec(spec)
     if servers.find(name) is None:
         return frozenset()  # The parameters are written at the next start.
@@ -51,10 +51,11 @@ def _validate_on_server(servers: PostgreSqlServers, name: str, parameters: Mappi
     """Have the server check its files without applying them. Raise ParameterError for a rejected value."""
     for parameter, error in servers.sessions.query(name, _REJECTED_SETTINGS_SQL):
         if parameter is None:
-            raise ParameterError("", f"The parameters of {name} cannot be read: {error}.")
+            raise ParameterError(f"The parameters of {name} cannot be read: {error}.")
         if parameter in parameters:
-            message = f"Parameter {parameter} cannot have the value {parameters[parameter]!r}: {error}."
-            raise ParameterError(parameter, message)
+            raise ParameterError(
+                f"Parameter {parameter} cannot have the value {parameters[parameter]!r}: {error}."
+            )
 
 
 def _reload_and_wait(servers: PostgreSqlServers, name: str) -> None:
@@ -62,8 +63,7 @@ def _reload_and_wait(servers: PostgreSqlServers, name: str) -> None:
     with servers.sessions.cached_connection(name) as connection:
 
         def load_time() -> object:
-            row = connection.execute("SELECT pg_conf_load_time()").fetchone()
-            return row[0] if row else None
+            return connection.execute("SELECT pg_conf_load_time()").fetchone()
 
         previous_load_time = load_time()
         connection.execute("SELECT pg_reload_conf()")

@@ -186,9 +186,9 @@ class ClusterPlane(ABC):
     def _start_reader(self, spec: InstanceSpec, writer: str) -> EventMessages:
         """Start a reader by the fastest method that works. The last resort is a copy of the writer."""
 
-    def stop(self, resource_id: str, mode: str = "fast") -> None:
+    def stop(self, resource_id: str) -> None:
         """Stop an instance's server cleanly, if it runs."""
-        self.servers.stop(resource_id.lower(), mode)
+        self.servers.stop(resource_id.lower())
 
     def kill(self, resource_id: str) -> None:
         """Kill an instance's server, to simulate a machine that crashes."""

@@ -152,10 +152,10 @@ class PostgreSqlPlane(ClusterPlane):
     def _start_reader(self, spec: InstanceSpec, writer: str) -> EventMessages:
         return readers.start_reader(self.servers, spec, writer)
 
-    def stop(self, resource_id: str, mode: str = "fast") -> None:
+    def stop(self, resource_id: str) -> None:
         if self.layout.writer_state().writer == resource_id.lower():
             self.nodes.disconnect_faulty_nodes(resource_id.lower())
-        super().stop(resource_id, mode)
+        super().stop(resource_id)
 
     def _detach_volume(self, name: str) -> None:
         """Turn the instance's data directory into the seed."""

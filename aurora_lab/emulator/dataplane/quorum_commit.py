@@ -5,11 +5,9 @@ This module also describes the status of the nodes, with the LSNs that the Auror
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from dataclasses import dataclass
 
 from aurora_lab.emulator.dataplane.types import ClusterError
-from aurora_lab.models import lsn
 from aurora_lab.models.quorum import AURORA_QUORUM
 
 NODE_NAMES = ("a1", "a2", "b1", "b2", "c1", "c2")
@@ -33,7 +31,6 @@ class NoReadQuorumError(ClusterError):
             "(`aurora-lab fault az NAME --undo`) or nodes (`aurora-lab fault storage-node NAME --undo`). "
             "The cluster then recovers automatically."
         )
-        self.answering = answering
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,12 +74,3 @@ class VolumeStatus:
     def has_read_quorum(self) -> bool:
         """Whether the volume can be opened again if its writer fails now."""
         return AURORA_QUORUM.can_read(sum(node.state not in FAULT_STATES.values() for node in self.nodes))
-
-
-def compute_volume_lsns(scls: Iterable[int], record_ends: Iterable[int]) -> tuple[int, int, int]:
-    """Return PGCL, VCL and VDL, from the storage nodes' SCLs and known ends of WAL records.
-
-    The volume is one protection group, so its VCL is the PGCL.
-    """
-    complete_lsn = lsn.protection_group_complete_lsn(scls)
-    return complete_lsn, complete_lsn, lsn.volume_durable_lsn(record_ends, complete_lsn)

@@ -265,9 +265,7 @@ class RdsWalArchiver:
         self, server: str, *, replace_all: bool, should_abort: Callable[[], bool] = lambda: False
     ) -> None:
         servers = self._plane.servers
-        layout = self._plane.layout
-        servers.remove_stale_files(*layout.stale_files(layout.volume / "backup-base"))
-        work_dir = layout.temp_path(layout.volume / "backup-base")
+        work_dir = servers.begin_attempt(servers.layout.volume / "backup-base")
         try:
             first_segment = wal_replay.take_base_backup(servers, server, work_dir)
             completed_at = time()

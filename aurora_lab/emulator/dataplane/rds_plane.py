@@ -61,7 +61,7 @@ class NoStorageNodes(StorageNodes):
     def attach_to_writer(self, writer: str) -> None:
         """Do nothing."""
 
-    def wait_for_write_quorum(self, writer: str, seconds: float = 0.0) -> bool:  # noqa: ARG002
+    def wait_for_write_quorum(self, writer: str) -> bool:  # noqa: ARG002
         return True
 
     def reconcile(self, *_: object) -> list[str]:
@@ -105,8 +105,8 @@ class RdsInstancePlane(PostgreSqlPlane):
             for name in names:
                 with self.connect(primary, dbname=name) as connection, connection.transaction():
                     connection.execute("SET LOCAL allow_system_table_mods = on")
-                    for (function,) in connection.execute(_AURORA_FUNCTIONS_SQL.encode()).fetchall():
-                        connection.execute(f"DROP FUNCTION {function} CASCADE".encode())
+                    for (function,) in connection.execute(_AURORA_FUNCTIONS_SQL).fetchall():
+                        connection.execute(f"DROP FUNCTION {function} CASCADE")
             administrator.execute("ALTER DATABASE template0 ALLOW_CONNECTIONS false")
 
     def fail_over(self, standby: InstanceSpec, primary: InstanceSpec, planned: bool) -> EventMessages:
@@ -128,7 +128,7 @@ class RdsInstancePlane(PostgreSqlPlane):
                 raise ClusterError(f"{name} has no data and cannot be promoted.")
             layout.set_writer_state(WriterState(layout.writer_state().writer, name))
             if planned:
-                servers.stop(primary.name, "fast", PLANNED_STOP_SECONDS)
+                servers.stop(primary.name, PLANNED_STOP_SECONDS)
             servers.kill(primary.name)
             messages = self._promote_with_slots(standby, primary.name)
             self._promote_standby(standby)
@@ -178,7 +178,7 @@ class RdsInstancePlane(PostgreSqlPlane):
 
         if not wait_until(lambda: has_flushed("0/0"), SYNC_TIMEOUT_SECONDS):
             return False
-        ((lsn,),) = sessions.query(primary, self.servers.end_of_wal_query())
+        lsn = sessions.query_value(primary, self.servers.end_of_wal_query())
         return wait_until(lambda: has_flushed(lsn), SYNC_TIMEOUT_SECONDS)
 
     def _promote_with_slots(self, spec: InstanceSpec, primary: str) -> EventMessages:

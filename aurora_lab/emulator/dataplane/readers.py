@@ -23,6 +23,7 @@ from aurora_lab.emulator.dataplane.types import (
     NotReachableError,
     NotTheWriterError,
 )
+from aurora_lab.emulator.dataplane.wal_archive import file_size
 from aurora_lab.emulator.dataplane.wal_files import copy_wal_for_lagging_nodes
 from aurora_lab.emulator.runtime.base import ServerStartError, ToolError
 from aurora_lab.emulator.runtime.errors import IpcLimitError
@@ -107,9 +108,9 @@ def start_reader(servers: PostgreSqlServers, spec: InstanceSpec, writer: str) ->
 def repoint_and_wait(servers: PostgreSqlServers, spec: InstanceSpec, writer: str) -> bool:
     """Repoint a running reader without a restart, and wait until it streams. Return False if that fails."""
     name = spec.name
-    server_log = _ServerLogTail(servers.layout.server_log(name))
+    log_offset = file_size(servers.layout.server_log(name))
     if not repoint_reader(servers, name, writer) or not _wait_for_streaming(
-        servers, name, writer, server_log
+        servers, name, writer, log_offset
     ):
         return False
     _enable_replica_lag(servers, name, servers.primary_conninfo(name, writer))
@@ -127,7 +128,7 @@ def repoint_reader(servers: PostgreSqlServers, name: str, writer: str) -> bool:
     if any(limits.get(limit, 0) < value for limit, value in min_limits.items()):
         return False  # It would stop replaying, and only a restart can raise its limits.
     conninfo = servers.primary_conninfo(name, writer)
-    changed = servers.write_postgresql_conf(servers.layout.data_dir(name), name, primary=conninfo)
+    changed = servers.write_postgresql_conf(name, primary=conninfo)
     # The region may have been killed between writing the file and reloading it.
     if changed or not servers.sessions.query(name, _HAS_CONNINFO_SQL, conninfo):
         servers.require_running(name).reload()
@@ -150,7 +151,7 @@ def repoint_all_and_wait(servers: PostgreSqlServers, names: Collection[str], wri
     if not repointed:
         return set()
     try:
-        ((end_lsn,),) = servers.sessions.query(writer, servers.end_of_wal_query())
+        end_lsn = servers.sessions.query_value(writer, servers.end_of_wal_query())
 
         def are_all_streaming() -> bool:
             streaming.update(
@@ -172,18 +173,20 @@ def detach_readers(servers: PostgreSqlServers, exclude: Collection[str]) -> None
     Otherwise each would start a WAL receiver ten times a second, and slow down the promotion.
     """
     for name in (record.spec.name for record in running_readers(servers) if record.spec.name not in exclude):
-        servers.write_postgresql_conf(servers.layout.data_dir(name), name)
+        servers.write_postgresql_conf(name)
         if (server := servers.find(name)) is not None:
             server.reload()
 
 
 def running_readers(servers: PostgreSqlServers) -> list[InstanceRecord]:
     layout = servers.layout
-    names = [
-        name for name in layout.instance_names() if layout.is_standby(name) and not is_storage_server(name)
+    records = [
+        layout.instance_record(name)
+        for name in layout.instance_names()
+        if layout.is_standby(name)
+        and not is_storage_server(name)
+        and servers.is_compatible_data_dir(layout.data_dir(name))
     ]
-    names = [name for name in names if servers.is_compatible_data_dir(layout.data_dir(name))]
-    records = [layout.instance_record(name) for name in names]
     return [record for record in records if record is not None and servers.find(record.spec.name) is not None]
 
 
@@ -233,9 +236,7 @@ def reconfigure_readers(servers: PostgreSqlServers, writer: str) -> None:
     for record in running_readers(servers):
         name = record.spec.name
         conninfo = servers.primary_conninfo(name, writer)
-        servers.write_postgresql_conf(
-            servers.layout.data_dir(name), name, primary=conninfo, with_replica_lag=True
-        )
+        servers.write_postgresql_conf(name, primary=conninfo, with_replica_lag=True)
         server = servers.find(name)
         if server is not None:
             server.reload()
@@ -243,7 +244,7 @@ def reconfigure_readers(servers: PostgreSqlServers, writer: str) -> None:
 
 def _start_and_stream(servers: PostgreSqlServers, spec: InstanceSpec, writer: str) -> EventMessages:
     """Start a standby and wait until it streams. Raise ServerStartError or ClusterError."""
-    server_log = _ServerLogTail(servers.layout.server_log(spec.name))
+    log_offset = file_size(servers.layout.server_log(spec.name))
     conninfo = servers.primary_conninfo(spec.name, writer)
     try:
         messages = servers.start(spec, reader=True, primary=conninfo)
@@ -253,7 +254,7 @@ def _start_and_stream(servers: PostgreSqlServers, spec: InstanceSpec, writer: st
         # A reader that starts from a base backup needs the WAL up to the end of that backup. Without the writer, it
         # may wait for that WAL forever.
         raise _writer_died_error(writer, spec.name) from error
-    if not _wait_for_streaming(servers, spec.name, writer, server_log):
+    if not _wait_for_streaming(servers, spec.name, writer, log_offset):
         raise ClusterError(f"{spec.identifier} has started but does not stream from {writer}.")
     _enable_replica_lag(servers, spec.name, conninfo)
     return messages
@@ -264,24 +265,20 @@ def _enable_replica_lag(servers: PostgreSqlServers, name: str, conninfo: str) ->
 
     If the lag were applied before the reader streams, it would delay the reader's switch to the writer's timeline.
     """
-    if servers.write_postgresql_conf(
-        servers.layout.data_dir(name), name, primary=conninfo, with_replica_lag=True
-    ):
+    if servers.write_postgresql_conf(name, primary=conninfo, with_replica_lag=True):
         servers.reload(name)
 
 
-def _wait_for_streaming(
-    servers: PostgreSqlServers, name: str, writer: str, server_log: _ServerLogTail
-) -> bool:
+def _wait_for_streaming(servers: PostgreSqlServers, name: str, writer: str, log_offset: int) -> bool:
     """Wait until a reader streams from the writer. Return False on a stall or an unrecoverable error.
 
-    Raise NotReachableError if either server has died.
+    Only errors after `log_offset` in its server log count. Raise NotReachableError if either server has died.
     """
     writer_server = servers.require_running(writer)
     host, port = writer_server.peer_address
     # A new reader must replay the WAL up to here.
     try:
-        ((end_lsn,),) = servers.sessions.query(
+        end_lsn = servers.sessions.query_value(
             writer, _REPLAY_LSN_SQL if is_storage_server(writer) else servers.end_of_wal_query()
         )
     except NotReachableError as error:
@@ -315,8 +312,9 @@ def _wait_for_streaming(
             return True
         if not writer_server.is_running():
             raise _writer_died_error(writer, name)
-        if error_line := server_log.find_unrecoverable_error():
-            reason = error_line
+        new_lines = read_log_from(servers.layout.server_log(name), log_offset)
+        if match := UNRECOVERABLE_REPLICATION_ERROR.search(new_lines):
+            reason = match[0]
             break
         sleep(POLL_SECONDS)
     log.warning("%s does not stream from %s: %s", name, writer, reason)
@@ -427,7 +425,7 @@ def _copy_writer(servers: PostgreSqlServers, name: str, writer: str) -> None:
         runtime.remove_tree(temp_dir)
         raise
     data = layout.data_dir(name)
-    trash = layout.temp_path(layout.data_dir(name))
+    trash = layout.temp_path(data)
     if data.exists():
         data.rename(trash)
     servers.install_data_dir(temp_dir, data)
@@ -440,19 +438,3 @@ class _WriterGoneError(NotReachableError):
 
 def _writer_died_error(writer: str, reader: str) -> _WriterGoneError:
     return _WriterGoneError(f"The writer {writer} has died, so {reader} is waiting for the next one.")
-
-
-class _ServerLogTail:
-    """The part of a server log that is written after this object's creation."""
-
-    def __init__(self, path: Path) -> None:
-        self._path = path
-        try:
-            self._offset = path.stat().st_size
-        except OSError:
-            self._offset = 0
-
-    def find_unrecoverable_error(self) -> str | None:
-        """Return the first line that shows that the server can never stream, or None."""
-        match = UNRECOVERABLE_REPLICATION_ERROR.search(read_log_from(self._path, self._offset))
-        return match[0] if match else None

@@ -91,8 +91,8 @@ def promote_replica(
     if state == WriterState(name):
         return _finish_promotion(servers, nodes, target)
     # The servers that may have commits that the target lacks, the latest first.
-    candidates = [other for other in (state.successor, old_writer, state.writer) if other not in (None, name)]
-    previous_writers = list(dict.fromkeys(other for other in candidates if other is not None))
+    candidates = dict.fromkeys((state.successor, old_writer, state.writer))
+    previous_writers = [other for other in candidates if other is not None and other != name]
     nodes.require_read_quorum()
     layout.set_writer_state(WriterState(state.writer, name))
     readers.detach_readers(servers, exclude=(name, *previous_writers))
@@ -150,7 +150,7 @@ def catch_up_from_folders(servers: PostgreSqlServers, name: str, sources: Sequen
     requests_dir = layout.state_dir(name) / f"asked-{token_hex(4)}"
     servers.runtime.make_folder(requests_dir)
     restore_command = build_restore_command(tuple(sources), requests_dir)
-    servers.write_postgresql_conf(layout.data_dir(name), name, restore_command=restore_command)
+    servers.write_postgresql_conf(name, restore_command=restore_command)
     servers.reload(name)
 
     def has_caught_up() -> bool:
@@ -198,8 +198,7 @@ def establish_quorum_commit(nodes: StorageNodes, writer: str) -> None:
 
 def clear_wal_requests(servers: PostgreSqlServers, name: str) -> None:
     """Remove the record of the WAL files that an instance's restore_command has requested."""
-    for folder in servers.layout.state_dir(name).glob("asked-*"):
-        servers.remove_stale_files(folder)
+    servers.remove_stale_files(*servers.layout.state_dir(name).glob("asked-*"))
 
 
 def _stop_streaming(servers: PostgreSqlServers, target: InstanceSpec) -> None:
@@ -211,7 +210,7 @@ def _stop_streaming(servers: PostgreSqlServers, target: InstanceSpec) -> None:
     servers.wait_until_ready(name)
     # Skip this if an earlier attempt has set the restore_command, which a target under promotion still needs.
     if servers.sessions.query(name, "SELECT WHERE current_setting('primary_conninfo') <> ''"):
-        servers.write_postgresql_conf(servers.layout.data_dir(name), name)
+        servers.write_postgresql_conf(name)
         servers.reload(name)
     receiver_query = "SELECT FROM pg_stat_wal_receiver"
     if not wait_until(lambda: not servers.sessions.query(name, receiver_query), PROMOTION_TIMEOUT_SECONDS):
@@ -223,7 +222,7 @@ def _stop_streaming(servers: PostgreSqlServers, target: InstanceSpec) -> None:
 def _has_all_durable_wal(servers: PostgreSqlServers, name: str, durable_wal: Path) -> bool:
     pg_wal = servers.layout.data_dir(name) / "pg_wal"
     return wal_files.has_all_records(
-        servers.runtime, servers.layout.folder, pg_wal, _replay_lsn(servers, name), durable_wal
+        servers.runtime, servers.layout.folder, pg_wal, servers.replay_lsn(name), durable_wal
     )
 
 
@@ -239,13 +238,8 @@ def _has_diverged(
     ]
     pg_wal = layout.data_dir(name) / "pg_wal"
     return wal_files.has_diverged(
-        pg_wal, _replay_lsn(servers, name), [*others, *([durable_wal] if durable_wal else [])]
+        pg_wal, servers.replay_lsn(name), [*others, *([durable_wal] if durable_wal else [])]
     )
-
-
-def _replay_lsn(servers: PostgreSqlServers, name: str) -> int:
-    ((lsn,),) = servers.sessions.query(name, "SELECT (pg_last_wal_replay_lsn() - '0/0')::bigint")
-    return int(lsn or 0)
 
 
 def catch_up_and_promote(
@@ -275,7 +269,7 @@ def _fence(
     if planned:
         for previous_writer in previous_writers:
             nodes.disconnect_faulty_nodes(previous_writer)
-            servers.stop(previous_writer, "fast", PLANNED_STOP_SECONDS)
+            servers.stop(previous_writer, PLANNED_STOP_SECONDS)
     nodes.fence()
     for previous_writer in previous_writers:
         servers.kill(previous_writer)
@@ -322,7 +316,7 @@ def _finish_promotion(servers: PostgreSqlServers, nodes: StorageNodes, target: I
         raise ClusterError(f"{target.identifier} was not promoted within {PROMOTION_TIMEOUT_SECONDS:g} s.")
     nodes.remove_wal_exports()
     nodes.attach_to_writer(name)
-    servers.write_postgresql_conf(servers.layout.data_dir(name), name)
+    servers.write_postgresql_conf(name)
     servers.reload(name)
     clear_wal_requests(servers, name)
     establish_quorum_commit(nodes, name)
@@ -340,8 +334,7 @@ def rebuild_standby_from_volume(servers: PostgreSqlServers, backup: WalArchiver,
     """
     layout = servers.layout
     runtime = servers.runtime
-    servers.remove_stale_files(*layout.stale_files(layout.data_dir(name)))
-    work_dir = layout.temp_path(layout.data_dir(name))
+    work_dir = servers.begin_attempt(layout.data_dir(name))
     image, linked_wal, copied_wal, data = (
         work_dir / folder_name for folder_name in ("image", "whole", "log", "data")
     )
@@ -373,16 +366,9 @@ def start_detached_standby(servers: PostgreSqlServers, spec: InstanceSpec) -> No
     """
     servers.start(spec, reader=True)
 
-    def can_log_in() -> bool:
-        try:
-            servers.is_in_recovery(spec.name)
-        except NotReachableError as error:
-            if WRONG_PASSWORD_ERROR not in str(error):
-                raise
-            return False
-        return True
-
-    if not wait_until(can_log_in, REPLAY_STALL_SECONDS, 0.05):
+    if not wait_until(
+        lambda: servers.can_connect(spec.name, [WRONG_PASSWORD_ERROR]), REPLAY_STALL_SECONDS, 0.05
+    ):
         raise NotReachableError(
             f"{spec.identifier} did not replay its WAL within {REPLAY_STALL_SECONDS:g} s."
         )

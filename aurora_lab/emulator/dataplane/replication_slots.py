@@ -12,6 +12,7 @@ import shutil
 import struct
 from collections.abc import Mapping
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from aurora_lab.common.timeouts import wait_until
@@ -60,8 +61,7 @@ def promote_with_slots(
     slots = read_logical_slots(source)
     data = servers.layout.data_dir(name)
 
-    def replay_lsn() -> int:
-        return int(servers.sessions.query(name, "SELECT pg_last_wal_replay_lsn() - '0/0'")[0][0] or 0)
+    replay_lsn = partial(servers.replay_lsn, name)
 
     def start(parameters: Mapping[str, str]) -> None:
         spec = replace(target, parameters=parameters)

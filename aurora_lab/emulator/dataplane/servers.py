@@ -92,24 +92,28 @@ class PostgreSqlServers(ClusterServers):
         """
         self.require_running(name).thaw()
 
-        def is_ready() -> bool:
-            try:
-                self.is_in_recovery(name)
-            except NotReachableError as error:
-                if not any(message in str(error) for message in STARTUP_ERRORS):
-                    raise
-                return False
-            return True
-
-        if not wait_until(is_ready, START_TIMEOUT_SECONDS):
+        if not wait_until(lambda: self.can_connect(name, STARTUP_ERRORS), START_TIMEOUT_SECONDS):
             raise NotReachableError(
                 f"The server for {name} did not start within {START_TIMEOUT_SECONDS:g} s."
             )
 
-    def is_in_recovery(self, name: str, seconds: float = 2.0) -> bool:
+    def can_connect(self, name: str, expected_errors: Iterable[str]) -> bool:
+        """Return whether the administrator can connect. Raise NotReachableError for an unexpected error."""
+        try:
+            self.is_in_recovery(name)
+        except NotReachableError as error:
+            if not any(message in str(error) for message in expected_errors):
+                raise
+            return False
+        return True
+
+    def replay_lsn(self, name: str) -> int:
+        """Return the LSN up to which a standby has replayed. Raise NotReachableError."""
+        return int(self.sessions.query_value(name, "SELECT (pg_last_wal_replay_lsn() - '0/0')::bigint") or 0)
+
+    def is_in_recovery(self, name: str) -> bool:
         """Return whether a running server is a standby. Raise NotReachableError."""
-        ((in_recovery,),) = self.sessions.query(name, "SELECT pg_is_in_recovery()", seconds=seconds)
-        return bool(in_recovery)
+        return bool(self.sessions.query_value(name, "SELECT pg_is_in_recovery()", seconds=2.0))
 
     def install_data_dir(self, source: Path, target: Path, *, flushed: bool = False) -> None:
         """Rename a complete data directory to its final name, and flush it if the servers use fsync.
@@ -132,14 +136,14 @@ class PostgreSqlServers(ClusterServers):
 
     def write_postgresql_conf(
         self,
-        data: Path,
         name: str = "",
         *,
+        data: Path | None = None,
         primary: str = "",
         restore_command: str = "",
         with_replica_lag: bool = False,
     ) -> bool:
-        """Write `postgresql.conf`, and return whether it has changed.
+        """Write the `postgresql.conf` of an instance, or of the directory `data`. Return whether it has changed.
 
         A standby gets its WAL from the connection string `primary`, or from the given restore command.
         """
@@ -157,7 +161,7 @@ class PostgreSqlServers(ClusterServers):
             fsync=self.fsync,
             major=metadata.major,
         )
-        file = data / "postgresql.conf"
+        file = (data or self.layout.data_dir(name)) / "postgresql.conf"
         text = configuration.render()
         if file.exists() and file.read_text(encoding="utf-8", errors="replace") == text:
             return False
@@ -246,7 +250,7 @@ class PostgreSqlServers(ClusterServers):
         if self.find(name) is None:
             self.start(spec, reader=self.layout.is_standby(name))
         self.wait_until_ready(name)
-        self.write_postgresql_conf(self.layout.data_dir(name), name)
+        self.write_postgresql_conf(name)
         self.reload(name)
         # PostgreSQL refuses if an earlier attempt has already promoted it.
         with suppress(ClusterError):
@@ -292,9 +296,8 @@ class PostgreSqlServers(ClusterServers):
             candidates.append(
                 candidates[0] | {"max_prepared_transactions": highest["max_prepared_transactions"]}
             )
-        data = self.layout.data_dir(name)
-        restrict_to_owner(data, self.layout.key, self.layout.passfile)
-        self.write_postgresql_conf(data, name, primary=primary, restore_command=restore_command)
+        restrict_to_owner(self.layout.data_dir(name), self.layout.key, self.layout.passfile)
+        self.write_postgresql_conf(name, primary=primary, restore_command=restore_command)
         for attempt, limits in enumerate(candidates, 1):
             self.write_parameters(name, parameters, limits)
             try:

@@ -131,7 +131,7 @@ class StorageNodes(BaseStorageNodes):
             self._runtime.make_folder(self.folder)
             self._kill_receivers(available)
             self._copies.remove_stale_files(available)
-            longest = self._find_longest_copy(self.records.intact_nodes())
+            longest = self.find_longest_copy(self.records.intact_nodes())
             end = wal_files.newest_segment(self.wal_dir(longest)) if longest else None
             self.records.begin_epoch(available, longest, end.name if end else None)
 
@@ -147,7 +147,7 @@ class StorageNodes(BaseStorageNodes):
             intact = self.records.intact_nodes()
             longest = self.records.node_with_most_wal()
             if longest not in intact or wal_files.newest_segment(self.wal_dir(longest)) is None:
-                longest = self._find_longest_copy(intact)
+                longest = self.find_longest_copy(intact)
             if longest is None:
                 return None
             target = self.folder / f"truth-{token_hex(4)}"
@@ -168,7 +168,7 @@ class StorageNodes(BaseStorageNodes):
         with self._lock:
             self._attach(self.records.intact_nodes(), writer)
 
-    def wait_for_write_quorum(self, writer: str, seconds: float = QUORUM_TIMEOUT_SECONDS) -> bool:
+    def wait_for_write_quorum(self, writer: str) -> bool:
         """Wait until a write quorum of nodes is streaming, or all intact nodes if there are fewer.
 
         Return False on timeout. Raise NotReachableError.
@@ -185,7 +185,7 @@ class StorageNodes(BaseStorageNodes):
             required = min(WRITE_QUORUM, len(self.records.intact_nodes()))
             return sum(streaming for streaming, _ in self.attached_nodes(writer).values()) >= required
 
-        return wait_until(has_quorum, seconds, _POLL_SECONDS)
+        return wait_until(has_quorum, QUORUM_TIMEOUT_SECONDS, _POLL_SECONDS)
 
     def attached_nodes(self, writer: str) -> dict[str, tuple[bool, int]]:
         """Return the nodes that are connected to the writer: whether each is in sync, and its flushed LSN.
@@ -219,7 +219,7 @@ class StorageNodes(BaseStorageNodes):
         epoch = self.records.epoch()
         # Query outside the lock, because a failover must not wait for a writer that hangs.
         attached = self.attached_nodes(writer)
-        ((writer_lsn,),) = self._servers.sessions.query(writer, _FLUSH_LSN_SQL, seconds=2.0)
+        writer_lsn = self._servers.sessions.query_value(writer, _FLUSH_LSN_SQL, seconds=2.0)
         with self._lock:
             if self.records.epoch() != epoch or self._servers.layout.writer_state() != WriterState(writer):
                 return []
@@ -299,9 +299,8 @@ class StorageNodes(BaseStorageNodes):
             )
         with self._lock:
             self.records.set_fault(node, kind)
-            process = self._processes.find_running([node]).get(node)
             if kind in FREEZING_FAULTS:
-                if process is not None:
+                for process in self._processes.find_running([node]).values():
                     process.freeze()
                 return
             self._kill_receivers([node])
@@ -353,7 +352,7 @@ class StorageNodes(BaseStorageNodes):
 
     # Helpers.
 
-    def _find_longest_copy(self, nodes: Iterable[str]) -> str | None:
+    def find_longest_copy(self, nodes: Iterable[str]) -> str | None:
         copies = {node: self.wal_dir(node) for node in nodes}
         return wal_files.find_longest_copy(self._runtime, self._servers.layout.folder, copies)
 
@@ -445,8 +444,7 @@ class StorageNodes(BaseStorageNodes):
                     self._kill_receivers([node])
                     self._copies.rebuild_from_writer(node, writer)
 
-    def _kill_receivers(self, nodes: Iterable[str]) -> None:
-        nodes = list(nodes)
+    def _kill_receivers(self, nodes: Sequence[str]) -> None:
         self._processes.kill(nodes)
         for node in nodes:
             self._stalled_since.pop(node, None)
@@ -492,7 +490,7 @@ class NodeWalCopies:
         The writer opened with every acknowledged record, so the new copy has them too, and counts for the read quorum
         at once. Raise NotReachableError or ToolError.
         """
-        ((current,),) = self._servers.sessions.query(writer, _CURRENT_SEGMENT_SQL, seconds=2.0)
+        current = self._servers.sessions.query_value(writer, _CURRENT_SEGMENT_SQL, seconds=2.0)
         source = self._servers.layout.data_dir(writer) / "pg_wal"
         self._records.set_rebuilding(node)  # In case this process is killed while the node has no copy.
         segments = wal_files.recent_segment_names(source, str(current), MIN_RETAINED_SEGMENTS)

@@ -81,11 +81,11 @@ def reindex_for_icu(connection: AdminConnection) -> None:
     try:
         with connection.transaction():
             connection.execute("SELECT pg_import_system_collations('pg_catalog')")
-            indexes = [name for (name,) in connection.execute(_OUTDATED_INDEXES_SQL.encode())]
+            indexes = [name for (name,) in connection.execute(_OUTDATED_INDEXES_SQL)]
             for name in indexes:
-                connection.execute(f"REINDEX INDEX {name}".encode())
+                connection.execute(f"REINDEX INDEX {name}")
             for statement in _REFRESH_COLLATION_VERSIONS_SQL.split(";"):
-                connection.execute(statement.encode())
+                connection.execute(statement)
     except psycopg.Error as error:
         log.warning(
             "could not reindex %s for this ICU version: %s", connection.info.dbname, first_error_line(error)
@@ -115,9 +115,9 @@ def update_system_objects(servers: PostgreSqlServers, writer: str) -> None:
         ):
             return
         with servers.sessions.open(writer) as administrator:
-            administrator.execute(read_sql_file("roles.sql").encode())
+            administrator.execute(read_sql_file("roles.sql"))
             current = _recreate_in_admin_database(administrator, is_aurora=is_aurora)
-            other_databases = [name for (name,) in administrator.execute(_OTHER_DATABASES_SQL.encode())]
+            other_databases = [name for (name,) in administrator.execute(_OTHER_DATABASES_SQL)]
             administrator.execute("ALTER DATABASE template0 ALLOW_CONNECTIONS true")
             for name in other_databases:
                 with servers.sessions.open(writer, dbname=name) as connection:
@@ -139,7 +139,7 @@ def update_system_objects(servers: PostgreSqlServers, writer: str) -> None:
 
 
 def _read_signatures(connection: AdminConnection) -> Signatures:
-    return {name: (oid, signature) for name, oid, signature in connection.execute(_SIGNATURES_SQL.encode())}
+    return {name: (oid, signature) for name, oid, signature in connection.execute(_SIGNATURES_SQL)}
 
 
 def _recreate_in_admin_database(administrator: AdminConnection, *, is_aurora: bool) -> Signatures:
@@ -147,14 +147,16 @@ def _recreate_in_admin_database(administrator: AdminConnection, *, is_aurora: bo
     with administrator.transaction():
         administrator.execute(_ALLOW_CATALOG_CHANGES_SQL)
         administrator.execute(_LOCK_TIMEOUT_SQL)
-        installed = _read_signatures(administrator)
-        for name in installed:
-            administrator.execute(f"DROP FUNCTION {name}".encode())
-        administrator.execute(read_sql_file("functions.sql").encode())
-        current = _read_signatures(administrator)
-        for name in () if is_aurora else current:
-            administrator.execute(f"DROP FUNCTION {name}".encode())
-    return current if is_aurora else {}
+        _drop_functions(administrator)
+        administrator.execute(read_sql_file("functions.sql"))
+        if not is_aurora:
+            _drop_functions(administrator)
+        return _read_signatures(administrator)
+
+
+def _drop_functions(connection: AdminConnection) -> None:
+    for name in _read_signatures(connection):
+        connection.execute(f"DROP FUNCTION {name}")
 
 
 def _update_functions(connection: AdminConnection, current: Signatures) -> None:
@@ -168,15 +170,15 @@ def _update_functions(connection: AdminConnection, current: Signatures) -> None:
                 if current[name][1] == signature:
                     continue
                 old_name = f"aurora_lab_old_{oid}"
-                connection.execute(f"ALTER FUNCTION {name} RENAME TO {old_name}".encode())
+                connection.execute(f"ALTER FUNCTION {name} RENAME TO {old_name}")
                 obsolete = old_name + name[name.index("(") :]
             try:
                 with connection.transaction():
-                    connection.execute(f"DROP FUNCTION {obsolete}".encode())
+                    connection.execute(f"DROP FUNCTION {obsolete}")
             except psycopg.errors.DependentObjectsStillExist:
                 log.info(
                     "keeping %s in %s: a view or function depends on it", obsolete, connection.info.dbname
                 )
-        connection.execute(read_sql_file("functions.sql").encode())
-        for name in () if current else _read_signatures(connection):
-            connection.execute(f"DROP FUNCTION {name}".encode())
+        connection.execute(read_sql_file("functions.sql"))
+        if not current:
+            _drop_functions(connection)

@@ -29,11 +29,11 @@ def export_statistics(connect: Connect, major: int, template: Path) -> bytes:
         WHERE datname = current_database() AND c.oid >= 16384 AND relkind IN ('r', 'i', 'm') AND relpersistence = 'p'
             AND relnamespace NOT IN ('pg_catalog'::regnamespace, 'pg_toast'::regnamespace)"""
     with connect("postgres") as connection:
-        rows = connection.execute(query.encode()).fetchall()
+        rows = connection.execute(query).fetchall()
         others = [name for (name,) in connection.execute(DATABASES_SQL) if name != "postgres"]
     for database in others:
         with connect(database) as connection:
-            rows += connection.execute(query.encode()).fetchall()
+            rows += connection.execute(query).fetchall()
     # An entry's key is its kind and two OIDs. Its value is a `PgStat_StatTabEntry`.
     key_format = "IIQ" if major >= 18 else "III"
     entries = b"".join(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import re
 import secrets
 import threading
 from abc import ABC, abstractmethod
@@ -292,7 +293,7 @@ def system_objects_version() -> str:
 def record_system_objects_version(connection: connections.AdminConnection) -> None:
     """Record in a volume that it has the current built-in roles, functions and views."""
     text = system_objects_version().replace("'", "''")
-    connection.execute(f"COMMENT ON DATABASE {connections.ADMIN_DATABASE} IS '{text}'".encode())
+    connection.execute(f"COMMENT ON DATABASE {connections.ADMIN_DATABASE} IS '{text}'")
 
 
 def format_rds_extensions(extensions: Iterable[str]) -> str:
@@ -302,8 +303,7 @@ def format_rds_extensions(extensions: Iterable[str]) -> str:
 
 def parse_major_version(version: str) -> int:
     """Return the major version of a string such as `17.10` or `18beta1`."""
-    digits = version.partition(".")[0]
-    return int("".join(character for character in digits if character.isdigit())[:2])
+    return int(re.split(r"\D", version)[0])
 
 
 def run_controldata(runtime: Runtime, root: Path, data: Path) -> str:
@@ -341,7 +341,7 @@ def _populate_template(server: Server, password: str, preload: str) -> dict[str,
     def run(database: str, *statements: str) -> None:
         with connections.connect(server.address, password, dbname=database) as connection:
             for statement in statements:
-                connection.execute(statement.encode())
+                connection.execute(statement)
 
     try:
         run(
@@ -368,7 +368,7 @@ def _populate_template(server: Server, password: str, preload: str) -> dict[str,
         with connections.connect(server.address, password) as connection:
             available = connection.execute("SELECT name FROM pg_available_extensions ORDER BY 1").fetchall()
             extensions = [name for (name,) in available if not REMOVED_EXTENSIONS.fullmatch(name)]
-            libraries = connection.execute(_LIBRARIES_SQL.encode()).fetchall()
+            libraries = connection.execute(_LIBRARIES_SQL).fetchall()
             try:
                 icu = bool(connection.execute("SELECT 'a' < 'B' COLLATE \"und-x-icu\"").fetchone())
             except psycopg.Error:  # a server without ICU, whether or not the collation exists
@@ -379,7 +379,7 @@ def _populate_template(server: Server, password: str, preload: str) -> dict[str,
                 ("rds.force_ssl", "1"),
             ):
                 connection.execute("SELECT set_config(%s, %s, false)", (name, value))
-            cursor = connection.execute(_SETTINGS_SQL.encode())
+            cursor = connection.execute(_SETTINGS_SQL)
             names = [column.name for column in cursor.description or ()]
             settings = [dict(zip(names, row, strict=True)) for row in cursor]
             for row in settings:

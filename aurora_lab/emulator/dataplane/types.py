@@ -30,10 +30,6 @@ class NotTheWriterError(ClusterError):
 class ParameterError(ClusterError):
     """The server doesn't accept a parameter's value. Nothing was changed."""
 
-    def __init__(self, name: str, message: str) -> None:
-        super().__init__(message)
-        self.name = name
-
 
 @dataclass(frozen=True, slots=True)
 class InstanceSpec:

@@ -90,12 +90,7 @@ def find_upgrade_blockers(servers: PostgreSqlServers, writer: str) -> list[str]:
     for query, message in _CLUSTER_CHECKS:
         if rows := servers.sessions.query(writer, query):
             problems.append(message.format(names=_format_names(rows)))
-    for (database,) in servers.sessions.query(writer, _DATABASES_SQL):
-        with servers.sessions.open(writer, dbname=str(database)) as connection:
-            for query, message in _DATABASE_CHECKS:
-                if rows := connection.execute(query.encode()).fetchall():
-                    problems.append(message.format(names=_format_names(rows), database=database))
-    return problems
+    return problems + _run_database_checks(servers, writer, _DATABASE_CHECKS)
 
 
 def find_icu_usage(servers: PostgreSqlServers, writer: str) -> list[str]:
@@ -103,13 +98,20 @@ def find_icu_usage(servers: PostgreSqlServers, writer: str) -> list[str]:
 
     Raise NotReachableError.
     """
+    check = (_ICU_USAGE_SQL, "ICU collations are in use ({names} in the database {database})")
+    return _run_database_checks(servers, writer, [check])
+
+
+def _run_database_checks(
+    servers: PostgreSqlServers, writer: str, checks: Sequence[tuple[str, str]]
+) -> list[str]:
+    """Run each check's query in every database, and return its message wherever it finds rows."""
     problems = []
     for (database,) in servers.sessions.query(writer, _DATABASES_SQL):
         with servers.sessions.open(writer, dbname=str(database)) as connection:
-            if rows := connection.execute(_ICU_USAGE_SQL.encode()).fetchall():
-                problems.append(
-                    f"ICU collations are in use ({_format_names(rows)} in the database {database})"
-                )
+            for query, message in checks:
+                if rows := connection.execute(query).fetchall():
+                    problems.append(message.format(names=_format_names(rows), database=database))
     return problems
 
 

@@ -10,6 +10,8 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+from aurora_lab.emulator.runtime.server_log import read_log_from
+
 OUTPUT_DIR = "pg_upgrade_output.d"
 MAX_LISTED_OBJECTS = 5
 _DATABASE_LINE = re.compile(r'connecting to new database "(.*)"')
@@ -29,7 +31,7 @@ _TRAILING_HINT = re.compile(r"\s*(A list of|Consult the last|You can find).*", r
 def explain_upgrade_failure(data: Path) -> str:
     """Return why `pg_upgrade` failed, as a sentence without a period, or an empty string if unknown."""
     restore_errors = [
-        _parse_restore_error(_read_text(file))
+        _parse_restore_error(read_log_from(file, 0))
         for file in sorted(data.glob(f"{OUTPUT_DIR}/*/log/pg_upgrade_dump_*.log"))
     ]
     if errors := sorted(
@@ -37,7 +39,7 @@ def explain_upgrade_failure(data: Path) -> str:
     ):
         return errors[0]
     for file in data.glob(f"{OUTPUT_DIR}/*/log/pg_upgrade_internal.log"):
-        if check_error := _parse_check_error(_read_text(file)):
+        if check_error := _parse_check_error(read_log_from(file, 0)):
             return check_error
     return ""
 
@@ -67,7 +69,9 @@ def _parse_check_error(text: str) -> str:
     message = message[:1].lower() + message[1:]
     names: list[str] = []
     for file in _OBJECT_LIST_PATH.findall(match[1]):
-        names += [" ".join(line.split()) for line in _read_text(Path(file)).splitlines() if line.strip()]
+        names += [
+            " ".join(line.split()) for line in read_log_from(Path(file), 0).splitlines() if line.strip()
+        ]
     listing = list_objects(names)
     return f"{message} ({listing})" if listing else message
 
@@ -76,10 +80,3 @@ def list_objects(names: list[str]) -> str:
     """Join the first few names for a message."""
     shown = ", ".join(names[:MAX_LISTED_OBJECTS])
     return f"{shown}, …" if len(names) > MAX_LISTED_OBJECTS else shown
-
-
-def _read_text(file: Path) -> str:
-    try:
-        return file.read_text(encoding="utf-8", errors="replace")
-    except OSError:
-        return ""

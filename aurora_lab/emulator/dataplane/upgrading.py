@@ -14,9 +14,7 @@ As on AWS, statistics are not copied (FACTS 16.9), so users run ANALYZE afterwar
 from __future__ import annotations
 
 import secrets
-import threading
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from pathlib import Path
 from time import time
 
@@ -42,6 +40,7 @@ from aurora_lab.emulator.dataplane.wal_archiver import WalArchiver
 from aurora_lab.emulator.dataplane.wal_replay import read_redo_segment
 from aurora_lab.emulator.runtime import processes, rdsutils
 from aurora_lab.emulator.runtime.base import Runtime, ServerSpec, ToolError, kill_servers_below
+from aurora_lab.emulator.runtime.cancellation import cancel_when
 from aurora_lab.emulator.runtime.lazy_imports import psycopg, sql
 
 UPGRADE_TIMEOUT_SECONDS = 3600.0
@@ -100,9 +99,7 @@ def create_target_data_dir(servers: PostgreSqlServers, runtime: Runtime) -> Path
 
     Raise ToolError, ServerStartError or ClusterError.
     """
-    layout = servers.layout
-    servers.remove_stale_files(*layout.stale_files(layout.upgraded))
-    temp_dir = layout.temp_path(layout.upgraded)
+    temp_dir = servers.begin_attempt(servers.layout.upgraded)
     try:
         return _init_target(servers, runtime, temp_dir)
     except BaseException:
@@ -166,27 +163,21 @@ def run_pg_upgrade(
     the writer ran. Raise UpgradeError on failure, on cancellation, or if the old server hangs. Nothing has changed in
     that case.
     """
-    finished = threading.Event()
-    old_data = servers.layout.data_dir(writer)
 
-    def is_old_server_frozen() -> bool:
-        server = processes.find_postmaster(old_data)
-        return server is not None and processes.is_frozen(server)
+    def should_abort() -> bool:
+        if is_canceled():
+            return True
+        old_server = processes.find_postmaster(servers.layout.data_dir(writer))
+        return old_server is not None and processes.is_frozen(old_server)
 
-    def watchdog() -> None:
-        """Abort `pg_upgrade` by killing its servers."""
-        while not finished.wait(CANCEL_POLL_SECONDS):
-            if is_canceled() or is_old_server_frozen():
-                servers.kill(writer)
-                kill_servers_below(runtime, data.parent)
+    def kill_servers() -> None:
+        servers.kill(writer)
+        kill_servers_below(runtime, data.parent)
 
-    thread = threading.Thread(target=watchdog, name=f"upgrade of {writer}", daemon=True)
-    thread.start()
     try:
-        _upgrade_and_install(servers, runtime, data, writer, log_dir, extensions=extensions)
+        with cancel_when(should_abort, kill_servers, CANCEL_POLL_SECONDS):
+            _upgrade_and_install(servers, runtime, data, writer, log_dir, extensions=extensions)
     finally:
-        finished.set()
-        thread.join()
         runtime.remove_tree(data.parent)
 
 
@@ -280,8 +271,7 @@ def _finalize_data_dir(
     """Restore extension owners, and leave the data directory with low limits and a new WAL segment, like a template."""
     for output_dir in data.glob(OUTPUT_DIR):
         runtime.remove_tree(output_dir)
-    with suppress(FileNotFoundError):
-        (servers.layout.folder / "delete_old_cluster.sh").unlink()
+    (servers.layout.folder / "delete_old_cluster.sh").unlink(missing_ok=True)
     statements: dict[str, tuple[str, ...]] = {}
     for database, name, owner in extensions:
         restore_owner = sql.SQL(_RESTORE_EXTENSION_OWNER_SQL).format(name=name, owner=owner).as_string()
@@ -302,7 +292,7 @@ def _run_on_temp_server(
         for database, texts in statements.items():
             with connections.connect(server.address, servers.password, dbname=database) as connection:
                 for text in texts:
-                    connection.execute(text.encode())
+                    connection.execute(text)
     except psycopg.Error as error:
         raise ClusterError(f"The new version's data directory could not be prepared: {error}") from error
     finally:

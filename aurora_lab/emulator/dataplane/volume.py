@@ -253,11 +253,12 @@ def _connect_for_bootstrap(servers: PostgreSqlServers, writer: str, template: Pa
     """
     for password in chain(servers.template.candidate_passwords(template), [servers.password]):
         connection = _try_password(servers, writer, password)
-        if connection is not None and password == servers.password:
-            connection.close()
-            return None
-        if connection is not None:
+        if connection is None:
+            continue
+        if password != servers.password:
             return connection
+        connection.close()
+        return None
     return _reset_admin_password(servers, writer)
 
 
@@ -386,7 +387,7 @@ def restore_volume(
                 drop_deployment_objects(server.address, servers.password)
             ((lsn,),) = connection.execute("SELECT (pg_current_wal_insert_lsn() - '0/0')::bigint")
     finally:
-        server.stop("fast")
+        server.stop()
         server.kill()
     pg_wal = temp_dir / "pg_wal"
     archive.initialize_from_image(source.image, pg_wal, wal.last_written_segment(pg_wal), time())

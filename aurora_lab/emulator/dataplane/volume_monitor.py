@@ -5,15 +5,17 @@ from __future__ import annotations
 import logging
 from collections import deque
 from contextlib import suppress
+from functools import cached_property
 
 from aurora_lab.emulator.dataplane.configuration import format_json
 from aurora_lab.emulator.dataplane.plane import VolumeMonitor
-from aurora_lab.emulator.dataplane.quorum_commit import VolumeStatus, compute_volume_lsns
+from aurora_lab.emulator.dataplane.quorum_commit import VolumeStatus
 from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
 from aurora_lab.emulator.dataplane.storage_nodes import StorageNodes
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.dataplane.volume_size import PageCounter
 from aurora_lab.emulator.dataplane.wal_archiver import WalArchiver
+from aurora_lab.models import lsn
 
 log = logging.getLogger(__name__)
 QUERY_TIMEOUT_SECONDS = 1.0
@@ -31,7 +33,6 @@ class PostgreSqlVolumeMonitor(VolumeMonitor):
         self._record_ends: deque[int] = deque(maxlen=600)
         """LSNs at which a WAL record ended. They are the candidates for the VDL."""
         self._published_status = ""
-        self._page_counter: PageCounter | None = None
         self._measured_lsn = -1
 
     def reconcile(self, repair_seconds: float) -> list[str]:
@@ -68,11 +69,11 @@ class PostgreSqlVolumeMonitor(VolumeMonitor):
             insert_lsn = self._insert_lsn(writer)
             if insert_lsn == self._measured_lsn:
                 return
-            if self._is_clone():
+            if self._page_counter.is_clone:
                 self._servers.sessions.query(writer, "CHECKPOINT", seconds=60.0)
                 insert_lsn = self._insert_lsn(writer)
         if data.exists():
-            used = self._get_page_counter().unshared_bytes(data)
+            used = self._page_counter.unshared_bytes(data)
             if not data.exists():
                 return  # The folder was renamed during the count, so the result is incomplete.
             self._used_bytes = used
@@ -91,20 +92,17 @@ class PostgreSqlVolumeMonitor(VolumeMonitor):
                 self._record_ends.append(self._insert_lsn(writer))
         # Idle nodes' memory isn't measured, because finding their processes means searching all processes.
         nodes = self._nodes.status(writer, with_memory and writer is not None)
-        pgcl, vcl, vdl = compute_volume_lsns((node.scl for node in nodes), self._record_ends)
-        return VolumeStatus(self._nodes.records.epoch(), nodes, pgcl, vcl, vdl or vcl)
+        # The volume is one protection group, so its VCL is the PGCL.
+        vcl = lsn.protection_group_complete_lsn(node.scl for node in nodes)
+        vdl = lsn.volume_durable_lsn(self._record_ends, vcl)
+        return VolumeStatus(self._nodes.records.epoch(), nodes, vcl, vcl, vdl or vcl)
 
     def _insert_lsn(self, writer: str) -> int:
-        ((lsn,),) = self._servers.sessions.query(writer, _INSERT_LSN_SQL, seconds=QUERY_TIMEOUT_SECONDS)
-        return int(lsn)
+        return int(self._servers.sessions.query_value(writer, _INSERT_LSN_SQL, seconds=QUERY_TIMEOUT_SECONDS))
 
-    def _get_page_counter(self) -> PageCounter:
-        if self._page_counter is None:
-            self._page_counter = PageCounter(self._servers.layout.clone_fingerprint())
-        return self._page_counter
-
-    def _is_clone(self) -> bool:
-        return self._get_page_counter().is_clone
+    @cached_property
+    def _page_counter(self) -> PageCounter:
+        return PageCounter(self._servers.layout.clone_fingerprint())
 
     def _publish_status(self) -> None:
         """Replace `storage.json`, from which every instance's SQL functions report the volume's status."""

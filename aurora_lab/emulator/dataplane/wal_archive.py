@@ -15,7 +15,6 @@ A file under its final name is complete. One with `.new-` in its name is left ov
 
 from __future__ import annotations
 
-import json
 import os
 import threading
 from collections.abc import Callable, Iterator, Mapping
@@ -31,7 +30,7 @@ from aurora_lab.emulator.dataplane import wal, wal_files
 from aurora_lab.emulator.dataplane.configuration import DEFAULT_LIMITS, format_json
 from aurora_lab.emulator.dataplane.hard_links import copy_atomically, copy_owner, link_or_copy, link_tree
 from aurora_lab.emulator.dataplane.images import BackupError, ImageManifest, create_image, read_image_manifest
-from aurora_lab.emulator.dataplane.layout import BootstrapRecord
+from aurora_lab.emulator.dataplane.layout import BootstrapRecord, read_json
 from aurora_lab.emulator.dataplane.wal_files import (
     HISTORY_PATTERN,
     PARTIAL_SUFFIX,
@@ -138,9 +137,7 @@ class BackupArchive:
     def has_gap(self) -> bool:
         """Return whether WAL is missing after the newest base backup, or there is no base backup."""
         bases = self.manifest().bases
-        if not bases:
-            return True
-        return bool(self.missing_segments(bases[-1].first_log))
+        return not bases or bool(self.missing_segments(bases[-1].first_log))
 
     def missing_segments(self, first_segment: str) -> list[str]:
         """Return the missing segments that a replay from `first_segment` to the newest one needs."""
@@ -500,9 +497,8 @@ class BackupArchive:
     # Helpers.
 
     def _read_manifest(self) -> BackupManifest:
-        try:
-            stored: dict[str, Any] = json.loads((self.folder / "backup.json").read_text(encoding="utf-8"))
-        except FileNotFoundError:
+        stored = read_json(self.folder / "backup.json")
+        if not stored:
             return BackupManifest()
         bases = [
             BaseBackup(**{**base, "data": locate_base_backup(base["data"], self.folder)})

@@ -32,6 +32,7 @@ from collections import Counter
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import replace
+from functools import cached_property
 from pathlib import Path
 from time import monotonic, time
 
@@ -39,7 +40,6 @@ from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.dataplane import wal_files, wal_replay
 from aurora_lab.emulator.dataplane.connections import first_error_line
 from aurora_lab.emulator.dataplane.images import BackupError
-from aurora_lab.emulator.dataplane.node_records import NodeRecords
 from aurora_lab.emulator.dataplane.quorum_commit import (
     NODE_NAMES,
     READ_QUORUM,
@@ -97,16 +97,12 @@ class WalArchiver:
         self.archive = archive
         self._servers = servers
         self._nodes = nodes
+        self._records = nodes.records
         self._archiving_lock = threading.RLock()
         """Held while WAL is archived, because the archive may have a temporary gap during that time."""
         self._retry_at = 0.0
         self._checked_history = ""
         """The timeline history file that the newest base backup was last checked against."""
-        self._reflinks: bool | None = None
-
-    @property
-    def _records(self) -> NodeRecords:
-        return self._nodes.records
 
     def initialize(self) -> None:
         """Start the backup of a new volume, with its template as the first base backup."""
@@ -216,9 +212,7 @@ class WalArchiver:
         """
         is_private = Path(base.data).is_relative_to(self.archive.folder)
         return (
-            not is_private
-            or self._supports_reflinks()
-            or self.archive.base_backup_bytes() < LARGE_VOLUME_BYTES
+            not is_private or self._supports_reflinks or self.archive.base_backup_bytes() < LARGE_VOLUME_BYTES
         )
 
     def _needs_idle_base(self) -> bool:
@@ -227,7 +221,7 @@ class WalArchiver:
         if not bases or not self._should_copy_base(bases[-1]):
             return False
         replay_bytes = self.archive.archived_bytes(bases[-1].first_log)
-        if self._supports_reflinks():
+        if self._supports_reflinks:
             is_worthwhile = replay_bytes > IDLE_BASE_REFLINK_BYTES
         else:
             is_worthwhile = (
@@ -300,10 +294,9 @@ class WalArchiver:
         layout = self._servers.layout
         self._servers.remove_stale_files(*layout.stale_files(layout.volume / "base"))
 
+    @cached_property
     def _supports_reflinks(self) -> bool:
-        if self._reflinks is None:
-            self._reflinks = supports_reflinks(self.archive.folder)
-        return self._reflinks
+        return supports_reflinks(self.archive.folder)
 
     def _is_idle(self) -> bool:
         """Return whether no WAL has arrived for a while. New WAL changes the folder's modification time."""
@@ -351,11 +344,7 @@ class WalArchiver:
         intact_nodes = self._records.intact_nodes()
         if len(intact_nodes) < READ_QUORUM:
             raise NoReadQuorumError(len(intact_nodes))
-        copies = {node: self._nodes.wal_dir(node) for node in intact_nodes}
-        runtime = self._servers.runtime
-        root = self._servers.layout.folder
-        longest = wal_files.find_longest_copy(runtime, root, copies)
-        return copies[longest or intact_nodes[0]]
+        return self._nodes.wal_dir(self._nodes.find_longest_copy(intact_nodes) or intact_nodes[0])
 
     def _drop_diverged_bases(self) -> None:
         """Drop the newest base backups if they contain WAL beyond the fork of a later timeline."""

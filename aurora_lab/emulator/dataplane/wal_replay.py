@@ -29,6 +29,7 @@ from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
 from aurora_lab.emulator.dataplane.wal_files import HISTORY_PATTERN, segment_number
 from aurora_lab.emulator.runtime.base import Server, ServerSpec, ServerStartError
 from aurora_lab.emulator.runtime.lazy_imports import psycopg
+from aurora_lab.emulator.runtime.server_log import read_log_from
 
 REPLAY_STALL_SECONDS = 120.0
 """The stall timeout for a replay. Replaying 128 MB of WAL takes about a second."""
@@ -67,7 +68,7 @@ def restore_image(servers: PostgreSqlServers, image: Path, data: Path, until: fl
         try:
             return _start_recovery(servers, spec)
         except ServerStartError:
-            if _TARGET_NOT_REACHED_ERROR not in _read_server_log(spec):
+            if _TARGET_NOT_REACHED_ERROR not in read_log_from(spec.log_file, 0):
                 raise
         # Either nothing was committed after `until`, or the WAL is truncated before then. Replay all of it to find
         # out.
@@ -85,7 +86,7 @@ def _start_recovery(servers: PostgreSqlServers, spec: ServerSpec) -> Server:
     try:
         return servers.runtime.start(spec, REPLAY_STALL_SECONDS)
     except ServerStartError as error:
-        if (cause := _UNRECOVERABLE_ERROR.search(_read_server_log(spec))) is None:
+        if (cause := _UNRECOVERABLE_ERROR.search(read_log_from(spec.log_file, 0))) is None:
             raise
         raise BackupError(f"The WAL of the backup is damaged or has a gap: {cause[0]}.") from error
 
@@ -185,7 +186,7 @@ def _replay_to_lsn(servers: PostgreSqlServers, spec: ServerSpec, target_lsn: int
                 f"No base backup was created: WAL replay made no progress for {REPLAY_STALL_SECONDS:g} s."
             )
     finally:
-        server.stop("fast")
+        server.stop()
         server.kill()
     (data / STANDBY_SIGNAL).unlink(missing_ok=True)
     for segment in wal_files.complete_segments(data / "pg_wal"):
@@ -268,16 +269,11 @@ def _configure_replay(
         (data / name).unlink(missing_ok=True)
     # PostgreSQL requires a restore_command unless the server is a standby. The WAL is already in `pg_wal`, so use a
     # command that finds nothing.
-    servers.write_postgresql_conf(data, restore_command="exit 1" if signal_file == RECOVERY_SIGNAL else "")
+    servers.write_postgresql_conf(
+        data=data, restore_command="exit 1" if signal_file == RECOVERY_SIGNAL else ""
+    )
     servers.runtime.write(data / signal_file, "")
     # The segments are hard links into the archive, so the server must never recycle them.
     no_recycling = {"wal_recycle": "off"}
     name = f"replay-{token_hex(6)}"
     return ServerSpec(name, servers.layout.folder, data, find_free_port(), {**settings, **no_recycling})
-
-
-def _read_server_log(spec: ServerSpec) -> str:
-    try:
-        return spec.log_file.read_text(encoding="utf-8", errors="replace")
-    except OSError:
-        return ""

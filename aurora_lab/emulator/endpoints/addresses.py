@@ -66,8 +66,7 @@ def create_listener(host: str, port: int) -> socket.socket:
     """Return a non-blocking listening socket. Raise OSError."""
     listener = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET)
     try:
-        if hasattr(socket, "SO_REUSEPORT"):  # on Windows, SO_REUSEADDR would allow port sharing
-            listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         listener.bind((host, port))
         listener.listen(LISTEN_BACKLOG)
         listener.setblocking(False)

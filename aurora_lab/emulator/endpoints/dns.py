@@ -76,10 +76,14 @@ class Zone:
         """Return the record for a name, ignoring case, or None."""
         return self._records.get(normalize_host(name))
 
+    def targets(self, name: str) -> tuple[Target, ...]:
+        """Return a name's current targets, or none if the name is unknown."""
+        record = self.find_record(name)
+        return record.targets if record else ()
+
     def instances(self, name: str) -> list[str]:
         """Return the instances that a name currently resolves to."""
-        record = self.find_record(name)
-        return [target.instance for target in record.targets] if record is not None else []
+        return [target.instance for target in self.targets(name)]
 
     def names(self) -> tuple[str, ...]:
         return tuple(sorted(self._records))
@@ -166,8 +170,7 @@ class Resolver:
         with self._lock:
             if target := self._cached_target(name):
                 return (target,)
-        record = self.zone.find_record(name)
-        return record.targets if record else ()
+        return self.zone.targets(name)
 
     def _cached_target(self, name: str) -> Target | None:
         if cached := self._cache.get(name):
@@ -190,10 +193,7 @@ class Resolver:
 
         Only the choice of instance is cached. Its address may change, when a listener is put in front of its server.
         """
-        record = self.zone.find_record(name)
-        matches = (
-            current for current in (record.targets if record else ()) if current.instance == target.instance
-        )
+        matches = (current for current in self.zone.targets(name) if current.instance == target.instance)
         return next(matches, target)
 
     def pin_answers(self, names: Iterable[str]) -> None:

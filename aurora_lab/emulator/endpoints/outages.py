@@ -64,7 +64,7 @@ class Outages:
             now = time.monotonic()
             self._holds = {name: hold for name, hold in self._holds.items() if now < hold.expires_at}
             for name, hold in self._holds.items():
-                for target in self._current_targets(name):
+                for target in self._resolver.zone.targets(name):
                     if target.probe_port and not hold.failed_instance:
                         hold.failed_instance = target.instance
                         hold.expires_at = now + hold.seconds
@@ -134,14 +134,10 @@ class Outages:
         with self._lock:
             for endpoint, hold in self._holds.items():
                 is_running = hold.failed_instance and time.monotonic() < hold.expires_at
-                writers = [(writer.host, writer.port) for writer in self._current_targets(endpoint)]
+                writers = [(writer.host, writer.port) for writer in self._resolver.zone.targets(endpoint)]
                 if is_running and (normalize_host(name) == endpoint or (target.host, target.port) in writers):
                     return hold
         return None
-
-    def _current_targets(self, name: str) -> tuple[Target, ...]:
-        record = self._resolver.zone.find_record(name)
-        return record.targets if record else ()
 
 
 def _is_refused(port: int) -> bool:

@@ -16,9 +16,9 @@ import asyncio
 import contextlib
 import errno
 import logging
+import resource
 import socket
 import ssl
-import sys
 import threading
 import time
 from collections import Counter
@@ -163,7 +163,6 @@ class Router:
             tls_context=self._tls_context or (lambda _name: default_context),
             forward=self._forwarder.add_connection,
         )
-        # Not the default loop, which on Windows can't hand its sockets to another thread.
         loop = asyncio.SelectorEventLoop()
         self._loop = loop
         self._thread = threading.Thread(target=loop.run_forever, name="aurora-lab-router", daemon=True)
@@ -415,10 +414,6 @@ def _listen(host: str, port: int) -> socket.socket:
 
 def increase_open_files_limit() -> None:
     """Increase this process's limit of open files as far as the system allows, up to `OPEN_FILES_LIMIT`."""
-    if sys.platform == "win32":
-        return
-    import resource  # noqa: PLC0415 - this module doesn't exist on Windows
-
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     target = OPEN_FILES_LIMIT if hard == resource.RLIM_INFINITY else min(OPEN_FILES_LIMIT, hard)
     for limit in (target, min(target, MACOS_MAX_OPEN_FILES)):

@@ -35,7 +35,9 @@ def kill_processes_on_path(runtime: Runtime, path_prefix: Path) -> None:
 
 
 @contextmanager
-def cancel_when(should_cancel: Callable[[], bool], cancel: Callable[[], None]) -> Iterator[None]:
+def cancel_when(
+    should_cancel: Callable[[], bool], cancel: Callable[[], None], poll_seconds: float = POLL_SECONDS
+) -> Iterator[None]:
     """Call `cancel` whenever `should_cancel` is true during the block.
 
     It is called repeatedly, because the block may start more work.
@@ -43,7 +45,7 @@ def cancel_when(should_cancel: Callable[[], bool], cancel: Callable[[], None]) -
     finished = threading.Event()
 
     def watch() -> None:
-        while not finished.wait(POLL_SECONDS):
+        while not finished.wait(poll_seconds):
             if should_cancel():
                 cancel()
 

@@ -142,6 +142,11 @@ def list_containers(client: Any, **filters: str) -> list[dict[str, Any]]:
         return list(client.api.containers(all=True, filters=filters))
 
 
+def get_label(entry: Mapping[str, Any], name: str) -> str:
+    """Return one of the lab's labels from an entry in the engine's list of containers or networks."""
+    return str(entry["Labels"][LABEL_PREFIX + name])
+
+
 def matches_local_platform(client: Any) -> bool:
     """Whether the engine has this machine's OS and architecture, so that an image can be built from local files."""
     with translate_errors():
@@ -179,8 +184,15 @@ def translate_errors() -> Iterator[None]:
         ) from error
 
 
+@contextlib.contextmanager
+def ignore_rejection() -> Iterator[None]:
+    """Like `translate_errors`, but ignore API errors."""
+    with translate_errors(), contextlib.suppress(APIError):
+        yield
+
+
 def remove_container(client: Any, container: str) -> None:
-    with translate_errors(), contextlib.suppress(APIError):  # already removed, or being removed
+    with ignore_rejection():  # already removed, or being removed
         client.api.remove_container(container, force=True)
 
 

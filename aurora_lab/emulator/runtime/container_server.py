@@ -101,7 +101,7 @@ class ContainerServer:
 
     def thaw(self) -> None:
         # The engine reports an error if the container isn't paused, or was removed.
-        with container_engine.translate_errors(), contextlib.suppress(container_engine.APIError):
+        with container_engine.ignore_rejection():
             self._client.api.unpause(self.identifier)
 
     def reload(self) -> None:
@@ -171,7 +171,7 @@ class ContainerServer:
 
     def _send_signal(self, name: str) -> None:
         # The engine reports an error if the container has exited.
-        with container_engine.translate_errors(), contextlib.suppress(container_engine.APIError):
+        with container_engine.ignore_rejection():
             self._client.api.kill(self.identifier, name)
 
     def _kill_through_engine(self) -> bool:

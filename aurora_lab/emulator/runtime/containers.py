@@ -23,11 +23,11 @@ from aurora_lab.emulator.runtime.base import (
     ServerStartError,
     ToolError,
 )
-from aurora_lab.emulator.runtime.container_engine import LABEL_PREFIX
+from aurora_lab.emulator.runtime.container_engine import LABEL_PREFIX, get_label
 from aurora_lab.emulator.runtime.container_server import ContainerServer
 from aurora_lab.emulator.runtime.server_log import (
     HOST,
-    ServerLog,
+    open_server_log,
     startup_error,
     startup_timeout_message,
 )
@@ -152,7 +152,7 @@ class ContainerRuntime(files.ServerFiles):
         below = below.resolve()
         servers: list[Server] = []
         for container in container_engine.list_containers(self._client, label=f"{LABEL_PREFIX}role=server"):
-            data = Path(container["Labels"][f"{LABEL_PREFIX}data"])
+            data = Path(get_label(container, "data"))
             if not data.is_relative_to(below):
                 continue
             server = self._server_from_container(container)
@@ -166,7 +166,7 @@ class ContainerRuntime(files.ServerFiles):
     def start_background_tool(self, spec: BackgroundToolSpec) -> BackgroundTool:
         self._ensure_network()
         try:
-            ServerLog(spec.log_file, self.user).close()
+            open_server_log(spec.log_file, self.user).close()
         except OSError as error:
             raise ToolError(
                 f"{spec.command[0]} could not be run: {files.add_disk_full_advice(str(error))}"
@@ -199,7 +199,7 @@ class ContainerRuntime(files.ServerFiles):
         """Create and start the server's container, without waiting for it to accept connections."""
         self._ensure_network()
         try:
-            ServerLog(spec.log_file, self.user).close()
+            open_server_log(spec.log_file, self.user).close()
         except OSError as error:
             raise ServerStartError(
                 f"PostgreSQL {spec.name} could not be started: {files.add_disk_full_advice(str(error))}."
@@ -265,9 +265,9 @@ class ContainerRuntime(files.ServerFiles):
             with container_engine.translate_errors():
                 networks = self._client.api.networks(filters={"label": f"{LABEL_PREFIX}home"})
             for network in networks:
-                if _is_missing(network["Labels"][f"{LABEL_PREFIX}home"]):
+                if _is_missing(get_label(network, "home")):
                     # The engine reports an error if servers still use the network.
-                    with container_engine.translate_errors(), contextlib.suppress(container_engine.APIError):
+                    with container_engine.ignore_rejection():
                         self._client.api.remove_network(network["Id"])
 
     def _remove_network(self) -> None:
@@ -278,24 +278,21 @@ class ContainerRuntime(files.ServerFiles):
             for container in container_engine.list_containers(
                 self._client, label=f"{LABEL_PREFIX}role=server"
             )
-            if container["Labels"][f"{LABEL_PREFIX}home"] == home
+            if get_label(container, "home") == home
         ]
         if self._zones.has_containers() or any(server.is_running() for server in servers):
             return
         for server in servers:  # the engine is removing them
             server.wait_removed()
         # The engine reports an error if the network is in use, or was already removed.
-        with container_engine.translate_errors(), contextlib.suppress(container_engine.APIError):
+        with container_engine.ignore_rejection():
             self._client.api.remove_network(self._network)
 
     def _server_from_container(self, container: dict[str, Any]) -> ContainerServer:
         """Build a server handle from an entry in the engine's container list."""
-        labels = container["Labels"]
-        name = labels[f"{LABEL_PREFIX}name"]
-        port = int(labels[f"{LABEL_PREFIX}port"])
-        spec = ServerSpec(
-            name, Path(labels[f"{LABEL_PREFIX}root"]), Path(labels[f"{LABEL_PREFIX}data"]), port
-        )
+        name = get_label(container, "name")
+        port = int(get_label(container, "port"))
+        spec = ServerSpec(name, Path(get_label(container, "root")), Path(get_label(container, "data")), port)
         return self._server_handle(spec, container["Id"])
 
     def _server_handle(self, spec: ServerSpec, identifier: str) -> ContainerServer:
@@ -325,8 +322,6 @@ def _is_missing(folder: str) -> bool:
     """Whether the folder is known not to exist. An inaccessible folder may still exist."""
     try:
         Path(folder).stat()
-    except FileNotFoundError:
-        return True
-    except OSError:
-        return False
+    except OSError as error:
+        return isinstance(error, FileNotFoundError)
     return False

@@ -43,7 +43,7 @@ from aurora_lab.emulator.runtime.binaries import Binaries, find_binaries
 from aurora_lab.emulator.runtime.lazy_imports import nss_wrapper, sysv_limits
 from aurora_lab.emulator.runtime.server_log import (
     HOST,
-    ServerLog,
+    open_server_log,
     output_tail,
     read_log_end,
     startup_error,
@@ -313,14 +313,14 @@ class EmbeddedRuntime(files.ServerFiles):
 
     def _spawn_detached(self, command: list[str], root: Path, cwd: Path, log_file: Path) -> psutil.Process:
         """Start a process that runs as the server user and outlives this process. Raises OSError."""
-        with contextlib.closing(ServerLog(log_file, self.user)) as server_log:
+        with open_server_log(log_file, self.user) as server_log:
             process = subprocess.Popen(
                 self.user.wrap_command(command),
                 cwd=cwd,
                 env=with_resolver(self._server_environment(root), self.binaries.folder.with_name("lib")),
                 stdin=subprocess.DEVNULL,
-                stdout=server_log.descriptor,
-                stderr=server_log.descriptor,
+                stdout=server_log,
+                stderr=server_log,
                 start_new_session=True,
                 **self.user.popen_options,
             )

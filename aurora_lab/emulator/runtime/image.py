@@ -102,13 +102,13 @@ def _read_postgres_version(client: Any, image: Any) -> str:
     return version
 
 
-def ensure_image(client: Any, binaries: Binaries | None = None) -> NodeImage:
+def ensure_image(client: Any) -> NodeImage:
     """Return the node image, and build it (2 to 4 s) if it is missing or was built from other binaries.
 
     An image that was built with the Dockerfile is used as it is. Raises RuntimeUnavailableError with advice if the
     image is missing and can't be built here.
     """
-    name = image_name(binaries.major if binaries else DEFAULT_MAJOR)
+    name = image_name()
     image = _get_docker_image(client, name)
     native = container_engine.matches_local_platform(client) and shutil.which("ldd") is not None
     if image and (not native or BUILD_LABEL not in (image.labels or {})):
@@ -118,9 +118,8 @@ def ensure_image(client: Any, binaries: Binaries | None = None) -> NodeImage:
             f"The image {name} is missing, and can't be built from this machine's files. "
             f"Build it with `docker build -t {name} docker/postgres`."
         )
-    binaries = binaries or find_binaries()
-    name = image_name(binaries.major)
-    return _build_if_outdated(client, name, binaries)
+    binaries = find_binaries()
+    return _build_if_outdated(client, image_name(binaries.major), binaries)
 
 
 def ensure_image_for_version(client: Any, version: str) -> NodeImage:
@@ -130,13 +129,13 @@ def ensure_image_for_version(client: Any, version: str) -> NodeImage:
     """
     if not (container_engine.matches_local_platform(client) and shutil.which("ldd")):
         name = image_name(int(version.partition(".")[0]))
-        image = _get_docker_image(client, name)
+        image = find_image(client, name)
         if image is None:
             raise RuntimeUnavailableError(
                 f"The image {name} is missing, and can't be built from this machine's files. Build it with "
                 f"`docker build -t {name} --build-arg MAJOR={name.partition(':')[2]} docker/postgres`."
             )
-        return NodeImage(image.id, name, _read_postgres_version(client, image))
+        return image
     binaries = ensure_binaries(version)
     default = find_binaries()
     older = default if default.major < binaries.major else None

@@ -74,9 +74,9 @@ def memory_bytes(pids: Iterable[int], cache: PssCache | None = None) -> int:
     proportional = 0
     private = 0
     shared = 0
-    previous: PssCache = dict(cache) if cache else {}
-    if cache is not None:
-        cache.clear()
+    cache = {} if cache is None else cache
+    previous = dict(cache)
+    cache.clear()
     for pid in pids:
         folder = PROC / str(pid)
         try:
@@ -84,8 +84,7 @@ def memory_bytes(pids: Iterable[int], cache: PssCache | None = None) -> int:
             entry = previous.get(pid, (b"", 0))
             if not resident or entry[0] != resident:
                 entry = resident, _read_memory_fields(folder / "smaps_rollup").get("Pss", 0)
-            if cache is not None:
-                cache[pid] = entry
+            cache[pid] = entry
             proportional += entry[1]
             continue
         except ProcessLookupError:

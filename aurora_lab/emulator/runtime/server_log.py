@@ -6,6 +6,7 @@ import contextlib
 import os
 import shutil
 from pathlib import Path
+from typing import BinaryIO
 
 from aurora_lab.common.ports import is_port_free
 from aurora_lab.emulator.runtime import files
@@ -20,19 +21,14 @@ _MAX_LOG_BYTES = 16 * 1024 * 1024
 """A larger log is rotated when its server starts. One old log is kept."""
 
 
-class ServerLog:
-    """A server log, open for appending and owned by the server user."""
-
-    def __init__(self, path: Path, user: files.ServerUser) -> None:
-        with contextlib.suppress(FileNotFoundError):
-            if path.stat().st_size > _MAX_LOG_BYTES:
-                path.replace(path.with_name(path.name + ".1"))
-        self.descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_NOFOLLOW, 0o600)
-        user.chown(self.descriptor)
-
-    def close(self) -> None:
-        """Close this process's descriptor. The server keeps its own."""
-        os.close(self.descriptor)
+def open_server_log(path: Path, user: files.ServerUser) -> BinaryIO:
+    """Open a log for appending, and give it to the server user. Raises OSError."""
+    with contextlib.suppress(FileNotFoundError):
+        if path.stat().st_size > _MAX_LOG_BYTES:
+            path.replace(path.with_name(path.name + ".1"))
+    descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_NOFOLLOW, 0o600)
+    user.chown(descriptor)
+    return os.fdopen(descriptor, "ab")
 
 
 def read_last_bytes(log: Path, count: int) -> str:
@@ -58,9 +54,9 @@ def read_log_end(log: Path) -> str:
         return "(no log)"
 
 
-def read_log_tail(log: Path, lines: int = 6) -> str:
+def read_log_tail(log: Path) -> str:
     """Return the last lines of a log, joined into one line."""
-    tail = read_log_end(log).splitlines()[-lines:]
+    tail = read_log_end(log).splitlines()[-6:]
     return " / ".join(line.strip() for line in tail if line.strip()) or "(empty)"
 
 

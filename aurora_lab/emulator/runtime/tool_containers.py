@@ -15,7 +15,7 @@ from typing import Any
 
 from aurora_lab.emulator.runtime import container_engine, files, processes
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ToolError
-from aurora_lab.emulator.runtime.container_engine import LABEL_PREFIX
+from aurora_lab.emulator.runtime.container_engine import LABEL_PREFIX, get_label
 from aurora_lab.emulator.runtime.image import NodeImage
 from aurora_lab.emulator.runtime.server_log import output_tail
 
@@ -81,10 +81,8 @@ class ToolContainers:
     def remove_orphans(self, below: Path) -> None:
         """Remove the tool containers under the folder `below` whose owning process has died."""
         for container in container_engine.list_containers(self._client, label=f"{LABEL_PREFIX}role=tools"):
-            labels = container["Labels"]
-            if Path(labels[f"{LABEL_PREFIX}root"]).is_relative_to(below) and not processes.is_owner_alive(
-                labels[f"{LABEL_PREFIX}owner"]
-            ):
+            root = Path(get_label(container, "root"))
+            if root.is_relative_to(below) and not processes.is_owner_alive(get_label(container, "owner")):
                 container_engine.remove_container(self._client, container["Id"])
 
     def close(self) -> None:

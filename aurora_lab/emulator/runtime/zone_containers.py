@@ -24,7 +24,7 @@ from aurora_lab.emulator.runtime.base import (
     RuntimeUnavailableError,
     ToolError,
 )
-from aurora_lab.emulator.runtime.container_engine import LABEL_PREFIX
+from aurora_lab.emulator.runtime.container_engine import LABEL_PREFIX, get_label
 from aurora_lab.emulator.runtime.image import NodeImage
 
 _START_TIMEOUT_SECONDS = 10.0
@@ -121,7 +121,7 @@ class ZoneContainers:
             return background_tools.find_local_tools(below)
         tools: dict[Path, BackgroundTool] = {}
         for container in self._list_containers():
-            if Path(container["Labels"][f"{LABEL_PREFIX}root"]).is_relative_to(below):
+            if Path(get_label(container, "root")).is_relative_to(below):
                 output = _exec_in_container(
                     self._client, container["Id"], self._user, ["sh", "-c", _LIST_PROCESSES_SCRIPT]
                 )
@@ -139,7 +139,7 @@ class ZoneContainers:
             for root, zone in [key for key in self._container_ids if key[0].is_relative_to(below)]:
                 del self._container_ids[root, zone]
         for container in self._list_containers():
-            if Path(container["Labels"][f"{LABEL_PREFIX}root"]).is_relative_to(below):
+            if Path(get_label(container, "root")).is_relative_to(below):
                 container_engine.remove_container(self._client, container["Id"])
 
     def has_containers(self) -> bool:

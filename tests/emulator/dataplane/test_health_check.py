@@ -52,8 +52,7 @@ def test_reader_health_check_reports_lag_and_error_until_reader_is_repointed(
 ) -> None:
     cluster.start(readers=1)
     cluster.plane.measure(cluster.one.resource_id)
-    data = cluster.plane.layout.data_dir(cluster.two.name)
-    cluster.plane.servers.write_postgresql_conf(data, cluster.two.name, primary="host=127.0.0.1 port=1")
+    cluster.plane.servers.write_postgresql_conf(cluster.two.name, primary="host=127.0.0.1 port=1")
     cluster.plane.servers.reload(cluster.two.name)
     receivers_sql = "SELECT count(*) FROM pg_stat_wal_receiver"
     wait_until(lambda: cluster.query_value(cluster.two, receivers_sql) == 0, "the reader is cut off")

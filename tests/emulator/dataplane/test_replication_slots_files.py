@@ -35,7 +35,7 @@ def test_standby_gets_every_slot_and_the_wal_of_the_slowest(tmp_path, slots, cop
         (source / "pg_replslot" / name).mkdir()
         (source / "pg_replslot" / name / "state").write_bytes(replication_slots._SLOT_STATE.pack(1, lsn))
     servers = Mock()
-    servers.sessions.query.return_value = [(REPLAYED_SEGMENT * SEGMENT_BYTES + 8,)]
+    servers.replay_lsn.return_value = REPLAYED_SEGMENT * SEGMENT_BYTES + 8
     servers.layout.data_dir.return_value = target
     servers.layout.stale_files.return_value = ()
     servers.layout.temp_path.side_effect = (tmp_path / f"temp-{number}" for number in count())

@@ -93,8 +93,7 @@ def recover_storage_nodes(cluster: DataPlaneCluster, *nodes: str, repair_seconds
 
 def cut_off_reader(cluster: DataPlaneCluster, reader: InstanceSpec) -> None:
     """Repoint a reader to an address where nothing listens, so that not even WAL in flight reaches it."""
-    data = cluster.plane.layout.data_dir(reader.name)
-    cluster.plane.servers.write_postgresql_conf(data, reader.name, primary="host=127.0.0.1 port=1")
+    cluster.plane.servers.write_postgresql_conf(reader.name, primary="host=127.0.0.1 port=1")
     with cluster.plane.connect(reader.resource_id) as administrator:
         administrator.execute("SELECT pg_reload_conf()")
         receiver = "SELECT pid FROM pg_stat_wal_receiver"

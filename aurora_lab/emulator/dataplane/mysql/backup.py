@@ -199,7 +199,7 @@ class MySqlBackup:
         generation = current_generation(self._servers)
         files = list_binlog_files(self._servers.layout.seed)
         if files and generation.archive_name(files[0]) < first <= generation.archive_name(files[-1]):
-            ((hours,),) = self._servers.sessions.query(writer, _RETENTION_QUERY)
+            hours = self._servers.sessions.query_value(writer, _RETENTION_QUERY)
             since = time() - int(hours or 0) * 3600
             retained = [file.name for file in files if hours and file.stat().st_mtime > since]
             if (until := min([generation.writer_name(first), *retained])) > files[0].name:

@@ -10,12 +10,12 @@ starts a new *generation*, which is recorded in the volume's `log.json` as soon 
 
 from __future__ import annotations
 
-import json
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from aurora_lab.emulator.dataplane.configuration import format_json
+from aurora_lab.emulator.dataplane.layout import read_json
 from aurora_lab.emulator.dataplane.mysql.binlog import (
     binlog_name,
     binlog_number,
@@ -46,9 +46,8 @@ class BinlogGeneration:
 
 def current_generation(servers: MySqlServers) -> BinlogGeneration:
     """Return the generation that `detect_generation` last recorded."""
-    try:
-        stored = json.loads((servers.layout.volume / "log.json").read_text(encoding="utf-8"))
-    except FileNotFoundError:
+    stored = read_json(servers.layout.volume / "log.json")
+    if not stored:
         return BinlogGeneration()
     return BinlogGeneration(stored["number"], stored["shift"], tuple(stored["ended"]))
 

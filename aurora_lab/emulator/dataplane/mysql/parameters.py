@@ -49,12 +49,12 @@ def apply_parameters(servers: MySqlServers, spec: InstanceSpec) -> frozenset[str
                     cursor.execute(f"SET GLOBAL {variable} = %s", (value,))
             except pymysql.MySQLError as error:
                 if error.args[0] != _ER_INCORRECT_GLOBAL_LOCAL_VAR:
-                    raise ParameterError(name, error_message(error)) from error
+                    raise ParameterError(error_message(error)) from error
                 if at_startup != desired:
                     pending_restart.add(name)
     servers.layout.set_instance_record(replace(record, spec=spec))
     if not matches_lower_case_setting(spec.parameters, servers.layout.seed):
-        raise ParameterError(LOWER_CASE_TABLE_NAMES, "only a new, empty cluster can change this value")
+        raise ParameterError("only a new, empty cluster can change this value")
     return frozenset(pending_restart)
 
 

@@ -62,8 +62,7 @@ def clone_reader_data(servers: MySqlServers, writer: str, name: str) -> None:
     """Create the data directory of reader `name` by cloning the running writer."""
     target = servers.layout.data_dir(name)
     generation = binlog_generations.current_generation(servers)
-    servers.remove_stale_files(*servers.layout.stale_files(target))
-    temp_dir = servers.layout.temp_path(target)
+    temp_dir = servers.begin_attempt(target)
     servers.clone_writer(writer, temp_dir)
     binlog_generations.write_reader_generation(servers, temp_dir, generation)
     temp_dir.rename(target)
@@ -149,8 +148,9 @@ def _replication_error(status: ReplicaStatus, lag_ms: float = math.inf) -> str:
 
 
 def _has_executed(servers: MySqlServers, name: str, gtid_set: str) -> bool:
-    ((is_subset,),) = servers.sessions.query(name, "SELECT GTID_SUBSET(%s, @@global.gtid_executed)", gtid_set)
-    return bool(is_subset)
+    return bool(
+        servers.sessions.query_value(name, "SELECT GTID_SUBSET(%s, @@global.gtid_executed)", gtid_set)
+    )
 
 
 def _has_applied_previous_generation(

@@ -160,10 +160,10 @@ class MySqlServers(ClusterServers):
         if (case := read_lower_case_setting(self.layout.seed)) != "0":  # CLONE copies only MySQL's own files
             self.runtime.write(target / LOWER_CASE_TABLE_NAMES, case, flush=True)
 
-    def stop(self, name: str, mode: str = "fast", seconds: float = STOP_TIMEOUT_SECONDS) -> None:
+    def stop(self, name: str, seconds: float = STOP_TIMEOUT_SECONDS) -> None:
         with suppress(ClusterError):
             self._disconnect_replicas(name)
-        super().stop(name, mode, seconds)
+        super().stop(name, seconds)
 
     def _disconnect_replicas(self, name: str) -> None:
         """Kill the readers' replication connections, which would delay the writer's shutdown by about 8 seconds."""

@@ -6,7 +6,6 @@ It is created once for each version, which takes about five seconds.
 from __future__ import annotations
 
 import hashlib
-import json
 import re
 import secrets
 from collections.abc import Iterator
@@ -16,6 +15,7 @@ from typing import Any
 
 from aurora_lab.common.ports import find_free_port
 from aurora_lab.emulator.dataplane.configuration import format_json
+from aurora_lab.emulator.dataplane.layout import read_json
 from aurora_lab.emulator.dataplane.mysql import system_schema
 from aurora_lab.emulator.dataplane.mysql.server_options import LOWER_CASE_TABLE_NAMES, build_server_options
 from aurora_lab.emulator.dataplane.mysql.sessions import connect
@@ -44,18 +44,13 @@ class MySqlTemplate(BaseTemplate):
         super().__init__(runtime, folder)
         self.version = version
         self.lower_case = lower_case
-        self._cached_metadata: dict[str, Any] | None = None
+        self._variables: dict[str, str] = {}
 
     def settings(self) -> list[dict[str, Any]]:
         """Return a fresh server's variables, as rows with `name` and `setting`."""
-        return [{"name": name, "setting": value} for name, value in self._read_metadata()["settings"].items()]
-
-    def _read_metadata(self) -> dict[str, Any]:
-        if self._cached_metadata is None:
-            self._cached_metadata = json.loads(
-                (self.ensure_data_dir().parent / "facts.json").read_text(encoding="utf-8")
-            )
-        return self._cached_metadata
+        if not self._variables:
+            self._variables = read_json(self.ensure_data_dir().parent / "facts.json")["settings"]
+        return [{"name": name, "setting": value} for name, value in self._variables.items()]
 
     def _folder_name(self) -> str:
         scripts = _load_users_script(), system_schema.load_system_sql(self.runtime.version())

@@ -121,14 +121,9 @@ def default_version() -> str:
     """Return the engine version for a cluster that doesn't specify one."""
     with suppress(RuntimeUnavailableError):
         if configured := configured_binaries():
-            return next(
-                (
-                    version
-                    for version in reversed(tuple(MYSQL_VERSIONS))
-                    if major_version(version) == major_version(configured.version)
-                ),
-                DEFAULT_VERSION,
-            )
+            for version in reversed(tuple(MYSQL_VERSIONS)):
+                if major_version(version) == major_version(configured.version):
+                    return version
     return DEFAULT_VERSION
 
 
