@@ -9,8 +9,8 @@ from functools import reduce
 from operator import getitem
 from typing import Any, Self
 
-Document = dict[str, Any]
-"""A structure of an AWS request or response."""
+from aurora_lab.common.type_aliases import Document as Document  # noqa: PLC0414 - re-exported
+
 ResponsePath = tuple[str | int, ...]
 """The keys and indexes that lead to a value in a response."""
 

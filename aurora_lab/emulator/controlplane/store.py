@@ -19,9 +19,9 @@ from contextvars import ContextVar
 from pathlib import Path
 from typing import Any, Generic, NoReturn, TypeVar
 
-T = TypeVar("T")
+from aurora_lab.common.type_aliases import Document as Document  # noqa: PLC0414 - re-exported
 
-Document = dict[str, Any]
+T = TypeVar("T")
 
 WriteHook = Callable[[str, Any], None]
 """Receives a document's id and its new content, or None if it was deleted."""
