@@ -386,9 +386,9 @@ class RegionView:
             self._call_lab_api("master-password", {"cluster": cluster, "password": password})["matches"]
         )
 
-    def problems(self) -> list[str]:
+    def problems(self, *, ignore_lost_quorum: bool = False) -> list[str]:
         """Return a message, with a remedy, for each problem that keeps clusters or instances from running."""
-        return list(self._call_lab_api("problems")["problems"])
+        return list(self._call_lab_api("problems")["besides_quorum" if ignore_lost_quorum else "problems"])
 
     def security_group_problems(self) -> list[str]:
         """Return a message, with a remedy, for each case of a security group blocking connections to instances."""

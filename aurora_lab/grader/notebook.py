@@ -421,13 +421,12 @@ class SubmissionCollector(IPyNbFile):  # type: ignore[misc]
         if self._setup_error:
             return self._setup_error
         try:
-            problems = self.view.problems()
+            # Learners destroy storage nodes on purpose. Any other server that doesn't start is this machine's fault.
+            problems = self.view.problems(ignore_lost_quorum=True)
         except (RegionGoneError, SqlError):
             self.in_doubt |= self._is_first_try
             return "The grader's region has stopped responding."
-        # Ignore a lost quorum, because learners destroy storage nodes on purpose. Any other server that doesn't start
-        # is this machine's fault.
-        return next((problem for problem in problems if "quorum" not in problem), "")
+        return next(iter(problems), "")
 
     @property
     def _is_first_try(self) -> bool:

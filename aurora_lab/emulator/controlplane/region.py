@@ -205,7 +205,7 @@ class Region(ManagedRegion):
     def parameters_changed(self) -> None:
         self.controllers.wake_all()
 
-    def failure_lookup(self, resource_id: str) -> Callable[[str], str] | None:
+    def failure_lookup(self, resource_id: str) -> Callable[[str, bool], str] | None:
         controller = self.controllers.find(resource_id)
         return controller.failures.reported_cause if controller is not None and controller.failures else None
 

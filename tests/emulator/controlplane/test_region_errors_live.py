@@ -105,7 +105,7 @@ def test_server_start_failure_appears_in_events_map_status_and_checks(region: Lo
         (data / "elsewhere").rename(data / "pg_wal")
     region.wait_available(name)
     assert region.query(region.describe_cluster(name)["Endpoint"], "SELECT 1") == [(1,)]
-    assert client.call_lab_api(region.home, "problems") == {"problems": []}
+    assert client.call_lab_api(region.home, "problems")["problems"] == []
 
 
 def test_dsql_cluster_is_inactive_while_its_server_cannot_start(region: LocalRegion) -> None:

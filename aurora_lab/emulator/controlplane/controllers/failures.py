@@ -55,6 +55,7 @@ log = logging.getLogger(__name__)
 class _Failure:
     since: float
     cause: str = ""
+    is_lost_quorum: bool = False
     reported: set[str] = field(default_factory=set)
 
 
@@ -122,6 +123,7 @@ class FailureTracker:
     def _record_and_report(self, server: str, error: Exception) -> bool:
         failure = self._failures.setdefault(server, _Failure(monotonic()))
         previous_cause, failure.cause = failure.cause, self._describe_error(error)
+        failure.is_lost_quorum = isinstance(error, NoReadQuorumError)
         signature = _VARYING_TEXT.sub("", failure.cause)
         is_persistent = (
             isinstance(error, IMMEDIATELY_REPORTED_ERRORS)
@@ -136,7 +138,7 @@ class FailureTracker:
     def __bool__(self) -> bool:
         return bool(self._failures)
 
-    def reported_cause(self, server: str = "") -> str:
+    def reported_cause(self, server: str, ignore_lost_quorum: bool) -> str:
         """Return the reported reason why a server isn't running, or "" if it is serving or none is known."""
         if not self._failures or server in self._controller.serving_servers():
             return ""
@@ -147,7 +149,9 @@ class FailureTracker:
             if candidate.reported and name not in VOLUME_STEPS
         )
         failure = self._failures.get(server) or self._failures.get("") or next(others, None)
-        return failure.cause if failure is not None and failure.reported else ""
+        if failure is None or (ignore_lost_quorum and failure.is_lost_quorum):
+            return ""
+        return failure.cause if failure.reported else ""
 
     def _describe_error(self, error: Exception) -> str:
         for server, name in self._controller.instance_names().items():
@@ -199,13 +203,15 @@ def _extract_fatal_message(text: str) -> str:
     return "; ".join([message for _, message in entries[start_index : fatal_index + 1]] + details)
 
 
-def failure_cause(region: RegionState, document: Cluster | Instance) -> str:
+def failure_cause(
+    region: RegionState, document: Cluster | Instance, *, ignore_lost_quorum: bool = False
+) -> str:
     """Return why an instance, or a cluster's writer, isn't running, or "" if no failure is known."""
     lookup = region.failure_lookup(controller_id(region.store, document) or "")
     if lookup is None:
         return ""
     instance = document if is_instance(document) else find_writer(region.store, document)
-    return lookup(active_server_id(instance) if instance else "")
+    return lookup(active_server_id(instance) if instance else "", ignore_lost_quorum)
 
 
 def displayed_status(region: RegionState, document: Cluster | Instance) -> str:
@@ -217,7 +223,8 @@ def displayed_status(region: RegionState, document: Cluster | Instance) -> str:
     return "starting" if status == "available" and failure_cause(region, document) else status
 
 
-def all_failure_causes(region: RegionState) -> list[str]:
+def all_failure_causes(region: RegionState, *, ignore_lost_quorum: bool = False) -> list[str]:
     """Return the distinct reasons why clusters and instances aren't running."""
     documents: list[Cluster | Instance] = [*region.store.all(CLUSTER), *region.store.all(INSTANCE)]
-    return list(dict.fromkeys(filter(None, (failure_cause(region, document) for document in documents))))
+    causes = (failure_cause(region, each, ignore_lost_quorum=ignore_lost_quorum) for each in documents)
+    return list(dict.fromkeys(filter(None, causes)))

@@ -156,7 +156,10 @@ class LabApi:
                 },
                 "live": self._live_view.snapshot,
                 "events": region.store.events,
-                "problems": lambda: {"problems": all_failure_causes(region)},
+                "problems": lambda: {
+                    "problems": all_failure_causes(region),
+                    "besides_quorum": all_failure_causes(region, ignore_lost_quorum=True),
+                },
                 "outages": lambda: {
                     "zones": sorted(zone_outages(region)),
                     "faults": self._list_active_faults(),

@@ -233,8 +233,8 @@ class RegionState(ABC):
         """Drop the controller of a deleted cluster."""
 
     @abstractmethod
-    def failure_lookup(self, resource_id: str) -> Callable[[str], str] | None:
+    def failure_lookup(self, resource_id: str) -> Callable[[str, bool], str] | None:
         """Return a function that says why a server of this cluster or replication group isn't running.
 
-        Return None if no step is failing.
+        It takes the server, and whether to ignore a lost quorum. Return None if no step is failing.
         """

@@ -9,6 +9,8 @@ import pytest
 
 from aurora_lab.emulator.controlplane.clusters import steps, volume_steps
 from aurora_lab.emulator.controlplane.controllers import failures
+from aurora_lab.emulator.dataplane.quorum_commit import NoReadQuorumError
+from aurora_lab.emulator.dataplane.types import VersionMismatchError
 from aurora_lab.emulator.runtime.base import ServerStartError, ToolError
 from aurora_lab.emulator.runtime.errors import PermanentStartError
 from support.fakes.mysql_clusters import MYSQL, create_mysql_cluster
@@ -68,3 +70,19 @@ def test_server_that_rejects_its_own_data_has_a_short_retry_limit(monkeypatch, r
     tracker = failures.FailureTracker(None)
     monkeypatch.setattr(tracker, "failing_seconds", lambda _server: failures.REJECTED_START_RETRY_SECONDS)
     assert tracker.is_unrecoverable(ServerStartError(f"It exited: FATAL:  {reason}"), 300) is fails_early
+
+
+@pytest.mark.parametrize(
+    ("error", "is_ignored"),
+    [(NoReadQuorumError(2), True), (VersionMismatchError("quorum-test is old"), False)],
+)
+def test_lost_quorum_is_told_by_its_error_and_not_by_a_word(fake_region, monkeypatch, error, is_ignored):
+    def fail(*_: object) -> NoReturn:
+        raise error
+
+    monkeypatch.setattr(FakePlane, "start_writer", fail)
+    create_mysql_cluster(fake_region)
+    instance = {"DBInstanceIdentifier": "shop-1", "DBInstanceClass": "db.r6g.large", **MYSQL}
+    fake_region.rds("CreateDBInstance", DBClusterIdentifier="shop", **instance)
+    eventually(lambda: failures.all_failure_causes(fake_region) == [str(error)], "the failure is reported")
+    assert (failures.all_failure_causes(fake_region, ignore_lost_quorum=True) == []) is is_ignored
