@@ -20,12 +20,12 @@ from typing import Any
 
 import botocore.session
 import psycopg
-from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
-from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, TOKEN_HEADER, Home, RegionInfo
+from aurora_lab.common.home import TOKEN_HEADER, Home, RegionInfo
 from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.display.rows import Row
+from aurora_lab.emulator.client.boto_client import create_region_client
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.client.metering import (
     CloudWatchMetrics,
@@ -463,19 +463,6 @@ class RegionView:
             raise RegionGoneError(
                 "The region does not answer. Start it again with `aurora-lab start` in a terminal."
             ) from error
-
-
-def create_region_client(info: RegionInfo, service: str, session: Any = None, **config: Any) -> Any:
-    """Return a client that calls the region with the dummy keys and no proxy. `config` goes to `Config`."""
-    # Use botocore, because boto3 takes 50% longer to import while a learner waits.
-    return (session or botocore.session.Session()).create_client(
-        service,
-        region_name=info.region,
-        endpoint_url=info.url,
-        aws_access_key_id=DUMMY_KEY,
-        aws_secret_access_key=DUMMY_SECRET,
-        config=Config(proxies={}, **config),
-    )
 
 
 @functools.cache

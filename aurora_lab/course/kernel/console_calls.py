@@ -27,7 +27,7 @@ from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.formats.answer_insertion import BLOCK
-from aurora_lab.course.region_view import create_region_client
+from aurora_lab.emulator.client.boto_client import create_region_client
 from aurora_lab.emulator.client.client import NOT_RUNNING_MESSAGE, RegionError
 from aurora_lab.emulator.runtime.progress_bar import download_heartbeat
 

@@ -8,9 +8,9 @@ from fractions import Fraction
 
 from aurora_lab.common.home import Home
 from aurora_lab.course.display.cards import MimeBundle
-from aurora_lab.course.region_view import create_region_client
 from aurora_lab.course.views.bill_picture import bill_mime_bundle
 from aurora_lab.emulator.client import client
+from aurora_lab.emulator.client.boto_client import create_region_client
 from aurora_lab.emulator.client.metering import (
     CloudWatchMetrics,
     MeteredUsage,
