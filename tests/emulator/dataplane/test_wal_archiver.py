@@ -74,10 +74,10 @@ def test_restore_succeeds_when_shutdown_checkpoint_spans_two_segments(
         server = restore(servers, *arguments)
         stop = server.stop
 
-        def pad_and_stop(mode: str) -> None:
+        def pad_and_stop() -> None:
             with wal_replay.try_connect_as_admin(servers, server)[0] as session:
                 session.execute(PAD_TO_END_OF_SEGMENT)
-            stop(mode)
+            stop()
 
         monkeypatch.setattr(server, "stop", pad_and_stop)
         return server
