@@ -9,6 +9,7 @@ import json
 import os
 import re
 import resource
+import shlex
 import shutil
 import subprocess
 import sys
@@ -35,7 +36,11 @@ STATIC_CHECKS = "tests/conventions/test_source_rules.py"
 
 def make_clone(clone: Path) -> Path:
     if not clone.exists():
-        subprocess.run(["git", "-c", f"safe.directory={ROOT}/.git", "clone", "-q", ROOT, clone], check=True)
+        # The checkout is another user's, and git doesn't pass its own `-c` on to the process that reads it.
+        reader = shlex.join(["git", "-c", f"safe.directory={ROOT}/.git", "upload-pack"])
+        subprocess.run(
+            ["git", "clone", "-q", "--no-local", f"--upload-pack={reader}", ROOT, clone], check=True
+        )
         subprocess.run(["uv", "sync", "-q", "--group=dev", "--group=mutation"], cwd=clone, check=True)
     # A mutant stays behind if the command is killed.
     subprocess.run(["git", "checkout", "-q", "."], cwd=clone, check=True)
