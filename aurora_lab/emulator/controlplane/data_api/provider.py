@@ -196,11 +196,13 @@ class HttpEndpointActions(Actions):
         with region.store.transaction():
             cluster = region.store.get(CLUSTER, resolve_resource_name(region, "cluster", arn))
             if cluster is None or not arn.startswith("arn:"):
-                raise aws_error("ResourceNotFoundFault", f"The specified resource {arn} was not found.")
+                message = f"The specified resource {arn} was not found."
+                raise aws_error("ResourceNotFoundFault", message, service="rds")
             if cluster["Status"] != "available":
                 raise aws_error(
                     "InvalidResourceStateFault",
                     f"DB cluster {cluster['DBClusterIdentifier']} is {cluster['Status']}: it must be available.",
+                    service="rds",
                 )
             if not enabled:
                 cluster["_lab"].pop("renamed", None)
