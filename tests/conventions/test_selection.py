@@ -180,6 +180,14 @@ def test_quick_tests_over_the_budget_run_in_ci_by_name_and_when_their_code_chang
     assert "long" in selected(clone)
 
 
+def test_mark_of_a_parameter_overrides_that_of_its_function(clone: Path) -> None:
+    cases = '@pytest.mark.parametrize("n", [1, pytest.param(2, marks=pytest.mark.slow)])'
+    source = f"import pytest\n@pytest.mark.slow(ci=True)\n{cases}\ndef test_case(n): pass\n"
+    write(clone, "tests/models/test_quorum.py", source)
+    shutil.rmtree(clone / ".git")
+    assert selected(clone, "--ci", "tests/models") == {"case[1]"}
+
+
 def test_named_file_runs_with_its_slow_tests(clone: Path) -> None:
     assert selected(clone, "tests/console/test_app.py") == {"other", "guarantee"}
 

@@ -116,7 +116,7 @@ def take_lesson(learner: Learner, choices: dict[str, Any]) -> None:
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize(
     ("choices", "language"),
-    [({"Easy create": True, "Dev/Test": True}, CLI), ({}, BOTO3)],
+    [({"Easy create": True, "Dev/Test": True}, CLI), pytest.param({}, BOTO3, marks=pytest.mark.slow)],
     ids=["as-told-cli", "untouched-form-boto3"],
 )
 def test_notebook_with_console_code_gets_full_points(

@@ -109,7 +109,7 @@ def alarms_in_state(region, state):
     return {alarm["AlarmName"] for alarm in alarms}
 
 
-@pytest.mark.slow(ci=True, covers="docs/learners/production/")
+@pytest.mark.slow(covers="docs/learners/production/")
 @pytest.mark.timeout(1500)
 def test_production_configuration_reports_failures_and_leaves_a_snapshot_that_restores(terraform, tmp_path):
     with start_local_region() as region:

@@ -66,7 +66,7 @@ def test_plot_marks_each_failover_and_the_reports_missing_in_it(monkeypatch: pyt
     assert crosses == [([2, 3], range(3, 5))]
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "column"), [("bikes", "bike"), ("canoes", "canoe"), ("test-1", "bike")])
 def test_column_is_named_as_in_learners_variant(
     monkeypatch: pytest.MonkeyPatch, name: str, column: str

@@ -91,7 +91,7 @@ def optional_tests(config: pytest.Config, items: Sequence[pytest.Item]) -> list[
     slow = [
         item
         for item in items
-        if (mark := item.get_closest_marker("slow"))
+        if (mark := _slow_mark(item))
         and not (config.option.ci and mark.kwargs.get("ci"))
         and item.path not in named_files
     ]
@@ -121,14 +121,20 @@ def _seconds(items: Sequence[pytest.Item]) -> float:
 
 
 def is_slow(item: pytest.Item) -> bool:
-    return item.get_closest_marker("slow") is not None
+    return _slow_mark(item) is not None
+
+
+def _slow_mark(item: pytest.Item) -> pytest.Mark | None:
+    """Prefer a parameter's mark. For pytest, the function's is closer."""
+    marks = item.callspec.marks if hasattr(item, "callspec") else []
+    return next((mark for mark in marks if mark.name == "slow"), item.get_closest_marker("slow"))
 
 
 def subject_of(item: pytest.Item) -> Subject:
     file = item.nodeid.partition("::")[0]
     params = item.callspec.params if hasattr(item, "callspec") else {}
     lesson = str(params.get("lesson") or params.get("exercise") or lesson_of(file)).partition(".")[0]
-    mark = item.get_closest_marker("slow")
+    mark = _slow_mark(item)
     covers = mark.kwargs.get("covers", ()) if mark else ()
     return Subject(file, _imports(item.path), lesson, (covers,) if isinstance(covers, str) else tuple(covers))
 
