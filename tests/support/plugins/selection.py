@@ -21,7 +21,7 @@ from support.plugins.proximity import Subject, distance, imported_modules, lesso
 
 WORKERS = 4
 """As on the two processors on which the durations are recorded."""
-QUICK_BUDGET_SECONDS = 100 * WORKERS
+QUICK_BUDGET_SECONDS = 85 * WORKERS
 LOCAL_BUDGET_SECONDS = 60 * WORKERS
 CI_BUDGET_SECONDS = 5 * 60 * WORKERS
 
