@@ -52,7 +52,7 @@ def run_pytest(clone: Path, *arguments: str) -> subprocess.CompletedProcess[str]
     environment = {**os.environ, "PATH": f"{programs}{os.pathsep}{os.environ['PATH']}"}
     environment.pop("PYTHONPATH", None)
     return subprocess.run(
-        [programs / "pytest", "-q", "--tb=line", *arguments],
+        [programs / "pytest", "-q", "--tb=line", "--assert=plain", *arguments],
         cwd=clone,
         env=environment,
         capture_output=True,
