@@ -23,8 +23,13 @@ from aurora_lab.emulator.dataplane.types import (
     NotReachableError,
     NotTheWriterError,
 )
+from aurora_lab.emulator.dataplane.wal import backup_start_segment
 from aurora_lab.emulator.dataplane.wal_archive import file_size
-from aurora_lab.emulator.dataplane.wal_files import copy_wal_for_lagging_nodes
+from aurora_lab.emulator.dataplane.wal_files import (
+    complete_segments,
+    copy_wal_for_lagging_nodes,
+    segment_number,
+)
 from aurora_lab.emulator.runtime.base import ServerStartError, ToolError
 from aurora_lab.emulator.runtime.errors import IpcLimitError
 from aurora_lab.emulator.runtime.server_log import read_log_from
@@ -360,6 +365,7 @@ def _rewind_former_writer(servers: PostgreSqlServers, name: str, writer: str) ->
         source = servers.admin_conninfo(writer)
         options = ("--no-sync", "--no-ensure-shutdown", "-D", str(temp_dir), "--source-server", source)
         runtime.run_tool(layout.folder, "pg_rewind", *options)
+        _require_wal_for_rewind(temp_dir, layout.data_dir(writer))
     except ToolError as error:
         log.warning("%s cannot be rewound and will be recreated: %s", name, error)
         runtime.remove_tree(temp_dir)
@@ -368,6 +374,17 @@ def _rewind_former_writer(servers: PostgreSqlServers, name: str, writer: str) ->
     servers.remove_slots(temp_dir)
     runtime.write(temp_dir / STANDBY_SIGNAL, "")
     servers.install_data_dir(temp_dir, layout.data_dir(name))
+
+
+def _require_wal_for_rewind(rewound: Path, writer_data: Path) -> None:
+    """Without all WAL since the last common checkpoint, the server would never become consistent."""
+    label = rewound / "backup_label"
+    if not label.exists():  # The servers haven't diverged.
+        return
+    needed = backup_start_segment(label)
+    oldest = complete_segments(writer_data / "pg_wal")[0].name
+    if segment_number(oldest) > segment_number(needed):
+        raise ToolError(f"the writer has already removed the WAL segment {needed}")
 
 
 def _run_crash_recovery(servers: PostgreSqlServers, data: Path) -> None:

@@ -6,11 +6,13 @@ record continues from the previous page, the number of its remaining bytes. A re
 
 from __future__ import annotations
 
+import re
 import struct
 from collections.abc import Mapping
 from pathlib import Path
 
 from aurora_lab.emulator.dataplane import wal_files
+from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.dataplane.wal_files import HISTORY_PATTERN, PARTIAL_SUFFIX, SEGMENT_BYTES
 
 PAGE_BYTES = 8192
@@ -19,6 +21,7 @@ _PAGE_HEADER = struct.Struct("=8xQI")
 _SHORT_HEADER_BYTES = 24
 _LONG_HEADER_BYTES = 40
 _RECORD_LENGTH = struct.Struct("=I")
+_START_WAL_LOCATION = re.compile(r"START WAL LOCATION: .*\(file ([0-9A-F]{24})\)")
 
 
 def segment_name(timeline: int, lsn: int) -> str:
@@ -72,6 +75,14 @@ def segments_between(folder: Path, first: str, last: str) -> list[str]:
         segment_for_lsn(starts, lsn)
         for lsn in range(segment_start(first), segment_start(last), SEGMENT_BYTES)
     ]
+
+
+def backup_start_segment(label: Path) -> str:
+    """Return the segment in which the replay of a base backup, or of a rewound server, begins."""
+    match = _START_WAL_LOCATION.search(label.read_text(encoding="utf-8"))
+    if match is None:
+        raise ClusterError(f"{label} has no START WAL LOCATION.")
+    return match[1]
 
 
 def last_written_page(pg_wal: Path) -> tuple[int, int]:

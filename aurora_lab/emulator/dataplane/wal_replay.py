@@ -43,7 +43,6 @@ _UNRECOVERABLE_ERROR = re.compile(
     "|could not locate (a valid|required) checkpoint record"
     "|could not find redo location"
 )
-_START_WAL_LOCATION = re.compile(r"START WAL LOCATION: .*\(file ([0-9A-F]{24})\)")
 
 
 def restore_image(servers: PostgreSqlServers, image: Path, data: Path, until: float | None) -> Server:
@@ -224,10 +223,7 @@ def take_base_backup(servers: PostgreSqlServers, instance: str, data: Path) -> s
     options = ["--checkpoint=fast", "--wal-method=none", "--no-sync", "--no-manifest"]
     command = ("pg_basebackup", "-D", str(data), "-d", source, *options)
     servers.runtime.run_tool(servers.layout.folder, *command, seconds=BASE_BACKUP_TIMEOUT_SECONDS)
-    match = _START_WAL_LOCATION.search((data / "backup_label").read_text(encoding="utf-8"))
-    if match is None:
-        raise ClusterError(f"The base backup of {instance} has no START WAL LOCATION in its backup_label.")
-    return match[1]
+    return wal.backup_start_segment(data / "backup_label")
 
 
 def try_connect_as_admin(servers: PostgreSqlServers, server: Server) -> tuple[AdminConnection, bool] | None:

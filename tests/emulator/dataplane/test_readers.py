@@ -106,6 +106,19 @@ def test_reader_is_recreated_when_wal_it_needs_is_gone(cluster: DataPlaneCluster
 
 
 @pytest.mark.slow
+def test_former_writer_is_recreated_without_a_start_when_wal_since_the_failover_is_gone(
+    cluster: DataPlaneCluster, caplog: pytest.LogCaptureFixture
+) -> None:
+    cluster.start(readers=1)
+    cluster.plane.promote(cluster.two, cluster.one, planned=False)
+    cluster.query(cluster.two, "CREATE TABLE meanwhile AS SELECT 1 AS i")
+    discard_old_wal(cluster, cluster.two)
+    cluster.plane.start_reader(cluster.one, cluster.two)
+    assert "cannot be rewound" in caplog.text
+    assert cluster.query_value(cluster.one, "SELECT count(*) FROM meanwhile") == 1
+
+
+@pytest.mark.slow
 @on_each_runtime
 def test_start_reader_recovers_frozen_reader(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=1)
