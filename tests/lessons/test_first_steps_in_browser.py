@@ -93,9 +93,9 @@ def test_prices_in_prose_are_not_rendered_as_formula() -> None:
         first.locator(".cm-content").fill("$x^2$")
         page.keyboard.press("Shift+Enter")
         expect(first.locator("mjx-container")).to_be_attached()
-        prices = page.locator(".jp-MarkdownOutput", has_text="Which one is cheaper")
-        page.locator(".jp-WindowedPanel-outer").evaluate("node => node.scrollTo(0, node.scrollHeight)")
-        prices.scroll_into_view_if_needed()
+        # JupyterLab renders only the cells near the viewport.
+        page.set_viewport_size({"width": 1280, "height": 16_000})
+        prices = page.locator(".jp-MarkdownOutput", has_text="server costs")
         expect(prices).to_contain_text("costs $0.225 an hour on RDS")
         expect(page.locator("mjx-container")).to_have_count(1)
 
