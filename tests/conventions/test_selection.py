@@ -127,7 +127,7 @@ def test_fresh_clone_of_main_uses_the_last_day_of_history(origin: Path, tmp_path
     assert changed_files(tmp_path / "fresh") == [set(), {"notes.md"}, {MODULE, "notes.md"}]
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow(covers="tests/support/plugins/")
 def test_commit_is_ones_own_only_until_it_is_on_main(origin: Path, clone: Path) -> None:
     commit(origin, MODULE)
     git(clone, "pull")
@@ -141,20 +141,20 @@ def test_folder_without_git_has_no_changes(tmp_path: Path) -> None:
     assert changed_files(tmp_path) == [set(), set(), set()]
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow(covers="tests/support/plugins/")
 def test_unchanged_code_gets_only_quick_tests_and_in_ci_the_guarantees(clone: Path) -> None:
     assert selected(clone) == {"quick"}
     assert selected(clone, "--ci") == {"quick", "guarantee"}
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow(covers="tests/support/plugins/")
 def test_change_adds_the_nearest_slow_tests_that_fit_the_budget(clone: Path) -> None:
     commit(clone, MODULE)
     assert selected(clone) == {"quick", "own", "neighbor"}
     assert selected(clone, "--ci") == {"quick", "guarantee", "own", "neighbor", "long_neighbor"}
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow(covers="tests/support/plugins/")
 def test_last_lines_say_what_workers_left_out(clone: Path) -> None:
     commit(clone, MODULE)
     assert (
@@ -163,7 +163,7 @@ def test_last_lines_say_what_workers_left_out(clone: Path) -> None:
     )
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow(covers="tests/support/plugins/")
 def test_quick_tests_over_the_budget_run_in_ci_by_name_and_when_their_code_changes(clone: Path) -> None:
     source = "import pytest\ndef test_long(): pass\n@pytest.mark.essential\ndef test_essential(): pass\n"
     write(clone, "tests/models/test_quorum.py", source)
@@ -192,7 +192,7 @@ def test_named_file_runs_with_its_slow_tests(clone: Path) -> None:
     assert selected(clone, "tests/console/test_app.py") == {"other", "guarantee"}
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow(covers="tests/support/plugins/")
 def test_shards_together_have_every_test_once_and_balance_durations(clone: Path) -> None:
     shards = [selected(clone, "--all", f"--shard={number}/2") for number in (1, 2)]
     assert shards == [{"own"}, {"quick", "neighbor", "long_neighbor", "other", "guarantee"}]
@@ -234,11 +234,14 @@ def test_distance_of_a_test_to_a_changed_file(subject: Subject, path: str, expec
 @pytest.mark.parametrize(
     ("second_try", "status", "flaky"), [(0, 0, "tests/test_a.py::test_b[c d]"), (1, 1, "")]
 )
-def test_ci_names_a_test_that_passes_only_at_its_second_try(second_try: int, status: int, flaky: str) -> None:
+def test_ci_names_a_test_that_passes_only_at_its_second_try(
+    second_try: int, status: int, flaky: str, tmp_path: Path
+) -> None:
     script = (ROOT / ".ci/run").read_text(encoding="utf-8")
-    function = script[script.index("flaky=()") : script.index("\n}\n", script.index("flaky=()")) + 3]
+    function = script[script.index("tests() {") : script.index("\n}\n", script.index("tests() {")) + 3]
     fake = f'[ $# = 0 ] || return {second_try}; echo "FAILED tests/test_a.py::test_b[c d]"; return 1'
     program = (
-        f'say() {{ :; }}; fake() {{ {fake}; }}\n{function}\ntests fake >/dev/null; echo "$? ${{flaky[*]}}"'
+        f"say() {{ :; }}; fake() {{ {fake}; }}\n{function}\n"
+        'flaky=list; : >list; tests fake >/dev/null; echo "$? $(cat list)"'
     )
-    assert run_command(["bash", "-c", program]).stdout == f"{status} {flaky}\n"
+    assert run_command(["bash", "-c", program], cwd=tmp_path).stdout == f"{status} {flaky}\n"

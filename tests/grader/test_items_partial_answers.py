@@ -69,6 +69,7 @@ def test_answer_filled_in_by_checkpoint_earns_no_points_until_edited(tmp_path: P
     assert [(item.passed, item.name) for item in graded.results] == [(False, BY_CHECKPOINT), (True, "")]
 
 
+@pytest.mark.slow
 def test_failing_cell_before_correct_answer_costs_no_points(tmp_path: Path) -> None:
     """Only the check decides whether an exercise passes, as it does in the learner's own notebook."""
     notebook = write_submission(tmp_path / "ann", "05", ["05.1"], type_answer)
@@ -106,6 +107,7 @@ def test_failed_exercise_falls_back_to_solution_that_learner_cannot_read(
     assert SEARCH_FOR_SOLUTION.strip() in second.answer
 
 
+@pytest.mark.slow
 def test_without_solutions_failure_is_not_blamed_on_earlier_exercise(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -62,7 +62,7 @@ def test_nbval_fails_only_check_cells_of_wrong_answers(tmp_path: Path) -> None:
     assert (tmp_path / "Home.md").read_text() == "mine"
 
 
-@IN_EVERY_CI_RUN
+@pytest.mark.slow
 def test_selected_cell_runs_after_preceding_cells(tmp_path: Path) -> None:
     notebook = notebooks.read(PLACES.notebook_path("00"))  # as it is handed out, with sample cards as outputs
     (answer,) = (cell for cell in notebook.cells if cell.id == "answer-00-1")
@@ -72,7 +72,7 @@ def test_selected_cell_runs_after_preceding_cells(tmp_path: Path) -> None:
     assert outcomes == {check: "PASSED"}, output
 
 
-@IN_EVERY_CI_RUN
+@pytest.mark.slow
 def test_outputs_are_compared_only_in_non_lessons_and_marked_cells(tmp_path: Path) -> None:
     stale = [notebooks.from_dict({"output_type": "stream", "name": "stdout", "text": "old\n"})]
     sources = {
@@ -94,7 +94,7 @@ def test_outputs_are_compared_only_in_non_lessons_and_marked_cells(tmp_path: Pat
     assert failed_cells(outcomes) == ["lesson.ipynb::Cell 1", "other.ipynb::Cell 0"], output
 
 
-@IN_EVERY_CI_RUN
+@pytest.mark.slow
 def test_shift_notebook_is_rejected_with_grade_command_hint(tmp_path: Path) -> None:
     _, output = run_pytest(
         tmp_path, "--nbval-lax", save(build_submission_notebook(7), tmp_path / "shift.ipynb")

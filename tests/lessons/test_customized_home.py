@@ -22,6 +22,10 @@ LESSONS = [
     pytest.param("00", marks=pytest.mark.slow(ci=True)),
     *(pytest.param(number, marks=pytest.mark.slow) for number in ("01", "05", "12", "18")),
 ]
+WHEN_COVERED = [
+    pytest.param(lesson.values[0], marks=pytest.mark.slow(covers="aurora_lab/common/environment.py"))
+    for lesson in LESSONS
+]
 
 pytestmark = pytest.mark.timeout(900)
 
@@ -50,7 +54,7 @@ def nbconvert(home: CustomizedHome, path: Path, *options: str) -> notebooks.Note
     return notebooks.read(path)
 
 
-@pytest.mark.parametrize("lesson", LESSONS)
+@pytest.mark.parametrize("lesson", WHEN_COVERED)
 def test_solved_lesson_passes_in_users_own_jupyter(home: CustomizedHome, solved: Path) -> None:
     assert find_failed_checks(nbconvert(home, solved)) == []
 
@@ -65,7 +69,7 @@ def test_grade_command_gives_solved_lesson_full_points(
     assert result.returncode == 0, result.stdout + result.stderr
 
 
-@pytest.mark.parametrize("lesson", LESSONS)
+@pytest.mark.parametrize("lesson", WHEN_COVERED)
 def test_points_command_gives_solved_lesson_full_points(
     home: CustomizedHome, solved: Path, lesson: str
 ) -> None:
@@ -75,7 +79,7 @@ def test_points_command_gives_solved_lesson_full_points(
     )
 
 
-@pytest.mark.parametrize("lesson", LESSONS)
+@pytest.mark.parametrize("lesson", WHEN_COVERED)
 def test_nbval_passes_with_pytest_randomly(home: CustomizedHome, solved: Path) -> None:
     result = home.run("pytest", "--nbval-lax", "--randomly-seed=7", solved.name)
     cells = sum(cell.cell_type == "code" for cell in notebooks.read(solved).cells)

@@ -34,7 +34,7 @@ def test_checks_follow_their_answers_and_an_open_tab_notices_an_update():
         expect(page.get_by_text("The lab has been updated.")).to_be_visible()
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow(covers="aurora_lab/cli/learning/")
 def test_without_our_plugins_a_lesson_runs_and_says_what_is_missing():
     require_chromium()
     with serve_lesson("00") as url, open_browser_page(url, blocked=PLUGIN_FILES) as page:

@@ -140,7 +140,7 @@ def test_alternative_answers_pass_and_print_expected_mysql_output() -> None:
         assert re.search(pattern, text), f"{pattern}\n{text}"
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow
 def test_first_cell_reports_missing_mysql(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(BIN_VARIABLE, "/nowhere")
     notebook = build_notebook(load_source("18"), LESSON, solved=True)

@@ -32,8 +32,6 @@ COUNT_TICKETS = "select aurora_db_instance_identifier(), count(*) from tickets"
 CLASS_CHANGE_EVENT = "Applying modification to database instance class."
 CREATED_AT = datetime(2026, 12, 1, tzinfo=UTC)
 
-uses_console = pytest.mark.slow(ci=True)
-
 
 class Learner:
     """Works in the console, and keeps what belongs in each answer cell."""
@@ -112,11 +110,11 @@ def take_lesson(learner: Learner, choices: dict[str, Any]) -> None:
     learner.commands["19.8"] = find_solution(load_source("19"), "19.8")
 
 
-@uses_console
+@pytest.mark.slow(covers="aurora_lab/console/")
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize(
     ("choices", "language"),
-    [({"Easy create": True, "Dev/Test": True}, CLI), pytest.param({}, BOTO3, marks=pytest.mark.slow)],
+    [({"Easy create": True, "Dev/Test": True}, CLI), ({}, BOTO3)],
     ids=["as-told-cli", "untouched-form-boto3"],
 )
 def test_notebook_with_console_code_gets_full_points(

@@ -16,7 +16,7 @@ from aurora_lab.emulator.runtime.binaries import BIN_VARIABLE
 from aurora_lab.emulator.runtime.versions import ensure_binaries
 from support.commands import run_command
 from support.live.region import LocalRegion, eventually
-from support.releases.commits import RELEASES, home_marks, open_release_home
+from support.releases.commits import RELEASES, STORAGE_CODE, home_marks, open_release_home
 
 pytestmark = home_marks()
 
@@ -118,6 +118,7 @@ def test_old_rds_instance_accepts_connections(region: LocalRegion) -> None:
     eventually(accepts_connections, "the RDS instance answers")
 
 
+@pytest.mark.slow(covers=(*STORAGE_CODE, "aurora_lab/emulator/dataplane/upgrading.py"))
 def test_old_cluster_keeps_version_17_and_its_snapshot_can_be_upgraded_to_18(region: LocalRegion) -> None:
     (default,) = region.rds.describe_db_engine_versions(Engine="aurora-postgresql", DefaultOnly=True)[
         "DBEngineVersions"

@@ -241,7 +241,7 @@ def test_missing_or_invalid_notebook_prints_one_line_error(
 
 @pytest.mark.user
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow
 def test_sigint_or_sigterm_leaves_no_processes_or_folders(learner: Learner, number: signal.Signals) -> None:
     started_file = learner.folder / "begun"
     learner.save_notebook(
@@ -273,7 +273,7 @@ def jupyter(learner: Learner) -> Iterator[JupyterLab]:
         yield lab
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow
 def test_points_endpoint_checks_token_and_path_and_stops_with_jupyter(
     learner: Learner, jupyter: JupyterLab
 ) -> None:

@@ -20,7 +20,11 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
     [
         ("postgres", ["before a new base", "from a stopped source"]),
         ("dsql", ["before a new base", "from a deleted source"]),
-        ("aurora-mysql", ["by a backtrack", "from a stopped source"]),
+        pytest.param(
+            "aurora-mysql",
+            ["by a backtrack", "from a stopped source"],
+            marks=pytest.mark.slow(covers="aurora_lab/emulator/dataplane/mysql/"),
+        ),
     ],
 )
 def test_restores_under_faults_have_every_acknowledged_write(engine: str, expected: list[str]) -> None:

@@ -45,9 +45,7 @@ def cluster() -> Iterator[NotebookCluster]:
         yield NotebookCluster(region.home, name, Login(MASTER_USERNAME, PASSWORD, "drill"))
 
 
-@pytest.mark.parametrize(
-    "incident", [pytest.param("failover", marks=pytest.mark.slow(ci=True)), "old-names", "cut", "crash"]
-)
+@pytest.mark.parametrize("incident", ["failover", "old-names", "cut", "crash"])
 def test_correct_program_survives_each_incident_of_the_lessons(cluster, incident, capsys):
     run_cell_drill(PROGRAM, cluster, [incident])
     output = capsys.readouterr().out

@@ -36,7 +36,7 @@ SEND_ONCE = f'attempt("{KEYED_INSERT}", [key, customer, cents])'
 all_seeds = pytest.mark.slow
 # An answer that is stopped may not close its connections, so garbage collection warns about them.
 pytestmark = [
-    pytest.mark.slow(ci=True),
+    pytest.mark.slow,
     pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning"),
 ]
 

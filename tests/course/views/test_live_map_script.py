@@ -59,7 +59,7 @@ def show_frame(page: Page, state: dict[str, Any]) -> list[bool]:
     return result
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow
 def test_update_reuses_dom_nodes_unless_svg_structure_changes(page: Page) -> None:
     page.evaluate(RENDER_WIDGET, [SCRIPT.read_text(encoding="utf-8"), frame(20)])
     assert show_frame(page, frame(21)) == [True, True]
@@ -69,7 +69,7 @@ def test_update_reuses_dom_nodes_unless_svg_structure_changes(page: Page) -> Non
     assert page.locator("pre").last.text_content() == "24 ms"
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow
 def test_kept_frame_stays_until_learner_asks_for_live_one(page: Page) -> None:
     page.evaluate(RENDER_WIDGET, [SCRIPT.read_text(encoding="utf-8"), frame(1)])
     text, button = page.locator("svg text"), page.get_by_role("button")

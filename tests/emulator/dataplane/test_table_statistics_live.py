@@ -22,7 +22,7 @@ STATISTICS = """SELECT to_jsonb(t) || to_jsonb(io)
     [
         pytest.param(
             major,
-            marks=pytest.mark.slow(ci=major == "17", covers=CONTROL_FILE),
+            marks=pytest.mark.slow(covers=CONTROL_FILE),
         )
         for major in NEWEST
     ],

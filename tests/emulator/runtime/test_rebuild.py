@@ -1,4 +1,4 @@
-"""Tests the checked-in compiled libraries and locale. `.ci/run` also rebuilds and compares the libraries."""
+"""Tests the checked-in compiled libraries and locale."""
 
 from __future__ import annotations
 
@@ -14,9 +14,12 @@ from aurora_lab.emulator.runtime import locales, rebuild
 
 ABSOLUTE_PATH = re.compile(rb"(?<=\0)(?!/proc/self/)(?:-I)?(?:/[\w.+-]{2,}){2,}")
 SOURCE_FILE = re.compile(rb"[\w./+-]*/[\w.+-]+\.[cho](?=\0)")
+SOURCES_AND_LIBRARIES = tuple(
+    f"aurora_lab/emulator/runtime/{folder}/" for folder in ("mysql", "rdsutils", "relay", "shims")
+)
 
 
-def test_ten_libraries_are_checked_in() -> None:
+def test_all_libraries_are_checked_in() -> None:
     assert len(rebuild.checked_in_libraries()) == 14
 
 
@@ -44,6 +47,13 @@ def test_check_option_fails_on_one_changed_byte_and_writes_nothing(monkeypatch: 
     result = CliRunner().invoke(rebuild.main, ["--check"])
     assert (result.exit_code, first.name in result.output) == (1, True)
     assert first.read_bytes() == stored[first]
+
+
+@pytest.mark.slow(covers=SOURCES_AND_LIBRARIES)
+@pytest.mark.timeout(900)
+def test_libraries_match_their_sources_byte_for_byte() -> None:
+    result = CliRunner().invoke(rebuild.main, ["--check"])
+    assert result.exit_code == 0, result.output
 
 
 @pytest.mark.slow

@@ -54,7 +54,7 @@ def test_score_below_pass_mark_exits_with_1(tmp_path: Path) -> None:
     assert grade_for_platform(graded_class, CLASSROOM, "--need", "2")[0] == 0
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow
 @pytest.mark.parametrize("platform", FILES)
 def test_timeout_on_busy_machine_fails_and_leaves_no_result_file(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, platform: str

@@ -23,7 +23,7 @@ WORKERS = 4
 """As on the two processors on which the durations are recorded."""
 QUICK_BUDGET_SECONDS = 85 * WORKERS
 LOCAL_BUDGET_SECONDS = 60 * WORKERS
-CI_BUDGET_SECONDS = 5 * 60 * WORKERS
+CI_BUDGET_SECONDS = 3 * 60 * WORKERS
 
 UNCHANGED = "tests of unchanged code"
 OVER_BUDGET = "tests of changed code that exceed the time budget"

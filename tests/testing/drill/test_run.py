@@ -173,7 +173,7 @@ def run_drill(folder: Path, source: str, *options: str) -> tuple[int, str, str]:
     return result.returncode, result.stdout, result.stderr
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow
 def test_reconnecting_program_passes_failover_and_cut(tmp_path: Path) -> None:
     code, output, errors = run_drill(
         tmp_path, RECONNECTS, "--only", "failover", "--only", "cut", "--strikes=2", "--json"

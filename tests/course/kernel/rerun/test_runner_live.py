@@ -63,6 +63,7 @@ def test_answer_runs_again_after_kernel_restart_and_added_cell_gets_the_apis_err
     assert "DBInstanceAlreadyExists" in kernel.run(kernel.solutions["answer-00-3"]).text
 
 
+@pytest.mark.slow
 def test_master_user_of_an_instance_that_starts_after_its_cell_is_no_loss(kernel):
     kernel.solve_up_to("00.3")
     without_waiter = kernel.solutions["answer-00-3"].partition("rds.get_waiter")[0]
@@ -110,6 +111,7 @@ def test_table_and_row_from_outside_the_lessons_cells_are_named_before_they_are_
     assert "4" in kernel.run('lab.query(cluster_endpoint, "select count(*) from notes")').text
 
 
+@pytest.mark.slow
 def test_other_definitions_from_outside_the_lessons_cells_are_named(kernel):
     kernel.solve_up_to("00.5")
     statements = {
@@ -124,6 +126,7 @@ def test_other_definitions_from_outside_the_lessons_cells_are_named(kernel):
     assert [name for name in statements.values() if name not in question] == []
 
 
+@pytest.mark.slow
 def test_kernel_follows_its_region_after_a_crash(kernel):
     kernel.solve_up_to("00.1")
     killed = kernel.region.info

@@ -273,8 +273,8 @@ def test_view_refresh_and_grants_change_separate_fingerprints(region: LocalRegio
             assert fingerprints()[1] != before, change
 
 
-@pytest.mark.parametrize("count", [5, pytest.param(20, marks=pytest.mark.slow)])
-@pytest.mark.slow(ci=True)
+@pytest.mark.parametrize("count", [5, 20])
+@pytest.mark.slow
 def test_switchover_keeps_rows_of_all_databases_and_tags_of_blue_cluster(
     region: LocalRegion, count: int
 ) -> None:

@@ -181,7 +181,7 @@ def test_minor_upgrade_updates_all_instances_without_losing_writes(region: Local
     assert region.event_messages(name)[-1] == "Database cluster engine version has been upgraded."
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow
 def test_failed_precheck_keeps_version_and_reports_reasons_until_fixed(region: LocalRegion) -> None:
     old = region.create_parameter_group(17, rds__logical_replication="1")
     name = region.create_cluster(1, EngineVersion="17", DBClusterParameterGroupName=old)

@@ -9,7 +9,7 @@ from support.live.upgrades import NEWEST_VERSION, UPGRADE_SECONDS, start_upgrade
 
 COMPRESSION_SQL = "SELECT DISTINCT pg_column_compression(x), length(x) FROM long"
 
-pytestmark = pytest.mark.slow(ci=True)
+pytestmark = pytest.mark.slow
 
 
 @pytest.mark.slow

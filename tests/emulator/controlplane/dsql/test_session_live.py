@@ -347,7 +347,7 @@ def test_sigv4_verification_accepts_token_parameters_in_any_order(cluster: DsqlC
         assert cluster.query("SELECT 1", password=token) == [(1,)]
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow
 def test_aws_cli_psql_and_psql_command_work_with_dsql_cluster(cluster: DsqlCluster) -> None:
     environment = cluster.region.environment()
 

@@ -152,7 +152,7 @@ def _refuse_link(*_arguments: object, **_options: object) -> None:
     raise OSError(errno.EPERM, os.strerror(errno.EPERM))
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow
 def test_backtrack_moves_volume_back_and_forward_within_backup_window(mysql_cluster: MySqlCluster) -> None:
     mysql_cluster.start(readers=1)
     moments = []
@@ -353,7 +353,7 @@ def test_storage_engines_other_than_innodb_are_rejected(
         )
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow
 def test_myisam_rows_from_older_release_reach_readers_and_backups(
     mysql_cluster: MySqlCluster, mysql_cluster_factory: ClusterFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -39,7 +39,7 @@ def test_restart_changes_no_read(restartable: RestartableRegion, service: str) -
     assert differences(before, work.read_all()) == {}
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.slow
 @pytest.mark.parametrize("service", MAKERS)
 def test_call_refused_by_a_full_disk_changes_no_read(
     restartable: RestartableRegion, service: str, caplog: pytest.LogCaptureFixture
