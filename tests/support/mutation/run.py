@@ -16,6 +16,7 @@ import sys
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict
+from itertools import chain
 from pathlib import Path
 from queue import SimpleQueue
 
@@ -76,7 +77,7 @@ def trace(folder: Path, clone: Path, mutants: list[Mutant]) -> None:
 
 
 def first_failure(clone: Path, tests: list[str]) -> str:
-    """Return the id of the first test that fails, or of a file that can't be imported. Otherwise it is empty."""
+    """Return the id of the first test that fails, or an empty string."""
     listing = clone / ".venv/tests.txt"
     listing.write_text("\n".join(tests), encoding="utf-8")
     # Without the selection, the tests run in the given order.
@@ -84,8 +85,12 @@ def first_failure(clone: Path, tests: list[str]) -> str:
     result = run_pytest(clone, *options, f"@{listing}")
     if result.returncode == 0:
         return ""
-    failure = re.search(r"^(?:FAILED|ERROR) (tests/.*?)(?: - .*)?$", result.stdout, re.MULTILINE)
-    return failure[1] if failure else tests[0]
+    summary = re.search(r"^(?:FAILED|ERROR) (tests/.*)", result.stdout, re.MULTILINE)
+    # An id may contain " - ", which also precedes the reason. A file that can't be imported fails its first test.
+    line = summary[1] if summary else ""
+    named = (test for test in tests if f"{line} - ".startswith(f"{test} - "))
+    in_file = (test for test in tests if test.startswith(line.partition(" - ")[0]))
+    return next(chain(named, in_file, tests))
 
 
 def find_killer(clone: Path, mutant: Mutant, quick: list[str], slow: list[str]) -> str:
@@ -143,8 +148,6 @@ def main(folder: Path, seed: int, count: int, workers: int) -> None:
             "A mutant may delete the wrong file or end the wrong process. Run this as a user that you have "
             "created for it, and that can read this checkout but not write to it."
         )
-    if sys.platform == "linux":
-        resource.setrlimit(resource.RLIMIT_DATA, (MAX_MEMORY_BYTES, MAX_MEMORY_BYTES))
     clones = [make_clone(folder / f"clone-{number}") for number in range(workers)]
     sample = folder / f"seed-{seed}-count-{count}"
     sample.mkdir(exist_ok=True)
@@ -157,6 +160,9 @@ def main(folder: Path, seed: int, count: int, workers: int) -> None:
     if not (sample / "plan.json").exists():
         plugin = ["-psupport.mutation.plan", f"--plan-for={sample}"]
         run_pytest(clones[0], *plugin, "--ci", "--all", "--collect-only", "-n0").check_returncode()
+    # Not earlier: the stacks of all threads count, and a run of all tests starts too many.
+    if sys.platform == "linux":
+        resource.setrlimit(resource.RLIMIT_DATA, (MAX_MEMORY_BYTES, MAX_MEMORY_BYTES))
     killers = kill(sample, clones, mutants)
     if broken := first_failure(clones[0], sorted(set(filter(None, killers)))):
         raise click.ClickException(f"{broken} fails without a mutant, too, so its kills don't count.")

@@ -133,7 +133,9 @@ def _slow_mark(item: pytest.Item) -> pytest.Mark | None:
 def subject_of(item: pytest.Item) -> Subject:
     file = item.nodeid.partition("::")[0]
     params = item.callspec.params if hasattr(item, "callspec") else {}
-    lesson = str(params.get("lesson") or params.get("exercise") or lesson_of(file)).partition(".")[0]
+    exercise = params.get("exercise")
+    named = params.get("lesson") or getattr(exercise, "id", exercise)
+    lesson = str(named or lesson_of(file)).partition(".")[0]
     mark = _slow_mark(item)
     covers = mark.kwargs.get("covers", ()) if mark else ()
     return Subject(file, _imports(item.path), lesson, (covers,) if isinstance(covers, str) else tuple(covers))
