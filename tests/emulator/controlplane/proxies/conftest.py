@@ -1,0 +1,9 @@
+import pytest
+
+from support.fakes.proxied_database import start_proxied_database
+
+
+@pytest.fixture
+def proxied():
+    with start_proxied_database() as database:
+        yield database

@@ -1,0 +1,98 @@
+"""The options of the region's process, and what it tells its parent when it can't start."""
+
+from __future__ import annotations
+
+import errno
+import json
+import os
+import shutil
+from pathlib import Path
+from types import SimpleNamespace
+
+import psutil
+import pytest
+
+from aurora_lab.common.home import Home
+from aurora_lab.emulator.controlplane import daemon
+from aurora_lab.emulator.controlplane.home_lock import HomeLockedError
+from aurora_lab.emulator.controlplane.store import StateFileError
+from aurora_lab.emulator.endpoints.addresses import PublishedPorts
+
+DISK_FULL = (
+    "There is no space left on the disk of HOME or HOME/data. "
+    "Free some space, or choose another home with --home."
+)
+
+
+@pytest.fixture
+def run_main(tmp_path, monkeypatch, capsys):
+    """Run `main` with a stand-in for the region. Return the exit code and the reports to the parent."""
+    home = tmp_path / "temporary" / "home"
+    home.mkdir(parents=True)
+    monkeypatch.setattr(daemon, "Home", lambda folder: Home(folder, folder / "data"))
+    # These two would change the process that runs the tests.
+    monkeypatch.setattr(daemon, "set_private_umask", lambda: None)
+    monkeypatch.setattr(daemon, "_configure_logging", lambda _home: None)
+
+    def run(*options, run_region=lambda *_args, **_options: None, free_bytes=64 * 2**20):
+        monkeypatch.setattr(daemon, "run_region", run_region)
+        monkeypatch.setattr(shutil, "disk_usage", lambda _path: SimpleNamespace(free=free_bytes))
+        code = daemon.main(["--home", str(home), *options])
+        lines = capsys.readouterr().out.replace(str(home), "HOME").splitlines()
+        return code, [json.loads(line) for line in lines]
+
+    return run
+
+
+def raising(error):
+    def fail(*_args, **_options):
+        raise error
+
+    return fail
+
+
+@pytest.mark.parametrize(
+    ("error", "message"),
+    [
+        (StateFileError("The state file is damaged."), "The state file is damaged."),
+        (
+            PermissionError(errno.EACCES, "Permission denied", "state"),
+            "The home HOME cannot be used: Permission denied (state). Choose another with --home.",
+        ),
+        (KeyError("bug"), "The region failed. See HOME/region.log for the cause."),
+    ],
+)
+def test_failure_is_reported_as_a_full_disk_only_if_little_space_is_left(run_main, error, message):
+    assert run_main(run_region=raising(error)) == (1, [{"error": message}])
+    assert run_main(run_region=raising(error), free_bytes=64 * 2**20 - 1) == (1, [{"error": DISK_FULL}])
+
+
+def test_error_of_a_full_disk_is_believed_although_there_is_space_now(run_main):
+    error = OSError(errno.ENOSPC, "No space left on device")
+    assert run_main(run_region=raising(error)) == (1, [{"error": DISK_FULL}])
+
+
+def test_locked_home_has_its_own_exit_code(run_main):
+    report = {"error": "A region is already running in HOME.", "running": True}
+    assert run_main(run_region=raising(HomeLockedError())) == (3, [report])
+
+
+def test_options_reach_the_region(run_main):
+    def run_region(_home, *settings, short_lived, published, is_owner_alive):
+        assert settings == ("containers", 2.5, Path("shared"), Path("copied"))
+        assert (short_lived, is_owner_alive()) == (True, True)
+        assert published == PublishedPorts(4566, {5432: "shop", 5433: "reports"})
+
+    options = "--runtime containers --scale 2.5 --templates shared --template-from copied --short-lived"
+    ports = "--publish-api 4566 --publish 5432=shop --publish 5433=reports"
+    assert run_main(*options.split(), *ports.split(), run_region=run_region) == (0, [])
+
+
+def test_home_is_removed_only_if_its_owner_has_exited(run_main, tmp_path, monkeypatch):
+    for options in ([], ["--owner", str(os.getpid())]):
+        assert run_main(*options) == (0, [])
+        assert (tmp_path / "temporary" / "home").is_dir()
+    with monkeypatch.context() as patch:
+        patch.setattr(psutil, "Process", raising(psutil.NoSuchProcess(1)))
+        assert run_main("--owner", "1") == (0, [])
+    assert not (tmp_path / "temporary").exists()
