@@ -174,14 +174,15 @@ def scan_command_lines(substring: str = "") -> Iterator[CommandLine]:
                 yield process.pid, command
         return
     needle = substring.encode()
-    for folder in os.scandir(PROC):
-        if folder.name.isdigit():
-            try:
-                line = _read_proc_file(f"{folder.path}/cmdline")
-            except OSError:
-                continue
-            if needle in line:
-                yield int(folder.name), line.decode("utf-8", "surrogateescape").rstrip("\0").split("\0")
+    with os.scandir(PROC) as folders:
+        for folder in folders:
+            if folder.name.isdigit():
+                try:
+                    line = _read_proc_file(f"{folder.path}/cmdline")
+                except OSError:
+                    continue
+                if needle in line:
+                    yield int(folder.name), line.decode("utf-8", "surrogateescape").rstrip("\0").split("\0")
 
 
 def _read_proc_file(path: str) -> bytes:
