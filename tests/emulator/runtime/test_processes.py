@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import signal
 import subprocess
 import sys
@@ -14,6 +15,7 @@ import pytest
 from aurora_lab.emulator.runtime import processes
 from aurora_lab.emulator.runtime.base import Runtime
 from aurora_lab.emulator.runtime.files import ServerUser
+from support.fakes.processes import idle_process
 from support.live.servers import ServerFactory
 from support.waiting import eventually
 
@@ -95,3 +97,99 @@ def test_server_starts_despite_stale_pid_file_with_reused_pid(
     pid_file.write_text("\n".join([str(unrelated_pid), *rest]) + "\n")
     embedded_runtime.start(spec).kill()
     embedded_runtime.remove_tree(root)
+
+
+@pytest.mark.parametrize("frozen", [False, True])
+def test_other_server_on_a_data_directory_is_killed_if_it_cannot_stop(tmp_path: Path, frozen: bool) -> None:
+    with idle_process("postgres", "-D", str(tmp_path), setup="trap '' INT") as server:
+        if frozen:
+            processes.freeze(psutil.Process(server.pid))
+        assert processes.stop_servers_on(tmp_path, 3600.0 if frozen else 0.0) is True
+        assert server.wait(60) == -signal.SIGKILL
+
+
+def test_only_backends_left_in_the_data_directory_are_killed(tmp_path: Path) -> None:
+    (data := tmp_path / "data").mkdir()
+    with (
+        idle_process("postgres: walwriter", cwd=data) as backend,
+        idle_process("postgres: walwriter", cwd=tmp_path) as neighbor,
+        idle_process("less", "postgresql.conf", cwd=data) as pager,
+    ):
+        assert processes.stop_servers_on(data) is False
+        assert (backend.wait(60), neighbor.poll(), pager.poll()) == (-signal.SIGKILL, None, None)
+
+
+@pytest.mark.parametrize(
+    ("owner_suffix", "program", "below", "is_orphan"),
+    [
+        ("0", "bin/initdb", ".", True),
+        ("", "bin/initdb", ".", False),
+        ("0", "bin/a/initdb", ".", False),
+        ("0", "bin/initdb", "other", False),
+    ],
+    ids=["dead owner", "live owner", "other program", "other folder"],
+)
+def test_tool_is_an_orphan_if_its_owner_has_died(
+    tmp_path: Path, owner_suffix: str, program: str, below: str, is_orphan: bool
+) -> None:
+    owner = processes.current_owner_id() + owner_suffix
+    with idle_process(str(tmp_path / program), cwd=tmp_path, env={"OWNER": owner}) as tool:
+        orphans = processes.find_orphaned_tools(tmp_path / below, tmp_path / "bin", "OWNER")
+        assert [orphan.pid for orphan in orphans] == [tool.pid] * is_orphan
+
+
+@pytest.mark.parametrize("error", [psutil.AccessDenied(), PermissionError()])
+def test_processes_that_cannot_be_inspected_are_passed_over(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, error: Exception
+) -> None:
+    def refuse(_: psutil.Process) -> None:
+        raise error
+
+    with (
+        idle_process(str(tmp_path / "initdb"), cwd=tmp_path),
+        idle_process("postgres: idle", cwd=tmp_path) as backend,
+    ):
+        for method in ("environ", "cwd", "cmdline"):
+            monkeypatch.setattr(psutil.Process, method, refuse)
+        assert processes.find_orphaned_tools(tmp_path, tmp_path, "OWNER") == []
+        assert processes.read_command_line(psutil.Process(backend.pid)) == []
+        assert (processes.stop_servers_on(tmp_path), backend.poll()) == (False, None)
+
+
+def test_exit_is_awaited_by_polling_without_pidfd(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delattr(os, "pidfd_open", raising=False)
+    with idle_process("server") as child:
+        process = psutil.Process(child.pid)
+        assert processes.wait_for_exit(process, 0.01) is False
+        child.stdin.close()
+        assert processes.wait_for_exit(process, 60.0) is True
+
+
+def test_command_lines_are_found_without_proc(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    with idle_process("server", str(tmp_path)) as child, monkeypatch.context() as patch:
+        patch.setattr(sys, "platform", "darwin")
+        matches = {
+            pid: (command[0], command[-1]) for pid, command in processes.scan_command_lines(str(tmp_path))
+        }
+    assert matches == {child.pid: ("server", str(tmp_path))}
+
+
+@pytest.mark.parametrize(
+    ("command", "data", "name"),
+    [
+        ("/bin/sh /opt/postgres -D /data -c cluster_name=a=b", "/data", "a=b"),
+        ("postgres -c port=1 -x cluster_name=a -D /data", "/data", None),
+        ("postgres -D", None, None),
+        ("postgres --version", None, None),
+        ("/postgres/initdb -D /data", None, None),
+        ("", None, None),
+    ],
+)
+def test_data_directory_and_settings_are_read_from_a_command_line(
+    command: str, data: str | None, name: str | None
+) -> None:
+    words = command.split()
+    assert (processes.parse_data_directory(words), processes.parse_setting(words, "cluster_name")) == (
+        data,
+        name,
+    )

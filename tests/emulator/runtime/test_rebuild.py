@@ -2,15 +2,21 @@
 
 from __future__ import annotations
 
+import hashlib
+import io
 import re
 import subprocess
+import sys
 import tarfile
+from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
 
-from aurora_lab.emulator.runtime import locales, rebuild
+from aurora_lab.emulator.runtime import installer, locales, rebuild
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.mysql.build import source_digest
 
 ABSOLUTE_PATH = re.compile(rb"(?<=\0)(?!/proc/self/)(?:-I)?(?:/[\w.+-]{2,}){2,}")
 SOURCE_FILE = re.compile(rb"[\w./+-]*/[\w.+-]+\.[cho](?=\0)")
@@ -73,3 +79,85 @@ def test_documented_localedef_command_reproduces_bundled_locale(tmp_path: Path) 
     }
     with tarfile.open(locales.BUNDLED_LOCALE) as packed:
         assert generated == {item.name: file.read() for item in packed if (file := packed.extractfile(item))}
+
+
+@pytest.fixture
+def fake_toolchain(monkeypatch: pytest.MonkeyPatch) -> dict[int, tuple[str, str]]:
+    """A compiler whose output is its command line, and header packages, whose pins are returned."""
+    packed = io.BytesIO()
+    with tarfile.open(fileobj=packed, mode="w:gz") as archive:
+        for name in ("pg/include/server/postgres.h", "pg/bin/postgres"):
+            archive.addfile(tarfile.TarInfo(name))
+    pins = {major: (f"headers=={major}", hashlib.sha256(packed.getvalue()).hexdigest()) for major in (17, 18)}
+
+    def install(command: Sequence[str], package: str, folder: Path) -> None:
+        *options, target, requirement = command
+        assert " ".join(options) == (
+            "my-uv pip install --quiet --no-deps --only-binary :all: --python-platform x86_64-manylinux_2_39 "
+            f"--python {sys.executable} --python-version 3.12 --target"
+        )
+        assert (requirement, Path(target).parent) == (package, folder)
+        Path(target).mkdir()
+        Path(target, "server.tar.gz").write_bytes(packed.getvalue())
+
+    def zig(arguments: Sequence[str], cwd: Path) -> None:
+        source = (cwd / arguments[-1]).read_text()
+        linked = source if arguments[0] == "ld.lld" else ""
+        Path(arguments[arguments.index("-o") + 1]).write_text(" ".join([*arguments, linked]))
+
+    monkeypatch.setenv("UV", "my-uv")
+    monkeypatch.setattr(installer, "run_installer", install)
+    monkeypatch.setattr(rebuild, "download_zig", lambda _: zig)
+    monkeypatch.setattr(rebuild, "HEADER_PACKAGES", pins)
+    return pins
+
+
+@pytest.mark.usefixtures("fake_toolchain")
+def test_each_checked_in_library_is_built_from_its_source_for_its_architecture(tmp_path: Path) -> None:
+    built = rebuild.build_all_libraries(tmp_path)
+    assert sorted(built) == rebuild.checked_in_libraries()
+    for library, content in built.items():
+        words = content.decode().split()
+        name, architecture, major = re.fullmatch(r"(?:(\w+)-)?linux-(\w+)(?:-(\d+))?", library.stem).groups()
+        assert {"cc", "-shared", "-fPIC", "-Werror", f"{name or library.parent.name}.c"} <= set(
+            words
+        ) or major
+        assert f"--target={architecture}-linux-gnu{'' if major else '.2.17'}" in words
+        if major:
+            headers = tmp_path / f"postgresql-{major}/pg/include/server"
+            assert words[:5] == ["ld.lld", "-shared", "-s", "-z", "now"]
+            assert {"cc", "-c", f"-I{headers}", f"-ffile-prefix-map={headers}=include/server"} <= set(words)
+        elif name in ("aurora", "neighbours"):
+            assert f'-DSOURCE="{source_digest(name)}"' in words
+    assert [file.name for file in (tmp_path / "postgresql-17/pg").iterdir()] == ["include"]
+
+
+def test_headers_with_another_checksum_fail_the_build(fake_toolchain: dict[int, tuple[str, str]]) -> None:
+    fake_toolchain[18] = ("headers==18", "0" * 64)
+    result = CliRunner().invoke(rebuild.main, ["--check"])
+    assert result.exit_code == 1
+    assert "could not be built: server.tar.gz of headers==18 doesn't have the pinned SHA-256" in result.output
+
+
+@pytest.mark.usefixtures("fake_toolchain")
+def test_build_needs_uv(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    monkeypatch.delenv("UV")
+    monkeypatch.setenv("PATH", str(tmp_path))
+    with pytest.raises(RuntimeUnavailableError, match="is not on PATH"):
+        rebuild.build_all_libraries(tmp_path)
+
+
+def test_rebuild_writes_new_and_changed_libraries_and_removes_surplus_ones(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    for name in ("changed", "same", "surplus"):
+        (tmp_path / name).write_bytes(b"old")
+    built = {tmp_path / "changed": b"new", tmp_path / "missing": b"new", tmp_path / "same": b"old"}
+    monkeypatch.setattr(rebuild, "__file__", str(tmp_path / "rebuild.py"))
+    monkeypatch.setattr(rebuild, "checked_in_libraries", lambda: list(tmp_path.iterdir()))
+    monkeypatch.setattr(rebuild, "build_all_libraries", lambda _: built)
+    assert [CliRunner().invoke(rebuild.main).output for _ in range(2)] == [
+        "Updated changed, missing, surplus.\n",
+        "All 3 libraries match their sources byte for byte.\n",
+    ]
+    assert {file: file.read_bytes() for file in tmp_path.iterdir()} == built

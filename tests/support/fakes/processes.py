@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
+
+import pytest
+
+from aurora_lab.emulator.runtime.files import ServerUser
 
 
 @contextmanager
@@ -38,3 +43,10 @@ def write_script(file: Path, script: str) -> Path:
     file.write_text(f"#!/bin/sh\n{script}\n")
     file.chmod(0o755)
     return file
+
+
+def run_servers_as_current_user(patch: pytest.MonkeyPatch) -> None:
+    """Keep root from dropping to `nobody`, who can't enter pytest's temporary folders."""
+    patch.setattr(
+        ServerUser, "current", lambda: ServerUser(os.geteuid(), os.getegid(), drop_privileges=False)
+    )

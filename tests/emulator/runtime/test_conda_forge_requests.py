@@ -1,0 +1,146 @@
+"""Tests what is asked of py-rattler, and how its failures are classified, with a fake of that library."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import sys
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from aurora_lab.emulator.runtime import conda_forge
+from aurora_lab.emulator.runtime.downloads import NoBuildError
+from aurora_lab.emulator.runtime.transfer import Archive, RequestError
+
+
+@pytest.fixture
+def rattler(monkeypatch: pytest.MonkeyPatch) -> SimpleNamespace:
+    """Solves to `records`, and downloads without retries. An `error` fails both."""
+    config = SimpleNamespace(proxy_http=None, proxy_https=None, proxy_non_proxy_hosts=[])
+    fake = SimpleNamespace(config=config, records=[], error=None, fetched=[], calls={})
+
+    async def solve(*arguments: Any, **options: Any) -> list[SimpleNamespace]:
+        fake.calls["solve"] = (*arguments, options)
+        if fake.error:
+            raise fake.error
+        return fake.records
+
+    async def install(records: list[SimpleNamespace], target: Path, **options: Any) -> None:
+        fake.calls["install"] = ([record.url for record in records], target, options)
+
+    async def download_to_writer(client: Any, url: str, writer: Any) -> None:
+        fake.calls["download"] = (client, url, writer.received)
+        if fake.error:
+            raise fake.error
+
+    def downloader(folder: Path, get: Any) -> SimpleNamespace:
+        def fetch(archives: list[Archive]) -> list[Path]:
+            fake.fetched += archives
+            for archive in archives:
+                get(archive.url, {"Range": "bytes=5-"}, SimpleNamespace(received=5))
+            return [folder / f"archive-{index}" for index, _ in enumerate(archives)]
+
+        return SimpleNamespace(fetch=fetch)
+
+    library = SimpleNamespace(
+        Config=SimpleNamespace(load_from_default_locations={"pixi": config}.__getitem__),
+        ChannelConfig=lambda alias: alias,
+        Channel=lambda name, alias: SimpleNamespace(base_url=f"{alias}/{name}/"),
+        Client=SimpleNamespace(from_config=lambda config, headers=None: (config, headers)),
+        Gateway=SimpleNamespace(from_config=lambda config, cache_dir: (config, cache_dir)),
+        VirtualPackage=SimpleNamespace(detect=lambda: ["__glibc"]),
+        solve=solve,
+        install=install,
+    )
+    streaming = SimpleNamespace(
+        download_to_writer=download_to_writer, extract=lambda *paths: fake.calls.update(extract=paths)
+    )
+    monkeypatch.setitem(sys.modules, "rattler", library)
+    monkeypatch.setitem(sys.modules, "rattler.package_streaming", streaming)
+    monkeypatch.setattr(sys, "path", list(sys.path))
+    monkeypatch.setattr(conda_forge, "Downloader", downloader)
+    monkeypatch.setenv("CONDA_CHANNEL_ALIAS", "http://127.0.0.1")
+    return fake
+
+
+def test_remote_packages_are_fetched_by_the_lab_and_installed_with_a_padded_prefix(
+    rattler: SimpleNamespace,
+) -> None:
+    digest = hashlib.sha256(b"")
+    rattler.records = [
+        SimpleNamespace(url=url, file_name=url[-1], sha256=sha256, size=size)
+        for url, sha256, size in [
+            ("http://127.0.0.1/a", digest.digest(), 7),
+            ("file:///b", digest.digest(), 7),
+            ("http://127.0.0.1/c", None, 7),
+            ("http://127.0.0.1/d", digest.digest(), None),
+        ]
+    ]
+    conda_forge.main("/staging", "/downloads", "install", "/final", "postgresql", "pgvector")
+    assert rattler.fetched == [
+        Archive("http://127.0.0.1/a", "a", digest.hexdigest(), 7),
+        Archive("http://127.0.0.1/d", "d", digest.hexdigest(), 0),
+    ]
+    assert rattler.calls == {
+        "solve": (
+            [SimpleNamespace(base_url="http://127.0.0.1/conda-forge/")],
+            ["postgresql", "pgvector"],
+            {"gateway": (rattler.config, Path("/downloads/index")), "virtual_packages": ["__glibc"]},
+        ),
+        "download": ((rattler.config, {"Range": "bytes=5-"}), "http://127.0.0.1/d", 5),
+        "install": (
+            ["file:///downloads/archive-0", "file:///b", "http://127.0.0.1/c", "file:///downloads/archive-1"],
+            Path("/staging/installed"),
+            {
+                "alternative_target_prefix": "/final" + "/" * 249,
+                "cache_dir": Path("/staging/packages"),
+                "show_progress": False,
+                "config": rattler.config,
+            },
+        ),
+    }
+
+
+def test_pinned_archive_is_unpacked_without_an_index(rattler: SimpleNamespace) -> None:
+    conda_forge.main("/staging", "/downloads", "unpack", "noarch/a.conda", "abc", "7")
+    assert rattler.fetched == [
+        Archive("http://127.0.0.1/conda-forge/noarch/a.conda", "noarch/a.conda", "abc", 7)
+    ]
+    assert rattler.calls["extract"] == (Path("/downloads/archive-0"), Path("/staging/installed"))
+    assert ("solve" in rattler.calls, sys.path[0]) == (False, "/staging/library")
+
+
+@pytest.mark.parametrize(
+    ("message", "error_type"), [("Cannot solve the request", NoBuildError), ("dns error", ValueError)]
+)
+def test_only_an_unsolvable_request_means_that_there_is_no_build(
+    rattler: SimpleNamespace, message: str, error_type: type[Exception]
+) -> None:
+    rattler.error = ValueError(message)
+    with pytest.raises(error_type, match=message):
+        conda_forge.main("/staging", "/downloads", "install", "/final", "postgis")
+
+
+@pytest.mark.parametrize(
+    ("message", "status"), [("HTTP status client error (404 Not Found)", 404), ("reset", 0)]
+)
+def test_failed_request_carries_its_http_status(rattler: SimpleNamespace, message: str, status: int) -> None:
+    rattler.error = ValueError(message)
+    with pytest.raises(RequestError, match=message[:5]) as raised:
+        conda_forge.main("/staging", "/downloads", "unpack", "a.conda", "abc", "7")
+    assert raised.value.status == status
+
+
+@pytest.mark.parametrize("variable", [None, "http_proxy", "HTTPS_PROXY", "all_proxy"])
+def test_pixis_proxies_apply_unless_the_environment_has_one(
+    monkeypatch: pytest.MonkeyPatch, variable: str | None
+) -> None:
+    environment = {variable: "mine"} if variable else {}
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "environ", environment)
+        conda_forge.export_proxy_settings("plain", "secure", ["a", "b"])
+    pixis = {"http_proxy": "plain", "https_proxy": "secure", "no_proxy": "a,b"}
+    assert environment == ({variable: "mine"} if variable else pixis)
