@@ -1,0 +1,434 @@
+"""Tests the binlog recorder without MySQL: on text as `mysqlbinlog` prints it, and a fake of the cluster."""
+
+from __future__ import annotations
+
+from contextlib import nullcontext
+from types import SimpleNamespace
+
+import pymysql
+import pytest
+
+from aurora_lab.emulator.client.client import RegionError
+from aurora_lab.testing.cluster import Login
+from aurora_lab.testing.drill import binlog
+from aurora_lab.testing.drill.binlog import BinlogRecorder, RowEvent, Transaction, parse_transactions
+from aurora_lab.testing.drill.recorder import RowChange
+from support.fakes.clock import FakeClock
+from support.waiting import eventually
+
+MYSQLBINLOG = """#!/bin/sh
+[ "$1 $2 $3" = "--no-defaults --verbose --base64-output=decode-rows" ] && [ -s "$5" ] ||
+  { printf 'bad\\377' >&2; exit 1; }
+echo DELIMITER
+tail -c "+$((${4#--start-position=} + 1))" "$5"
+exit 1
+"""
+MAGIC = b"bin\n"
+COLUMNS = [
+    ["app", "orders", "id", 1, 1],
+    ["app", "orders", "item", 0, 0],
+    ["app", "orders", "at", 0, 1],
+    ["crm", "Notes", "code", 0, 0],
+]
+UNIQUE_INDEXES = [
+    ["app", "orders", "PRIMARY", "id"],
+    ["app", "orders", "once", "item"],
+    ["app", "orders", "once", "id"],
+    ["crm", "Notes", "PRIMARY", "code"],
+]
+SYNC_DELAY = "SELECT @@binlog_group_commit_sync_delay"
+DROP_USER = "DROP USER IF EXISTS aurora_lab_drill"
+
+
+def row(operation="INSERT INTO", table="`app`.`orders`", *, before=(), after=()):
+    lines = [f"### {operation} {table}"]
+    for heading, values in (("WHERE", before), ("SET", after)):
+        if values:
+            lines += [f"### {heading}", *(f"###   @{index}={value}" for index, value in enumerate(values, 1))]
+    return lines
+
+
+def order(key, item="'tea'"):
+    return row(after=(key, item, "NULL"))
+
+
+def note(code):
+    return row(table="`crm`.`Notes`", after=(code,))
+
+
+def header(at, session):
+    return [
+        f"#261201 10:00:00 server id 1\tGTID\tlast_committed=0\timmediate_commit_timestamp={round(at * 1e6)}",
+        f"#261201 10:00:00 server id 1\tQuery\tthread_id={session}\texec_time=0",
+    ]
+
+
+def xid(position):
+    return f"#261201 10:00:00 server id 1  end_log_pos {position:08} CRC32 0x1\tXid = 9"
+
+
+class FakeCluster:
+    """Answers from `answers`, where a function gets the statement's values, and records every statement."""
+
+    login = Login("shop", "secret", "app")
+
+    def __init__(self, folder):
+        self.file = folder / "binlog.000002"
+        self.file.write_bytes(MAGIC)
+        self.statements = []
+        self.connections = []
+        self.down = set()
+        self.answers = {
+            "SELECT @@log_bin_basename": [[str(folder / "binlog")]],
+            "SHOW BINARY LOGS": lambda: [
+                ["binlog.000001", 4, "No"],
+                [self.file.name, self.file.stat().st_size, "No"],
+            ],
+            binlog.COLUMNS_SQL: COLUMNS,
+            binlog.UNIQUE_INDEXES_SQL: UNIQUE_INDEXES,
+        }
+
+    def append(self, lines):
+        with self.file.open("ab") as file:
+            file.write("".join(f"{line}\n" for line in lines).encode(errors="surrogateescape"))
+
+    def commit(self, at, *rows, session=7):
+        self.append([*header(at, session), *(line for lines in rows for line in lines)])
+        self.append([xid(self.file.stat().st_size + len(xid(0)) + 1)])
+
+    def describe(self):
+        return {"EngineVersion": "8.0"}
+
+    def writer_and_readers(self):
+        return "writer", ["reader"]
+
+    def execute_as_admin(self, instance, sql, *values):
+        if instance in self.down:
+            raise RegionError
+        self.statements.append((instance, sql, *values))
+        answer = self.answers.get((instance, sql), self.answers.get(sql, []))
+        return answer(*values) if callable(answer) else answer
+
+    def connect(self, **options):
+        self.connections.append(options)
+        return SimpleNamespace(cursor=lambda: nullcontext(self), close=lambda: None)
+
+    def execute(self, sql, values=()):
+        self._rows = self.execute_as_admin("recorder", sql, *values)
+        return len(self._rows)
+
+    def fetchall(self):
+        return self._rows
+
+    def fetchone(self):
+        return self._rows[0]
+
+
+@pytest.fixture
+def cluster(tmp_path, monkeypatch):
+    program = tmp_path / "mysqlbinlog"
+    program.write_text(MYSQLBINLOG)
+    program.chmod(0o755)
+    monkeypatch.setattr(binlog, "ensure_mysql_binaries", {"8.0": SimpleNamespace(path=tmp_path.joinpath)}.get)
+    monkeypatch.setattr(binlog, "time", SimpleNamespace(time=lambda: 100.0))
+    return FakeCluster(tmp_path)
+
+
+@pytest.fixture
+def recorder(cluster):
+    cluster.commit(0.5, order(999))
+    recorder = BinlogRecorder(cluster)
+    recorder.start()
+    cluster.statements.clear()
+    return recorder
+
+
+def fail_with(error):
+    def fail(*_values):
+        raise error
+
+    return fail
+
+
+def test_only_complete_transactions_and_table_changes_are_parsed():
+    lines = [
+        *("### SET", "drop table before_any_transaction"),
+        *header(1.5, 7),
+        *row("UPDATE", "`app`.`a``b`", before=(1, "'x'"), after=(1, "'y'")),
+        *row(table="`mysql`.`user`", after=(1,)),
+        *row("DELETE FROM", before=(2,)),
+        xid(300),
+        *header(2, 8),
+        *("# alter table in_a_comment", "CREATE TABLE fresh (id int)", "ALTER  Table orders ADD cups int"),
+        *header(3, 9),
+        *order(3),
+    ]
+    assert list(parse_transactions(lines)) == [
+        Transaction(
+            1.5,
+            300,
+            [
+                RowEvent(1.5, "1500000 7", 7, "UPDATE", "app", "a`b", ["1", "'x'"], ["1", "'y'"]),
+                RowEvent(1.5, "1500000 7", 7, "DELETE", "app", "orders", ["2"], []),
+            ],
+        ),
+        Transaction(2, 0, []),
+    ]
+
+
+def test_row_changes_have_named_values_and_qualify_other_schemas(cluster, recorder):
+    cluster.commit(1, order(1))
+    cluster.commit(
+        2, row("UPDATE", before=("-1 (255)", "'é\udcff'", 1.5), after=(2, "b'01'", "NULL")), session=8
+    )
+    cluster.commit(3, note("-1 (255)"), row(table="`app`.`dropped`", after=(1,)), row(after=("too", "few")))
+    cluster.commit(4, order(4))
+    assert recorder.row_changes(1, 3) == [
+        RowChange(
+            "2000000 8",
+            8,
+            2,
+            "orders",
+            "UPDATE",
+            {"id": 255, "item": "é\ufffd", "at": 1.5},
+            {"id": 2, "item": "b'01'", "at": None},
+        ),
+        RowChange("3000000 7", 7, 3, "crm.Notes", "INSERT", {}, {"code": -1}),
+    ]
+
+
+def test_each_row_after_the_start_is_read_once_across_files(cluster, recorder, monkeypatch):
+    def keys(**options):
+        return [change.after["id"] for change in recorder.row_changes(0, **options)]
+
+    cluster.file.with_name("binlog.000001").touch()
+    cluster.commit(1, order(1))
+    assert keys() == [1]
+    cluster.commit(2, order(2))
+    cluster.file = cluster.file.with_name("binlog.000003")
+    cluster.file.write_bytes(MAGIC)
+    cluster.commit(3, order(3))
+    assert keys() == keys() == [1, 2, 3]
+    monkeypatch.setattr(binlog, "MAX_COMPARED_ROWS", 2)
+    assert (keys(), keys(last=True)) == ([1, 2], [2, 3])
+
+    monkeypatch.setattr(binlog, "MAX_RECORDS", 3)
+    assert not recorder.prune_records()
+    cluster.commit(4, order(4))
+    assert keys(last=True) == [3, 4]
+    assert recorder.prune_records()
+    assert keys() == []
+
+
+def test_unreadable_binlog_is_reported_with_the_tools_message(cluster, recorder):
+    cluster.file.write_bytes(b"")
+    with pytest.raises(RegionError, match="can't be read: bad\ufffd"):
+        recorder.row_changes(0)
+
+
+def test_timing_counts_transactions_inside_the_period_with_both_ends(cluster, recorder):
+    for at, session in ((9, 1), (10, 1), (10.5, 2), (14, 1), (15, 1), (16, 3)):
+        cluster.commit(at, order(1), order(2), session=session)
+    assert recorder.transactions_per_bucket(10, 15, 2) == {0: 2, 2: 2}
+    assert recorder.transactions_per_session(10, 15) == [3, 1]
+    assert [recorder.longest_write_gap(*period) for period in ((10, 15), (1, 10), (14, 20))] == [3.5, 8, 4]
+
+
+@pytest.mark.parametrize(
+    ("times", "end", "is_steady"),
+    [
+        ((1, 2, 3, 5), 8, True),
+        ((1, 2, 3, 5), 8.1, False),
+        ((0.75, 2, 3, 5), 5, False),
+        ((1, 1.01, 1.02, 1.03), 1.3, True),
+        ((1, 1.01, 1.02, 1.03), 1.4, False),
+    ],
+)
+def test_steady_table_has_four_commits_and_a_recent_one(cluster, recorder, times, end, is_steady):
+    for at in (*times, 20):
+        cluster.commit(at, note(1), note(2))
+    assert recorder.steadily_written_tables(1, end) == ({"crm.Notes"} if is_steady else set())
+
+
+@pytest.mark.parametrize(
+    ("at", "session", "uptime", "is_active"),
+    [(91, 1, 50, True), (90, 1, 50, False), (80, 7, 50, True), (80, 7, 20, False), (59, 7, 50, False)],
+    ids=["written since", "closed session", "open session", "reused session id", "before the baseline"],
+)
+def test_table_is_active_if_written_since_or_by_an_open_session(
+    *, cluster, recorder, at, session, uptime, is_active
+):
+    cluster.answers[binlog.SESSIONS_SQL] = lambda *values: [[7]] if values == ("shop", "%") else []
+    cluster.answers["SHOW GLOBAL STATUS LIKE 'Uptime'"] = [["Uptime", str(uptime)]]
+    cluster.commit(at, order(1), session=session)
+    assert recorder.active_tables(90, 60) == ({"orders"} if is_active else set())
+
+
+def test_keys_and_volatile_columns_come_from_the_catalog(recorder):
+    assert recorder.table_names() == {"orders", "Notes"}
+    assert recorder.unique_indexes(["orders"]) == [("orders", ["id"]), ("orders", ["item", "id"])]
+    assert [recorder.key_columns(table) for table in ("ORDERS", "notes")] == [["id", "item"], ["code"]]
+    assert recorder.volatile_columns(["crm.Notes"]) == {
+        ("crm.Notes", "code"),
+        ("orders", "id"),
+        ("orders", "at"),
+    }
+
+
+def test_key_is_found_in_its_column_of_the_binlog_or_of_the_table(cluster, recorder):
+    query = "SELECT CAST(`id` AS CHAR) FROM `app`.`orders` WHERE CAST(`id` AS CHAR) IN %s"
+    cluster.answers[query] = lambda keys: [["5"]] if keys == ["2", "4", "5"] else []
+    cluster.commit(1, order("-1 (255)", 2), row("DELETE FROM", before=(3, 0, 0)), note(4))
+    keys = ["-1", "255", "2", "3", "4", "5"]
+    assert recorder.find_stored_keys("Orders", "id", keys) == {"-1", "255", "3", "5"}
+
+    cluster.statements.clear()
+    assert recorder.find_stored_keys("orders", "id", ["3"]) == {"3"}
+    assert recorder.find_stored_keys("orders", "gone", ["2", "9"]) == {"2"}
+    assert {sql for _, sql, *_ in cluster.statements} == {binlog.COLUMNS_SQL}
+
+
+def test_after_ddl_earlier_rows_are_not_compared_and_their_keys_may_be_in_any_column(cluster, recorder):
+    cluster.commit(1, order(1, 11))
+    cluster.append([*header(2, 7), "ALTER TABLE orders MODIFY item text FIRST"])
+    cluster.commit(3, order(3, 33))
+    assert [change.at for change in recorder.row_changes(0)] == [3]
+    assert recorder.find_stored_keys("orders", "id", ["1", "11", "3", "33"]) == {"1", "11", "3"}
+
+
+def test_open_transactions_and_statements_are_those_of_the_program(cluster, recorder):
+    cluster.answers[binlog.UNCOMMITTED_TABLES_SQL] = {"shop": [["app", "orders"], ["crm", "Notes"]]}.get
+    cluster.answers["reader", binlog.STATEMENT_COUNTS_SQL] = {"app": [["SELECT ?", 3]]}.get
+    assert recorder.uncommitted_tables() == ["orders", "crm.Notes"]
+    assert recorder.statement_counts("reader") == [["SELECT ?", 3]]
+
+
+@pytest.mark.parametrize(("delay", "resets"), [(1_000_000, [(binlog.SET_SYNC_DELAY_SQL, 0)]), (500, [])])
+def test_stop_resets_only_the_drills_own_sync_delay(cluster, recorder, delay, resets):
+    cluster.answers[SYNC_DELAY] = [[delay]]
+    recorder.stop()
+    assert [statement[1:] for statement in cluster.statements] == [(SYNC_DELAY,), *resets, (DROP_USER,)]
+
+
+def test_recorder_replaces_a_leftover_user_and_signs_in_as_it(cluster):
+    cluster.answers[binlog.IDLE_IN_TRANSACTION_SQL] = [(1,)]
+    recorder = BinlogRecorder(cluster)
+    recorder.start()
+    recorder.interrupt_transaction()
+    drop, (_, create, password), grant = cluster.statements[1:4]
+    assert (drop[1], create) == (DROP_USER, "CREATE USER aurora_lab_drill IDENTIFIED BY %s")
+    assert grant[1].endswith("TO aurora_lab_drill")
+    assert len(password) == 24
+    assert cluster.connections == [{"user": "aurora_lab_drill", "password": password, "database": None}]
+
+
+@pytest.mark.parametrize(
+    ("fault", "expected"), [("nothing", (7, 3)), ("restart", (3, 1)), ("down", (2, 0))], ids=str
+)
+def test_refusals_of_all_instances_are_counted_from_the_start(cluster, recorder, fault, expected):
+    cluster.answers["writer", binlog.ERROR_COUNTS_SQL] = [[1290, "4"]]
+    cluster.answers["reader", binlog.ERROR_COUNTS_SQL] = [[1836, "10"], [1045, "10"]]
+    count = recorder.start_refusal_counter()
+    cluster.answers["writer", binlog.ERROR_COUNTS_SQL] = [[1290, "4"], [1836, "2"]]
+    cluster.answers["reader", binlog.ERROR_COUNTS_SQL] = (
+        [[1836, "1"], [1045, "1"]] if fault == "restart" else [[1836, "15"], [1045, "13"]]
+    )
+    cluster.down = {"reader"} if fault == "down" else set()
+    assert count() == expected
+
+
+@pytest.mark.parametrize("survives", [True, False])
+def test_unacknowledged_commit_is_the_last_of_each_waiting_session(cluster, recorder, monkeypatch, survives):
+    FakeClock(monkeypatch)
+    waiting = iter([[], [[7], [9]]])
+    cluster.answers["writer", binlog.SESSIONS_SQL] = lambda *_: next(waiting)
+    cluster.commit(99, order(1), session=9)
+    unacknowledged = set()
+    with recorder.withhold_commit_acks(unacknowledged, 5):
+        for at, session in ((101, 7), (102, 7), (103, 8)):
+            cluster.commit(at, order(1), session=session)
+        cluster.down = set() if survives else {"writer"}
+    assert unacknowledged == {"102000000 7"}
+    assert cluster.statements == [
+        ("writer", binlog.SET_SYNC_DELAY_SQL, 1_000_000),
+        *[("writer", binlog.SESSIONS_SQL, "shop", "waiting for handler commit")] * 2,
+        *[("writer", binlog.SET_SYNC_DELAY_SQL, 0)] * survives,
+    ]
+
+
+@pytest.mark.parametrize(
+    ("table", "quoted", "waiters", "error", "lock_count"),
+    [
+        ("orders", "`app`.`orders`", [[7]], None, 3),
+        ("crm.a`b%", "`crm`.`a``b%%`", [], None, 1),
+        ("orders", "`app`.`orders`", [[7]], pymysql.OperationalError, 1),
+        ("orders", "`app`.`orders`", [[7]], pymysql.ProgrammingError, 1),
+    ],
+    ids=["skips two", "nobody writes", "in use", "dropped"],
+)
+def test_commit_of_a_table_is_aimed_at_by_locking_it(
+    *, cluster, recorder, monkeypatch, table, quoted, waiters, error, lock_count
+):
+    FakeClock(monkeypatch)
+    lock = f"LOCK TABLES {quoted} READ"
+    cluster.answers[lock] = fail_with(error) if error else []
+    cluster.answers[binlog.SESSIONS_SQL] = lambda user, _state: waiters if user == "shop" else []
+    with recorder.withhold_commit_acks(set(), 2, table, 2):
+        statements = [sql for _, sql, *_ in cluster.statements if sql != binlog.SESSIONS_SQL]
+    assert statements == ["SET lock_wait_timeout = 1", *[lock] * lock_count, binlog.SET_SYNC_DELAY_SQL]
+
+
+@pytest.mark.parametrize(
+    ("idle", "blocked", "killed", "locks"),
+    [([(1,), (2,)], [(3,)], {1, 2}, False), ([], [(3,)], {3}, True), ([], [], set(), True)],
+)
+def test_interruption_prefers_open_transactions_to_blocking_writes(
+    *, cluster, recorder, monkeypatch, idle, blocked, killed, locks
+):
+    FakeClock(monkeypatch)
+    cluster.answers[binlog.IDLE_IN_TRANSACTION_SQL] = {"shop": idle}.get
+    cluster.answers[binlog.SESSIONS_SQL] = lambda *values: (
+        blocked * (values == ("shop", "Waiting for % lock"))
+    )
+    cluster.answers["KILL %s"] = fail_with(pymysql.OperationalError)
+    assert recorder.interrupt_transaction() is bool(killed)
+    assert {statement[2] for statement in cluster.statements if statement[1] == "KILL %s"} == killed
+    assert (("recorder", "FLUSH TABLES WITH READ LOCK") in cluster.statements) is locks
+
+
+def test_all_sessions_are_terminated_although_one_has_ended(cluster, recorder):
+    cluster.answers[binlog.SESSIONS_SQL] = [[1], [2]]
+    cluster.answers["KILL %s"] = fail_with(RegionError)
+    recorder.terminate_sessions()
+    assert cluster.statements == [
+        ("writer", binlog.SESSIONS_SQL, "shop", "%"),
+        ("writer", "KILL %s", 1),
+        ("writer", "KILL %s", 2),
+    ]
+
+
+def test_probe_sees_a_write_in_a_new_gtid_and_reconnects_after_a_reader_or_an_error(
+    cluster, recorder, monkeypatch
+):
+    answers = [(0, "1"), (0, "1"), (0, "2"), (1, "3"), RegionError(), (0, "4")]
+    last_writes = []
+    probes = []
+
+    def heartbeat():
+        eventually(lambda: probes, "the probe is returned")
+        last_writes.append(probes[0].last_program_write)
+        probes[0].last_program_write = 0
+        answer = answers.pop(0) if answers else (0, "4")
+        if isinstance(answer, Exception):
+            raise answer
+        return [answer]
+
+    monkeypatch.setattr(binlog, "load_factor", lambda: 5)
+    cluster.answers["SELECT @@super_read_only, @@global.gtid_executed"] = heartbeat
+    probes.append(recorder.start_probe())
+    try:
+        eventually(lambda: len(last_writes) >= 7, "all answers are read")
+    finally:
+        probes[0].close()
+    assert last_writes[:7] == [0, 0, 0, 100, 0, 0, 0]
+    assert [(each["connect_timeout"], each["read_timeout"]) for each in cluster.connections] == [(4, 4)] * 3
