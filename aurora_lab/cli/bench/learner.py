@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import json
 import os
 import subprocess
 import time
-import urllib.request
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import partial
@@ -124,15 +122,13 @@ def _open_notebook(home: Home, command: Sequence[str], lesson: str) -> Iterator[
     environment |= {"JUPYTER_TOKEN": token, "AURORA_LAB_HOME": str(home.folder)}
     port = find_free_port()
     name = find_places().notebook_path(lesson).name
-    request = json.dumps({"path": name, "name": name, "type": "notebook"}).encode()
+    request = {"path": name, "name": name, "type": "notebook"}
     with ExitStack() as stack:
         arguments = [*command, "--no-browser", f"--port={port}"]
         stack.enter_context(background_process(arguments, env=environment, cwd=session.workspace))
         wait_or_raise(session.find_running_server, "JupyterLab answers")
-        with urllib.request.urlopen(
-            f"http://127.0.0.1:{port}/api/sessions?token={token}", request
-        ) as response:
-            kernel_id = json.load(response)["kernel"]["id"]
+        response = session.call_api(f"http://127.0.0.1:{port}", "api/sessions", request, TIMEOUT_SECONDS)
+        kernel_id = response["kernel"]["id"]
         kernel: Any = BlockingKernelClient()
         kernel.load_connection_file(session.runtime_dir / f"kernel-{kernel_id}.json")
         # On a busy machine, a kernel that is still loading would miss a heartbeat and be reported dead.
