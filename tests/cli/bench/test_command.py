@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 from contextlib import nullcontext
+from types import SimpleNamespace
 
 import pytest
 from click.testing import CliRunner
@@ -159,3 +160,34 @@ def test_commit_target_is_lowered_only_to_what_stock_postgresql_reaches(lab, sto
     local = [100] * 4
     row, _ = compare_commits("commits", [lab, local, stock, local], 1.0)
     assert (row.limit, row.kept) == (limit, is_met)
+
+
+def test_each_benchmark_gets_a_started_region_on_disk_only_if_it_needs_one(monkeypatch, capsys):
+    started = []
+    monkeypatch.setattr(command, "temporary_home", lambda name, in_memory: nullcontext((name, in_memory)))
+    monkeypatch.setattr(command, "create_cluster_template", lambda folder, runtime: (folder.name, runtime))
+    monkeypatch.setattr(
+        command,
+        "BenchRegion",
+        lambda home, large: SimpleNamespace(start=lambda templates: started.append((home, large, templates))),
+    )
+    names = ("volume", "router", "backups", "savepoints")
+    monkeypatch.setattr(command, "BENCHMARKS", dict.fromkeys(names, lambda _bench: []))
+    assert command.run_benchmarks() == 0, capsys.readouterr().out
+    assert started == [(("bench", name == "router"), False, ("templates", "embedded")) for name in names]
+
+
+@pytest.mark.parametrize("option", ["--count=20", "--sandbox=auto", "--large"])
+def test_options_for_grade_are_not_silently_ignored(monkeypatch, option):
+    benchmarks = {"start": lambda _bench: [ResultRow("a start", 1.0)], "idle": failing_benchmark}
+    monkeypatch.setattr(command, "BENCHMARKS", benchmarks)
+    result = CliRunner().invoke(command.bench_command, ["--only=start", "--json", option])
+    assert (result.exit_code, [row["what"] for row in json.loads(result.stdout)]) == (0, ["a start"])
+    name, _, value = option.partition("=")
+    assert (f"{name} only applies to `bench grade`." in result.stderr) == bool(value)
+    assert result.stderr.count("only applies") == bool(value)
+
+
+def test_only_is_rejected_for_grade():
+    result = CliRunner().invoke(command.bench_command, ["grade", "--only=start"])
+    assert (result.exit_code, "can't be used with `bench grade`" in result.stderr) == (2, True)

@@ -1,0 +1,35 @@
+"""The regions that the benchmarks are tested on: a simulated one with known figures, and a real one."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from aurora_lab.cli.bench import backups, failover, learner, measuring, overhead, scaling, upgrades
+from aurora_lab.cli.bench.region import BenchRegion
+from aurora_lab.testing.temporary_region import temporary_region
+from support.fakes.simulated_clock import SimulatedClock
+from support.fakes.simulated_region import SimulatedRegion
+
+
+@pytest.fixture
+def clock(monkeypatch: pytest.MonkeyPatch) -> SimulatedClock:
+    return SimulatedClock(monkeypatch, backups, failover, learner, measuring, overhead, scaling, upgrades)
+
+
+@pytest.fixture
+def simulation(monkeypatch: pytest.MonkeyPatch, tmp_path: Path, clock: SimulatedClock) -> SimulatedRegion:
+    return SimulatedRegion(monkeypatch, tmp_path, clock)
+
+
+@pytest.fixture
+def bench(simulation: SimulatedRegion) -> BenchRegion:
+    return BenchRegion(simulation.home)
+
+
+@pytest.fixture
+def live_bench() -> Iterator[BenchRegion]:
+    with temporary_region("bench") as home:
+        yield BenchRegion(home)
