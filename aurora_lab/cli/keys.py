@@ -8,7 +8,7 @@ import sys
 import termios
 import tty
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 ReadKey = Callable[[float], str]
 """Waits up to the given seconds, and returns the pressed key or an empty string. Raises EOFError if the
@@ -25,7 +25,8 @@ def key_reader() -> Iterator[ReadKey]:
     try:
         yield _read_key
     finally:
-        termios.tcsetattr(fd, termios.TCSADRAIN, saved_attributes)
+        with suppress(termios.error):  # the terminal may be closed
+            termios.tcsetattr(fd, termios.TCSADRAIN, saved_attributes)
 
 
 def _read_key(timeout: float) -> str:
