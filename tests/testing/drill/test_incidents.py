@@ -6,6 +6,7 @@ import random
 from unittest.mock import MagicMock, Mock, call
 
 import pytest
+from botocore.exceptions import ClientError
 
 from aurora_lab.testing.cluster import Login
 from aurora_lab.testing.drill import incidents
@@ -149,3 +150,90 @@ def test_incident_can_strike_just_before_a_commit(cluster: Mock, name: str) -> N
         "inject_fault",
         "rds.failover_db_cluster",
     )
+
+
+@pytest.fixture
+def waits(cluster: Mock) -> list[tuple[object, ...]]:
+    """The number of polls that each of the cluster's waits took, and its timeout."""
+    recorded = []
+
+    def wait_for(condition, _what, *seconds):
+        recorded.append((next(polls for polls in range(1, 9) if condition()), *seconds))
+
+    cluster.wait_for = wait_for
+    return recorded
+
+
+def test_failover_targets_a_reader_and_waits_until_the_writer_has_changed(cluster: Mock, waits: list) -> None:
+    cluster.writer_and_readers.side_effect = [*[("shop-2", ["shop-1"])] * 3, ("shop-1", ["shop-2"])]
+    inject("failover", cluster, recorder := Mock())
+    assert cluster.rds.mock_calls == [
+        call.failover_db_cluster(DBClusterIdentifier="shop", TargetDBInstanceIdentifier="shop-1")
+    ]
+    assert (waits, recorder.mock_calls) == ([(2,)], [])
+
+
+@pytest.mark.parametrize("name", ["failover", "old-names", "reader", "lag"])
+def test_incident_that_needs_a_reader_is_skipped_without_one(cluster: Mock, name: str) -> None:
+    cluster.writer_and_readers.return_value = ("shop-1", [])
+    with pytest.raises(UnsupportedIncidentError, match="has no reader"):
+        inject(name, cluster)
+
+
+def test_crash_withholds_the_commit_that_the_context_aims_at(cluster: Mock) -> None:
+    context = IncidentContext(
+        cluster, MagicMock(), random.Random(0), loses_acks=True, table="orders", write_interval=0.5, skip=3
+    )
+    with INCIDENTS["crash"].inject(context):
+        assert context.recorder.withhold_commit_acks.call_args == call(set(), 2.5, "orders", 3)
+        assert cluster.inject_fault.mock_calls == [call("instance", "shop-2", "kill")]
+
+
+def test_upgrade_waits_until_the_cluster_has_the_new_version(cluster: Mock, waits: list) -> None:
+    cluster.describe.side_effect = [{"EngineVersion": version} for version in ("17.5", "17.5", "17.9")]
+    target = {"EngineVersion": "17.9", "IsMajorVersionUpgrade": False}
+    cluster.rds.describe_db_engine_versions.return_value = {
+        "DBEngineVersions": [{"ValidUpgradeTarget": [target]}]
+    }
+    inject("upgrade", cluster)
+    assert cluster.rds.mock_calls == [
+        call.describe_db_engine_versions(Engine="aurora-postgresql", EngineVersion="17.5"),
+        call.modify_db_cluster(DBClusterIdentifier="shop", EngineVersion="17.9", ApplyImmediately=True),
+    ]
+    assert waits == [(2, 180)]
+
+
+def test_switchover_waits_for_green_and_afterwards_deletes_blue(cluster: Mock, waits: list) -> None:
+    rds = cluster.rds
+    deployment = {"BlueGreenDeploymentIdentifier": "bgd-1"}
+    cluster.describe.return_value = {"DBClusterArn": "arn"}
+    cluster.cluster_status = {"shop-old1": {"instances": [{"id": "shop-1-old1"}]}}.get
+    rds.create_blue_green_deployment.return_value = {"BlueGreenDeployment": deployment}
+    rds.describe_blue_green_deployments.side_effect = [
+        {"BlueGreenDeployments": [{"Status": status}]}
+        for status in ("PROVISIONING", "AVAILABLE", "SWITCHOVER_IN_PROGRESS", "SWITCHOVER_COMPLETED")
+    ]
+    polls = [call.describe_blue_green_deployments(**deployment)] * 2
+    with INCIDENTS["switchover"].inject(IncidentContext(cluster, Mock(), random.Random(0))):
+        assert rds.mock_calls == [
+            call.create_blue_green_deployment(BlueGreenDeploymentName="shop-green", Source="arn"),
+            *polls,
+            call.switchover_blue_green_deployment(**deployment),
+            *polls,
+        ]
+        rds.reset_mock()
+    assert rds.mock_calls == [
+        call.delete_blue_green_deployment(**deployment),
+        call.delete_db_instance(DBInstanceIdentifier="shop-1-old1"),
+    ]
+    assert waits == [(2, 180)] * 2
+
+
+def test_refused_deployment_skips_the_switchover_with_the_apis_reason(cluster: Mock) -> None:
+    cluster.describe.return_value = {"DBClusterArn": "arn"}
+    cluster.rds.exceptions.ClientError = ClientError
+    cluster.rds.create_blue_green_deployment.side_effect = ClientError(
+        {"Error": {"Message": "No X."}}, "Create"
+    )
+    with pytest.raises(UnsupportedIncidentError, match=r"^No X$"):
+        inject("switchover", cluster)

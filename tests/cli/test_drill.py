@@ -1,0 +1,187 @@
+"""Tests what `aurora-lab drill` asks of the drill, and how it reports the outcomes, without a region."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from contextlib import contextmanager, nullcontext
+from types import SimpleNamespace
+from xml.etree import ElementTree
+
+import pytest
+
+from aurora_lab.cli import drill
+from aurora_lab.testing.drill.outcome import Limits, Outcome
+from aurora_lab.testing.drill.run import DrillError
+from support import marks
+from support.fakes.lab_api import cluster_status
+
+pytestmark = marks.isolated_cli
+
+PERMANENT = {"upgrade", "switchover", "password"}
+
+
+@pytest.fixture(autouse=True)
+def seen(monkeypatch, home):
+    """What the drill was given. It passes every incident, unless `outcomes` has other fields or an error for it."""
+    seen = SimpleNamespace(outcomes={}, watched=None)
+    target = SimpleNamespace(
+        home=home,
+        endpoint_addresses=lambda: "addresses",
+        router_address="router",
+        has_dedicated_address="yes",
+    )
+
+    def temporary_cluster(name, readers, progress, **options):
+        progress("making a cluster")
+        seen.cluster = (name, readers, options)
+        return nullcontext(target)
+
+    def open_existing_cluster(opened_home, name, environ):
+        seen.cluster = (opened_home.folder, name, environ["PGUSER"])
+        return target
+
+    @contextmanager
+    def restore_if_killed(cluster):
+        seen.watched = cluster is target
+        yield
+
+    def create_drill(cluster, program, limits, seed, progress, **options):
+        def run(incidents, on_outcome):
+            for incident in incidents:
+                progress(f"[{incident.name}]")
+                fields = seen.outcomes.get(incident.name, {})
+                if isinstance(fields, Exception):
+                    raise fields
+                on_outcome(Outcome(incident.name, incident.description, **fields))
+
+        assert cluster is target
+        vars(seen).update(program=program, limits=limits, seed=seed, options=options)
+        return SimpleNamespace(run=run)
+
+    monkeypatch.setenv("PGUSER", "ann")
+    for name, fake in {
+        "temporary_cluster": temporary_cluster,
+        "open_existing_cluster": open_existing_cluster,
+        "restore_if_killed": restore_if_killed,
+        "build_program_environment": lambda cluster, environ: cluster is target and environ["PGUSER"],
+        "resolvable_endpoints": lambda *arguments: nullcontext(arguments),
+        "ProgramUnderTest": lambda *arguments: arguments,
+        "Drill": create_drill,
+    }.items():
+        monkeypatch.setattr(drill, name, fake)
+    return seen
+
+
+def test_defaults_give_a_new_postgresql_cluster_and_allow_for_backoff(run_cli, seen):
+    result = run_cli("drill", "--json", "true", "--json")
+    assert result.exit_code == 0, result.output
+    options = {"engine": "aurora-postgresql", "database": "app", "sign_in": "password"}
+    assert seen.cluster == ("drill", 2, {**options, "parameters": {"rds.logical_replication": "1"}})
+    assert seen.program == (("true", "--json"), "ann", ("addresses", "ann", "router"), None)
+    assert seen.limits == Limits(5, 0, 0, allows_backoff=True)
+    assert seen.options == {
+        "skip_reasons": {},
+        "restart_on_exit": False,
+        "repeats": 5,
+        "check_reads": True,
+        "downtime": None,
+        "refuses_connections": "yes",
+        "is_shared": False,
+    }
+    report = json.loads(result.stdout)
+    assert report["seed"] == seen.seed in range(1 << 16)
+    assert [incident["incident"] for incident in report["incidents"]] == list(drill.INCIDENT_NAMES)
+
+
+def test_options_are_used_and_repeated_in_a_command_that_can_be_pasted(run_cli, seen, home):
+    options = (
+        "--only crash --only cut --engine aurora-mysql --sign-in secret --gap 0.0 --downtime 7.0 --strikes 1"
+    )
+    words = ["--seed", "0", *options.split(), "--lost", "0", "--twice", "0", "--restart"]
+    words += ["--home", str(home.folder), "--", "true", "a b"]
+    result = run_cli("drill", *words)
+    assert result.exit_code == 0, result.output
+    assert result.stdout.endswith(f"\nTo repeat this drill: aurora-lab drill {shlex.join(words)}\n")
+    assert result.stderr.splitlines() == ["1 of 2: [crash]", "2 of 2: [cut]"]
+    assert result.stdout.index("1 of 2") < result.stdout.index("2 of 2")
+    assert (seen.seed, seen.limits) == (0, Limits(0, 0, 0, allows_backoff=False))
+    assert [seen.options[name] for name in ("restart_on_exit", "repeats", "downtime")] == [True, 1, 7]
+    assert (seen.cluster[2]["sign_in"], seen.cluster[2]["parameters"]) == (
+        "secret",
+        {"performance_schema": "1"},
+    )
+
+
+@pytest.mark.parametrize(
+    ("clusters", "only", "skipped"),
+    [
+        (["shop"], [], PERMANENT),
+        (["shop", "other"], [], {*PERMANENT, "az"}),
+        (["shop", "other"], ["--only=az", "--only=upgrade"], {"switchover", "password"}),
+    ],
+)
+def test_users_cluster_is_watched_and_spared_what_was_not_selected(
+    *, run_cli, seen, region, home, clusters, only, skipped
+):
+    region.clusters = [cluster_status(name) for name in clusters]
+    assert run_cli("drill", "--cluster=shop", *only, "--", "true").exit_code == 0
+    assert (seen.cluster, seen.watched, seen.options["is_shared"]) == (
+        (home.folder, "shop", "ann"),
+        True,
+        True,
+    )
+    assert {name: "permanently" in reason for name, reason in seen.options["skip_reasons"].items()} == {
+        name: name in PERMANENT for name in skipped
+    }
+
+
+def test_drill_that_ends_early_reports_the_incidents_that_it_did_not_reach(run_cli, seen, tmp_path):
+    seen.outcomes["cut"] = DrillError("The program is gone.")
+    junit = tmp_path / "report.xml"
+    options = ["--only=cut", "--only=crash", "--seed=9", "--downtime=7", "--json", f"--junit={junit}"]
+    result = run_cli("drill", *options, "--", "true")
+    assert (result.exit_code, result.stderr.splitlines()[-1]) == (1, "aurora-lab: The program is gone.")
+    report = json.loads(result.stdout)
+    assert (report["seed"], report["downtime"], report["passed"]) == (9, 7, False)
+    assert [(each["incident"], each["skipped"], each["passed"]) for each in report["incidents"]] == [
+        ("crash", "", True),
+        ("cut", drill.NOT_REACHED_REASON, False),
+    ]
+    suite = next(ElementTree.parse(junit).iter("testsuite"))
+    assert (suite.get("name"), suite.get("errors")) == ("aurora-lab drill, seed 9", "1")
+    assert suite.findtext("system-out").splitlines() == report["conditions"]
+
+
+def test_one_failed_incident_fails_the_drill(run_cli, seen):
+    seen.outcomes["cut"] = {"skipped": "the drill itself failed", "went_wrong": True}
+    result = run_cli("drill", "--only=cut", "--only=crash", "--", "true")
+    assert (result.exit_code, "To repeat" in result.stdout) == (1, True)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        ("", "Which program?"),
+        ("--cluster=shop --sign-in=secret true", "--sign-in only applies to a new cluster"),
+        ("--cluster=shop --engine=aurora-mysql true", "--engine only applies to a new cluster"),
+        ("--engine=aurora-mysql --sign-in=token true", "doesn't accept auth tokens"),
+        ("--downtime=nan true", "--downtime must be a number"),
+        ("--downtime=0 true", "Invalid value for '--downtime'"),
+        ("--downtime=0.5 --only=cut true", "incidents: failover, crash, vanish, az, upgrade."),
+        ("--strikes=0 true", "Invalid value for '--strikes'"),
+        ("--seed=-1 true", "Invalid value for '--seed'"),
+        ("--gap=-1 true", "Invalid value for '--gap'"),
+        ("--lost=-1 true", "Invalid value for '--lost'"),
+        ("--twice=-1 true", "Invalid value for '--twice'"),
+        ("--log=. true", "is a directory"),
+        ("--junit=. true", "is a directory"),
+        ("--junit=no/such/folder.xml true", "Can't write no/such/folder.xml: No such file or directory."),
+        ("--cluster=shop true", "The region is not running."),
+        ("no-such-program true", "The program 'no-such-program' was not found."),
+    ],
+)
+def test_options_that_cannot_work_are_refused_before_a_cluster_is_made(run_cli, seen, arguments, message):
+    result = run_cli("drill", *arguments.split())
+    assert (result.exit_code, result.stdout, hasattr(seen, "cluster")) == (1, "", False)
+    assert message in result.stderr
