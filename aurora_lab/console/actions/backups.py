@@ -114,7 +114,8 @@ def create_aurora_replica(form: Form, aws: Aws, target: Target) -> Submit:
     form.heading("Create Aurora read replica", "Create read replica", description)
     form.section("Settings")
     name = form.add(Text("name", "DB cluster identifier", help="Its instance will be named NAME-instance-1."))
-    cluster = {"Engine": AURORA_POSTGRESQL, "Port": source.document["Endpoint"]["Port"]}
+    # Unlike a restored cluster, it gets the region's default port, and not its source's.
+    cluster = {"Engine": AURORA_POSTGRESQL, "Port": aws.connection.info.port}
     create = _add_cluster_settings(form, aws, cluster, settings.DEFAULT_CLASS)
     params = {"Engine": AURORA_POSTGRESQL, "ReplicationSourceIdentifier": source.arn}
     return lambda: create("create_db_cluster", name, settings.instance_name(name, 1), **params)
