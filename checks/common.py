@@ -15,7 +15,7 @@ import re
 from collections import Counter
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from typing import Any, NamedTuple
 
 from aurora_lab.course.exercises import Evidence, Exercise, Mistake, Passed, Prediction, Wrong, exercise, need
@@ -210,8 +210,8 @@ def format_counts(counts: Counter[str]) -> str:
 
 
 def from_epoch(seconds: Any) -> datetime:
-    """Convert seconds since the epoch to an aware datetime in the local time zone."""
-    return datetime.fromtimestamp(float(seconds)).astimezone()
+    """In UTC, so that a query with this time is the same on every machine, and matches its recording."""
+    return datetime.fromtimestamp(float(seconds), UTC)
 
 
 def last_deleted_at(region: RegionView, *instances: str) -> datetime | None:
