@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import format_names, read_string
+from ..common import format_names, read_string, require_cluster
 from .common import (
     CLUSTER,
     CONNECTIONS_METRIC,
@@ -95,7 +95,7 @@ def check_no_metric_without_readers(region: RegionView, evidence: Evidence) -> P
         raise Mistake(
             "other-target", f"The target is {tracking['TargetValue']:g}.", f"{TARGET_CONNECTIONS:g}."
         )
-    cluster = region.cluster(CLUSTER) or {}
+    cluster = require_cluster(region, CLUSTER)
     connections = [
         connection
         for connection in region.connections(cluster["ReaderEndpoint"])
