@@ -65,7 +65,8 @@ def check_branch_ttl(region: RegionView, _evidence: Evidence) -> Passed:
     if ttl_seconds != TTL_DAYS * DAY_SECONDS:
         raise Mistake(
             "a-day" if ttl_seconds == DAY_SECONDS else "other-life",
-            f"`{BRANCH}` expires after {ttl_seconds:,} seconds, which is {ttl_seconds / DAY_SECONDS:.3g} days.",
+            f"`{BRANCH}` expires after {ttl_seconds:,} seconds, which is {ttl_seconds / DAY_SECONDS:.3g} "
+            f"{'day' if ttl_seconds == DAY_SECONDS else 'days'}.",
             f"{TTL_DAYS} days.",
         )
     hours = (branch["BranchExpiryTime"] - branch["BranchCreateTime"]).total_seconds() / 3600

@@ -1,3 +1,4 @@
+from aurora_lab.common.wording import pluralize
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import RegionView, SqlError
 
@@ -91,7 +92,7 @@ def check_migration_on_branch(region: RegionView, _evidence: Evidence) -> Passed
     if distinct_titles < loan_titles:
         raise Mistake(
             "missing-titles",
-            f"`titles` has {distinct_titles} titles, and `loans` has {loan_titles}.",
+            f"`titles` has {pluralize(distinct_titles, 'title')}, and `loans` has {loan_titles}.",
             expected,
         )
     ((unknown_titles,),) = region.query(

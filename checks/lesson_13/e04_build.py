@@ -1,5 +1,6 @@
 from collections import Counter
 
+from aurora_lab.common.wording import pluralize
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Wrong, exercise
 from aurora_lab.course.region_view import Document, RegionView
 from aurora_lab.emulator.controlplane.simple_resources.instance_classes import SERVERLESS_CLASS
@@ -164,7 +165,7 @@ def check_cluster_matches_plan(region: RegionView, evidence: Evidence) -> Passed
     if cluster["BackupRetentionPeriod"] < RETENTION_DAYS:
         raise Mistake(
             "default-retention",
-            f"{seen} Its backups are kept for {cluster['BackupRetentionPeriod']} day(s).",
+            f"{seen} Its backups are kept for {pluralize(cluster['BackupRetentionPeriod'], 'day')}.",
             f"{RETENTION_DAYS} days.",
         )
     unavailable = [name for name, item in instances.items() if item["DBInstanceStatus"] != "available"]
