@@ -5,8 +5,11 @@ from __future__ import annotations
 from datetime import UTC, datetime, timedelta
 
 import pytest
+import time_machine
 
-from aurora_lab.console.pages.charts import CPU, VOLUME_METRICS, build_chart
+from aurora_lab.console.databases import find_database
+from aurora_lab.console.pages.charts import CPU, VOLUME_METRICS, build_chart, load_charts
+from aurora_lab.emulator.client import client
 from support.console_client import ConsoleClient, text_of
 from support.fakes.rds_instances import FakeRdsRegion
 
@@ -42,3 +45,46 @@ def test_cluster_shows_a_line_for_each_instance(
     assert list(map(text_of, chart.select(".legend span"))) == ["shop-1", "shop-2"]
     assert text_of(chart.select_one(".y-axis span")) == "20"
     assert len(chart.select(".x-axis time[datetime]")) == 3
+
+
+@pytest.mark.parametrize(
+    ("kind", "name"),
+    [
+        ("cluster", "shop"),
+        ("cluster", "school"),
+        ("instance", "shop-1"),
+        ("instance", "pg"),
+        ("instance", "copy"),
+    ],
+)
+def test_charts_fit_the_database_and_convert_units(
+    canned_console, monkeypatch, assert_expected, kind, name
+) -> None:
+    account = canned_console.account
+    account.add_global("world", account.add_cluster("far", 0, "eu-west-1"), account.add_cluster("shop"))
+    account.instance("shop-1").update(DBInstanceClass="db.serverless", PerformanceInsightsEnabled=True)
+    account.add_cluster("school", 1, Engine="aurora-mysql")
+    account.add_instance("pg")
+    account.add_instance("copy", ReadReplicaSourceDBInstanceIdentifier="pg")
+    points = [{"Timestamp": END, "Average": 3e12}, {"Timestamp": END - timedelta(minutes=5), "Average": -1}]
+    account.responses["get_metric_statistics"] = {"Datapoints": points}
+    monkeypatch.setattr(client, "read_clock_scale", lambda _info: 1)
+    with time_machine.travel(END - timedelta(seconds=7), tick=False):
+        charts = load_charts(canned_console.aws, find_database(canned_console.aws, kind, name))
+    assert next(params for operation, params in account.calls if operation == "get_metric_statistics") == {
+        "Namespace": "AWS/RDS",
+        "MetricName": "CPUUtilization",
+        "Dimensions": [{"Name": "DBInstanceIdentifier", "Value": charts[0].series[0].label}],
+        "StartTime": END - timedelta(minutes=10),
+        "EndTime": END,
+        "Period": 10,
+        "Statistics": ["Average"],
+    }
+    assert_expected(
+        "\n".join(
+            f"{chart.metric.name}: {line.label} in color {line.color}, {line.latest} of {chart.top} "
+            f"{chart.metric.unit}, {line.path}"
+            for chart in charts
+            for line in chart.series
+        )
+    )

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
+import pytest
+
 from aurora_lab.console.pages.lists import MAX_PARAMETERS
 from aurora_lab.console.pages.panels import MAX_EVENTS, events_panel
+from support.console.account import EARLIEST, LATEST
 from support.console_client import ConsoleClient
 from support.fakes.rds_instances import FakeRdsRegion
 
@@ -39,3 +42,57 @@ def test_newest_events_come_first_and_older_rows_keep_their_ids() -> None:
     )
     before, after = (events_panel("", events[:count], with_source=False).keyed_rows() for count in (2, 3))
     assert after[1:] == before
+
+
+LISTS = ["snapshots", "automated-backups", "proxies", "subnet-groups", "parameter-groups", "events"]
+
+
+@pytest.fixture
+def console(canned_console):
+    account = canned_console.account
+    shop, pg = account.add_cluster(), account.add_instance()
+    account.add_snapshot("friday", shop)
+    account.add_snapshot("nightly", shop, "automated")
+    account.add_snapshot("monday", pg)
+    account.add_backup("shop", "cluster-SHOP", "active")
+    account.add_backup("gone", "cluster-GONE")
+    default = {"DBParameterGroupName": "default.postgres17", "DBParameterGroupFamily": "postgres17"}
+    account.listings["describe_db_parameter_groups"][:] = [default | {"Description": "The default"}]
+    del account.listings["describe_db_cluster_parameter_groups"][1:]
+    parameters = [
+        {"ParameterName": "ssl", "ApplyType": "static", "IsModifiable": False, "ParameterValue": "on"},
+        {"ParameterName": "work_mem", "ApplyType": "dynamic", "IsModifiable": True, "Source": "user"},
+        {"ParameterName": "jit", "ApplyType": "dynamic", "IsModifiable": True, "Source": "engine-default"},
+    ]
+    account.listings |= {
+        "describe_db_instance_automated_backups": [{"DBInstanceIdentifier": "pg", "Status": "retained"}],
+        "describe_db_proxies": [{"DBProxyName": "pool", "Status": "creating", "Endpoint": "pool.test"}],
+        "describe_db_cluster_parameters": parameters,
+        "describe_db_parameters": parameters,
+        "describe_events": [
+            {"SourceIdentifier": "shop", "Date": EARLIEST, "Message": "Created."},
+            {"SourceIdentifier": "pg", "Date": LATEST, "Message": "Stopped."},
+        ],
+    }
+    return canned_console
+
+
+@pytest.mark.parametrize(
+    "url",
+    [
+        *LISTS,
+        "parameter-groups/cluster/tuned-cluster",
+        "parameter-groups/instance/default.postgres17",
+        "snapshots?q=SHOP",
+        "snapshots?q=day",
+        "events?q=stopped",
+    ],
+)
+def test_rows(console, assert_expected, url: str) -> None:
+    assert_expected(console.panels(url))
+
+
+@pytest.mark.parametrize("url", LISTS)
+def test_filter_without_a_match_leaves_no_row(console, url: str) -> None:
+    page = console.get(f"{url}?q=unknown")
+    assert (page.rows("table"), page.text(".empty")) == ([], "Nothing matches the filter.")
