@@ -28,6 +28,16 @@ def entry(name: str, key: str) -> Change:
     return lambda exercise, value: ({}, {name: {**load_case(exercise, SOLUTION).evidence[name], key: value}})
 
 
+def scaled(name: str) -> Change:
+    """Multiply a variable that is a number, or a list of numbers."""
+
+    def change(exercise: str, factor: float) -> tuple[dict[str, Any], dict[str, Any]]:
+        value = load_case(exercise, SOLUTION).evidence[name]
+        return {}, {name: [item * factor for item in value] if isinstance(value, list) else value * factor}
+
+    return change
+
+
 def plan_with(old: str, name: str = "plan") -> Change:
     def change(exercise: str, new: str) -> tuple[dict[str, Any], dict[str, Any]]:
         plan = load_case(exercise, SOLUTION).evidence[name]
@@ -535,6 +545,67 @@ CASES = [
         database_refused=[DENIED],
     ),
     *cases("21.5", field("cluster(", "EngineVersion"), not_upgraded=["17.10"]),
+    # Miscalculations that a check recognizes, and that are no known wrong answer.
+    *cases("07.1", variable("state"), other_state=["OK", "ALARM"], no_state=["Enabled"]),
+    *cases("07.7", variable("reason"), status_code=["Failed", "Successful"], other_reason=["Busy"]),
+    *cases("08.3", variable("story"), no_story=[[]], restarts=[[[code, "a"]] for code in (4, 6, 385)]),
+    *cases(
+        "08.3",
+        variable("story"),
+        of_multi_az=[[[f"RDS-EVENT-00{code}", "a"]] for code in (13, 49, 50, 51, 65)],
+    ),
+    *cases("09.1", variable("minutes"), in_hours=[1 / 6], its_life=[0.5, 9], other_minutes=[0, 11]),
+    *cases(
+        "09.2", entry("month", "batch"), one_second=[1.4e-6], each_parcel=[1103.76], a_million_each=[3679200]
+    ),
+    *cases("09.3", variable("saved"), once_a_second=[1053.3]),
+    *cases("09.3", variable("before", after=None), stopped_halfway=[99]),
+    *cases("09.3", variable("after"), not_after=[201]),
+    *cases("09.6", entry("costs", "compute"), one_class=[1.7082], one_price=[1.7515], counted_twice=[3.503]),
+    *cases("09.6", entry("costs", "storage"), six_copies=[1.392e-4], a_month_each=[0.016935], passes=[0]),
+    *cases("09.6", entry("costs", "I/O"), a_million_each=[66.4], reads_only=[4.66e-5], passes=[0]),
+    *cases("09.7", scaled("break_even_points"), in_millions=[1e-6], in_dollars=[2e-7], other_crossing=[1.03]),
+    *cases("09.11", scaled("ios"), peak_rate=[2.5], unweighted_rate=[1.375], reads_only=[0.84]),
+    *cases("09.12", entry("standard", "compute"), one_instance=[189.8]),
+    *cases("09.12", entry("standard", "backup"), no_snapshots=[25.2], all_snapshots=[1537.2]),
+    *cases(
+        "09.12",
+        entry("standard", "backup"),
+        incremental_snapshots=[75.6],
+        no_changes=[1008],
+        free_copy=[1050],
+    ),
+    *cases("09.12", entry("optimized", "storage"), standard_price=[80]),
+    *cases("09.12", entry("optimized", "compute"), standard_price=[379.6]),
+    *cases("10.5", variable("lost"), not_all=[{"1": "nobody"}], not_receipts=[{"a": "b"}]),
+    *cases("10.7", variables("full", "headless"), a_year=[(3117.6, 840)], swapped=[(70, 259.8)]),
+    *cases(
+        "10.7",
+        variables("full", "headless"),
+        one_hour=[(70.26, 70)],
+        only_the_instance=[(189.8, 0), (259.8, 0)],
+    ),
+    *cases("10.7", variable("headless"), passes=[69, 71], other_headless=[68.9, 71.1]),
+    # States of the region that no answer leaves behind.
+    *cases("07.5", response('sql("rail-2"'), fewer=[[(0,)]], no_answer_from_it=[DENIED]),
+    *cases(
+        "08.8",
+        edit("from payment", lambda rows, name: [(at, name) for at, _ in rows]),
+        writer_elsewhere=["toll-4"],
+    ),
+    *cases("10.1", field_of_all("instances(", "DBInstanceStatus"), not_available=["creating"]),
+    *cases("10.6", first_rows("from sorry"), nobody_told=[3]),
+    *cases(
+        "12.2",
+        edit('"select number, extract', lambda rows, n: [r for r in rows if r[0] > n]),
+        too_few=[1, 59],
+    ),
+    *cases("12.3", response('cluster("library-friday")'), still_there=[{"Status": "available"}]),
+    *cases("12.9", field_of_all("branches(", "Status"), deleting=["deleting"], not_available=["creating"]),
+    *cases("13.4", field("cluster(", "DatabaseName"), other_setting=["other"]),
+    *cases("13.4", field("cluster(", "MasterUsername"), other_setting=["other"]),
+    *cases("17.2", response("from pages"), no_rows=[[(False, None, 0.1)]], no_evening=[[]]),
+    *cases("17.3", response("'catalog'"), no_catalog=[[], [("other",)]]),
 ]
 
 

@@ -22,10 +22,11 @@ each_exercise = pytest.mark.parametrize("exercise", EXERCISES, ids=lambda exerci
 
 
 @each_exercise
-def test_solution_passes(exercise: Exercise) -> None:
+def test_solution_passes(exercise: Exercise, assert_expected) -> None:
     verdict = replay(exercise, recordings.load_case(exercise.id, recordings.SOLUTION))
     assert verdict.passed, verdict
     assert_card_is_complete(verdict)
+    assert_expected(verdict.seen)
 
 
 @each_exercise
@@ -43,10 +44,11 @@ def test_unanswered_exercise_fails(exercise: Exercise) -> None:
         for mistake in exercise.wrong
     ],
 )
-def test_wrong_answer_fails_with_its_own_mistake(exercise: Exercise, mistake: str) -> None:
+def test_wrong_answer_fails_with_its_own_mistake(exercise: Exercise, mistake: str, assert_expected) -> None:
     case = recordings.load_case(exercise.id, mistake)
     if case.source != recordings.digest(exercise.wrong[mistake].source):
         recordings.fail_as_outdated(exercise.lesson, "This wrong answer has changed since it was recorded.")
     verdict = replay(exercise, case)
     assert (verdict.passed, verdict.name) == (False, mistake), verdict
     assert_card_is_complete(verdict)
+    assert_expected(verdict.seen)
