@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import errno
+import faulthandler
 import json
 import os
 import shutil
+import signal
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -14,9 +16,10 @@ import pytest
 
 from aurora_lab.common.home import Home
 from aurora_lab.emulator.controlplane import daemon
-from aurora_lab.emulator.controlplane.home_lock import HomeLockedError
+from aurora_lab.emulator.controlplane.home_lock import HomeLock, HomeLockedError
 from aurora_lab.emulator.controlplane.store import StateFileError
 from aurora_lab.emulator.endpoints.addresses import PublishedPorts
+from support.fakes.region import FakeRuntime
 
 DISK_FULL = (
     "There is no space left on the disk of HOME or HOME/data. "
@@ -96,3 +99,20 @@ def test_home_is_removed_only_if_its_owner_has_exited(run_main, tmp_path, monkey
         patch.setattr(psutil, "Process", raising(psutil.NoSuchProcess(1)))
         assert run_main("--owner", "1") == (0, [])
     assert not (tmp_path / "temporary").exists()
+
+
+@pytest.mark.parametrize("short_lived", [True, False])
+def test_region_is_built_for_its_lifetime_and_a_failure_unlocks_the_home(tmp_path, monkeypatch, short_lived):
+    def build_region(*settings, **options):
+        raise StateFileError(settings, options)
+
+    home, runtime = Home(tmp_path, tmp_path / "data"), FakeRuntime()
+    monkeypatch.setattr(signal, "signal", lambda *_: None)
+    monkeypatch.setattr(faulthandler, "register", lambda *_: None)
+    monkeypatch.setattr(daemon, "select_runtime", lambda _name, _folder: (runtime, ""))
+    monkeypatch.setattr(daemon, "Region", build_region)
+    options = {"short_lived": short_lived, "published": PublishedPorts(4566, {})}
+    with pytest.raises(StateFileError) as caught:
+        daemon.run_region(home, "auto", 60, None, None, **options, is_owner_alive=lambda: True)
+    assert caught.value.args == ((home, runtime, 60, None), options | {"long_running": not short_lived})
+    HomeLock(home).release()

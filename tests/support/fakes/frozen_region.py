@@ -8,11 +8,18 @@ from typing import Any
 import pytest
 
 from aurora_lab.emulator.controlplane.schema import documents
+from aurora_lab.emulator.controlplane.simple_resources.subnets import EC2_SECURITY_GROUP
+from aurora_lab.emulator.controlplane.state.global_databases import GLOBAL_DATABASE
 from aurora_lab.emulator.controlplane.store import Kind
 from support.fakes.rds_instances import FakeRdsRegion, start_fake_rds_region
+from support.waiting import eventually
 
 ARN = "arn:aws:rds:us-west-2:123456789012:"
-KINDS = [value for value in vars(documents).values() if isinstance(value, Kind)]
+KINDS = [
+    *(value for value in vars(documents).values() if isinstance(value, Kind)),
+    EC2_SECURITY_GROUP,
+    GLOBAL_DATABASE,
+]
 
 
 def change_document(region: FakeRdsRegion, kind: Kind[Any], name: str, **fields: Any) -> None:
@@ -35,6 +42,7 @@ def shared_frozen_region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[F
         region.wait_for_instance("pg")
         region.rds("CreateDBSnapshot", DBSnapshotIdentifier="daily", DBInstanceIdentifier="pg")
         region.wait_for_snapshot("daily")
+        eventually(lambda: "LatestRestorableTime" in region.describe_instance("pg"), "pg has a backup")
         region.stop_controllers()
         yield region
 
@@ -56,3 +64,4 @@ def frozen(shared_frozen_region: FakeRdsRegion) -> Iterator[FakeRdsRegion]:
             for name, document in saved.items():
                 if store.get(kind, name) != document:
                     store.put(kind, name, document)
+    shared_frozen_region.publish_changes()

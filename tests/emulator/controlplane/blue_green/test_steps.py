@@ -10,6 +10,8 @@ from typing import Any
 import pytest
 
 from aurora_lab.emulator.controlplane.blue_green import steps
+from aurora_lab.emulator.controlplane.state.retry_limit import RetryLimit
+from aurora_lab.emulator.dataplane.types import ClusterError
 from support.fakes.logical_replication import CLONE_LSN, CONNECTION_LIMITS, FakeLogicalReplication
 from support.fakes.read_back import PROXY, ROLE_ARN, TAGS
 from support.fakes.region import FakeRegion, start_fake_region
@@ -353,3 +355,38 @@ def test_source_must_be_an_unused_cluster_with_logical_replication(region: FakeR
         for values, count in (([value], 1), (["other"], 0)):
             response = region.rds("DescribeBlueGreenDeployments", Filters=[{"Name": name, "Values": values}])
             assert len(response["BlueGreenDeployments"]) == count
+
+
+def test_cleanup_that_keeps_failing_is_reported_and_does_not_block_the_deletion(
+    region: FakeRegion, databases: FakeLogicalReplication, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def fail() -> None:
+        raise ClusterError("the slot is in use")
+
+    create_blue(region)
+    deployment = Deployment(region)
+    deployment.provision()
+    monkeypatch.setattr(RetryLimit, "record_failure", lambda _limit, _step: True)
+    monkeypatch.setattr(databases, "unpublish", fail)
+    deployment.delete()
+    events = region.rds("DescribeEvents", SourceIdentifier=deployment.id, SourceType=EVENTS)["Events"]
+    remains = [
+        item["EventCategories"] for item in events if item["Message"].endswith("remain: the slot is in use")
+    ]
+    assert remains == [["notification"]]
+
+
+def test_deployment_is_invalid_once_its_green_cluster_is_deleted(region: FakeRegion) -> None:
+    create_blue(region)
+    deployment = Deployment(region)
+    green = deployment.provision()
+    region.rds("DeleteDBCluster", DBClusterIdentifier=green, SkipFinalSnapshot=True, DeleteDBInstances=True)
+    described = deployment.wait_until_not("AVAILABLE")
+    assert (described["Status"], described["StatusDetails"]) == (
+        "INVALID_CONFIGURATION",
+        "One of its clusters was deleted.",
+    )
+    assert described["SwitchoverDetails"] == [
+        {"SourceMember": f"{ARN}:{name}", "Status": "MISSING_TARGET"}
+        for name in ("cluster:shop", "db:shop-1")
+    ]

@@ -147,3 +147,18 @@ def test_failover_that_a_restarted_region_completes_is_not_told_by_halves(tmp_pa
     with start_fake_region(tmp_path, before.planes) as after:
         after.wait_for_status("shop")
         assert read_steps(after) == []
+
+
+def test_step_has_what_the_map_shows_of_the_cluster_and_its_instances(failed_over):
+    shared = {"status": "available", "tier": 1, "class": "db.r6g.large", "server": "running"}
+    assert read_steps(failed_over)[0]["cluster"] == {
+        "id": "shop",
+        "status": "available",
+        "epoch": 1,
+        "leads_to": {"writer": ["shop-1"], "reader": ["shop-2"]},
+        "custom": [],
+        "instances": [
+            {"id": "shop-1", "role": "writer", "az": "us-west-2a", **shared},
+            {"id": "shop-2", "role": "reader", "az": "us-west-2b", **shared},
+        ],
+    }
