@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.emulator.dataplane.hard_links import link_or_copy
+from aurora_lab.emulator.dataplane.hard_links import copy_atomically, copy_owner, link_or_copy
 from support.live.cluster import ClusterFactory, DataPlaneCluster
 from support.live.cluster_actions import wait_for_storage_nodes
 
@@ -54,3 +54,28 @@ def test_failover_node_rebuild_and_restore_work_without_hard_links(
     cluster.plane.export_image(export_folder)
     with embedded_cluster_factory.restored_cluster(cluster, export_folder) as other:
         assert other.query_value(other.one, "SELECT count(*) FROM t") == 1001
+
+
+def test_existing_target_is_never_replaced_and_a_failed_copy_leaves_nothing(tmp_path: Path) -> None:
+    source, target = tmp_path / "source", tmp_path / "target"
+    source.write_text("new")
+    target.write_text("old")
+    with pytest.raises(FileExistsError):
+        link_or_copy(source, target)
+    with pytest.raises(IsADirectoryError):
+        copy_atomically(tmp_path, target)
+    assert (target.read_text(), sorted(tmp_path.iterdir())) == ("old", [source, target])
+
+
+@pytest.mark.parametrize(
+    ("user", "other_owner", "changes"), [(0, (1, 0), 1), (0, (0, 1), 1), (0, (0, 0), 0), (1000, (1, 1), 0)]
+)
+def test_only_root_gives_a_copy_its_sources_owner(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, user: int, other_owner: tuple[int, int], changes: int
+) -> None:
+    owner = (tmp_path.stat().st_uid + other_owner[0], tmp_path.stat().st_gid + other_owner[1])
+    calls: list[tuple[object, ...]] = []
+    monkeypatch.setattr(os, "geteuid", lambda: user)
+    monkeypatch.setattr(os, "chown", lambda *arguments: calls.append(arguments))
+    copy_owner(tmp_path, os.stat_result((0, 0, 0, 0, *owner, 0, 0, 0, 0)))
+    assert calls == [(tmp_path, *owner)] * changes

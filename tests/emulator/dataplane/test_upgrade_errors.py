@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from aurora_lab.emulator.dataplane.upgrade_errors import OUTPUT_DIR, explain_upgrade_failure
+from support.fakes.dataplane import write_files
 
 LOG_PREFIX = (
     'pg_restore: connecting to new database "{database}"\npg_restore: creating {object}\npg_restore: error: '
@@ -38,3 +39,35 @@ def test_explanation_prefers_root_cause_over_lost_connection(tmp_path: Path, con
     assert explain_upgrade_failure(tmp_path).startswith(
         "the new version does not accept the VIEW written in the database shop: column"
     )
+
+
+@pytest.mark.parametrize(
+    ("object_count", "listing"),
+    [(0, ""), (5, " (in t0, in t1, in t2, in t3, in t4)"), (6, " (in t0, in t1, in t2, in t3, in t4, …)")],
+)
+def test_failed_check_is_explained_with_its_first_objects(
+    tmp_path: Path, object_count: int, listing: str
+) -> None:
+    log = (
+        "Checking cluster versions      ok\nChecking for reg* data types      fatal\n\n"
+        f"Your installation has\nreg* columns.  A list of them is in the file:\n    {tmp_path}/tables.txt\n"
+    )
+    objects = "".join(f"  in   t{number}\n\n" for number in range(object_count))
+    write_files(tmp_path, {f"{OUTPUT_DIR}/now/log/pg_upgrade_internal.log": log, "tables.txt": objects})
+    assert explain_upgrade_failure(tmp_path) == f"your installation has reg* columns{listing}"
+
+
+@pytest.mark.parametrize(
+    ("name", "log", "explanation"),
+    [
+        ("internal", "Checking cluster versions      ok\n", ""),
+        ("dump_1", "pg_restore: creating TABLE t\n", ""),
+        ("dump_1", "pg_dump: error: out of memory.\n", "out of memory"),
+        ("dump_1", "pg_restore: creating TABLE t\npg_restore: error: disk full\n", "disk full"),
+    ],
+)
+def test_explanation_claims_no_more_than_the_log_says(
+    tmp_path: Path, name: str, log: str, explanation: str
+) -> None:
+    write_files(tmp_path, {f"{OUTPUT_DIR}/now/log/pg_upgrade_{name}.log": log})
+    assert explain_upgrade_failure(tmp_path) == explanation
