@@ -131,7 +131,7 @@ def test_server_that_never_accepts_connections_is_killed(
 @pytest.mark.parametrize(
     "message", ["bind: address already in use", "Bind failed: port is already allocated"]
 )
-def test_taken_port_is_a_passing_failure(
+def test_taken_port_is_a_transient_failure(
     fake_runtime: ContainerRuntime, fake_engine: FakeEngine, cluster_root: Path, message: str
 ) -> None:
     fake_engine.errors["start"] = [rejection(message)]

@@ -13,11 +13,23 @@ from aurora_lab.emulator.dataplane.layout import ClusterLayout, InstanceRecord
 from aurora_lab.emulator.dataplane.mysql.servers import MySqlServers
 from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
 from aurora_lab.emulator.dataplane.types import InstanceSpec
-from aurora_lab.emulator.runtime.base import ServerSpec
+from aurora_lab.emulator.runtime.base import BackgroundToolSpec, ServerSpec
 from aurora_lab.emulator.runtime.files import ServerFiles, ServerUser
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
 
 PASSWORD = "administrator's password"
+TEMPLATE_PASSWORD = "template's password"
+
+
+def segment(number: int, timeline: int = 1, suffix: str = "") -> str:
+    return f"{timeline:08X}{number:016X}{suffix}"
+
+
+def fail_with(error: Exception) -> Callable[..., Any]:
+    def fail(*_arguments: object, **_options: object) -> None:
+        raise error
+
+    return fail
 
 
 def write_files(folder: Path, files: Mapping[str, str | bytes]) -> Path:
@@ -72,6 +84,24 @@ class FakeServer:
         self.running = False
 
 
+@dataclass
+class FakeTool:
+    spec: BackgroundToolSpec
+    state: str = "running"
+
+    def is_running(self) -> bool:
+        return self.state != "killed"
+
+    def kill(self) -> None:
+        self.state = "killed"
+
+    def freeze(self) -> None:
+        self.state = "frozen"
+
+    def thaw(self) -> None:
+        self.state = "running"
+
+
 class FakeRuntime(ServerFiles):
     """Writes real files without flushing them. `tools` maps a tool's name to a function of its arguments."""
 
@@ -87,6 +117,7 @@ class FakeRuntime(ServerFiles):
         self.tool_calls: list[SimpleNamespace] = []
         self.on_start: Callable[[ServerSpec], object] = lambda _: None
         self.flushed: list[Path] = []
+        self.background_tools: dict[Path, FakeTool] = {}
 
     def version(self) -> str:
         return self.server_version
@@ -116,6 +147,15 @@ class FakeRuntime(ServerFiles):
 
     def find(self, spec: ServerSpec) -> FakeServer | None:
         return next((each for each in self.started if each.running and each.spec.data == spec.data), None)
+
+    def start_background_tool(self, spec: BackgroundToolSpec) -> FakeTool:
+        assert spec.folder not in self.find_background_tools(spec.root)
+        self.background_tools[spec.folder] = FakeTool(spec)
+        return self.background_tools[spec.folder]
+
+    def find_background_tools(self, below: Path) -> dict[Path, FakeTool]:
+        tools = list(self.background_tools.items())
+        return {folder: tool for folder, tool in tools if tool.is_running() and folder.is_relative_to(below)}
 
     def kill_server(self, spec: ServerSpec) -> None:
         if server := self.find(spec):
@@ -159,8 +199,8 @@ class FakeSessions:
         return [statement for statement in self.statements if any(part in statement[1] for part in parts)]
 
     @contextmanager
-    def open(self, name: str, _seconds: float = 10.0, *, dbname: str = "") -> Iterator[FakeConnection]:
-        assert dbname is not None
+    def open(self, name: str, seconds: float = 10.0, *, dbname: str = "") -> Iterator[FakeConnection]:
+        assert dbname is not None and seconds > 0
         yield FakeConnection(self, f"{name}/{dbname}" if dbname else name)
 
     cached_cursor = cached_connection = open  # noqa: A003 - the method above
@@ -201,9 +241,16 @@ class FakeConnection:
 
 
 def fake_template(folder: Path, version: str = DEFAULT_VERSION) -> SimpleNamespace:
-    metadata = SimpleNamespace(preload=(), rds_extensions=(), extensions=(), major=17, has_icu=True)
+    metadata = SimpleNamespace(
+        preload=(), rds_extensions=(), extensions=(), settings=(), major=17, has_icu=True
+    )
     data = write_files(folder / "template", {"origin": "template"})
-    return SimpleNamespace(version=version, metadata=lambda: metadata, ensure_data_dir=lambda: data)
+    return SimpleNamespace(
+        version=version,
+        metadata=lambda: metadata,
+        ensure_data_dir=lambda: data,
+        candidate_passwords=lambda _=None: [TEMPLATE_PASSWORD],
+    )
 
 
 def fake_tls(folder: Path) -> tuple[Path, Path]:
@@ -250,3 +297,11 @@ def add_instance(
             FakeServer(ServerSpec(name, layout.folder, data, spec.port), servers.runtime.events)
         )
     return spec
+
+
+def fake_plane(kind: type, folder: Path) -> Any:
+    """Return a `PostgreSqlPlane`, or a subclass, whose cluster is below `folder`."""
+    plane = kind(FakeRuntime(), folder / "cluster", fake_template(folder), *fake_tls(folder), PASSWORD)
+    plane.layout.create_folders()
+    plane.servers.sessions = FakeSessions({"pg_is_in_recovery": [(False,)]})
+    return plane

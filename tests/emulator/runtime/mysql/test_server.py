@@ -68,7 +68,7 @@ def test_exit_during_startup_is_explained_by_the_first_error_of_the_last_start(
     assert str(raised.value) == f"MySQL db-one exited during startup. Its log {spec.log_file} says: {cause}"
 
 
-def test_taken_port_is_a_passing_failure(mysql: MySqlRuntime, spec: ServerSpec) -> None:
+def test_taken_port_is_a_transient_failure(mysql: MySqlRuntime, spec: ServerSpec) -> None:
     with pytest.raises(ResourceUnavailableError, match=r"port 6002 of 127\.0\.0\.1 is taken"):
         mysql.start(replace(spec, port=6002))
 
