@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
+
 import pytest
 
 from aurora_lab.cli.torture import history as histories
-from aurora_lab.cli.torture.history import History, VisibleRows
+from aurora_lab.cli.torture.history import History, HistoryPoint, VisibleRows
+from support.fakes.simulated_clock import SimulatedClock
 
 ONE, TWO, THREE = "170010000000A", "170010000000B", "170010000000C"
 """Timelines, oldest first."""
@@ -222,3 +225,49 @@ def test_restore_must_have_acknowledged_writes_and_no_later_ones() -> None:
     assert violations(1, 2, 2, 3) == ["1 writes appear twice"]
     assert violations(1, 2, 3, 99) == ["1 rows were never written, such as 99"]
     assert history.find_restore_violations([1, 2, 3, later], moment, history.current_point()) == []
+
+
+@pytest.mark.parametrize(("seconds", "violations"), [(60, []), (60.75, ["nobody could write for 61 s"])])
+def test_downtime_may_last_exactly_a_minute(clock: FakeClock, seconds: float, violations: list[str]) -> None:
+    history = History()
+    clock.now += seconds
+    assert history.find_violations([]) == violations
+
+
+@pytest.mark.parametrize(
+    ("outage", "writing", "silence", "is_stale"),
+    [(2, 1, 0, True), (2.5, 9, 0, False), (2.5, 10, 0, True), (0, 1, 2, True), (0, 1, 2.5, False)],
+)
+def test_staleness_is_excused_only_during_an_outage_and_ten_seconds_after(
+    clock: FakeClock, outage: float, writing: int, silence: float, is_stale: bool
+) -> None:
+    history = History()
+    write_for(clock, history, 20)
+    clock.now += outage
+    write(history)
+    write_for(clock, history, writing)
+    clock.now += silence
+    staleness = history.record_read("two", history.advance_clock(), VisibleRows(), VisibleRows())
+    assert staleness == ((19 + outage + writing + silence, 21 + writing) if is_stale else (0, 0))
+
+
+def test_lost_write_is_not_also_blamed_on_readers_and_row_zero_was_never_written() -> None:
+    history = History()
+    write(history)
+    history.record_stale_reader("two", 14.0, 1)
+    history.record_read("two", history.advance_clock(), VisibleRows(), VisibleRows())
+    assert history.find_violations([0]) == [
+        "1 acknowledged writes are missing, such as 1",
+        "1 rows were never written, such as 0",
+    ]
+    history.record_read("two", history.advance_clock(), VisibleRows(1), VisibleRows())
+    assert history.count_vanished_rows([]) == 0
+
+
+def test_past_point_counts_only_writes_acknowledged_before_it(simulated_clock: SimulatedClock) -> None:
+    history = History()
+    for _ in range(5):
+        simulated_clock.advance(1)
+        write(history)
+    at = history.current_point().at - timedelta(seconds=2)
+    assert history.point_at(at) == HistoryPoint(at, acknowledged=2, sent=5)
