@@ -8,7 +8,7 @@ from xml.etree import ElementTree
 import pytest
 
 from aurora_lab.cli.authoring import animation
-from aurora_lab.course.places import find_places
+from aurora_lab.course.places import CoursePaths, find_places
 
 PLACES = find_places()
 MAX_BYTES = 80_000
@@ -33,3 +33,14 @@ def test_readme_embeds_animation_of_the_recording_under_80_kb() -> None:
     frames = [element for element in ElementTree.fromstring(svg) if "f" in element.get("class", "").split()]
     assert len(frames) == len(recording["steps"])
     assert file.stat().st_size < MAX_BYTES
+
+
+def test_writing_the_committed_recording_reproduces_both_files(tmp_path, monkeypatch) -> None:
+    names = [f"solutions/{animation.RECORDING_FILE}", f"lessons/{animation.OUTPUT_FILE}"]
+    monkeypatch.setattr(
+        animation, "record_failover", lambda: json.loads((PLACES.root / names[0]).read_bytes())
+    )
+    for _ in range(2):
+        assert animation.write_animation(CoursePaths(tmp_path)) == [tmp_path / name for name in names]
+    for name in names:
+        assert (tmp_path / name).read_bytes() == (PLACES.root / name).read_bytes()

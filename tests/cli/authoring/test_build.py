@@ -3,26 +3,34 @@
 from __future__ import annotations
 
 import os
+import shutil
 import signal
+from contextlib import nullcontext
+from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import click.testing
 import psutil
 import pytest
 
+from aurora_lab.cli.authoring import build
 from aurora_lab.cli.authoring.build import (
+    add_colab_cells,
     build_lesson_files,
     build_notebook,
     execute_notebook,
     find_failed_checks,
 )
 from aurora_lab.cli.main import main
+from aurora_lab.common.home import Home
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.exercises import Lesson, load_lesson
 from aurora_lab.course.formats import notebooks
-from aurora_lab.course.formats.lesson_source import LessonSource, SourceCell
-from aurora_lab.course.places import COURSE_ENV_VAR, CoursePaths, find_places
+from aurora_lab.course.formats.lesson_source import LessonSource, SourceCell, SourceError
+from aurora_lab.course.places import COURSE_ENV_VAR, CourseError, CoursePaths, find_places
 from support.course.lesson_sources import copy_course, load_source
+from support.course.tea_lesson import create_tea_lesson
 
 LESSON_NUMBERS = find_places().lesson_numbers()
 
@@ -169,3 +177,106 @@ def test_learner_and_solved_notebooks_are_valid_for_nbgrader(
         graded = [mark for mark in marks if mark["grade"]]
         assert len(graded) == len(source_and_lesson[1].exercises)
         assert all(mark["points"] > 0 for mark in graded)
+
+
+@pytest.fixture
+def first_lesson(places: CoursePaths, tmp_path: Path) -> CoursePaths:
+    """A course with only the source and the checks of lesson 00."""
+    course = CoursePaths(tmp_path)
+    course.lessons.mkdir()
+    course.solutions.mkdir()
+    shutil.copy(places.source_path("00"), course.solutions)
+    (course.solutions / "pictures").symlink_to(places.solutions / "pictures")
+    course.checks.symlink_to(places.checks)
+    return course
+
+
+@pytest.fixture
+def runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> SimpleNamespace:
+    """Stands in for the region and its kernel. Each check shows a card with `runs.symbol` and the region's paths."""
+    runs = SimpleNamespace(steps=[], symbol="✓")
+    region = SimpleNamespace(
+        home=Home(tmp_path / "home"), workspace=tmp_path / "notebooks", environment={"REGION": "new"}.copy
+    )
+
+    def execute(notebook, environment, folder, cell_seconds):
+        runs.steps.append(("execute", environment, folder, cell_seconds))
+        notebook.metadata["language_info"]["version"] = "3"
+        for number, cell in enumerate(notebook.cells):
+            if (mark := notebooks.cell_mark(cell)).get("role") == "check":
+                text = f"{runs.symbol} {mark['exercise']} {region.home.folder} {folder}/file"
+                cell.outputs = [notebooks.new_output({"text/plain": text, "image/png": "", "text/html": ""})]
+                cell.execution_count = number
+
+    monkeypatch.setattr(build, "fresh_region", lambda: nullcontext(region))
+    monkeypatch.setattr(
+        build, "KernelRunner", lambda folder, environment, lesson, _print: (environment, folder, lesson)
+    )
+    monkeypatch.setattr(
+        build, "run_lesson_setup", lambda lesson, runner: runs.steps.append((lesson.id, *runner))
+    )
+    monkeypatch.setattr(build, "execute_notebook", execute)
+    return runs
+
+
+def test_solved_notebook_is_executed_again_unless_its_outputs_can_be_kept(
+    first_lesson, runs, tmp_path
+) -> None:
+    assert len(build_lesson_files(first_lesson, "00", check=True)) == 2
+    assert build_lesson_files(first_lesson, "00", check=False, keep_outputs=True) == []
+    region = {"REGION": "new"}, tmp_path / "notebooks"
+    cell_seconds = load_lesson(first_lesson.checks_path("00")).cell_seconds
+    assert runs.steps == [("00", *region, "00"), ("execute", *region, cell_seconds)]
+    path = first_lesson.solved_notebook_path("00")
+    built = path.read_bytes()
+    solved = notebooks.read(path)
+    assert solved.metadata["language_info"] == {"name": "python"}
+    check = next(cell for cell in solved.cells if cell.id == "check-00-1")
+    assert check.outputs[0].data == {"text/plain": "✓ 00.1 HOME ./file", "image/png": ""}
+    assert build_lesson_files(first_lesson, "00", check=True) == []
+
+    runs.symbol = "✗"
+    assert build_lesson_files(first_lesson, "00", check=False, keep_outputs=True) == []
+    assert (len(runs.steps), path.read_bytes()) == (2, built)
+    problems = build_lesson_files(first_lesson, "00", check=False)
+    assert problems[0] == "The solution doesn't solve 00.1:\n✗ 00.1 HOME ./file"
+    assert path.read_bytes() == built, "a failed run doesn't replace the solved notebook"
+
+
+def test_lesson_with_a_lint_problem_is_not_built(first_lesson, runs) -> None:
+    source = first_lesson.source_path("00")
+    source.write_text(source.read_text(encoding="utf-8") + "\n# %%\nlast = 1\n", encoding="utf-8")
+    (problem,) = build_lesson_files(first_lesson, "00", check=False)
+    assert "does not end with a question" in problem
+    assert (runs.steps, list(first_lesson.lessons.iterdir())) == ([], [])
+
+
+@pytest.mark.parametrize(
+    ("picture", "message"), [("pot.svg", "must be a PNG"), ("pot.png", "cannot be read")]
+)
+def test_unusable_picture_is_refused(tmp_path: Path, picture: str, message: str) -> None:
+    source, lesson = create_tea_lesson(tmp_path)
+    cell = SourceCell("markdown", "A pot.", "given", "", "pot", picture)
+    with pytest.raises(SourceError, match=f"{picture} {message}"):
+        build_notebook(replace(source, cells=(cell,)), lesson, solved=False)
+
+
+def test_colab_cells_come_first_and_name_the_repository(tmp_path: Path) -> None:
+    source, _ = create_tea_lesson(tmp_path)
+    link, install, *rest = add_colab_cells(source, "https://github.com/Ann/course").cells
+    assert tuple(rest) == source.cells
+    assert replace(link, source="") == SourceCell("markdown", "", "given", "", "colab-link")
+    assert replace(install, source="") == SourceCell("code", "", "given", "", "colab-install")
+    assert "/github/Ann/course/blob/main/lessons/20_tea.ipynb)" in link.source
+    assert install.source.endswith(" git+https://github.com/Ann/course")
+
+
+@pytest.mark.slow
+def test_cells_run_in_the_given_folder_and_environment_until_one_fails(tmp_path: Path) -> None:
+    notebook = notebooks.new_notebook()
+    printing = "import os\nfor text in os.environ['TEA'], os.path.basename(os.getcwd()):\n    print(text, flush=True)"
+    notebook.cells = [notebooks.new_code_cell(printing, "prints"), notebooks.new_code_cell("1 / 0", "fails")]
+    with pytest.raises(CourseError, match=r"(?s)A cell of the solved notebook failed.*ZeroDivisionError"):
+        execute_notebook(notebook, {**os.environ, "TEA": "green"}, tmp_path)
+    assert [output.text for output in notebook.cells[0].outputs] == [f"green\n{tmp_path.name}\n"]
+    assert "execution" not in notebook.cells[0].metadata

@@ -126,3 +126,39 @@ def test_write_handout_refuses_non_empty_folder(tmp_path: Path) -> None:
     (tmp_path / "mine").write_text("")
     with pytest.raises(CourseError, match="is not empty"):
         write_handout(PLACES, tmp_path)
+
+
+def test_handout_needs_a_checkout_and_leaves_out_the_instructors_folders(tmp_path: Path) -> None:
+    course = CoursePaths(tmp_path / "course")
+    kept = {"aurora_lab/grading/__init__.py", "docker/compose.yml", "LICENSE", ".devcontainer/a.json"}
+    left_out = ["aurora_lab/__pycache__/a", "docker/grading/a", "checks/tests/a", "checks/conftest.py"]
+    for name in (*kept, *left_out, "docs/.ruff_cache/a", "lessons/__pycache__/a", ".env"):
+        (course.root / name).parent.mkdir(parents=True, exist_ok=True)
+        (course.root / name).touch()
+    target = tmp_path / "class" / "handout"
+    with pytest.raises(CourseError, match="needs a checkout"):
+        write_handout(course, target)
+    (course.root / "pyproject.toml").touch()
+    write_handout(course, target)
+    files = {str(path.relative_to(target)) for path in target.rglob("*") if path.is_file()}
+    assert files == {*kept, "pyproject.toml", ".env"}
+
+
+def test_answers_go_with_the_definitions_that_only_they_use(tmp_path: Path) -> None:
+    lines = {
+        "_NAME = 'secret'": '_NAME = ""',
+        "SHARED = 'é'": "SHARED = 'é'",
+        "def _answer():\n    return _NAME + SHARED": '_answer = ""',
+        "FIRST, SECOND = 1, 2": 'FIRST = SECOND = ""',
+        "a = ['é', Wrong(_answer(), SHARED, FIRST)]": """a = ['é', Wrong("", SHARED, "")]""",
+        "b = lab.Wrong(source=SECOND, undo='x')": """b = lab.Wrong(source="", undo="")""",
+        "c = Prediction('ab', 'a', 'why', 'b', 'ask')": """c = Prediction('ab', 'a', 'why', "", "")""",
+        "d = Prediction('ab', tempting='b', ask='ask')": """d = Prediction('ab', tempting="", ask="")""",
+        "e = exercise('20.1', leaves='x')": """e = exercise('20.1', leaves="")""",
+    }
+    course = CoursePaths(tmp_path / "course")
+    course.checks.mkdir(parents=True)
+    (course.root / "pyproject.toml").touch()
+    (course.checks / "common.py").write_text("\n".join(lines), encoding="utf-8")
+    write_handout(course, tmp_path / "handout")
+    assert (tmp_path / "handout/checks/common.py").read_text(encoding="utf-8") == "\n".join(lines.values())

@@ -24,6 +24,7 @@ from aurora_lab.course.learning_paths import LEARNING_PATHS
 from aurora_lab.course.places import CourseError, find_places
 from support.course.browser import CHROMIUM_ARGUMENTS, require_chromium
 from support.course.lesson_sources import load_source
+from support.course.tea_lesson import create_tea_lesson, prose
 
 PLACES = find_places()
 
@@ -241,3 +242,71 @@ def test_kit_replaces_only_a_kits_pages(tmp_path):
         write_kit(PLACES, ["01"], tmp_path, None)
     assert index.read_text() == "<!doctype html>My website"
     assert not (tmp_path / "01_slides.html").exists()
+
+
+def test_slides_follow_the_lesson_with_skipped_and_optional_exercises_last(tmp_path):
+    html = render_slides(*create_tea_lesson(tmp_path), skipped={"20.1"})
+    slides = re.findall(r"<section><div>(.*?)</div></section>", html.replace("\n", ""))
+    question = "<div class=question><p>Is it hot?</p></div>"
+    options = (
+        '<ul class=options><li class="{}"><b>a</b> <span>yes</span></li>'
+        '<li class="{}"><b>b</b> <span>no</span></li></ul>'
+    )
+    assert slides == [
+        "<p class=label>Lesson 20</p><h1>Tea</h1><p>After this lesson, you can:</p><ul><li>brew</li><li>pour</li></ul>",
+        "<h2>Leaves</h2><p>They are green.</p>",
+        "<h2>Heat</h2><p>It cools.</p>",
+        "<p class=label>20.2 · Your turn, in the notebook · 4 minutes</p><h2>Pour</h2>"
+        "<div class=task><p>Pour it.</p></div>",
+        "<h2>Cups</h2>",
+        "<h2>Summary</h2><ul><li>Tea is hot.</li></ul>",
+        OPTIONAL_DIVIDER,
+        f"<p class=label>20.1 · Predict (optional)</p><p>The pot is on.</p>{question}{options.format('', '')}",
+        "<p class=label>20.1 · Optional · 7 minutes</p><h2>Brew</h2>"
+        "<div class=task><p>Create <code>tea</code>.</p></div>",
+        f"<p class=label>20.1 · Answer (optional)</p>{question}{options.format('right', 'wrong')}<p>It boils.</p>",
+        "<p class=label>20.3 · Optional</p><h2>Bake</h2><div class=task><p>Bake it.</p></div>",
+        "<h2>Flour</h2>",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("text", "context"),
+    [
+        ("Earlier.\n\nThere are two:\n\n- a pot", "<p>There are two:</p><ul><li>a pot</li></ul>"),
+        ("Earlier.\n\n## Brew", ""),
+        ("![a pot](attachment:pot.png)", ""),
+        ("(An aside.)", ""),
+        ("Run this:\n```\nbrew\n```", ""),
+    ],
+)
+def test_question_gets_the_paragraph_above_it_only_if_that_is_prose(tmp_path, text, context):
+    source, lesson = create_tea_lesson(tmp_path)
+    question = prose(f"{text}\n\n**Predict.** Is it hot?\n\n- **a** yes\n- **b** no")
+    cells = (question, source.cells[0], *source.cells[2:])
+    slides = render_slides(replace(source, cells=cells), lesson).replace("\n", "")
+    assert re.findall("20.1 · Predict</p>(.*?)<div class=question>", slides) == [context]
+
+
+def test_each_page_of_a_workshop_has_its_title_and_the_index_links_to_it(tmp_path):
+    index = write_kit(PLACES, ["00"], tmp_path / "new" / "kit", LEARNING_PATHS["half-day"])
+    pages = {path.name: path.read_text(encoding="utf-8") for path in index.parent.iterdir()}
+    lesson = f"00 · {load_source('00').front_matter.title}"
+    assert {name: unescape(re.findall("<title>(.*)</title>", page)[0]) for name, page in pages.items()} == {
+        "index.html": "Workshop kit",
+        "welcome_slides.html": "Welcome",
+        "closing_slides.html": "Closing",
+        "cheat_sheet.html": "Aurora cheat sheet",
+        "00_slides.html": lesson,
+        "00_notes.html": f"{lesson}: notes",
+    }
+    assert {"index.html", *re.findall('href="(.*?)"', pages["index.html"])} == set(pages)
+    assert (pages["index.html"].count("<table>"), "<td>09:00</td>" in pages["index.html"]) == (2, True)
+    assert pages["closing_slides.html"].count("<section>") == 3
+    welcome = pages["welcome_slides.html"]
+    assert re.findall("<th[^>]*>(.*)</th>", welcome) == ["start", "what"]
+    assert re.findall("<h2>(.*)</h2>", welcome) == ["Agenda", "Get ready", "How a lesson works"]
+    assert welcome.count(LEARNING_PATHS["half-day"].outcome) == 1
+    assert [
+        name for name, page in pages.items() if re.search(r"<!-- (title|body)|/\* failover player", page)
+    ] == []

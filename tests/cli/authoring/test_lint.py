@@ -161,3 +161,39 @@ def test_lint_reports_lesson_with_fewer_than_six_exercises() -> None:
     assert "05_hands_on_psql.py: 5 exercises, but at least 6 are required." in lint_lesson(
         source, short_lesson
     )
+
+
+@pytest.mark.parametrize(
+    ("kind", "text", "problems"),
+    [
+        ("code", "x = 1\n" * 25, []),
+        ("code", "x" * 92, []),
+        ("code", "x" * 93, ["a line of code of 93 characters, but at most 92 are allowed."]),
+        ("code", "", []),
+        ("markdown", "word " * 120 + "`some code` (an aside) |", []),
+        ("markdown", "word|" * 121, ["121 words of prose, but at most 120 are allowed."]),
+        ("markdown", "$a\n \n$b `$c $d` \\$e\n```\n$f\n$g\n```", []),
+        ("markdown", "We keep 35 days. Aurora is fine.", []),
+        ("markdown", "Aurora keeps 35 days. So it is [3.11].", []),
+        (
+            "markdown",
+            "It is so [3.11].\n\nAWS allows 2 TiB.",
+            ["'2 TiB' is an AWS figure and needs a citation, such as [3.11]."],
+        ),
+        ("markdown", "It is so [99.1].", ["[99.1] is not in the fact table."]),
+    ],
+    ids=lambda value: value[:12] if isinstance(value, str) else "",
+)
+def test_cell_is_judged_at_its_limits_and_reported_by_its_number(
+    kind: str, text: str, problems: list[str]
+) -> None:
+    source, lesson = load_source("05"), load_lesson(PLACES.checks_path("05"))
+    source = dataclasses.replace(source, cells=(SourceCell(kind, text, "given", "", "new"), *source.cells))
+    assert lint_lesson(source, lesson) == [f"05_hands_on_psql.py, cell 1: {problem}" for problem in problems]
+
+
+@pytest.mark.parametrize(("minutes", "is_allowed"), [(4, False), (5, True), (90, True), (91, False)])
+def test_lesson_takes_from_5_to_90_minutes(minutes: int, is_allowed: bool) -> None:
+    source = _with_front_matter(minutes=minutes)(load_source("05"))
+    problem = f"05_hands_on_psql.py: {minutes} minutes, but must be at least 5 and at most 90."
+    assert lint_lesson(source, load_lesson(PLACES.checks_path("05"))) == ([] if is_allowed else [problem])

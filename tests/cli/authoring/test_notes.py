@@ -8,6 +8,7 @@ from pathlib import Path
 import click.testing
 import pytest
 
+from aurora_lab.cli.authoring.agenda import Slot
 from aurora_lab.cli.authoring.build import build_notebook
 from aurora_lab.cli.authoring.lint import lint_lesson
 from aurora_lab.cli.authoring.notes import format_instructor_notes
@@ -18,6 +19,7 @@ from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.lesson_source import read_source
 from aurora_lab.course.places import find_places
 from support.course.lesson_sources import load_source
+from support.course.tea_lesson import create_tea_lesson
 
 PLACES = find_places()
 
@@ -61,3 +63,57 @@ def test_notes_contain_every_exercise_with_solution_and_mistakes(number: str) ->
         assert step.solution and step.solution in notes
         assert all(wrong.explanation in notes for wrong in item.wrong.values())
     assert source.front_matter.when_late in notes
+
+
+def test_notes_have_the_plan_then_the_core_and_then_the_optional_part(tmp_path: Path) -> None:
+    mistakes = ["### Known mistakes", "- `cold`: It is cold.\n- `weak`: It is weak."]
+    plan = [
+        "| time since the start | minutes | what |",
+        "|---|--:|---|",
+        "| 00:00 | 2 | Slide: Leaves |",
+        "| 00:02 | 7 | 20.1 Brew |",
+        "| 00:09 |  | Slide: Heat |",
+        "| 00:09 | 4 | 20.2 Pour |",
+        "| 00:13 | 3 | Slide: Cups |",
+        "| 00:16 | | End |",
+    ]
+    assert format_instructor_notes(*create_tea_lesson(tmp_path)).split("\n\n") == [
+        "# 20 · Tea: notes for instructors",
+        "On their own, a learner needs 30 minutes for the core.",
+        "**If you are late:** Skip 20.2. Leave out the cake.",
+        *("Afterward, a learner can:", "- brew\n- pour", "\n".join(plan)),
+        "## What to say",
+        "**Leaves** (00:00). 2 minutes. Show them.",
+        "**Cups** (00:13). 3 minutes. Wrap up.",
+        "Be brief.",
+        "## 20.1 Brew (00:02, 7 minutes)",
+        *("**Predict.** Is it hot?", "- **a** yes\n- **b** no", "It's **a**. It boils."),
+        *("Tempting: **b**. It looks cold.", "Ask: Why?"),
+        *("### Task", "Create `tea`.", "### Answer", "```python\ntea = 1\n```", *mistakes),
+        "## 20.2 Pour (00:09, 4 minutes)",
+        *("### Task", "Pour it.", "### Answer", "```bash\npour\n```", *mistakes),
+        "# Optional: if there is time",
+        "## 20.3 Bake (optional)",
+        *("### Task", "Bake it.", "### Answer", "```python\nbake()\n```", *mistakes),
+        "**Flour** (slide). 1 minute. Mention it.",
+        "Cake takes long.\n",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("minutes", "last_rows"),
+    [(10, ["| 09:07 | 3 | Summary and questions |", "| 09:10 | | End |"]), (5, ["| 09:07 | | End |"])],
+)
+def test_slot_sets_the_end_and_makes_a_skipped_exercise_optional(
+    tmp_path: Path, minutes: int, last_rows: list[str]
+) -> None:
+    slot = Slot("Tea", minutes, skipped=("20.2",))
+    notes = format_instructor_notes(*create_tea_lesson(tmp_path, ""), slot, 9 * 60)
+    rows = ["| start | minutes | what |", "|---|--:|---|", "| 09:00 | 7 | 20.1 Brew |", *last_rows]
+    assert re.findall(r"^\|.*", notes, re.MULTILINE) == rows
+    assert re.findall(r"^##? .*", notes, re.MULTILINE)[1:] == [
+        "## 20.1 Brew (09:00, 7 minutes)",
+        "# Optional: if there is time",
+        "## 20.2 Pour (optional, 4 minutes)",
+        "## 20.3 Bake (optional)",
+    ]

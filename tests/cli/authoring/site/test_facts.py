@@ -2,6 +2,7 @@
 
 import re
 
+from aurora_lab.cli.authoring.site import facts as facts_page
 from aurora_lab.cli.authoring.site.facts import insert_fact_table
 from aurora_lab.course.facts import load_facts
 from support import ROOT
@@ -14,3 +15,31 @@ def test_every_fact_has_one_anchor_with_its_text_and_source() -> None:
     assert [f"{section}.{number}" for section, number, _ in items] == list(facts)
     for (_, _, text), fact in zip(items, facts.values(), strict=True):
         assert all(part in text for part in (fact.text, fact.source, fact.date, fact.confidence)), fact.number
+
+
+def test_tables_and_numbered_lists_become_lists_and_other_blocks_stay(tmp_path, monkeypatch) -> None:
+    source = [
+        *("# Facts", "", "## 3. Tea", "", "Two lines", "of prose.", "---"),
+        "| # | Fact | Note | Source key | Evidence | Date | Conf |",
+        "|---|---|---|---|---|---|---|",
+        "| 3.1 | It is hot. | Very. | POT | Felt. | 2026-03 | high |",
+        "| 3.2 | It is green. | | | | | |",
+        *("", "| Key | Source | Read |", "|---|---|---|", "| POT | The pot | today |"),
+        *("", "## 4. Open", "", "1. Milk?", "2. Sugar?"),
+    ]
+    (tmp_path / "facts.md").write_text("\n".join(source))
+    monkeypatch.setattr(facts_page, "FACTS_FILE", tmp_path / "facts.md")
+    page = insert_fact_table(f"Above\n{facts_page.TABLE_MARKER}\nA link")
+    assert [line for line in page.splitlines(keepends=True) if line.strip()] == [
+        f"{line}\n"
+        for line in (
+            *("Above", "## 3. Tea", "Two lines", "of prose."),
+            '- <a id="fact-3-1"></a>**3.1** It is hot. — Very.<br>'
+            "*Source:* POT · *Evidence:* Felt. · *Date:* 2026-03 · *Confidence:* high",
+            '- <a id="fact-3-2"></a>**3.2** It is green.',
+            "- **POT**: The pot<br>*Read:* today",
+            "## 4. Open",
+            '- <a id="fact-4-1"></a>**4.1** Milk?',
+            '- <a id="fact-4-2"></a>**4.2** Sugar?',
+        )
+    ]

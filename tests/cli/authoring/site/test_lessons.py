@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.cli.authoring.site.lessons import build_lesson_files
+from aurora_lab.cli.authoring.site.lessons import build_lesson_files, link_exercises
 from aurora_lab.course.places import read_catalog
 from support import ROOT
 
@@ -135,3 +135,27 @@ def test_real_lessons_show_all_tasks_and_questions_but_no_solution() -> None:
         assert "attachment:" not in page
         assert visible.count("**Predict") == page.count("**Predict")
         assert all(f'"Your answer to {exercise}"' in visible for exercise in entry.exercises)
+
+
+def test_page_has_each_cell_in_order_with_anchors_and_links(tmp_path: Path) -> None:
+    (tmp_path / "pictures").mkdir()
+    (tmp_path / "pictures/pot.svg").write_text("pot")
+    files = build(
+        tmp_path,
+        prose("Go [home](Home.md), not to [cake](99_cake.ipynb).\n### 20.1 Pour\nIt is **Predict**able.\n"),
+        {"cell_type": "code", "metadata": {}, "source": ["pour()\n", "sip()\n"]},
+        code("spend()", "real-aws"),
+    )
+    assert files["lessons/pictures/pot.svg"] == b"pot"
+    assert files["lessons/20-green-tea.md"].decode().partition("</button>\n\n")[2].split("\n\n") == [
+        "## Brew",
+        "Go [home](index.md), not to [cake](99_cake.ipynb).",
+        "### 20.1 Pour { #exercise-20.1 }\nIt is **Predict**able.",
+        "``` { .ipython3 .cell-given }\npour()\nsip()\n```",
+        '``` { .ipython3 .cell-real-aws title="Optional: runs on AWS and costs money" }\nspend()\n```\n',
+    ]
+
+
+def test_manuals_link_to_an_exercise_leads_to_its_heading_on_the_site() -> None:
+    text = "See [20.1](../../lessons/20_green_tea.ipynb)."
+    assert link_exercises(text) == "See [20.1](../lessons/20-green-tea.md#exercise-20.1)."

@@ -21,6 +21,7 @@ def test_valid_links_and_links_to_other_hosts_pass(tmp_path: Path) -> None:
     targets = ("../index.html#top", "..", "/course/", "#é", "#%C3%A9", "tea.html?q=1", "https://example.org/")
     html = "".join(f'<a id="é" href="{target}"></a>' for target in targets)
     html += '<link rel="canonical" href="https://example.org/"><link rel="stylesheet" href="../site.css">'
+    html += '<link rel="prev" href="https://example.org/0"><link rel="next" href="https://example.org/2">'
     assert check(tmp_path, html, """a { mask: url('data:image/svg+xml,<path d="M(1)"/>') }""") == []
 
 
@@ -30,6 +31,10 @@ def test_valid_links_and_links_to_other_hosts_pass(tmp_path: Path) -> None:
         ('<a href="cake.html">', "", "lessons/tea.html refers to cake.html, which does not exist."),
         ('<a href="/index.html">', "", "does not exist"),
         ('<img src="pot.png">', "", "does not exist"),
+        ('<video poster="pot.png" controls>', "", "refers to pot.png,"),
+        ('<object data="pot.svg">', "", "refers to pot.svg,"),
+        ('<use xlink:href="#pot">', "", "no such anchor"),
+        ('<p style="background: url(pot.png)">url(text.png)</p>', "", "refers to pot.png,"),
         ('<a href="../index.html#bottom">', "", "no such anchor"),
         ('<script src="//example.org/a.js"></script>', "", "from another host"),
         ('<link rel="preconnect" href="https://example.org">', "", "from another host"),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from aurora_lab.cli.authoring.site.navigation import build_navigation
+from aurora_lab.cli.authoring.site.navigation import build_navigation, search_boost
 
 
 def test_new_pages_and_folders_follow_the_known_ones() -> None:
@@ -28,3 +28,9 @@ def test_new_pages_and_folders_follow_the_known_ones() -> None:
         {"Reference": ["reference/commands.md", differences]},
         {"A new folder": ["a-new-folder/page.md"]},
     ]
+
+
+def test_search_prefers_guides_and_differences_to_contributors_pages_and_those_to_the_reference() -> None:
+    pages = ["learners/a/b.md", "reference/differences/dsql.md", "contributing/a/b.md", "reference/lab.md"]
+    guide, differences, contributing, reference = map(search_boost, pages)
+    assert 1 == guide == differences > contributing > reference > 0

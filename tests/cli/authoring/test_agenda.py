@@ -1,0 +1,48 @@
+"""Tests where an agenda has its breaks, and what it leaves as homework."""
+
+from dataclasses import replace
+
+import pytest
+
+from aurora_lab.cli.authoring import agenda
+from aurora_lab.cli.authoring.agenda import Agenda, Slot, find_workshop, plan_agenda
+from aurora_lab.course.learning_paths import LEARNING_PATHS
+
+
+@pytest.mark.parametrize(
+    ("path", "minutes", "slots", "homework"),
+    [
+        ("half-day", "54 30", "54 30 Closing", ()),
+        ("half-day", "55 64 20", "55 Break 64 20 Closing", ()),
+        ("half-day", "55 65 20", "55 Break 65 Break 20 Closing", ()),
+        ("half-day", "55 155", "55 Break 155 Closing", ()),
+        ("half-day", "55 156 5", "55 Closing", ("156", "5")),
+        ("day", "199 20 70 30", "199 Break 20 Lunch 70 Break 30 Closing", ()),
+        ("day", "200 20", "200 Lunch 20 Closing", ()),
+    ],
+)
+def test_breaks_come_when_they_are_due_and_the_closing_keeps_its_time(
+    monkeypatch, path, minutes, slots, homework
+):
+    monkeypatch.setattr(agenda, "plan_lesson", lambda _paths, number: Slot(number, int(number)))
+    planned = plan_agenda(None, replace(LEARNING_PATHS[path], lessons=tuple(minutes.split())))
+    assert ([slot.title for slot in planned.slots[1:]], planned.homework) == (slots.split(), homework)
+    assert sum(slot.minutes for slot in planned.slots) == {"half-day": 240, "day": 480}[path]
+
+
+def test_table_names_skipped_exercises_and_homework_and_may_pass_midnight():
+    tea = Slot("Tea", 40, 5, ("20.2", "20.3"), "20")
+    planned = Agenda((Slot("Break", 10), tea), ("Cake", "Pie"))
+    assert planned.to_markdown(23 * 60 + 30).splitlines()[2:] == [
+        "| 23:30 | Break | 10 |  |",
+        "| 23:40 | Tea (without 20.2 and 20.3) | 40 | 5 |",
+        "| 00:20 | End. Homework: Cake, Pie |  |  |",
+    ]
+    assert (planned.find_lesson("20", 100), planned.find_lesson("21", 100)) == ((tea, 110), None)
+
+
+def test_only_a_timed_path_or_exactly_its_lessons_are_a_workshop():
+    half_day = LEARNING_PATHS["half-day"]
+    assert find_workshop(half_day.lessons[::-1], None) == find_workshop(["00"], half_day) == half_day
+    assert find_workshop(half_day.lessons[1:], None) is None
+    assert find_workshop(half_day.lessons, replace(half_day, id="untimed")) is None
