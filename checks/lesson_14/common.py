@@ -82,7 +82,7 @@ def latest_logins(region: RegionView, *names: str) -> list[LoginRecord]:
         list(names),
     )
     newest = [LoginRecord(int(number), str(user), from_epoch(opened_at)) for number, user, opened_at in rows]
-    return [newest[1], newest[0]] if newest and newest[0].number == 2 else newest[:1]
+    return newest[::-1] if newest and newest[0].number == 2 else newest[:1]
 
 
 def verify_no_orders_lost(region: RegionView, name: str) -> Passed:
