@@ -28,6 +28,7 @@ STEP_TEXTS = {
     "az-outage": ("Failure", "failed", "The Availability Zone {az} fails, and with it the writer {name}."),
     "named": ("Choice", "chosen", "The request names {name} as the reader to promote."),
     "chosen": ("Choice", "chosen", "Aurora chooses {name}, a reader in promotion tier {tier}."),
+    "chosen-and-gone": ("Choice", "chosen", "Aurora chooses {name}."),
     "only-reader": ("Choice", "chosen", "Aurora chooses {name}, the only reader."),
     "best-tier": ("Choice", "chosen", "Aurora chooses {name}, the reader with the lowest promotion tier."),
     "stopped": (
@@ -151,7 +152,9 @@ def _refine_kind(step: LiveState, subject: LiveState) -> str:
     kind: str = step["kind"]
     if kind == "connected" and subject.get("role") != WRITER:
         return "misrouted"
-    if kind == "chosen" and subject:
+    if kind == "chosen" and not subject:
+        return "chosen-and-gone"
+    if kind == "chosen":
         others = [
             item for item in step["cluster"]["instances"] if item["role"] != WRITER and item is not subject
         ]
