@@ -14,6 +14,7 @@ from typing import Any
 from unittest.mock import Mock
 
 import pytest
+from botocore.exceptions import ClientError
 
 from aurora_lab.common.changes import Change, Verb
 from aurora_lab.common.home import Home, RegionInfo
@@ -537,3 +538,63 @@ def test_console_is_a_plain_card_and_only_transient_data_asks_to_open_it(
     assert repr(notebook.lab.console()) == repr(card)
     assert "run `aurora-lab console` in a terminal" in repr(card)
     assert list(tmp_path.iterdir()) == [], "nothing was started"
+
+
+def test_fact_is_shown_one_at_a_time(notebook: FakeNotebook) -> None:
+    assert "the reader endpoint resolves to the writer" in repr(notebook.lab.fact(3.11))
+    assert notebook.lab.fact("3.11", "3.16").title.endswith('lab.fact("3.11")')
+    unknown = notebook.lab.fact("99.99")
+    assert (unknown.status, "99.99" in unknown.title) == (Status.INFO, True)
+
+
+def test_answer_is_recorded_as_evidence(notebook: FakeNotebook, tmp_path: Path) -> None:
+    assert notebook.lab.answer("99.1") == Card(Status.INFO, "Noted for 99.1: nothing.")
+    assert notebook.lab.answer("99.1", x=3, names=("a",)) == Card(Status.INFO, "Noted for 99.1: x, names.")
+    assert LessonRecord(Home(tmp_path), "99").entry("99.1")["evidence"] == {"x": 3, "names": ["a"]}
+    assert notebook.lab.answer("99.2", x=3).status is Status.FAIL
+
+
+def test_exercise_without_a_prediction_says_so(
+    notebook: FakeNotebook, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setitem(EXERCISE_INFO, "letters", "")
+    card = Card(Status.INFO, "Exercise 99.1 doesn't ask for a prediction.")
+    assert (notebook.lab.predict("99.1", "a"), notebook.lab.reveal("99.1")) == (card, card)
+
+
+def test_set_up_outside_a_notebook_names_the_command(
+    notebook: FakeNotebook, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("aurora_lab.course.lab.ipython_shell", lambda: None)
+    card = notebook.lab.set_up("99.1")
+    assert (card.status, card.title.endswith("run `aurora-lab 99.1`.")) == (Status.FAIL, True)
+
+
+@pytest.mark.parametrize(
+    ("error", "cell", "advice"),
+    [
+        (
+            ClientError({"Error": {"Code": "DBInstanceAlreadyExists"}}, "Create"),
+            "create()",
+            "lab.delete_instances",
+        ),
+        (TimeoutError(), "connect()", "The AZ us-west-2c is down."),
+        (TimeoutError(), " %%real_aws\nconnect()", None),
+        (ValueError(), "connect()", None),
+        (None, "connect()", None),
+    ],
+)
+def test_error_that_an_outage_or_an_earlier_run_may_have_caused_gets_a_card(
+    notebook: FakeNotebook,
+    monkeypatch: pytest.MonkeyPatch,
+    error: Exception | None,
+    cell: str,
+    advice: str | None,
+) -> None:
+    monkeypatch.setattr(client, "call_lab_api", lambda *_, **__: {"zones": ["us-west-2c"]})
+    cards: list[dict[str, str]] = []
+    shell = SimpleNamespace(display_pub=SimpleNamespace(publish=cards.append), ast_transformers=[])
+    notebook.lab._explain_error(
+        shell, SimpleNamespace(error_in_exec=error, info=SimpleNamespace(raw_cell=cell))
+    )
+    assert [advice in card["text/plain"] for card in cards] == ([True] if advice else [])

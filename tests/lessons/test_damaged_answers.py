@@ -5,6 +5,7 @@ No check may crash. Their verdicts are in `expected/damaged_answers.txt`.
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Iterator
 from dataclasses import replace
@@ -42,6 +43,17 @@ def distort(value: Any) -> Any:
     return "other" if isinstance(value, str) else value
 
 
+def scale(value: Any, factor: float) -> Any:
+    """Multiply each number in a value. A whole number stays one, and changes by at least 1."""
+    if isinstance(value, dict):
+        return {key: scale(item, factor) for key, item in value.items()}
+    if isinstance(value, list):
+        return [scale(item, factor) for item in value]
+    if type(value) is int:
+        return (math.ceil if factor > 1 else math.floor)(value * factor)
+    return value * factor if isinstance(value, float) else value
+
+
 def damaged_cases(exercise: Exercise) -> Iterator[tuple[str, Case]]:
     solution = load_case(exercise.id, SOLUTION)
 
@@ -58,6 +70,11 @@ def damaged_cases(exercise: Exercise) -> Iterator[tuple[str, Case]]:
         # The lab produces the trials, and not the learner.
         if (value := solution.evidence.get(name)) is not None and not name.endswith("_trials"):
             yield f"{name} is distorted", damage({}, **{name: distort(value)})
+            for factor in (0.9, 1.1):
+                if (scaled := scale(value, factor)) != value:
+                    yield f"{name} is {factor} times as large", damage({}, **{name: scaled})
+            if isinstance(value, list) and len(value) > 1:
+                yield f"{name} lacks its last item", damage({}, **{name: value[:-1]})
             yield f"{name} is empty", damage({}, **{name: type(value)()})
             yield (
                 f"{name} has another type",
@@ -69,6 +86,11 @@ def damaged_cases(exercise: Exercise) -> Iterator[tuple[str, Case]]:
             yield f"{method}() finds nothing", damage(dict.fromkeys(keys, empty))
     for number, key in enumerate((key for key in methods if methods[key] in QUERIES), 1):
         yield f"query {number} finds no table", damage({key: NO_TABLE})
+        if isinstance(rows := solution.calls[key][-1], list) and len(rows) > 1:
+            yield f"query {number} lacks its last row", damage({key: rows[:-1]})
+    for key, method in methods.items():
+        if method == "events" and len(events := solution.calls[key][-1]) > 1 and isinstance(events, list):
+            yield f"{key} has only the first", damage({key: events[:1]})
 
 
 @pytest.mark.parametrize("lesson", find_places().lesson_numbers())
@@ -78,9 +100,8 @@ def test_check_names_a_mistake_instead_of_crashing(lesson: str, assert_expected)
         for damage, case in damaged_cases(exercise):
             try:
                 verdict = replay(exercise, case)
-            except (
-                pytest.fail.Exception
-            ):  # the check went on to ask something that the recording can't answer
+            except pytest.fail.Exception:
+                # The check went on to ask something that the recording can't answer.
                 lines.append(f"{exercise.id}, {damage}: (not recorded)")
                 continue
             assert verdict.name != CHECK_CRASHED, (damage, verdict)

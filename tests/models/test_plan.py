@@ -8,6 +8,7 @@ from fractions import Fraction
 import pytest
 
 from aurora_lab.models.billing import SUPPORT, bill, bill_dsql, bill_rds_instance
+from aurora_lab.models.break_even import compute_break_even
 from aurora_lab.models.money import round_dollars
 from aurora_lab.models.plan import EXAMPLE_PLAN, read_plan
 from aurora_lab.models.plan_table import PlanError
@@ -165,3 +166,97 @@ def test_invalid_plan_raises_specific_one_line_error(text: str, message: str) ->
         read_plan(text, "plan.toml")
     assert message in str(caught.value)
     assert "\n" not in str(caught.value)
+
+
+SERVERLESS = "[cluster]\nserverless = [ {{ {} }} ]".format
+INSTANCES = '[cluster]\ninstances = [ {{ class = "db.r6g.large", {} }} ]'.format
+
+
+@pytest.mark.parametrize(
+    ("text", "line", "cause"),
+    [
+        ("hours = 0", 1, "must be above 0"),
+        (INSTANCES("hours_per_day = 0"), 2, "hours_per_day"),
+        (INSTANCES("hours = 731"), 2, "at most the plan's 730"),
+        (INSTANCES("hours = 0"), 2, "must be above 0"),
+        (SERVERLESS("capacity = [[0, 1], [8, 2]], hours_per_day = 9"), 2, "goes with acu"),
+        (SERVERLESS("capacity = [[0, 1], [25, 2]], days_per_week = 5"), 2, "must describe one day"),
+        (SERVERLESS("acu = 1, days_per_week = 5, repeat_hours = 12"), 2, "must describe one day"),
+        (SERVERLESS("capacity = [[1, 1]]"), 2, "must begin at hour 0"),
+        (SERVERLESS("capacity = [[0, 1], [0, 2]]"), 2, "increasing hours"),
+        (SERVERLESS("capacity = [[0, 257]]"), 2, "the ACU of point 1"),
+        (SERVERLESS("acu = 1, repeat_hours = 0.01"), 2, "too short for so many hours"),
+        ("[cluster]\nstorage_gb = [1, { a = 1 }, 'b']", 2, "[1, a table, 'b']"),
+        ("[cluster]\nbackup_retention_days = 36", 2, "35"),
+        ('date = 2026-01-01\n[cluster]\nengine_version = "10"', 3, "begins with version 11"),
+        ('[cluster]\nengine_version = "14"', 2, "may be in Extended Support"),
+        ('[rds]\nclass = "db.serverless"', 2, "list it under serverless"),
+        ('[rds]\nclass = "db.m6g.large"\nmulti_az = true\nstorage_type = "io1"', 4, "Single-AZ only"),
+        ("[prices]\nstorage.standrad = 1", 2, "is not an item"),
+    ],
+)
+def test_error_names_its_line_and_cause(text: str, line: int, cause: str) -> None:
+    with pytest.raises(PlanError) as caught:
+        read_plan(text, "my.toml")
+    assert all(part in str(caught.value) for part in ("my.toml", f"line {line}: `", cause)), caught.value
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "hours = 100\ndate = 2026-01-01\n[cluster]\npage_reads = 99_999\nlog_writes = 100_000\nbackup_gb = 1",
+        'hours = 731\n[cluster]\nstorage_type = "aurora-iopt1"\nlog_writes = 5\nbackup_retention_days = 2',
+        '[cluster]\nstorage_gb = 9\nbackup_retention_days = 35\nbackup_gb = 9\nengine_version = "15"',
+        "[cluster]\nstorage_gb = 9\nbackup_retention_days = 2\nchanged_gb_per_day = 10\nsnapshots = [ {} ]",
+        "[cluster]\nrequests = [ { per_second = 1 } ]\nserverless = [ { count = 17, acu = 0.4 } ]",
+        '[cluster]\ninstances = [ { class = "db.t4g.medium", count = 16, hours_per_day = 12, days_per_week = 5 } ]',
+        "[cluster]\nstorage_gb = 9\nproxy = true\nserverless = [ { acu = 0 } ]\n"
+        'secondaries = [ {}, { name = "plan", serverless = [ { acu = 0 } ] } ]',
+        "[cluster]\ncross_az_gb = 10\nother_region_gb = 10\ninternet_gb = 200\ndata_api_requests = 9e6\n"
+        "snapshot_export_gb = 10",
+        'date = 2027-02-20\n[cluster]\nengine_version = "12.20"\ninstances = [ { class = "db.r6g.large" } ]',
+        SERVERLESS("acu = 2, idle_acu = 1, repeat_hours = 24"),
+        SERVERLESS("acu = 2, hours_per_day = 9, days_per_week = 5"),
+        SERVERLESS("capacity = [[0, 1], [8, 4], [24, 1]]"),
+        SERVERLESS("capacity = [[0, 1], [24, 4]]"),
+        SERVERLESS("capacity = [[0, 1], [200, 4], [800, 2]]"),
+        SERVERLESS("capacity = [[0, 1], [200, 4]]"),
+        SERVERLESS("capacity = [[0, 1], [8, 4]], days_per_week = 5"),
+        '[rds]\nclass = "db.m6g.large"\nstorage_type = "io1"\n[dsql]\nmulti_region = true',
+        "[dsql]\ntransactions = [ { seconds = 1 } ]",
+    ],
+    ids=lambda text: " ".join(text.split()),
+)
+def test_plan_says_what_it_assumed_and_what_has_no_effect(assert_expected, text: str) -> None:
+    plan = read_plan(text)
+    lines = [*plan.notes, *plan.defaults]
+    if plan.cluster:
+        lines += [
+            f"{line.resource}, {line.section}, {line.what}: {float(line.quantity):g} {line.price.unit}"
+            for line in bill(BOOK, plan.cluster, 0, plan.hours).lines
+        ]
+    assert_expected("\n".join(lines))
+
+
+def test_dotted_key_is_a_price_without_quotes() -> None:
+    nested = read_plan("[cluster]\n[prices]\nstorage.standard = 0.5\ndb.r6g.large = 1")
+    quoted = read_plan('[cluster]\n[prices]\n"storage.standard" = 0.5\n"instance.db.r6g.large" = 1')
+    assert nested.prices == quoted.prices
+    assert [price.price for price in nested.prices] == [Decimal("0.5"), 1]
+
+
+def test_break_even_as_json() -> None:
+    plan = read_plan("[cluster]\nstorage_gb = 100\npage_reads = 1e9\nserverless = [ { acu = 1 } ]")
+    assert compute_break_even(BOOK, plan.cluster, 0, 730).to_json() == {
+        "standard": "297.60",  # 87.60 for compute, 10 for storage, and 200 for I/O
+        "io_optimized": "139.30",
+        "io_spend": "41.70",
+        "ios": 208_500_000,
+        "ios_a_second": pytest.approx(208_500_000 / 730 / 3600),
+        "share_of_standard_bill": pytest.approx(41.7 / 139.3),
+        "terms": {"serverless compute": "29.20", "storage": "12.50"},
+        "driver": "serverless compute",
+        "io_optimized_saves": "158.30",
+        "scope": "",
+        "known": True,
+    }

@@ -7,6 +7,9 @@ import pytest
 from aurora_lab.common.home import Home
 from aurora_lab.course.checkpoints import checkpoint
 from aurora_lab.course.checkpoints.replay import Replay, ReplayCell
+from aurora_lab.course.exercises import Lesson
+from aurora_lab.course.formats import notebooks
+from aurora_lab.course.places import CourseError, find_places
 
 
 def test_ctrl_c_ends_the_replay_and_its_kernel(monkeypatch, tmp_path):
@@ -38,3 +41,49 @@ def test_errors_and_renamed_files_of_hidden_cells_are_reported(monkeypatch, tmp_
     _progress, renamed, errors = messages
     assert renamed.endswith("is now shop.yours.dump.")
     assert errors.endswith("\n  SnapshotExists: friday")
+
+
+@pytest.mark.parametrize(("setup_cell", "runs"), [("", []), ("create()", ["create()"])])
+def test_setup_cell_runs_if_there_is_one_and_the_kernel_ends(setup_cell, runs):
+    sources = []
+    runner = Mock(run=lambda source: sources.append(source) is None)
+    checkpoint.run_lesson_setup(Lesson("05", setup_cell=setup_cell), runner)
+    assert (sources, runner.close.call_count) == (runs, 1)
+
+
+def test_failed_setup_cell_is_an_error():
+    with pytest.raises(CourseError, match="The setup of lesson 05 failed"):
+        checkpoint.run_lesson_setup(Lesson("05", setup_cell="create()"), Mock(run=lambda _: False))
+
+
+def answer_cells(notebook):
+    marks = ((notebooks.cell_mark(cell), cell) for cell in notebook.cells)
+    return {mark["exercise"]: cell for mark, cell in marks if mark.get("role") == "answer"}
+
+
+def test_solutions_fill_only_blank_cells_and_stand_below_unchecked_answers(tmp_path):
+    lesson_path, path = find_places().notebook_path("00"), tmp_path / "mine.ipynb"
+    notebook = notebooks.read(lesson_path)
+    cells = answer_cells(notebook)
+    cells["00.1"].source, cells["00.2"].source, cells["00.4"].source = "right = 1", "wrong = 2", ""
+    path.write_text(notebooks.dumps(notebook), encoding="utf-8")
+
+    def fill(solution):
+        answers = {f"00.{number}": f"{solution}({number})" for number in (1, 2, 3, 4)}
+        return checkpoint.fill_in_solutions(path, lesson_path, answers, ["00.1"])
+
+    path.write_text(fill("solve"), encoding="utf-8")
+    filled = notebooks.read(path)
+    sources = {name: cell.source for name, cell in answer_cells(filled).items()}
+    assert sources == {name: cell.source for name, cell in cells.items()} | {
+        "00.3": "solve(3)",
+        "00.4": "solve(4)",
+    }
+    note = filled.cells[filled.cells.index(answer_cells(filled)["00.2"]) + 1]
+    assert (note.id, note.source) == (
+        "solution-00-2",
+        "This is how the lesson solves 00.2:\n\n```\nsolve(2)\n```",
+    )
+    assert len(filled.cells) == len(notebook.cells) + 1
+    assert fill("solve") == ""
+    assert answer_cells(notebooks.loads(fill("newer")))["00.3"].source == "newer(3)"

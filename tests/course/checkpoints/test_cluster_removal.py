@@ -1,13 +1,17 @@
 """Tests what `lab.set_up` and `checkpoint` remove."""
 
+from types import SimpleNamespace
+
 import pytest
 
-from aurora_lab.course.checkpoints.cluster_removal import plan_lesson_removal, remove_clusters
+from aurora_lab.common.home import Home
+from aurora_lab.course.checkpoints.cluster_removal import Removal, plan_lesson_removal, remove_clusters
 from aurora_lab.course.exercises import Lesson
 from aurora_lab.course.kernel.request_author import attributed_to
 from aurora_lab.course.places import CourseError
 from aurora_lab.course.records.replay_record import ReplayRecord
 from aurora_lab.course.records.run_journal import read_journal, start_journal_after_replay
+from aurora_lab.emulator.client import client
 from support.fakes.lesson_region import start_lesson_region
 
 LESSON = Lesson("91", given_names=["cluster shop"], asked_names=["cluster copy"])
@@ -83,3 +87,43 @@ def test_what_appeared_after_the_question_is_not_removed(lab):
     with pytest.raises(CourseError, match="has just changed"):
         remove_clusters(lab.home, removal, print)
     assert {"shop", "copy"} <= lab.names("DBCluster")
+
+
+FAULTS = [
+    {"kind": "az", "name": "us-west-2c"},
+    {"kind": "storage-node", "name": "a1", "cluster": "mine"},
+    {"kind": "az", "name": "eu-west-1a", "region": "eu-west-1"},
+]
+NOTHING = Removal(LESSON, SimpleNamespace(changes=()))
+
+
+def test_outages_are_ended_in_their_regions_except_those_of_other_clusters(monkeypatch, tmp_path):
+    requests, messages = [], []
+
+    def call_lab_api(home, route, body=None, **_):
+        if route == "outages":
+            return {"faults": FAULTS, "zones": []}
+        requests.append((home.folder, home.region, route, body))
+        return body
+
+    monkeypatch.setattr(client, "call_lab_api", call_lab_api)
+    remove_clusters(Home(tmp_path), NOTHING, messages.append)
+    assert requests == [
+        (tmp_path, "", "fault", {"kind": "az", "name": "us-west-2c", "action": "undo"}),
+        (tmp_path, "eu-west-1", "fault", {"kind": "az", "name": "eu-west-1a", "action": "undo"}),
+    ]
+    assert [message.split()[-3:] for message in messages] == [
+        ["us-west-2c", "is", "back."],
+        ["eu-west-1a", "is", "back."],
+    ]
+
+
+def test_outage_that_cannot_be_ended_stops_the_setup(monkeypatch, tmp_path):
+    def call_lab_api(_home, route, *_, **__):
+        if route == "fault":
+            raise client.RegionError("refused")
+        return {"faults": FAULTS, "zones": []}
+
+    monkeypatch.setattr(client, "call_lab_api", call_lab_api)
+    with pytest.raises(CourseError, match=r"outage of us-west-2c could not be ended \(refused\)"):
+        remove_clusters(Home(tmp_path), NOTHING, print)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from aurora_lab.course.display import cards
 from aurora_lab.course.display.cards import Card, Status
 
 
@@ -26,3 +27,20 @@ def test_rerun_button_is_only_in_the_html_and_its_label_stays_text():
     assert '<div class="aurora-lab-rerun" title="Go &quot;back&quot; &lt;b&gt;"></div>' in card._repr_html_()
     assert "aurora-lab-rerun" not in plain._repr_html_()
     assert repr(card) == repr(plain)
+
+
+def test_each_variant_of_a_card_as_text_and_html(assert_expected) -> None:
+    rows = (("Seen", "`a`"), ("Out of order?", "Run:\none\ntwo"), ("", "a-long-command " * 9))
+    passed = Card(Status.PASS, "05.1 One: passed", rows, (("", "More"), ("Why", "Because.")), passed=True)
+    variants = [
+        passed,
+        cards.notice("Only a paragraph.", Status.FAIL),
+        cards.with_checkpoint_notice(passed),
+        cards.with_replay_notice(passed, "05.1"),
+        cards.with_outside_work_notice(passed, "the cluster `shop`", is_needed=False),
+        cards.with_outside_work_notice(passed, "the cluster `shop`", is_needed=True),
+        cards.build_unchecked_card("05.1", "One"),
+    ]
+    assert [card.passed for card in variants] == [True, False, False, False, True, False, False]
+    html = [card._repr_html_().replace("><", ">\n<") for card in variants[:2]]
+    assert_expected("\n".join([*map(repr, variants), *html]))

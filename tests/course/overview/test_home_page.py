@@ -1,10 +1,14 @@
-"""Tests that the home page never overwrites a learner's own Home.md."""
+"""Tests the home page at each stage of a path, and that it never overwrites a learner's own Home.md."""
 
 from __future__ import annotations
 
+import pytest
+
 from aurora_lab.common.home import Home
-from aurora_lab.course.overview.home_page import refresh_home_page, write_home_page
-from aurora_lab.course.places import find_places
+from aurora_lab.course.learning_paths import FIRST_PATH
+from aurora_lab.course.overview.home_page import refresh_home_page, render_home_page, write_home_page
+from aurora_lab.course.places import find_places, read_catalog
+from aurora_lab.course.records.progress import ProgressLog, progress_card
 
 
 def test_learners_own_page_is_renamed_once(tmp_path):
@@ -15,3 +19,31 @@ def test_learners_own_page_is_renamed_once(tmp_path):
     assert "Home.yours.md" in write_home_page(home, find_places(), tmp_path)
     assert write_home_page(home, find_places(), tmp_path) == ""
     assert (tmp_path / "Home.yours.md").read_text() == "# My wiki\n"
+
+
+@pytest.mark.parametrize(
+    ("path", "solved_count", "due_line"),
+    [
+        pytest.param(None, 0, "", id="new learner"),
+        pytest.param(FIRST_PATH, 0, "", id="path chosen"),
+        pytest.param(None, 2, "3 questions are due", id="in a lesson"),
+        pytest.param(FIRST_PATH, None, "", id="end of the path"),
+    ],
+)
+def test_page_and_progress_card(assert_expected, tmp_path, path, solved_count, due_line):
+    catalog = read_catalog(find_places().lessons)
+    on_path = FIRST_PATH.select(catalog)
+    solved = [name for lesson in on_path for name in lesson.unsolved_required(())][:solved_count]
+    progress = ProgressLog(Home(tmp_path))
+    events = [f"{name} passed 2026-01-01T00:00:00.000Z" for name in solved]
+    progress.path.write_text("\n".join([*events, f"path {path.id} chosen" if path else ""]))
+    lessons = [lesson for lesson in catalog if lesson in on_path or lesson.number == "08"]
+    entry = {"seen": "`a_b` costs $1 <b>", "surprise": "You chose *a*."}
+    page = render_home_page(
+        lessons,
+        progress.solved_exercises(),
+        due_line,
+        path=path,
+        read_record=lambda lesson: {name: entry for name in solved if name.startswith(lesson)},
+    )
+    assert_expected(f"{page}\n{progress_card(lessons, progress)!r}")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import copy
+import io
 import re
 import xml.etree.ElementTree as ET
 from datetime import UTC, datetime
@@ -382,3 +383,120 @@ def test_log_positions_are_hidden_until_storage_lesson(tmp_path: Path) -> None:
     assert not knows_log_positions(home, "05_hands_on_psql.ipynb")
     ProgressLog(home).record_pass("04.1")
     assert knows_log_positions(home, "05_hands_on_psql.ipynb")
+
+
+def busy_region() -> dict[str, Any]:
+    """Has something of each kind. Its times have no offset, so they read the same in every time zone."""
+    serverless = {"acus": 1.0, "pause": None}
+    shop = cluster(
+        instances=[
+            instance("w", "writer", 0, connections=20, proxy_problems=["The proxy's secret is gone."]),
+            instance("application-autoscaling-0123456789", "reader", 0, lag_ms=1000, connections=1),
+            instance("r2", "reader", 2, lag_ms=10_000, serverless=serverless, server="frozen", connections=0),
+        ],
+        leads_to={"writer": ["w"], "reader": ["application-autoscaling-0123456789", "r2"]},
+        custom=[{"endpoint": "reports-for-the-accountants.cluster-custom-x", "leads_to": ["r2"]}],
+        replica_of="sales",
+    )
+    for node, state in zip(shop["volume"]["nodes"], ("killed", "catching-up"), strict=False):
+        node.update(state=state, scl=0)
+    standby = {"az": ZONES[1], "synchronous": False, "server": "running"}
+    hosts = ["a.cluster-custom-x", "b.global-x", "c.dsql.x", "d.proxy-x", "e.x"]
+    return region_state(
+        shop,
+        databases=[
+            instance("sales", "primary", 0, storage_gib=20, standby=standby, lag_ms=None),
+            instance(
+                "copy", "read replica", 0, source="sales", server="down", leads_to=[], problem="No disk."
+            ),
+        ],
+        events=[
+            {"at": f"2026-01-02T03:04:0{n}", "SourceIdentifier": "w", "Message": f"No. {n}"} for n in range(6)
+        ],
+        connections=[
+            {"at": "2026-01-02T03:04:05", "host": host, "instance": "w"} for host in ["old", *hosts]
+        ],
+    )
+
+
+STATES = {
+    "busy": busy_region,
+    "without quorum": lambda: region_state(cluster_with_killed_nodes(4)),
+    "without instances": lambda: region_state(cluster("", "", volume=None, status="creating")),
+    "empty": region_state,
+}
+
+
+@pytest.mark.parametrize(
+    ("name", "width"),
+    [*((name, WIDTH) for name in STATES), ("busy", NARROW_WIDTH), ("without quorum", NARROW_WIDTH)],
+)
+def test_picture(assert_expected, name: str, width: int) -> None:
+    assert_expected(render_map(STATES[name](), width=width).svg.replace("><", ">\n<"))
+
+
+def test_picture_of_a_volume_has_its_caption(assert_expected) -> None:
+    rendered = render_volume(cluster()["volume"], "First line", "Second line " * 9)
+    assert_expected(rendered.svg.replace("><", ">\n<") + "\n" + rendered.text)
+
+
+@pytest.mark.parametrize("name", STATES)
+def test_text(assert_expected, name: str) -> None:
+    assert_expected(render_map(STATES[name]()).text)
+
+
+@pytest.mark.parametrize(("name", "width"), [*((name, 96) for name in STATES), ("busy", 95)])
+def test_terminal(assert_expected, name: str, width: int) -> None:
+    frames = FrameSequence(region_state())
+    frame = frames.advance(STATES[name](), NOW)
+    output = io.StringIO()
+    console = Console(file=output, width=width, height=50, color_system=None, force_jupyter=False)
+    console.print(render_terminal_map(frame, None, width, key_help="Press q."))
+    assert_expected(output.getvalue())
+
+
+SALES = instance("sales", "primary", 0)
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "changes"),
+    [
+        (([], []), ([cluster()], [SALES]), ["cluster c was created", "DB instance sales is available"]),
+        (([cluster()], [SALES]), ([], []), ["cluster c was deleted", "DB instance sales was deleted"]),
+        (([], [SALES]), ([], [SALES]), []),
+        *(
+            (([], [SALES]), ([], [SALES | change]), [f"DB instance sales is {status}"])
+            for change, status in (
+                ({"status": "creating"}, "being created"),
+                ({"status": "deleting"}, "being deleted"),
+                ({"status": "modifying"}, "being modified"),
+                ({"server": "frozen"}, "frozen"),
+                ({"server": "stopped"}, "stopped"),
+                ({"server": "down"}, "down"),
+            )
+        ),
+        (
+            ([cluster(readers="r1")], []),
+            ([cluster(readers="r2", status="modifying")], []),
+            [
+                "cluster c is modifying",
+                "new reader r2 is available",
+                "r1 was deleted",
+                "the reader endpoint points to r2",
+            ],
+        ),
+        (
+            ([cluster(readers="")], []),
+            ([cluster("", "", status="stopped")], []),
+            [
+                "there is no writer",
+                "cluster c is stopped",
+                "w was deleted",
+                "the cluster endpoint points to nothing",
+                "and 1 more",
+            ],
+        ),
+    ],
+)
+def test_changes_are_announced_most_important_first(before, after, changes: list[str]) -> None:
+    assert describe_changes(before, after) == changes

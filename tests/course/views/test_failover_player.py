@@ -69,3 +69,39 @@ def test_html_is_sent_again_only_when_a_step_is_added(recording):
     second = player_state(recording, first["version"])
     assert (second["key"], "html" in second) == (first["key"], True)
     assert "html" not in player_state(recording, second["version"])
+
+
+def test_each_kind_of_step_has_a_sentence_and_says_what_a_client_can_do(recording, assert_expected):
+    first, template = recording["steps"][0], recording["steps"][-1]
+    cluster = {
+        **template["cluster"],
+        "instances": [
+            {"id": name, "role": role, "az": "us-west-2a", "tier": tier}
+            for name, role, tier in (("w", "writer", 0), ("best", "reader", 1), ("worst", "reader", 2))
+        ],
+    }
+    subjects = [(kind, "w") for kind in (*get_args(Cause), "stopped", "abandoned", "connected")]
+    subjects += [
+        (kind, "best") for kind in ("named", "chosen", "not-promoted", "promoted", "repointed", "connected")
+    ]
+    subjects += [("chosen", "worst"), ("chosen", "gone"), ("rejoined", "worst"), ("completed", "w")]
+    recording["steps"] = [
+        {"kind": kind, "instance": name, "at": first["at"], "cluster": cluster} for kind, name in subjects
+    ]
+    assert_expected(
+        "\n".join(
+            f"{step.title}: {step.sentence} {[item['note'] for item in step.cluster['instances']]} "
+            f"{step.cluster['client']} {step.cluster['highlighted_endpoint']}"
+            for step in describe_steps(recording)
+        )
+    )
+
+
+@pytest.mark.parametrize("kind", ["crashed", "repointed"])
+def test_picture_of_a_step_highlights_its_subject(assert_expected, kind):
+    writer = {"id": "w", "role": "writer", "az": "us-west-2a", "status": "available"}
+    cluster = {"id": "c", "status": "failing-over", "instances": [writer], "leads_to": {"writer": ["w"]}}
+    step = {"kind": kind, "instance": "w", "at": "2026-01-02T03:04:05", "cluster": cluster}
+    assert_expected(
+        render_player({"region": "us-west-2", "cluster": "c", "steps": [step]}).replace("><", ">\n<")
+    )

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from types import SimpleNamespace
 
 import pytest
 
 from aurora_lab.course.views import live_map
-from aurora_lab.course.views.map_frames import LIVE, STOPPED, Frame, FrameSequence
+from aurora_lab.course.views.map_frames import LIVE, STOPPED, UNREACHABLE, Frame, FrameSequence
 from aurora_lab.course.views.text_map import LiveState
+from aurora_lab.emulator.client.client import RegionError
 
 EMPTY: LiveState = {"region": "us-west-2", "clusters": [], "databases": [], "events": [], "connections": []}
 INVALID: LiveState = {}
@@ -37,3 +39,25 @@ def test_lasting_failure_stops_map_and_names_error() -> None:
     (frame,) = frames_until_stopped([])
     assert frame.state == STOPPED
     assert "an update failed (KeyError: 'clusters')" in frame.status_line
+
+
+def test_region_that_does_not_respond_is_reported_without_stopping_the_map() -> None:
+    states = iter([RegionError("no answer"), EMPTY])
+    frames: list[Frame] = []
+
+    def fetch() -> LiveState:
+        if isinstance(state := next(states, INVALID), RegionError):
+            raise state
+        return state
+
+    live_map.MapUpdater(fetch, FrameSequence(EMPTY), frames.append).run()
+    assert [frame.state for frame in frames] == [UNREACHABLE, LIVE, STOPPED]
+
+
+@pytest.mark.parametrize(("kernel", "mode"), [(None, ""), ("a kernel", "still")])
+def test_map_is_a_picture_where_it_cannot_be_live(monkeypatch: pytest.MonkeyPatch, kernel, mode: str) -> None:
+    monkeypatch.setattr(live_map, "ipython_shell", lambda: SimpleNamespace(kernel=kernel))
+    monkeypatch.setenv("AURORA_LAB_MAP", mode)
+    shown = live_map.LiveMapManager(lambda: EMPTY).create_map("shop")
+    assert (shown.has_resources, shown.text) == (False, "There is no cluster shop in the region.")
+    assert shown._repr_mimebundle_().keys() == {"text/plain", "text/html"}

@@ -1,0 +1,245 @@
+"""Tests what a check's view of the region asks for and returns, on canned responses."""
+
+from __future__ import annotations
+
+import io
+import json
+import urllib.error
+from datetime import UTC, datetime
+from types import SimpleNamespace
+from urllib.parse import urlsplit
+
+import psycopg
+import pymysql
+import pytest
+
+from aurora_lab.common.home import TOKEN_HEADER, Home, RegionInfo
+from aurora_lab.course import region_view
+from aurora_lab.course.region_view import Connection, Login, RegionGoneError, RegionView, SqlError
+from support.fakes.canned_aws import CannedAws
+
+INFO = RegionInfo(1, 0, "127.0.0.1", 5499, "the-token", "us-west-2", "fake")
+LOGIN = Login("ann", "secret", "orders")
+AT = datetime(2026, 1, 2, tzinfo=UTC)
+DOMAIN = "cabcdefghijk.us-west-2.rds.amazonaws.com"
+
+
+@pytest.fixture
+def aws(monkeypatch: pytest.MonkeyPatch) -> CannedAws:
+    canned = CannedAws()
+    monkeypatch.setattr(
+        region_view,
+        "create_region_client",
+        lambda info, service, *_, **__: canned.client(info.region, service),
+    )
+    return canned
+
+
+@pytest.fixture
+def lab_api(monkeypatch: pytest.MonkeyPatch) -> SimpleNamespace:
+    """Answers each request with `response`, and keeps its route and body."""
+    api = SimpleNamespace(response={}, requests=[])
+
+    def respond(request, timeout):
+        assert (request.get_header(TOKEN_HEADER.capitalize()), timeout > 0) == ("the-token", True)
+        url = urlsplit(request.full_url)
+        api.requests.append((f"{url.path}?{url.query}", request.data and json.loads(request.data)))
+        if isinstance(api.response, Exception):
+            raise api.response
+        return io.StringIO(json.dumps(api.response))
+
+    monkeypatch.setattr(region_view._NO_PROXY_OPENER, "open", respond)
+    return api
+
+
+@pytest.fixture
+def view(tmp_path) -> RegionView:
+    return RegionView(INFO, tmp_path / "ca.pem")
+
+
+def test_home_without_a_region_has_no_view(tmp_path) -> None:
+    with pytest.raises(RegionGoneError, match="No region is running"):
+        RegionView.from_home(Home(tmp_path))
+
+
+def test_renamed_cluster_is_found_by_its_event(view, aws) -> None:
+    aws.listings["describe_db_clusters"] = [{"DBClusterIdentifier": name} for name in ("other", "store")]
+    event = {
+        "SourceType": "db-cluster",
+        "SourceIdentifier": "store",
+        "Message": "Renamed cluster from shop to store.",
+    }
+    aws.listings["describe_events"] = [event]
+    assert (view.find_renamed_cluster("shop"), view.find_renamed_cluster("library")) == ("store", None)
+
+
+def test_resources_in_transition(view, aws) -> None:
+    statuses = ("available", "failing-over", "creating", "stopped")
+    aws.listings["describe_db_clusters"] = [
+        {"DBClusterIdentifier": name, "Status": name} for name in statuses
+    ]
+    aws.listings["describe_db_instances"] = [
+        {"DBInstanceIdentifier": "shop-1", "DBInstanceStatus": "rebooting"}
+    ]
+    assert view.resources_in_transition() == ["failing-over", "creating", "shop-1"]
+
+
+def test_logs_are_the_newest_of_one_instance(view, aws) -> None:
+    aws.listings["describe_db_log_files"] = [
+        {"DBInstanceIdentifier": instance, "LogFileName": str(at), "LastWritten": at}
+        for instance, at in (("a", 2), ("a", 3), ("a", 1), ("b", 4))
+    ]
+    aws.responses["download_db_log_file_portion"] = lambda **params: {
+        "LogFileData": " ".join(params.values())
+    }
+    assert view.logs("a", 2) == ["a 3", "a 2"]
+
+
+def test_only_manual_snapshots_and_changed_parameters_are_listed(view, aws) -> None:
+    aws.listings["describe_db_cluster_snapshots"] = [
+        {"DBClusterSnapshotIdentifier": kind, "SnapshotType": kind} for kind in ("manual", "automated")
+    ]
+    aws.listings["describe_db_cluster_parameters"] = [
+        {"ParameterName": "jit", "Source": "user", "ParameterValue": "on"},
+        {"ParameterName": "blank", "Source": "user"},
+        {"ParameterName": "ssl", "Source": "system"},
+    ]
+    assert (list(view.snapshots()), view.parameters("mine")) == (["manual"], {"jit": "on", "blank": ""})
+
+
+@pytest.mark.parametrize(
+    "code",
+    [
+        "DBClusterNotFoundFault",
+        "DBInstanceNotFound",
+        "DBClusterEndpointNotFoundFault",
+        "GlobalClusterNotFound",
+    ],
+)
+def test_missing_resource_is_none(view, aws, code: str) -> None:
+    aws.responses["describe_db_clusters"] = code
+    assert view.cluster("shop") is None
+
+
+def test_any_other_refusal_means_that_the_region_is_gone(view, aws) -> None:
+    aws.responses["describe_db_clusters"] = "ServiceUnavailable: down"
+    with pytest.raises(RegionGoneError, match=r"refused describe_db_clusters.*down"):
+        view.cluster("shop")
+
+
+@pytest.mark.parametrize(
+    ("call", "request_", "response", "result"),
+    [
+        (
+            lambda view: view.sql("a", "select %s", 1),
+            ("sql?", {"instance": "a", "database": "postgres", "sql": "select %s", "parameters": [1]}),
+            {"rows": [[1]]},
+            [(1,)],
+        ),
+        (
+            lambda view: view.mysql("a", "select %s", 1),
+            ("mysql-sql?", {"instance": "a", "sql": "select %s", "parameters": [1]}),
+            {"rows": [[1]]},
+            [(1,)],
+        ),
+        (lambda view: view.problems(), ("problems?", None), {"problems": ["a"]}, ["a"]),
+        (
+            lambda view: view.problems(ignore_lost_quorum=True),
+            ("problems?", None),
+            {"besides_quorum": ["b"]},
+            ["b"],
+        ),
+        (lambda view: view.security_group_problems(), ("closed?", None), {"closed": ["c"]}, ["c"]),
+        (lambda view: view.dns_ttl(), ("clock?", None), {"scale": 10}, 0.5),
+        (lambda view: view.cloudwatch_requests(), ("cloudwatch-requests?", None), {"times": [str(AT)]}, [AT]),
+        (
+            lambda view: view.connections("h"),
+            ("connections?host=h&", None),
+            {"connections": [{"at": str(AT), "instance": "a"}]},
+            [Connection(AT, "a")],
+        ),
+    ],
+)
+def test_lab_api_is_asked_about_the_views_region(view, lab_api, *, call, request_, response, result) -> None:
+    lab_api.response = response
+    assert call(view.in_region("eu-west-1")) == result
+    assert lab_api.requests == [(f"/_lab/{request_[0]}region=eu-west-1", request_[1])]
+
+
+@pytest.mark.parametrize(
+    ("body", "sqlstate", "message"),
+    [
+        (b'{"error": "42P01 no table"}', "42P01", "42P01 no table"),
+        (b'{"error": "ERRORS, but no code"}', "", "ERRORS, but no code"),
+        (b"[]", "", "HTTP Error 400: Bad"),
+        (b"<html>", "", "HTTP Error 400: Bad"),
+    ],
+)
+def test_refused_query_keeps_its_sqlstate(view, lab_api, body: bytes, sqlstate: str, message: str) -> None:
+    lab_api.response = urllib.error.HTTPError("", 400, "Bad", None, io.BytesIO(body))
+    with pytest.raises(SqlError) as caught:
+        view.sql("a", "select")
+    assert (caught.value.sqlstate, str(caught.value)) == (sqlstate, message)
+
+
+@pytest.mark.parametrize(
+    ("host", "port"),
+    [
+        (f"shop.cluster-{DOMAIN}", 6000),
+        (f"reports.cluster-custom-{DOMAIN}", 6000),
+        (f"pg.{DOMAIN}", 7000),
+        (f"creating.{DOMAIN}", 5499),
+        (f"gone.cluster-{DOMAIN}", 5499),
+        (f"gone.cluster-custom-{DOMAIN}", 5499),
+        (f"shop.cluster-{DOMAIN.replace('us-west-2', 'eu-west-1')}", 5499),
+        ("no-endpoint", 5499),
+    ],
+)
+def test_client_query_verifies_tls_on_the_endpoints_port(
+    view, aws, monkeypatch, host: str, port: int
+) -> None:
+    aws.listings["describe_db_clusters"] = [
+        {"DBClusterIdentifier": name, "Port": number} for name, number in (("other", 1), ("shop", 6000))
+    ]
+    aws.listings["describe_db_instances"] = [
+        {"DBInstanceIdentifier": "creating"},
+        {"DBInstanceIdentifier": "pg", "Endpoint": {"Port": 7000}},
+    ]
+    custom = {"DBClusterIdentifier": "shop", "Endpoint": f"reports.cluster-custom-{DOMAIN}"}
+    aws.listings["describe_db_cluster_endpoints"] = [custom]
+    options = {}
+
+    def connect(**given):
+        options.update(given)
+        raise psycopg.errors.InvalidPassword("\nwrong password\nsecond line")
+
+    monkeypatch.setattr(psycopg, "connect", connect)
+    with pytest.raises(SqlError, match=r"^wrong password$") as caught:
+        view.query(host, "select", LOGIN)
+    assert caught.value.sqlstate == "28P01"
+    assert options.pop("sslrootcert").endswith("ca.pem")
+    assert options == {
+        "host": host,
+        "hostaddr": "127.0.0.1",
+        "port": port,
+        "user": "ann",
+        "password": "secret",
+        "dbname": "orders",
+        "sslmode": "verify-full",
+        "connect_timeout": 20,
+        "application_name": "aurora-lab check",
+    }
+
+
+def test_only_a_wrong_password_counts_as_a_refused_mysql_login(view, lab_api, monkeypatch) -> None:
+    lab_api.response = {"doors": {"school": ["127.0.0.1", 3399]}}
+    errors = [pymysql.OperationalError(1045, "denied"), pymysql.OperationalError(2003, "no answer")]
+
+    def connect(**_):
+        raise errors.pop(0)
+
+    monkeypatch.setattr(pymysql, "connect", connect)
+    assert view.can_log_in_to_mysql("school", LOGIN) is False
+    with pytest.raises(SqlError, match=r"^no answer$") as caught:
+        view.can_log_in_to_mysql("school", LOGIN)
+    assert caught.value.sqlstate == ""
