@@ -2,9 +2,15 @@
 
 from __future__ import annotations
 
+import random
 import socket
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from time import monotonic
 
+import pytest
+
+from aurora_lab.emulator.dataplane import replication_link
 from aurora_lab.emulator.dataplane.replication_link import ReplicationLink
 
 
@@ -34,3 +40,39 @@ def test_link_delays_only_wal_stream_and_drops_pending_data_when_cut() -> None:
                     assert standby.recv(100) == b""
         finally:
             link.close()
+
+
+def test_link_delivers_everything_in_order_before_it_passes_on_the_writers_close(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(replication_link, "MAX_IN_FLIGHT_BYTES", 100_000)
+    wal = random.Random(1).randbytes(8 << 20)
+    with (
+        socket.create_server(("127.0.0.1", 0)) as listener,
+        ThreadPoolExecutor(1) as threads,
+        closing(ReplicationLink("127.0.0.1", listener.getsockname, 0.0)) as link,
+        socket.create_connection(link.address, 30.0) as standby,
+        standby.makefile("rb") as stream,
+    ):
+        listener.settimeout(30.0)
+        writer, _ = listener.accept()
+
+        def send() -> None:
+            with writer:
+                writer.sendall(wal)
+
+        threads.submit(send)
+        is_complete = stream.read() == wal
+    assert is_complete
+
+
+@pytest.mark.parametrize("has_address", [False, True])
+def test_standby_is_disconnected_if_there_is_no_writer(has_address: bool) -> None:
+    with socket.socket() as stopped_writer:
+        stopped_writer.bind(("127.0.0.1", 0))
+        address = stopped_writer.getsockname() if has_address else None
+        with (
+            closing(ReplicationLink("127.0.0.1", lambda: address, 0.0)) as link,
+            socket.create_connection(link.address, 30.0) as standby,
+        ):
+            assert standby.recv(1) == b""

@@ -6,6 +6,8 @@ import io
 import os
 import subprocess
 import sys
+from pathlib import Path
+from types import SimpleNamespace
 
 import psutil
 import pytest
@@ -68,3 +70,29 @@ def test_cpu_counter_keeps_the_time_of_exited_processes(monkeypatch: pytest.Monk
         monkeypatch.setattr(resource_usage, "cpu_seconds", lambda pids, reading=reading: reading[pids[0]])
         totals.append(counter.read(reading))
     assert totals == [6.0, 7.0, 7.5]
+
+
+def test_memory_without_pss_counts_shared_pages_once(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    statuses = {
+        1: "RssAnon: 1 kB\nRssFile: 20 kB\nRssShmem: 300 kB\n",
+        2: "RssAnon: 4000 kB\nRssFile: 50 kB\n",
+        3: "",
+    }
+    for pid, status in statuses.items():
+        (tmp_path / str(pid)).mkdir()
+        (tmp_path / f"{pid}/status").write_text(status)
+    monkeypatch.setattr(resource_usage, "PROC", tmp_path)
+    assert resource_usage.memory_bytes(statuses) == 4321 * 1024
+
+
+def test_cpu_time_without_proc_sums_the_processes_that_still_exist(monkeypatch: pytest.MonkeyPatch) -> None:
+    def process(pid: int) -> SimpleNamespace:
+        if pid == 2:
+            raise psutil.NoSuchProcess(pid)
+        return SimpleNamespace(cpu_times=lambda: SimpleNamespace(user=pid, system=0.25))
+
+    with monkeypatch.context() as patch:
+        patch.setattr(sys, "platform", "darwin")
+        patch.setattr(psutil, "Process", process)
+        seconds = resource_usage.cpu_seconds([1, 2, 3])
+    assert seconds == 4.5

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
 import time_machine
 
-from aurora_lab.emulator.dataplane.mysql.metrics import gtid_position, measure_instance
+from aurora_lab.emulator.dataplane.mysql.metrics import MySqlVolumeMonitor, gtid_position, measure_instance
 from aurora_lab.emulator.dataplane.types import HealthReadings
+from support.fakes.dataplane import fake_mysql_servers, write_files
 
 
 @pytest.mark.parametrize(
@@ -40,3 +42,15 @@ def test_counters_become_the_readings_that_postgresql_has_too() -> None:
         4,
         512,
     )
+
+
+def test_volume_size_is_the_disk_space_of_the_tablespaces(tmp_path: Path) -> None:
+    servers = fake_mysql_servers(tmp_path)
+    seed = write_files(
+        servers.layout.seed, dict.fromkeys(["mysql.ibd", "shop/orders.ibd", "binlog.000001"], "x" * 16384)
+    )
+    (seed / "dropped.ibd").symlink_to("missing")
+    monitor = MySqlVolumeMonitor(servers)
+    monitor.measure_size()
+    blocks = sum((seed / name).stat().st_blocks for name in ("mysql.ibd", "shop/orders.ibd"))
+    assert monitor.bytes_used() == (512 * blocks, 0)
