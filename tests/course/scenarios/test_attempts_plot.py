@@ -23,3 +23,11 @@ def test_plot_has_legend_downtime_labels_and_separate_crosses(monkeypatch: pytes
     ]
     assert len(legend.get_texts()) == 3
     assert MAX_CROSSES / 2 < len(axes.collections[1].get_offsets()) <= MAX_CROSSES  # type: ignore[arg-type]
+
+
+def test_each_downtime_is_labeled_on_the_side_that_has_room(assert_plot):
+    early = Attempts([(-0.5, ""), (0.0, ""), (0.5, "gone"), (0.55, "gone"), (1.0, "gone"), (2.0, "")])
+    late = Attempts([(4.0, ""), (8.0, "")])
+    late.has_hung = True
+    plot_attempts({"early": early, "late": late})
+    assert_plot("attempts")

@@ -8,6 +8,7 @@ import pytest
 
 from aurora_lab.course.scenarios import lesson_03
 from aurora_lab.course.scenarios.lesson_03 import BoxOfficeScenario
+from support.fakes.scenarios import DNS_TTL
 
 
 @pytest.mark.parametrize("is_renamed", [False, True])
@@ -20,3 +21,24 @@ def test_set_up_reverts_only_what_the_optional_exercises_have_changed(monkeypatc
     BoxOfficeScenario(cluster).set_up()
     assert cluster.rds.modify_db_cluster.called is is_renamed
     assert cluster.add_instance.called is not has_reader
+
+
+def test_set_up_renames_the_cluster_back_and_adds_a_reader(fakes):
+    cluster = fakes.add_cluster("tickets")
+    fakes.add_cluster("boxoffice")
+    BoxOfficeScenario(cluster).set_up()
+    rename = {
+        "DBClusterIdentifier": "boxoffice",
+        "NewDBClusterIdentifier": "tickets",
+        "ApplyImmediately": True,
+    }
+    assert fakes.rds.requests["modify_db_cluster"] == [rename]
+    (reader,) = fakes.rds.requests["create_db_instance"]
+    assert (reader["DBInstanceIdentifier"], reader["AvailabilityZone"]) == ("tickets-5", "us-west-2a")
+    assert len(fakes.db.find("create table seats")) == 1
+    assert fakes.clock.now == DNS_TTL
+
+
+def test_bars_show_each_names_share(fakes):
+    lesson_03.print_bars(["b", "a", "b", "b"])
+    assert fakes.printed() == [f"a          {'█' * 10} 1", f"b          {'█' * 30} 3"]

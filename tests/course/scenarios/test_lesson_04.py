@@ -1,4 +1,4 @@
-"""Tests lesson 04's waits, and that its random cases expose functions that only know the examples."""
+"""Tests lesson 04's waits and plots, and that its random cases expose functions that only know the examples."""
 
 from __future__ import annotations
 
@@ -13,6 +13,8 @@ from aurora_lab.course.exercises import Mistake, load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.course.scenarios import lesson_04
 from aurora_lab.course.scenarios.lesson_04 import StorageScenario
+from support.fakes.scenario_aws import in_turn
+from support.fakes.scenario_clock import after
 
 LESSON = load_lesson(find_places().checks_path("04"))
 STORAGE = StorageScenario(MagicMock())
@@ -92,3 +94,61 @@ def test_slow_commit_is_only_given_up_without_write_quorum(
     StorageScenario(cluster).wait_for_commit(commit)
     assert commit.is_alive.call_count == polls
     assert capsys.readouterr().out == (f"{commit!r} ({reason})\n" if reason else f"{commit!r}\n")
+
+
+@pytest.mark.parametrize(
+    ("no_spare", "plot"),
+    [([0.01, 0.5, 0.02, 0.5], "commits_early_wait"), ([0.2, 0.4, 0.41], "commits_late_wait")],
+)
+def test_commits_are_timed_and_plotted_by_run(fakes, assert_plot, no_spare, plot):
+    durations = iter([1.0, 0.5, 1.5, *no_spare])
+    fakes.db.answers["insert"] = lambda _: fakes.clock.sleep(next(durations))
+    storage = StorageScenario(fakes.cluster)
+    storage.time_commits("well")
+    storage.time_commits("no_spare", 1)
+    assert fakes.printed() == ["well: 3 commits in 3 s", f"no_spare: {len(no_spare)} commits in 1 s"]
+    assert fakes.db.values("pace") == [("well",)] * 4 + [("no_spare",)] * (1 + len(no_spare))
+    storage.plot_commits()
+    assert_plot(plot)
+
+
+def test_risk_plot_compares_six_copies_with_three(assert_plot):
+    STORAGE.plot_risk()
+    assert_plot("quorum_risk")
+
+
+def test_wait_for_repair_prints_its_event_and_returns_its_duration(fakes):
+    lost = {"Date": after(1), "Message": "Storage node b1 has been destroyed."}
+    rebuilt = {"Date": after(5), "Message": "Storage node b1 has been rebuilt from a1."}
+    fakes.rds.answers["describe_events"] = in_turn(*[{"Events": [lost]}] * 3, {"Events": [lost, rebuilt]})
+    assert StorageScenario(fakes.cluster).wait_for_repair("b1") == 4
+    assert fakes.printed() == [rebuilt["Message"]]
+    assert fakes.rds.requests["describe_events"][0] == {
+        "SourceType": "db-cluster",
+        "SourceIdentifier": "shop",
+        "Duration": 1440,
+    }
+
+
+def test_probe_without_read_quorum_only_queries_a_reader(fakes):
+    volume = {"read_quorum": False}
+    fakes.status["clusters"] = [
+        {"id": "other"},
+        {"id": "shop", "instances": [], "problem": "lost", "volume": volume},
+    ]
+    fakes.db.answers["measurements"] = [("shop-2", 5)]
+    shown = []
+    fakes.patch(lesson_04, "region_status", fakes.region_status)
+    fakes.patch(lesson_04, "render_volume", lambda *args: args)
+    fakes.patch("IPython.display.display", shown.append)
+    StorageScenario(fakes.cluster).probe()
+    assert shown == [(volume, "No commit: there is no writer", "Query on shop-2: answered")]
+    assert [login["host"] for login in fakes.db.logins("")] == ["shop.cluster-ro.rds.test"]
+    assert fakes.clock.now == 2
+
+
+def test_quorum_trials_surround_the_smallest_valid_quorums(monkeypatch):
+    monkeypatch.setattr(lesson_04.random, "randrange", lambda *_: 5)
+    assert STORAGE.try_quorums(lambda copies, write, read: write + read - copies) == [
+        [15, write, read, write + read != 15] for write in (9, 10, 11) for read in (5, 6, 7)
+    ]

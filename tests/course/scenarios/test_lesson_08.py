@@ -1,7 +1,8 @@
-"""Tests that lesson 08's watch ends at once if the client's settings can never work."""
+"""Tests what lesson 08's client records during an incident, and the faults that the lesson injects."""
 
 from __future__ import annotations
 
+from types import SimpleNamespace
 from unittest.mock import MagicMock
 
 import psycopg
@@ -11,6 +12,9 @@ from aurora_lab.course.places import CourseError
 from aurora_lab.course.scenarios import lesson_08
 from aurora_lab.course.scenarios.attempts import HUNG_LINE, Attempts
 from aurora_lab.course.scenarios.lesson_08 import FailoverScenario
+from support.fakes.scenario_aws import in_turn
+from support.fakes.scenario_clock import DeferredExecutor, InlineThread
+from support.fakes.scenarios import DNS_TTL, WRITER_HOST
 
 
 @pytest.mark.parametrize("setting", [{"target_session_attrs": "read_write"}, {"conect_timeout": 2}])
@@ -70,3 +74,167 @@ def test_vanish_writer_closes_connection_at_user_timeout_or_reports_hang(
 def test_vanish_writer_outside_a_measurement_says_where_it_belongs() -> None:
     with pytest.raises(CourseError, match="inside a `with bridge"):
         FailoverScenario(MagicMock()).vanish_writer()
+
+
+GONE = psycopg.OperationalError("connection failed: gone")
+NODE_FAULTS = [
+    *(("fault", "storage-node", node, "pause", "shop") for node in ("a1", "b1", "c1")),
+    ("fault", "instance", "shop-1"),
+    *(("fault", "storage-node", node, "undo", "shop") for node in ("a1", "b1", "c1")),
+]
+
+
+@pytest.fixture
+def bridge(fakes):
+    def start_timer(seconds, incident):
+        ends_at = fakes.clock.now + seconds
+        return SimpleNamespace(
+            start=lambda: fakes.clock.at(ends_at, incident), is_alive=lambda: fakes.clock.now < ends_at
+        )
+
+    fakes.patch(lesson_08, "Timer", start_timer)
+    fakes.patch(lesson_08, "Thread", InlineThread)
+    fakes.patch(lesson_08, "ThreadPoolExecutor", DeferredExecutor)
+    fakes.patch(lesson_08, "injected_faults", ["az earlier"])
+    fakes.patch(lesson_08, "call_lab_api", fakes.call_lab_api)
+    return FailoverScenario(fakes.cluster)
+
+
+def test_watch_records_attempts_until_forty_have_succeeded_again(fakes, bridge):
+    fakes.db.answers["select"] = lambda _: GONE if 1 <= fakes.clock.now < 8 else None
+    attempts = bridge.watch(
+        psycopg.connect, lambda: lesson_08.injected_faults.append("instance shop-1"), "select %s", 7
+    )
+    assert [error for _, error in attempts] == [""] * 50 + ["gone"] * 350 + [""] * 40
+    assert attempts.downtime_span == pytest.approx((0.48, 7.5))
+    assert attempts.faults == ("instance shop-1",)
+    assert fakes.printed() == ["Waiting: the client's attempts are failing (gone)."]
+    assert fakes.db.open_sessions() == []
+
+
+@pytest.mark.parametrize(("available_at", "seconds"), [(0.1, 5.5), (6, 6.5)])
+def test_watch_without_errors_ends_once_the_cluster_is_available(fakes, bridge, available_at, seconds):
+    fakes.clusters["shop"]["Status"] = "modifying"
+    fakes.clock.at(available_at, lambda: fakes.clusters["shop"].update(Status="available"))
+    assert str(bridge.watch(psycopg.connect, list, "select 1")) == "no errors"
+    assert fakes.clock.now == pytest.approx(seconds, abs=0.05)
+
+
+def test_watch_refuses_an_incident_that_has_already_been_called(fakes, bridge):
+    assert bridge.watch(psycopg.connect, {"DBCluster": {}}, "select 1") == []
+    assert fakes.printed() == ["The incident must be a function: write lambda: before the call."]
+
+
+def test_measurement_is_printed_stored_and_plotted(fakes, bridge):
+    fakes.db.answers["insert into payment"] = in_turn(None, None, *[GONE] * 9, None)
+    with bridge.measure("north") as attempts:
+        lesson_08.injected_faults.append("instance shop-1")
+    assert fakes.printed() == [
+        "north: the client is inserting payments ...",
+        "north: 0.2 s without a payment.",
+        "   9 × gone",
+    ]
+    assert fakes.db.sql("delete") == [
+        f"delete from {table} where gate = %s" for table in ("payment", "measurement")
+    ]
+    assert fakes.db.values("insert into measurement") == [("north", "fault: instance shop-1\n   9 × gone")]
+    assert fakes.db.logins("insert into payment")[0] == {
+        "autocommit": True,
+        "host": WRITER_HOST,
+        "hostaddr": "127.0.0.1",
+    }
+    plots = []
+    fakes.patch(lesson_08.attempts_plot, "plot_attempts", plots.append)
+    bridge.plot("north", "south")
+    assert plots == [{"north": attempts, "south": []}]
+
+
+def test_client_that_never_recovers_gives_up_and_stores_no_measurement(fakes, bridge):
+    fakes.db.answers["insert into payment"] = in_turn(None, None, GONE)
+    with bridge.measure("north"):
+        pass
+    assert fakes.printed()[-2].startswith("north: the client gave up after 20.")
+    assert fakes.db.find("insert into measurement") == []
+
+
+def test_client_that_cannot_pay_before_the_incident_raises_after_five_seconds(fakes, bridge):
+    fakes.db.answers["insert into payment"] = GONE
+    with pytest.raises(psycopg.OperationalError, match="gone"), bridge.measure("north"):
+        pytest.fail("the incident must not start")
+    assert round(fakes.clock.now) == 5
+
+
+@pytest.mark.parametrize(
+    ("settings", "seconds", "line"),
+    [
+        (
+            None,
+            10,
+            "north: after 10 s, the client was still waiting, without any error. The lab closed its connection.",
+        ),
+        ({"tcp_user_timeout": 2000}, 3, "north: 0.0 s without a payment."),
+        ({"tcp_user_timeout": 10_000}, 11, "north: 0.0 s without a payment."),
+    ],
+)
+def test_vanished_writer_comes_back_a_second_after_the_clients_timeout(
+    fakes, bridge, settings, seconds, line
+):
+    with bridge.measure("north", settings) as attempts:
+        bridge.vanish_writer()
+        assert fakes.clock.now == pytest.approx(0.5 + seconds)
+    assert fakes.changes == [
+        ("fault", {"kind": "instance", "name": "shop-1", "action": action}) for action in ("vanish", "undo")
+    ]
+    assert (attempts.faults, fakes.printed()[1]) == (("vanish shop-1",), line)
+
+
+def test_dns_cache_keeps_the_old_writers_address_until_it_expires(fakes, bridge):
+    fakes.db.answers["insert into payment"] = in_turn(None, *[GONE] * 100, None)
+    with bridge.measure(
+        "north", {"host": f"{WRITER_HOST}, spare", "dns_cache_seconds": 1, "connect_timeout": 2}
+    ):
+        fakes.writers["shop"] = "shop-2"
+    logins = fakes.db.logins("insert into payment")
+    assert logins[0] == {
+        "autocommit": True,
+        "host": "shop-1.rds.test,spare",
+        "hostaddr": "127.0.0.1,127.0.0.1",
+        "connect_timeout": 2,
+    }
+    assert [login["host"] for login in logins[26:28]] == ["shop-1.rds.test,spare", "shop-2.rds.test,spare"]
+
+
+def test_writer_dies_after_the_commits_of_two_cars_and_before_the_other_two(fakes, bridge):
+    fakes.db.answers["COMMIT"] = in_turn(None, GONE)
+    bridge.interrupt_commits()
+    assert fakes.changes == [*NODE_FAULTS, *[("fault", "instance", "shop-1")] * 2, *NODE_FAULTS]
+    assert fakes.db.values("insert into ticket") == [(601,), (602,), (603,), (604,)]
+    assert fakes.db.logins("insert into ticket") == [{"host": WRITER_HOST, "autocommit": False}] * 4
+    assert [line for line in fakes.printed() if line.startswith("car")] == [
+        "car 601: committed",
+        *(f"car {car}: COMMIT failed: gone" for car in (602, 603, 604)),
+    ]
+
+
+def test_day_loses_the_sixth_reply_and_crashes_before_the_sixteenth_payment(fakes, bridge):
+    fakes.db.answers["count(*) from ledger"] = [(1,)]
+    fakes.patch(lesson_08.ConnectionCutScenario, "run_trials", lambda _self, call, _count: call(3))
+    payments = [(f"car {number}", 100 + number) for number in range(1, 17)]
+    bridge.run_day("create table ledger ()", lambda *payment: fakes.changes.append(payment), payments)
+    assert fakes.changes == [
+        *payments[:5],
+        *NODE_FAULTS[:3],
+        payments[5],
+        *NODE_FAULTS[3:],
+        *payments[6:15],
+        ("fault", "instance", "shop-1"),
+        payments[15],
+        ("trial 3", 101),
+    ]
+    assert fakes.printed()[-1] == "1 row for 16 payments."
+
+
+def test_only_the_named_instance_is_left_as_the_writer(fakes, bridge):
+    bridge.delete_instances_except("shop-2")
+    assert fakes.changes[:3] == [("fault", "az", f"us-west-2{zone}", "undo") for zone in "abc"]
+    assert (list(fakes.instances), fakes.cluster.writer(), fakes.clock.now) == (["shop-2"], "shop-2", DNS_TTL)

@@ -9,6 +9,8 @@ from unittest.mock import MagicMock
 import pytest
 
 from aurora_lab.course.scenarios import lesson_13
+from support.fakes.scenario_aws import in_turn
+from support.fakes.scenario_clock import START
 
 
 @pytest.mark.parametrize("polls_without_report", [0, 3])
@@ -94,3 +96,84 @@ def test_bikes_send_every_tenth_report_twice_and_drop_failed_ones() -> None:
 
     lesson_13._send_reports(report, 1, stop, errors)
     assert (sent, errors) == ([1, 2, 3, 3, 4], [(2, "no writer")])
+
+
+def test_plot_shows_each_writers_reports_and_the_missing_ones(fakes, assert_plot):
+    bikes = lesson_13.BikeRentalScenario(fakes.cluster)
+    bikes.plot_reports()
+    assert fakes.printed() == ["No report was stored."]
+    fakes.db.answers["taken_by"] = [
+        (50, 200_001, "b"),
+        (51, 200_003, "b"),
+        (54, 200_006, "a"),
+        (55, 200_007, "a"),
+    ]
+    bikes.plot_reports()
+    assert_plot("bike_reports")
+
+
+@pytest.fixture
+def bikes(fakes):
+    """The bikes send the reports 100,001 to 100,005 at once."""
+
+    def start_thread(target, args, **_):
+        report, first, _stop, errors = args
+        stop = SimpleNamespace(wait=in_turn(*[False] * 5, True))
+        return SimpleNamespace(start=lambda: target(report, first, stop, errors), is_alive=bool)
+
+    fakes.patch(lesson_13, "Thread", start_thread)
+    fakes.db.answers["into ride"] = [(100_001,)]
+    return lesson_13.BikeRentalScenario(fakes.add_cluster("boats"))
+
+
+def test_mistake_waits_for_sixteen_reports_and_is_followed_by_forty(fakes, bikes):
+    fakes.db.answers |= {"count(*)": in_turn([(15,)], [(16,)]), "into diary": [(100_005,)]}
+    sent = []
+    bikes.delete_by_mistake(sent.append)
+    assert sent[6:] == list(range(100_006, 100_046))
+    assert fakes.db.values("into diary") == [("delete from report where boat < 5",)]
+    assert fakes.db.sql()[-1] == "delete from report where boat < 5"
+    assert fakes.printed() == ["Someone ran: delete from report where boat < 5"]
+    assert fakes.clock.now == 1.5 + 0.1 + 1.2
+
+
+def test_only_the_writes_after_the_ride_began_are_counted(fakes, bikes):
+    values = {("VolumeWriteIOPs", START): in_turn([90], [90, 7, 5])}
+    fakes.patch(bikes.cluster, "wait_for_metric", lambda *args: values[args]())
+    fakes.db.answers["count(*)"] = [(5,)]
+    assert bikes.measure_writes(str) == (12, 5)
+    assert fakes.clock.now == 5
+
+
+def test_outage_test_fails_the_writers_az_and_lists_the_first_three_errors(fakes, bikes):
+    fakes.add_instance("boats-1", "boats", AvailabilityZone="us-west-2c")
+    fakes.add_instance("boats-2", "boats")
+    fakes.clock.at(2, lambda: fakes.writers.update(boats="boats-2"))
+    fakes.clock.at(4, lambda: fakes.writers.update(boats="boats-1"))
+    fakes.db.answers["select taken_by"] = lambda: [(fakes.writers["boats"],)]
+    trial_numbers = []
+    fakes.patch(
+        lesson_13.ConnectionCutScenario,
+        "run_trials",
+        lambda _self, call, _count: trial_numbers.append(call(3)),
+    )
+
+    def report(number):
+        if number > 100_001:
+            raise ConnectionError("no writer")
+        return number
+
+    bikes.run_outage_test(report)
+    assert fakes.changes == [
+        ("fault", "az", "us-west-2c"),
+        ("fault", "az", "us-west-2c", "undo"),
+        ("fault", "instance", "boats-2"),
+    ]
+    assert fakes.printed() == [
+        "The writer's AZ, us-west-2c, fails.",
+        "The AZ has recovered. Now the new writer, boats-2, crashes.",
+        "No report was stored.",
+        "Calls that raised an error: 5",
+        *(f"  report {number}: no writer" for number in (2, 3, 3)),
+    ]
+    assert (trial_numbers, fakes.clock.now) == ([-3], 4.5)

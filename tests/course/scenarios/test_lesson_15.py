@@ -1,15 +1,21 @@
-"""Tests what lesson 15's downtime plot shows, and what its cleanup deletes."""
+"""Tests lesson 15's windows, its downtime and its plot, its waits for a deployment, and its cleanup."""
 
 from __future__ import annotations
 
 from contextlib import nullcontext
 from unittest.mock import MagicMock
 
+import psycopg
 import pytest
 from matplotlib import pyplot
 
+from aurora_lab.course.scenarios import lesson_15
 from aurora_lab.course.scenarios.attempts import Attempts
 from aurora_lab.course.scenarios.lesson_15 import ParcelDepotScenario
+from aurora_lab.course.scenarios.waiting import StillWaitingError
+from support.fakes.scenario_aws import in_turn
+from support.fakes.scenario_clock import DeferredExecutor
+from support.fakes.scenarios import WRITER_HOST, cluster_arn
 
 
 def test_plot_keeps_outage_when_second_run_has_no_downtime(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -55,3 +61,205 @@ def test_cleanup_keeps_what_only_starts_like_the_lessons_names(monkeypatch):
     rds.delete_db_cluster_snapshot.assert_called_once_with(DBClusterSnapshotIdentifier="preupgrade-depot-16")
     deleted_groups = rds.delete_db_cluster_parameter_group.call_args_list
     assert [call.kwargs["DBClusterParameterGroupName"] for call in deleted_groups] == groups[:2]
+
+
+SHOP = {"DBClusterIdentifier": "shop"}
+
+
+def set_deployments(fakes, *states):
+    """Each state is a status, the fields of a deployment, or None if there is no deployment."""
+    other = {"Source": cluster_arn("my-shop"), "Status": "AVAILABLE"}
+    ours = {"BlueGreenDeploymentIdentifier": "bgd-1", "Source": cluster_arn("shop")}
+    fields = [{"Status": state} if isinstance(state, str) else state for state in states]
+    fakes.rds.answers["describe_blue_green_deployments"] = in_turn(
+        *({"BlueGreenDeployments": [other, *([ours | item] if item else [])]} for item in fields)
+    )
+
+
+@pytest.fixture
+def depot(fakes):
+    set_deployments(fakes, None)
+    fakes.rds.answers |= {
+        "describe_db_cluster_parameter_groups": {"DBClusterParameterGroups": []},
+        "describe_db_cluster_snapshots": lambda SnapshotType: {"manual": {"DBClusterSnapshots": []}}[
+            SnapshotType
+        ],
+    }
+    fakes.patch(lesson_15, "ThreadPoolExecutor", DeferredExecutor)
+    fakes.patch(lesson_15, "Event", fakes.clock.event)
+    return ParcelDepotScenario(fakes.cluster)
+
+
+def test_set_up_moves_the_windows_into_a_later_night_and_runs_only_once(fakes, depot):
+    fakes.db.answers["to_regclass"] = in_turn([(None,)], [("nightly",)])
+    depot.set_up()
+    depot.set_up()
+    windows = {"PreferredMaintenanceWindow": "mon:08:00-mon:08:30", "PreferredBackupWindow": "05:00-05:30"}
+    assert fakes.changes == [("modify_db_cluster", SHOP | windows)]
+    ((hours, parcels),) = fakes.db.values("insert into parcels")
+    assert (len(hours), parcels) == (100, 60_000)  # The statement picks one of a hundred.
+    assert set(range(24)) - set(hours) == set(range(9, 17))
+    assert [login["dbname"] for login in fakes.db.logins("declarations")] == ["customs"] * 2
+
+
+def test_maintenance_window_opens_now_until_pending_changes_are_applied(fakes, depot):
+    cluster = fakes.clusters["shop"]
+    original = {"PreferredMaintenanceWindow": "mon:08:00-mon:08:30", "PreferredBackupWindow": "05:00-05:30"}
+    cluster.update(original, PendingModifiedValues={"EngineVersion": "17.11"})
+    fakes.clock.at(6, lambda: cluster.update(PendingModifiedValues={}, Status="upgrading"))
+    fakes.clock.at(7, lambda: cluster.update(Status="available"))
+    depot.run_maintenance_window()
+    now = {"PreferredMaintenanceWindow": "fri:12:09-fri:12:39", "PreferredBackupWindow": "00:10-00:40"}
+    assert fakes.changes == [("modify_db_cluster", SHOP | now), ("modify_db_cluster", SHOP | original)]
+    assert fakes.printed() == [
+        "Waiting: shop is still waiting for its maintenance window.",
+        "Waiting: shop is upgrading.",
+    ]
+
+
+@pytest.mark.parametrize("has_group", [False, True])
+def test_logical_replication_gets_a_group_of_the_clusters_version_and_a_reboot(fakes, depot, has_group):
+    group = {"DBClusterParameterGroupName": "shop-logical"}
+    fakes.rds.answers["describe_db_cluster_parameter_groups"] = {
+        "DBClusterParameterGroups": [group] * has_group
+    }
+    depot.enable_logical_replication()
+    family = {"DBParameterGroupFamily": "aurora-postgresql17", "Description": "For blue/green deployments"}
+    parameter = {
+        "ParameterName": "rds.logical_replication",
+        "ParameterValue": "1",
+        "ApplyMethod": "pending-reboot",
+    }
+    assert fakes.changes == [
+        *[("create_db_cluster_parameter_group", group | family)] * (not has_group),
+        ("modify_db_cluster_parameter_group", group | {"Parameters": [parameter]}),
+        ("modify_db_cluster", SHOP | group),
+        ("reboot_db_instance", {"DBInstanceIdentifier": "shop-1"}),
+    ]
+
+
+def test_measure_waits_for_the_switchover_and_prints_the_downtime(fakes, depot):
+    set_deployments(fakes, *["SWITCHOVER_IN_PROGRESS"] * 10, "SWITCHOVER_COMPLETED")
+    fakes.db.answers["into scans"] = in_turn(None, *[psycopg.OperationalError("gone")] * 4, None)
+    with depot.measure("belt") as attempts:
+        pass
+    assert fakes.printed() == [
+        "Waiting: The blue/green deployment is switching over.",
+        "Downtime: 1.6 s. 4 of 45 attempts to write failed.",
+    ]
+    assert attempts.downtime_span == pytest.approx((-0.5, 1.1))
+    assert set(fakes.db.values("into scans")) == {("belt",)}
+    assert fakes.db.logins("into scans")[0] == {"host": WRITER_HOST, "autocommit": True, "connect_timeout": 5}
+    assert fakes.db.open_sessions() == []
+
+
+def test_measure_can_write_to_another_cluster(fakes, depot):
+    with depot.measure("clone", fakes.add_cluster("clone")):
+        pass
+    depot.plot_downtime()
+    assert fakes.printed() == [
+        "No downtime: all 41 attempts to write succeeded.",
+        "No downtime has been measured yet, so there is nothing to plot.",
+    ]
+    assert fakes.db.logins("into scans")[0]["host"] == "clone.cluster.rds.test"
+
+
+def test_scanner_that_keeps_failing_stops_twenty_seconds_after_the_change(fakes, depot):
+    fakes.db.answers["into scans"] = psycopg.OperationalError("gone")
+    attempts = depot.scan_parcels_during("belt", lambda: fakes.clock.sleep(3))
+    assert {error for _, error in attempts} == {"gone"}
+    assert round(attempts[-1][0]) == 23
+
+
+def test_change_must_be_a_function(fakes, depot):
+    assert depot.scan_parcels_during("belt", {"DBCluster": {}}) == []
+    assert fakes.printed()[0].startswith("The change must be a function.")
+
+
+def test_change_that_never_ends_raises_with_advice(fakes, depot):
+    fakes.instances["shop-2"]["DBInstanceStatus"] = "rebooting"
+    with pytest.raises(StillWaitingError, match=r"^shop-2 is rebooting\. Once `lab.map"):
+        depot.scan_parcels_during("belt", list)
+    assert int(fakes.clock.now) == 111
+
+
+def provisioning(*statuses):
+    return {
+        "Status": "PROVISIONING",
+        "Tasks": [{"Name": f"TASK_{n}", "Status": status} for n, status in enumerate(statuses)],
+    }
+
+
+@pytest.mark.parametrize(
+    ("wanted", "states", "lines"),
+    [
+        (
+            "AVAILABLE",
+            [
+                provisioning(),
+                provisioning("IN_PROGRESS"),
+                provisioning("COMPLETED"),
+                *[provisioning("COMPLETED", "IN_PROGRESS")] * 2,
+                "AVAILABLE",
+            ],
+            ["PROVISIONING", "TASK_0", "TASK_1", "AVAILABLE"],
+        ),
+        ("deleted", ["DELETING", None], ["DELETING", "deleted"]),
+        ("SWITCHOVER_FAILED", ["SWITCHOVER_FAILED"], ["SWITCHOVER_FAILED"]),
+    ],
+)
+def test_each_step_of_a_deployment_is_printed_once(fakes, depot, wanted, states, lines):
+    set_deployments(fakes, *states)
+    assert depot.wait_for_deployment(wanted).get("Status", "deleted") == wanted
+    assert fakes.printed() == [f"Deployment: {line}" for line in lines]
+
+
+@pytest.mark.parametrize(
+    ("state", "seconds", "advice"),
+    [
+        ({"Status": "INVALID_CONFIGURATION", "StatusDetails": "No replication."}, 0, "No replication."),
+        ("SWITCHOVER_COMPLETED", 0, "To wait longer"),
+        (None, 0, "To wait longer"),
+        ("SWITCHOVER_FAILED", 20, "To wait longer"),
+        ("PROVISIONING", 110, "To wait longer"),
+        ("SWITCHOVER_IN_PROGRESS", 110, "To wait longer"),
+    ],
+)
+def test_deployment_is_awaited_only_as_long_as_its_status_can_change(fakes, depot, state, seconds, advice):
+    set_deployments(fakes, state)
+    depot.wait_for_deployment("AVAILABLE")
+    assert fakes.printed()[-1].startswith(f"The deployment isn't AVAILABLE. {advice}")
+    assert round(fakes.clock.now) == seconds
+
+
+def test_unknown_deployment_status_is_refused(depot):
+    with pytest.raises(ValueError, match=r"no status 'available'\. Use AVAILABLE, INVALID_CONFIGURATION, "):
+        depot.wait_for_deployment("available")
+
+
+def test_deployment_is_also_found_by_its_target(fakes, depot):
+    assert depot.describe_deployment() == {}
+    set_deployments(
+        fakes, {"Status": "DELETING", "Source": cluster_arn("shop-old1"), "Target": cluster_arn("shop")}
+    )
+    assert depot.describe_deployment()["BlueGreenDeploymentIdentifier"] == "bgd-1"
+    assert fakes.printed() == []
+
+
+@pytest.mark.parametrize(
+    ("state", "deletes_target"),
+    [
+        ({"Status": "AVAILABLE", "Target": "green"}, True),
+        ({"Status": "SWITCHOVER_COMPLETED", "Target": "green"}, False),
+        ("PROVISIONING", False),
+    ],
+)
+def test_cleanup_deletes_the_green_cluster_only_before_a_switchover(fakes, depot, state, deletes_target):
+    set_deployments(fakes, state, None)
+    fakes.add_cluster("shop-old1")
+    depot.tear_down()
+    assert fakes.changes[0] == (
+        "delete_blue_green_deployment",
+        {"BlueGreenDeploymentIdentifier": "bgd-1", "DeleteTarget": deletes_target},
+    )
+    assert (fakes.printed(), fakes.clusters) == (["Deployment: deleted"], {})

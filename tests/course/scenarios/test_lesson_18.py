@@ -1,10 +1,18 @@
-"""Tests the file that lesson 18's scenario writes."""
+"""Tests lesson 18's dump, exam and mistaken delete, on a fake MySQL cluster."""
 
 from __future__ import annotations
 
+from datetime import UTC
 from unittest.mock import Mock
 
+import pymysql
+import pytest
+
+from aurora_lab.course.scenarios import lesson_18
 from aurora_lab.course.scenarios.lesson_18 import DUMP, SchoolScenario
+from support.fakes.scenario_aws import aws_error, in_turn
+from support.fakes.scenario_clock import InlineThread, after
+from support.fakes.scenarios import WRITER_HOST
 
 
 def test_dump_keeps_a_learners_file_of_the_same_name(tmp_path):
@@ -13,3 +21,153 @@ def test_dump_keeps_a_learners_file_of_the_same_name(tmp_path):
         SchoolScenario(Mock()).write_dump(str(tmp_path / "school.sql"))
     files = {file.name: file.read_text(encoding="utf-8") for file in tmp_path.iterdir()}
     assert files == {"school.sql": DUMP, "school.yours.sql": "mine"}
+
+
+STALE_DNS, CORRECT_DNS = ("fault", "dns", "shop"), ("fault", "dns", "shop", "undo")
+FAILOVER = ("failover_db_cluster", {"DBClusterIdentifier": "shop", "TargetDBInstanceIdentifier": "shop-2"})
+TIMEOUT = "no answer after 11 seconds"
+
+
+@pytest.fixture
+def school(fakes, monkeypatch):
+    """A learner's function returns its error here, instead of raising it."""
+    monkeypatch.setenv("MYSQL_PWD", "chalk")
+    monkeypatch.setenv("PGSSLROOTCERT", "ca.pem")
+    fakes.clusters["shop"].update(
+        Engine="aurora-mysql", EngineVersion="8.0.mysql_aurora.3.10.0", DatabaseName="school"
+    )
+    fakes.patch(pymysql, "connect", fakes.db.connect)
+    fakes.patch(lesson_18, "Thread", InlineThread)
+    fakes.patch(lesson_18, "wait_until", lambda *_: True)
+    fakes.patch(
+        lesson_18, "call_with_timeout", lambda call, number: ((error := call(number)) or "", error == "hangs")
+    )
+    fakes.db.answers["max(number)"] = [(None,)]
+    return SchoolScenario(fakes.cluster)
+
+
+def test_connection_verifies_the_servers_certificate(school):
+    assert school.connect().params == {
+        "host": WRITER_HOST,
+        "port": 5433,
+        "user": "ann",
+        "password": "chalk",
+        "database": "school",
+        "ssl_ca": "ca.pem",
+        "ssl_verify_cert": True,
+        "ssl_verify_identity": True,
+        "autocommit": True,
+    }
+
+
+def test_parameter_group_can_be_created_and_deleted_twice(fakes, school):
+    fakes.rds.answers |= {
+        "create_db_cluster_parameter_group": in_turn({}, aws_error("DBParameterGroupAlreadyExistsFault")),
+        "delete_db_cluster_parameter_group": in_turn({}, aws_error("DBParameterGroupNotFoundFault")),
+    }
+    for method in [school.create_parameter_group] * 2 + [school.delete_parameter_group] * 2:
+        method("binlog")
+    group = {"DBClusterParameterGroupName": "binlog"}
+    assert fakes.changes == [
+        (
+            "create_db_cluster_parameter_group",
+            group | {"DBParameterGroupFamily": "aurora-mysql8.0", "Description": "for the school"},
+        ),
+        ("delete_db_cluster_parameter_group", group),
+    ]
+
+
+def test_binlog_events_are_those_since_the_end_of_the_last_file(fakes, school):
+    fakes.db.answers = {
+        "binary logs": [("log.1", 5, "No"), ("log.2", 7, "No"), ("log.3", 100, "No")],
+        "binlog events": [("log.3", 100, "Query", 1, 180, ""), ("log.3", 180, "Update_rows", 1, 2180, "")],
+    }
+    school.print_binlog_events("update grades")
+    assert fakes.printed() == [
+        "mysql> show binlog events in 'log.3' from 100",
+        "Query            80 bytes",
+        "Update_rows   2,000 bytes",
+        "2 events were logged.",
+    ]
+    assert fakes.db.logins("update grades")[0]["host"] == "shop-1.rds.test"
+
+
+def test_sixth_student_starts_with_stale_dns_and_has_five_attempts_in_all(fakes, school):
+    fakes.db.answers |= {"show tables": [("outcomes",)], "max(number)": [(210,)]}
+
+    def hand_in(number):
+        fakes.changes.append(number)
+        return "read-only" if number == 306 else ""
+
+    school.run_exam_with_failover(hand_in)
+    assert fakes.changes == [
+        *range(301, 306),
+        STALE_DNS,
+        FAILOVER,
+        306,
+        306,
+        CORRECT_DNS,
+        306,
+        306,
+        306,
+        *range(307, 311),
+    ]
+    assert fakes.printed()[4:10] == [
+        "305  stored",
+        "-- Failover: shop-2 is the writer. For a moment, DNS still resolves to shop-1.",
+        "306  read-only",
+        "-- DNS now resolves to shop-2.",
+        "306  read-only",
+        "307  stored",
+    ]
+    assert fakes.db.values("into outcomes") == [(n, "read-only" * (n == 306)) for n in range(301, 311)]
+    assert fakes.db.find("create") == []
+
+
+@pytest.mark.parametrize(
+    ("errors", "last", "outcome", "calls"),
+    [
+        ({102: "typo"}, 105, (102, "typo"), 9),
+        ({106: "hangs"}, 106, (106, TIMEOUT), 6),
+        ({108: "hangs"}, 108, (108, TIMEOUT), 8),
+        ({}, 110, (106, ""), 10),
+    ],
+)
+def test_exam_ends_early_after_an_error_before_the_failover_or_a_hang(
+    fakes, school, *, errors, last, outcome, calls
+):
+    numbers = []
+    school.run_exam_with_failover(lambda number: numbers.append(number) or errors.get(number))
+    assert dict(fakes.db.values("into outcomes")) == dict.fromkeys(range(101, last + 1), "") | dict([outcome])
+    assert (len(numbers), len(fakes.db.find("create"))) == (calls, 3)
+
+
+def test_dns_is_corrected_for_a_student_who_waits_for_it(fakes, school):
+    fakes.patch(lesson_18, "wait_until", lambda *_: False)
+    school.run_exam_with_failover(fakes.changes.append)
+    assert fakes.changes[5:9] == [STALE_DNS, FAILOVER, CORRECT_DNS, 106]
+
+
+def test_exam_needs_a_reader(fakes, school):
+    del fakes.instances["shop-2"]
+    school.run_exam_with_failover(fakes.changes.append)
+    assert (fakes.printed(), fakes.changes) == (
+        ["shop has no reader that could take over. Add one first."],
+        [],
+    )
+
+
+def test_grades_are_deleted_two_seconds_from_their_neighbors(fakes, school):
+    fakes.db.answers["max(at)"] = lambda: [(after(fakes.clock.now).replace(tzinfo=None),)]
+    assert school.delete_grades_by_mistake() == after(2.5).astimezone(UTC)
+    assert fakes.printed() == [
+        f"{after(0.5)}  grade 9 is entered",
+        f"{after(2.5)}  delete from grades",
+        f"{after(4.5)}  grade 10 is entered",
+    ]
+    assert fakes.db.sql()[8:12] == [
+        "begin",
+        "delete from grades",
+        "insert into diary (did) values ('delete from grades')",
+        "commit",
+    ]

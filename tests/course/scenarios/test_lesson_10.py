@@ -1,0 +1,215 @@
+"""Tests lesson 10's clients, their plot and timeline, and its Region outage, on a fake global database."""
+
+from __future__ import annotations
+
+from itertools import count
+from types import SimpleNamespace
+
+import psycopg
+import pytest
+
+from aurora_lab.course.scenarios import lesson_10
+from aurora_lab.course.scenarios.lesson_10 import (
+    GlobalShopScenario,
+    SalesClient,
+    ScenarioError,
+    format_sales_timeline,
+    sell_during_switchover,
+)
+from support.fakes.scenario_aws import aws_error
+from support.fakes.scenario_clock import START, InlineExecutor
+from support.fakes.scenarios import cluster_arn
+
+GLOBAL_HOST = "tickets.global.rds.test"
+HIGH_LAG, EARLIER_LAG = (("global-lag", {"milliseconds": lag}) for lag in (1000, 70))
+
+
+def set_primary(fakes, primary):
+    members = [
+        {"DBClusterArn": cluster_arn(name), "IsWriter": name == primary, "SynchronizationStatus": "connected"}
+        for name in ("oregon", "ireland")
+    ]
+    tickets = {"Status": "available", "Endpoint": GLOBAL_HOST, "GlobalClusterMembers": members}
+    fakes.rds.answers["describe_global_clusters"] = lambda GlobalClusterIdentifier="tickets": {
+        "GlobalClusters": [tickets] * (GlobalClusterIdentifier == "tickets")
+    }
+
+
+@pytest.fixture
+def clusters(fakes):
+    """Oregon, which is the primary, and Ireland, which has no instance."""
+    set_primary(fakes, "oregon")
+    fakes.status["global_lag_ms"] = 70
+    fakes.add_instance("oregon-1", "oregon")
+    fakes.patch(lesson_10, "ThreadPoolExecutor", InlineExecutor)
+    fakes.patch(lesson_10, "inject_fault", lambda _home, *args: fakes.changes.append(args))
+    return [fakes.add_cluster("oregon"), fakes.add_cluster("ireland")]
+
+
+@pytest.fixture
+def stepped_clients(fakes):
+    """Replace the clients' threads: each makes one attempt every quarter of a second on the simulated clock."""
+    run_client = SalesClient.sell_until_closed
+
+    def step(client, sell, closed):
+        if not closed.is_set():
+            is_closed = iter([False, True])
+            run_client(client, sell, SimpleNamespace(wait=lambda _: next(is_closed)))
+            fakes.clock.at(fakes.clock.now + 0.25, lambda: step(client, sell, closed))
+
+    fakes.patch(SalesClient, "sell_until_closed", step)
+
+
+@pytest.mark.parametrize(
+    ("sales", "timeline"),
+    [
+        ({"bend": [0.1, 0.3, 0.9], "cork": []}, "bend  ##..#\ncork  ....."),
+        ({"bend": [0, 10, 158]}, f"bend  #....#{'.' * 73}#"),
+        ({"bend": []}, "bend  ."),
+    ],
+)
+def test_timeline_has_five_columns_a_second_and_eighty_at_most(sales, timeline):
+    assert format_sales_timeline(sales) == timeline
+
+
+@pytest.mark.parametrize(("primary", "name"), [("ireland", "ireland"), (None, "nobody")])
+def test_primary_is_the_member_that_writes(fakes, clusters, primary, name):
+    set_primary(fakes, primary)
+    assert GlobalShopScenario(*clusters, str).primary() == name
+
+
+def test_all_fans_look_before_any_buys_and_the_lag_is_restored(fakes, clusters):
+    seats = {}
+
+    def buy(fan):
+        fakes.clock.sleep(0.126)
+        return seats.setdefault(fan, len(seats) + 1)
+
+    def my_seats(fan):
+        fakes.clock.sleep(0 if seats else 1)
+        return [seats.get(fan)]
+
+    assert GlobalShopScenario(*clusters, str).simulate_visits(buy, my_seats) == {
+        "began": START.timestamp(),
+        "looked": START.timestamp() + 5,
+        "pages": [{"bought": seat, "shown": [seat], "seconds": 0.13} for seat in range(1, 6)],
+    }
+    assert fakes.printed()[3] == "Eoin     bought seat 4. After 0.13 s, the page shows [4]"
+    assert fakes.changes == [HIGH_LAG, EARLIER_LAG]
+
+
+@pytest.mark.usefixtures("stepped_clients")
+def test_plot_shows_which_client_recovers_from_the_switchover(fakes, clusters, assert_plot):
+    def sell(host, fan):
+        now = fakes.clock.now
+        if 1.5 < now < 2 or (now > 3 and (now < 4 or (host, fan) == ("old", "bend"))):
+            raise psycopg.OperationalError
+
+    with GlobalShopScenario(*clusters, sell).keep_selling(bend="old", cork=GLOBAL_HOST):
+        set_primary(fakes, "ireland")
+    assert fakes.printed()[-1] == "The primary is now ireland."
+    assert fakes.db.logins("insert into shifts") == [{"autocommit": True, "host": GLOBAL_HOST}]
+    assert_plot("switchover")
+
+
+@pytest.mark.usefixtures("stepped_clients")
+def test_refused_switchover_is_printed_with_the_timeline(fakes, clusters):
+    def switch_over():
+        raise aws_error("InvalidGlobalClusterStateFault", "It is the primary.")
+
+    sell_during_switchover(clusters, lambda *_: 1, switch_over, bend=GLOBAL_HOST)
+    _, failure, timeline, primary = fakes.printed()
+    assert (failure, primary) == ("The call failed: It is the primary.", "The primary is still oregon.")
+    assert timeline.startswith("bend  #")
+    assert timeline.count("#") >= 10
+
+
+@pytest.mark.parametrize(
+    ("change", "hosts", "message"),
+    [
+        (None, {"bend": "host"}, "give it a function"),
+        (list, {}, "needs a host name"),
+        (list, {"bend": ...}, "needs a host name"),
+    ],
+)
+def test_switchover_needs_a_function_and_host_names(clusters, change, hosts, message):
+    with pytest.raises(ScenarioError, match=message):
+        sell_during_switchover(clusters, str, change, **hosts)
+
+
+def test_last_eight_sales_are_made_after_the_network_is_cut(fakes, clusters):
+    seats = count(101)
+
+    def sell(host, fan):
+        fakes.changes.append((host, fan))
+        return next(seats)
+
+    assert GlobalShopScenario(*clusters, sell).sell_until_outage() == {
+        100 + n: f"fan {n}" for n in range(1, 31)
+    }
+    sales = [(GLOBAL_HOST, f"fan {number}") for number in range(1, 31)]
+    assert fakes.changes == [
+        HIGH_LAG,
+        *sales[:22],
+        ("network", "us-west-2", "cut", None),
+        *sales[22:],
+        ("region", "us-west-2", "kill", None),
+        ("network", "us-west-2", "undo", None),
+        EARLIER_LAG,
+    ]
+    assert fakes.printed() == ["30 fans have a receipt, for seats 101 to 130. Oregon is down."]
+    assert fakes.clock.now == 0.5 + 2.1
+
+
+def test_outage_needs_oregon_as_the_primary(fakes, clusters):
+    set_primary(fakes, "ireland")
+    with pytest.raises(ScenarioError, match="the primary is `ireland`"):
+        GlobalShopScenario(*clusters, str).sell_until_outage()
+    assert fakes.changes == []
+
+
+@pytest.mark.parametrize(
+    ("take_offline", "line"),
+    [
+        (True, "Shop offline: 0 of 30 confirmed sales are lost."),
+        (False, "Shop open: 4 of 30 confirmed sales are lost."),
+    ],
+)
+def test_rehearsal_loses_sales_unless_the_secondary_can_catch_up(fakes, clusters, take_offline, line):
+    hosts = []
+    fakes.patch(lesson_10, "Event", lambda: fakes.clock.event(set_at=fakes.clock.now + 2.45))
+    fakes.clock.at(3.5, lambda: hosts.append("caught up"))
+    replicated = []
+    fakes.rds.answers["failover_global_cluster"] = lambda **_: replicated.append(hosts[-1] == "caught up")
+    fakes.db.answers["count(*)"] = lambda _fan, seats: [
+        (len(seats) - 4 * (not (replicated or [hosts[-1] == "caught up"])[0]),)
+    ]
+
+    def sell(host, _fan):
+        hosts.append(host)
+        return len(hosts)
+
+    GlobalShopScenario(*clusters, sell).rehearse_failover(take_offline=take_offline)
+    assert fakes.printed() == [line]
+    assert set(hosts) == {"oregon.cluster.rds.test", "caught up"}
+    assert fakes.instances["ireland-1"]["DBClusterIdentifier"] == "ireland"
+    assert fakes.changes[0][1]["DBInstanceClass"] == "db.r6g.large"
+    failover = {
+        "GlobalClusterIdentifier": "tickets",
+        "TargetDbClusterIdentifier": cluster_arn("ireland"),
+        "AllowDataLoss": True,
+    }
+    assert fakes.changes[1:] == [HIGH_LAG, ("failover_global_cluster", failover), EARLIER_LAG]
+    assert [login["host"] for login in fakes.db.logins("count(*)")][-2:] == [
+        *["ireland.cluster-ro.rds.test"] * take_offline,
+        "ireland.cluster.rds.test",
+    ]
+
+
+def test_old_sales_are_copied_to_the_primary_and_reset_there(fakes, clusters):
+    fakes.db.answers["json_agg"] = [("[1]",)]
+    shop = GlobalShopScenario(*clusters, str)
+    shop.copy_old_sales("restored")
+    shop.reset_sales()
+    assert [login["host"] for login in fakes.db.logins("")] == ["restored", *[GLOBAL_HOST] * 3]
+    assert fakes.db.values("insert into old_sales") == [("[1]",)]

@@ -1,0 +1,38 @@
+"""Tests the plot of a cluster's readers and their load."""
+
+from __future__ import annotations
+
+import math
+
+import pytest
+
+from aurora_lab.course.scenarios.readers_plot import ReaderSample, plot_readers
+
+
+@pytest.mark.parametrize(
+    ("plot", "samples", "target", "minimum"),
+    [
+        (
+            "readers_scale_out",
+            [
+                (0, 1, 1, 9, []),
+                (1, 1, 1, 9, ["High"]),
+                (2, 1, 1, 9, ["High"]),
+                (3.2, 3, 1, 3, []),
+                (5, 3, 1, 3, []),
+            ],
+            4,
+            1,
+        ),
+        (
+            "readers_scale_in",
+            [(0, 2, 0, 0.5, ["Low"]), (2, 1, 0, 0.5, []), (4, 1, 0, 0.5, ["Low"]), (5, 1, 0, 0.5, [])],
+            None,
+            0,
+        ),
+        ("readers_none", [(0, 0, 0, math.nan, []), (0.6, 0, 0, math.nan, [])], 4, 2),
+    ],
+)
+def test_plot_shows_readers_their_load_and_the_alarms(assert_plot, plot, samples, target, minimum):
+    plot_readers([ReaderSample(*sample) for sample in samples], target, minimum)
+    assert_plot(plot)
