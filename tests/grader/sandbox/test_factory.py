@@ -23,7 +23,7 @@ class Machine:
         self._outcomes = {("unshare", None): unshare, ("python", UID): python}
         patch.setattr(container_engine, "connect", self._connect)
         patch.setattr(factory, "lease_unused_uid", self._lease)
-        patch.setattr(factory, "sys", SimpleNamespace(platform=platform, executable="/root/python"))
+        patch.setattr(factory, "sys", SimpleNamespace(platform=platform, executable="/private/python"))
         patch.setattr(factory, "subprocess", SimpleNamespace(**vars(subprocess) | {"run": self._run}))
         for module in (factory, process):
             patch.setattr(module, "os", SimpleNamespace(geteuid=lambda: euid))
@@ -80,7 +80,7 @@ def test_auto_takes_the_strongest_level_that_works(
         (
             "user",
             {"unshare": 1, "python": PermissionError()},
-            "user: this machine doesn't allow namespaces, and other users can't read /root/python and aurora-lab",
+            "user: this machine doesn't allow namespaces, and other users can't read /private/python and aurora-lab",
         ),
     ],
 )
