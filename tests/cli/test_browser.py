@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
+from aurora_lab.cli import browser
 from aurora_lab.cli.browser import _is_wsl, can_open_browser
 
 
@@ -28,3 +30,21 @@ def test_browser_opens_only_with_graphical_display(monkeypatch: pytest.MonkeyPat
     assert not can_open_browser({"TERM": "xterm"})
     assert can_open_browser({"DISPLAY": ":0"})
     assert can_open_browser({"WAYLAND_DISPLAY": "wayland-0"})
+
+
+@pytest.mark.parametrize(
+    ("platform", "environ", "is_wsl"),
+    [("darwin", {}, False), ("linux", {"BROWSER": "x"}, False), ("linux", {}, True)],
+)
+def test_macos_wsl_and_a_chosen_browser_need_no_display(monkeypatch, platform, environ, is_wsl) -> None:
+    monkeypatch.setattr(browser, "sys", SimpleNamespace(platform=platform))
+    monkeypatch.setattr(browser, "_is_wsl", lambda: is_wsl)
+    assert can_open_browser(environ) is True
+
+
+@pytest.mark.parametrize(("has_snap", "is_wsl"), [(False, False), (True, False), (False, True)])
+def test_snap_and_windows_browsers_count_as_sandboxed(monkeypatch, tmp_path, has_snap, is_wsl) -> None:
+    (tmp_path / ("snap/bin" if has_snap else "snap")).mkdir(parents=True)
+    monkeypatch.setattr(browser, "Path", lambda path: tmp_path / path.lstrip("/"))
+    monkeypatch.setattr(browser, "_is_wsl", lambda: is_wsl)
+    assert browser.is_browser_sandboxed() is (has_snap or is_wsl)

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import io
 import os
 import sys
+from types import SimpleNamespace
 
 import pytest
 
@@ -30,3 +32,27 @@ def test_transliteration_approximates_only_unencodable_characters() -> None:
         "✓ café → Dvořák… ☃".encode("iso-8859-1", encoding.ERROR_HANDLER_NAME)
         == b"+ caf\xe9 > Dvor\xe1k... ?"
     )
+
+
+@pytest.mark.parametrize(("name", "needs_ascii"), [("UTF8", False), ("latin-1", True)])
+def test_only_other_encodings_get_replacements_and_escaped_json(monkeypatch, name, needs_ascii) -> None:
+    streams = SimpleNamespace(**{key: io.TextIOWrapper(io.BytesIO(), name) for key in ("stdout", "stderr")})
+    monkeypatch.setattr(encoding, "sys", streams)
+    encoding.enable_transliteration()
+    assert encoding.json_needs_ascii() is needs_ascii
+    assert {streams.stdout.errors, streams.stderr.errors} == {
+        encoding.ERROR_HANDLER_NAME if needs_ascii else "strict"
+    }
+
+
+def test_undecodable_bytes_of_a_file_name_are_written_back() -> None:
+    encoding.enable_transliteration()
+    assert "a\udc80\udcffb\udc7f".encode("ascii", encoding.ERROR_HANDLER_NAME) == b"a\x80\xffb?"
+    with pytest.raises(UnicodeDecodeError):
+        b"\xff".decode("ascii", encoding.ERROR_HANDLER_NAME)
+
+
+def test_symbols_of_tables_and_charts_keep_their_meaning_in_ascii() -> None:
+    encoding.enable_transliteration()
+    text = "✓✗ ○● ▁▃█ ─│ ’“ ←→↑↓ ≈≤≥ ⚠"
+    assert text.encode("ascii", encoding.ERROR_HANDLER_NAME) == b"+x o* .:# -| '\" <>^v ~<=>= !"

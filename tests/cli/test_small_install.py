@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from importlib.metadata import distribution
 from types import SimpleNamespace
 
 import pytest
@@ -22,7 +23,9 @@ def files(monkeypatch, tmp_path):
         small_install, "__file__", str(tmp_path / "aurora_lab_region/aurora_lab/cli/module.py")
     )
     distributions = {"aurora-lab-region": SimpleNamespace(read_text=files.get)}
-    monkeypatch.setattr("importlib.metadata.distribution", distributions.get)
+    monkeypatch.setattr(
+        "importlib.metadata.distribution", lambda name: distributions.get(name) or distribution(name)
+    )
     return files
 
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterable
 from pathlib import Path
+from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -69,3 +71,16 @@ def test_load_factor_is_runnable_processes_per_cpu_clamped_from_1_to_5(
     monkeypatch.setattr(timeouts, "_LOADAVG", tmp_path / "loadavg")
     monkeypatch.setattr(timeouts, "_cpu_count", lambda: 4)
     assert load_factor() == expected
+
+
+@pytest.mark.parametrize(("average", "factor"), [(1.0, 1.0), (6.0, 3.0), (99.0, 5.0), (OSError(), 1.0)])
+@pytest.mark.parametrize("text", [None, "too short", "1 2 3 many"])
+def test_without_a_count_of_runnable_processes_the_load_average_is_used(
+    tmp_path, monkeypatch, text, average, factor
+):
+    if text:
+        (tmp_path / "loadavg").write_text(text)
+    getloadavg = Mock(side_effect=average if isinstance(average, OSError) else lambda: (average, 0, 0))
+    monkeypatch.setattr(timeouts, "_LOADAVG", tmp_path / "loadavg")
+    monkeypatch.setattr(timeouts, "os", SimpleNamespace(getloadavg=getloadavg, cpu_count=lambda: 2))
+    assert timeouts.load_factor() == factor

@@ -1,9 +1,13 @@
 """Every variable that a tested program gets has the value of its source, for both engines."""
 
+from pathlib import Path
+from types import SimpleNamespace
 from urllib.parse import parse_qsl, unquote, urlsplit
 
 import pytest
 
+from aurora_lab.common.home import Home, RegionInfo
+from aurora_lab.testing import connection_env
 from aurora_lab.testing.cluster import MYSQL, POSTGRESQL, Login
 from aurora_lab.testing.connection_env import build_connection_variables
 
@@ -43,3 +47,61 @@ def test_each_variable_has_its_endpoint_and_login(engine, scheme, client_variabl
         "SPRING_DATASOURCE_USERNAME": LOGIN.user,
         "SPRING_DATASOURCE_PASSWORD": LOGIN.password,
     }
+
+
+@pytest.fixture
+def cluster(tmp_path, monkeypatch):
+    home = Home(tmp_path)
+    home.write_info(RegionInfo(1, 1, "127.0.0.1", 5499, "token", "us-west-2", "embedded"))
+    monkeypatch.setattr(connection_env, "client_bin_folder", lambda: tmp_path / "tools")
+    return SimpleNamespace(
+        home=home,
+        name="shop",
+        engine=POSTGRESQL,
+        login=LOGIN,
+        endpoint="writer",
+        reader_endpoint="reader",
+        port=1111,
+    )
+
+
+def test_postgresql_program_verifies_tls_and_keeps_its_session_options_but_no_real_key(cluster):
+    environ = {"PGOPTIONS": "-c x=1", "AWS_SECRET_ACCESS_KEY": "hunter2"}
+    variables = connection_env.build_program_environment(cluster, environ)
+    expected = {
+        "PGHOSTADDR": None,
+        "PGOPTIONS": "-c x=1",
+        "PGSSL": "verify-full",
+        "DB_READER_HOST": "reader",
+        "DB_CLUSTER_IDENTIFIER": "shop",
+        "DB_SECRET_ARN": None,
+        "NODE_EXTRA_CA_CERTS": str(cluster.home.ca_file),
+        "PYTHONUNBUFFERED": "1",
+    }
+    assert {name: variables.get(name) for name in expected} == expected
+    tls = {"sslmode": "verify-full", "sslrootcert": str(cluster.home.ca_file)}
+    assert parse_url(variables["SPRING_DATASOURCE_URL"]) == (
+        "postgresql",
+        ("writer", 1111),
+        LOGIN.database,
+        tls,
+    )
+    assert variables["PATH"].endswith(str(cluster.home.folder / "tools"))
+    assert "hunter2" not in str(variables)
+
+
+def test_mysql_program_with_a_secret_gets_no_password_and_nothing_of_libpq(cluster):
+    cluster.engine = MYSQL
+    cluster.login = Login("ann", "", "app", secret="arn")
+    variables = connection_env.build_program_environment(cluster, {"PGPASSWORD": "other"})
+    assert (variables["DATABASE_URL"], variables["DB_SECRET_ARN"]) == ("mysql://ann@writer:1111/app", "arn")
+    assert [name for name in variables if name.startswith("PG") or name.endswith(("PASSWORD", "PWD"))] == []
+
+
+def test_node_trusts_the_users_cas_as_well(cluster, tmp_path):
+    cluster.home.certificates.mkdir()
+    cluster.home.ca_file.write_text("lab")
+    (tmp_path / "company.pem").write_text("company")
+    environ = {"NODE_EXTRA_CA_CERTS": str(tmp_path / "company.pem")}
+    bundle = connection_env.build_program_environment(cluster, environ)["NODE_EXTRA_CA_CERTS"]
+    assert Path(bundle).read_text() == "lab\ncompany"

@@ -5,10 +5,12 @@ from __future__ import annotations
 import json
 import re
 from pathlib import Path
+from types import SimpleNamespace
 from xml.etree import ElementTree
 
 import pytest
 
+from aurora_lab.course.views import cluster_bill
 from support import marks
 from support.fakes.lab_api import RunCli, StubLabApi
 
@@ -173,3 +175,59 @@ def test_unknown_cluster_error_lists_known_clusters(run_cli: RunCli, region: Stu
     result = run_cli("bill", "nope")
     assert result.exit_code == 1
     assert "The region has never had a cluster nope. Known clusters: shop." in error_line(result.stderr)
+
+
+@pytest.fixture
+def metered_shop(region: StubLabApi, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A cluster whose one instance has run for an hour, at two clock scales: 15 lab hours."""
+    start = "2026-12-01T11:00:00.000Z"
+    cluster = {"id": "1", "cluster": "shop", "start": start, "end": None, "storage": [[start, "aurora"]]}
+    span = {"start": start, "end": None, "class": "db.r6g.large"}
+    region.ledger = {
+        "now": "2026-12-01T12:00:00.000Z",
+        "scales": [[start, 10.0], ["2026-12-01T11:30:00.000Z", 20.0]],
+        "instances": [{"instance": "shop-1", "cluster": "1", "spans": [span]}],
+        "clusters": [{**cluster, "retention_days": 1, "engine_version": "17.10", "support": "-disabled"}],
+        "snapshots": [],
+    }
+    cloudwatch = SimpleNamespace(get_metric_statistics=lambda **_: {"Datapoints": []})
+    monkeypatch.setattr(cluster_bill, "create_region_client", lambda *_: cloudwatch)
+
+
+@pytest.mark.parametrize(
+    ("options", "hours"), [([], 15), (["--last=2.5"], 2.5), (["--since=2026-12-01T12:45:00+01:00"], 5)]
+)
+@pytest.mark.usefixtures("metered_shop")
+def test_cluster_is_billed_for_its_lab_hours_with_the_assumptions(
+    run_cli: RunCli, tmp_path: Path, options: list[str], hours: float
+) -> None:
+    plot = tmp_path / "bill.SVG"
+    report = json.loads(run_cli("bill", "shop", "--json", f"--plot={plot}", *options).stdout)
+    assert [bill["hours"] for bill in report.pop("bills")] == [hours]
+    assert report.pop("break_even")["driver"] == "provisioned compute"
+    assert report == {
+        "cluster": "shop",
+        "scales": [10, 20],
+        "assumed": [
+            "Hours are measured on the lab clock, which runs 10 and 20 times as fast as real time.",
+            "The cluster is in the lab's us-west-2. This bill shows what it would cost on AWS, at the prices for "
+            "us-east-1.",
+        ],
+    }
+    assert plot.read_text(encoding="utf-8").rstrip().endswith("</svg>")
+    output = run_cli("bill", "shop", *options).stdout
+    assert "\n".join(report["assumed"]) in output
+    assert "Side by side" not in output
+
+
+def test_plan_json_says_what_was_assumed_as_the_table_does(run_cli: RunCli, plan: Path) -> None:
+    report = json.loads(run_cli("bill", "--config", str(plan), "--json").stdout)
+    assert report.keys() == {"plan", "notes", "assumed", "bills", "break_even"}
+    (assumed,) = report["assumed"]
+    assert assumed.startswith("Assumed: ")
+    assert assumed in run_cli("bill", "--config", str(plan)).stdout.splitlines()
+
+
+def test_plan_given_as_a_cluster_or_below_a_file_gets_advice(run_cli: RunCli, plan: Path) -> None:
+    assert "use --config plan.TOML." in run_cli("bill", "plan.TOML").stderr
+    assert "cannot be read (not a directory)." in run_cli("bill", "--config", str(plan / "below")).stderr

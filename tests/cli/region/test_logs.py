@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import closing
 from types import SimpleNamespace
 
 import pytest
@@ -11,6 +12,8 @@ from rich.text import Text
 from aurora_lab.cli import context
 from aurora_lab.cli.region import logs
 from aurora_lab.common.home import Home
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE
+from aurora_lab.emulator.controlplane.store import Store
 from support import marks
 from support.fakes.lab_api import RunCli
 
@@ -57,3 +60,25 @@ def test_control_characters_are_escaped_in_logs_errors_and_console(
     assert escaped.partition(" --")[0] in run_cli("logs", hostile).stderr
     context.make_console().print(Text("\x1b]0;pwned\x9b2J", "red"))
     assert capsys.readouterr().out == "\\x1b]0;pwned\\x9b2J\n"
+
+
+def test_instance_log_is_found_in_the_state_file(
+    run_cli: RunCli, home: Home, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def server_log_path(log_home, instance, cluster):
+        return (
+            log_home.folder
+            / f"{instance['DBInstanceIdentifier']} of {cluster and cluster['DBClusterIdentifier']}"
+        )
+
+    monkeypatch.setattr(logs, "server_log_path", server_log_path)
+    home.folder.mkdir()
+    with closing(Store(home.state)) as store:
+        assert "The instances are: none." in run_cli("logs", "other").stderr
+        store.put(CLUSTER, "shop", {"DBClusterIdentifier": "shop"})
+        store.put(INSTANCE, "sales", {"DBInstanceIdentifier": "sales"})
+        store.put(INSTANCE, "shop-1", {"DBInstanceIdentifier": "shop-1", "DBClusterIdentifier": "Shop"})
+    (home.folder / "shop-1 of shop").write_bytes(b"line\n" * 60 + b"last \xff\r\n")
+    assert run_cli("logs", "SHOP-1").stdout_bytes == ("line\n" * 49 + "last \ufffd\n").encode()
+    assert "sales of None does not exist" in run_cli("logs", "sales").stderr
+    assert "The instances are: sales, shop-1." in run_cli("logs", "other").stderr

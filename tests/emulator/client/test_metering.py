@@ -5,12 +5,16 @@ from __future__ import annotations
 from datetime import UTC, datetime, timedelta
 from fractions import Fraction
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
+from botocore.exceptions import BotoCoreError, ClientError
 
+from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.client.metering import (
     GB,
     NEVER_MEASURED,
+    CloudWatchMetrics,
     LabTimeConverter,
     Series,
     UnknownClusterError,
@@ -232,3 +236,68 @@ def test_mysql_cluster_lists_extended_support_as_not_measured() -> None:
     mysql = {"engine_version": "8.0.mysql_aurora.3.10.0"}
     usage = measure_cluster_usage(ledger(cluster=mysql), FakeMetrics(), "shop").usage
     assert "Extended Support, whose dates the lab lacks for 8.0.mysql_aurora.3.10.0" in usage.not_measured
+
+
+def test_cloudwatch_samples_are_sorted_and_include_the_current_second() -> None:
+    cloudwatch = Mock()
+    later = NOON + timedelta(minutes=1)
+    cloudwatch.get_metric_statistics.side_effect = [
+        {"Datapoints": [{"Timestamp": later, "Average": 1}, {"Timestamp": NOON, "Average": 2}]},
+        BotoCoreError(),
+        ClientError({}, "GetMetricStatistics"),
+    ]
+    request = ("VolumeBytesUsed", "DBClusterIdentifier", "shop", NOON, later)
+    assert CloudWatchMetrics(cloudwatch).fetch_series(*request) == [(NOON, 2), (later, 1)]
+    assert cloudwatch.get_metric_statistics.call_args.kwargs == {
+        "Namespace": "AWS/RDS",
+        "MetricName": "VolumeBytesUsed",
+        "Dimensions": [{"Name": "DBClusterIdentifier", "Value": "shop"}],
+        "StartTime": NOON,
+        "EndTime": later + timedelta(seconds=1),
+        "Period": 1,
+        "Statistics": ["Average"],
+    }
+    for _ in range(2):
+        with pytest.raises(RegionError, match="CloudWatch did not respond"):
+            CloudWatchMetrics(cloudwatch).fetch_series(*request)
+
+
+def test_each_metric_is_fetched_for_its_own_resource() -> None:
+    metrics = Mock(wraps=FakeMetrics(BackupRetentionPeriodStorageUsed=[(6, 2.0 * GB)]))
+    storage = [[at(0), "aurora"], [at(24), "aurora-iopt1"]]
+    metered = measure_cluster_usage(
+        ledger(("shop-1", [span(0, None, "db.serverless")]), cluster={"storage": storage}), metrics, "shop"
+    )
+    assert {call.args[:3] for call in metrics.fetch_series.mock_calls} == {
+        ("VolumeBytesUsed", "DBClusterIdentifier", "shop"),
+        ("VolumeReadIOPs", "DBClusterIdentifier", "shop"),
+        ("VolumeWriteIOPs", "DBClusterIdentifier", "shop"),
+        ("BackupRetentionPeriodStorageUsed", "DBClusterIdentifier", "shop"),
+        ("ServerlessDatabaseCapacity", "DBInstanceIdentifier", "shop-1"),
+    }
+    usage = metered.usage
+    assert (usage.backups.integral(0, 11), usage.io_optimized.integral(0, 10), usage.retention_days) == (
+        20,
+        6,
+        1,
+    )
+    assert metered.assumptions[0].startswith("BackupRetentionPeriodStorageUsed was first seen 60 lab minutes")
+
+
+@pytest.mark.parametrize(
+    ("minutes", "missing"), [(1, []), (1.5, ["capacity of shop-1 during 15 lab minutes"])]
+)
+def test_serverless_span_without_samples_is_unmeasured_beyond_two_periods(minutes, missing) -> None:
+    spans = [span(6, 6 + minutes, "db.serverless"), span(12, 30), span(30, None, "db.serverless")]
+    metrics = FakeMetrics(ServerlessDatabaseCapacity=[(20, 9.0), (30, 2.0)])
+    usage = measure_cluster_usage(ledger(("shop-1", spans)), metrics, "shop").usage
+    assert usage.serverless[0].capacity.integral(0, 11) == 5 * 2
+    assert [item.partition(" for which")[0] for item in usage.not_measured[:-1]] == missing
+
+
+def test_snapshot_of_a_volume_of_unknown_size_is_not_measured() -> None:
+    snapshots = [{"cluster": "cluster-1", "start": at(6), "end": at(48)}]
+    metered = measure_cluster_usage(
+        ledger(snapshots=snapshots, cluster={"end": at(30)}), FakeMetrics(), "shop"
+    )
+    assert (metered.usage.snapshots, metered.end) == (None, 8)

@@ -535,3 +535,20 @@ def test_row_left_halfway_is_found_although_the_baseline_exceeds_the_row_limit(s
     outcome = drill(world)
     abandoned = [row for row in rows if row.at <= world.injections[0].started_at][-1]
     assert outcome.stuck == [f"orders {abandoned.after['id']} after `INSERT orders`"]
+
+
+def test_program_that_cannot_be_started_is_an_error_with_the_cause(simulate):
+    def start():
+        raise PermissionError("not executable")
+
+    world = simulate()
+    world.program.start = start
+    with pytest.raises(DrillError, match=r"can't be started: not executable\.$"):
+        drill(world)
+
+
+def test_outage_is_measured_until_the_programs_exit_if_the_probe_never_recovers(simulate):
+    world = simulate(Worker(exit_program))
+    world.wait_until_healthy = lambda: None
+    outcome = drill(world, world.incident(seconds=10 * READY_TIMEOUT_SECONDS))
+    assert (outcome.exit_code, outcome.downtime) == (3, seconds(0))

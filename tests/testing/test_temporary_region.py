@@ -1,0 +1,74 @@
+"""Tests how a temporary region is launched and removed, with a fake of its process."""
+
+from __future__ import annotations
+
+import os
+from types import SimpleNamespace
+
+import psutil
+import pytest
+
+from aurora_lab.emulator.client import client
+from aurora_lab.emulator.runtime import ownership
+from aurora_lab.testing import temporary_region as module
+
+
+@pytest.fixture
+def machine(tmp_path, monkeypatch):
+    machine = SimpleNamespace(steps=[], stop_error=client.RegionError)
+
+    def start_region(home, runtime, progress, templates, launcher):
+        progress("starting")
+        machine.started = (runtime, templates, *launcher(["--first"], home.folder, {"OWN": "own"}, "stderr"))
+
+    def stop_region(home):
+        machine.steps.append(("stop", home.folder))
+        raise machine.stop_error
+
+    def create_shared_ca(folder, region):
+        machine.steps.append(("CA", folder, region))
+        raise PermissionError
+
+    (tmp_path / "memory").mkdir()
+    monkeypatch.delenv("AURORA_LAB_MEMORY", raising=False)
+    monkeypatch.setattr(module, "SHARED_MEMORY_DIR", tmp_path / "memory")
+    monkeypatch.setattr(module, "cache_folder", lambda: tmp_path)
+    monkeypatch.setattr(module, "clean_up_orphans", lambda: None)
+    monkeypatch.setattr(module, "create_shared_ca", create_shared_ca)
+    monkeypatch.setattr(module, "kill_orphans", lambda folder: machine.steps.append(("kill", folder)))
+    monkeypatch.setattr(
+        ownership, "terminate_owned_processes", lambda folder: machine.steps.append(("end", folder))
+    )
+    monkeypatch.setattr(client, "start_region", start_region)
+    monkeypatch.setattr(client, "stop_region", stop_region)
+    monkeypatch.setattr(client, "launch_subprocess", lambda *arguments: arguments)
+    return machine
+
+
+@pytest.mark.parametrize("stop_error", [client.RegionError, OSError, psutil.Error])
+def test_region_is_owned_by_this_process_and_removed_even_if_it_cannot_be_stopped(
+    machine, tmp_path, stop_error
+):
+    machine.stop_error = stop_error
+    with module.temporary_region("drill", machine.steps.append) as home:
+        folder = home.folder.parent
+        assert (folder.parent, folder.stat().st_mode & 0o777) == (tmp_path / "memory", 0o755)
+        assert "drill" in folder.name
+        with pytest.raises(OSError, match="isn't running"):
+            module.aws_client(home)
+    assert machine.started == (
+        "embedded",
+        tmp_path / "templates",
+        ["--first", "--short-lived", "--owner", str(os.getpid())],
+        home.folder,
+        {"OWN": "own", **ownership.owner_environment()},
+        "stderr",
+    )
+    assert machine.steps == [
+        ("CA", tmp_path / "templates", "us-west-2"),
+        "starting",
+        ("stop", home.folder),
+        ("end", folder),
+        ("kill", home.data),
+    ]
+    assert not folder.exists()
