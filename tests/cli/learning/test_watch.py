@@ -48,6 +48,7 @@ def run_watch(run_cli, monkeypatch):
     return run
 
 
+@pytest.mark.slow
 def test_keys_give_hints_and_solutions_and_reset_an_answer(run_watch, processes, workspace, home):
     workspace.mkdir()
     mine = build_lesson({"answer-93-1": "answer_1 = 7"})
@@ -64,6 +65,7 @@ def test_keys_give_hints_and_solutions_and_reset_an_answer(run_watch, processes,
     assert processes.kernels == []
 
 
+@pytest.mark.slow
 def test_saved_text_file_is_run_and_checked(run_watch, processes, tmp_path, home, region):
     path = (tmp_path / "mine" / FILE_NAME).with_suffix(".py")
 

@@ -12,6 +12,8 @@ import pytest
 from aurora_lab.grader.forked import ForkServerError
 from support.fakes.jupyter_server import run_async
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def hub(monkeypatch, tmp_path):
