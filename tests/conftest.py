@@ -20,5 +20,5 @@ def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginMa
     for module in pkgutil.iter_modules(fixtures.__path__, f"{fixtures.__name__}."):
         pluginmanager.import_plugin(module.name)
     parser.addoption(
-        "--record", action="store_true", help="save what the checks of the lessons that run have seen"
+        "--record", action="store_true", help="save what the lessons' checks see, and the expected outputs"
     )

@@ -154,7 +154,9 @@ def update_home_page(home: Home, folder: Path, *, hide_answers: bool = False) ->
     from aurora_lab.course.overview import home_page  # noqa: PLC0415
 
     with suppress(OSError):  # an unwritable folder is reported elsewhere, and the lesson still opens
-        due_message = home_page.write_home_page(home, find_places(), folder)
+        notice, due_message = home_page.write_home_page(home, find_places(), folder)
+        if notice:
+            print_message(notice, error=True)
         if hide_answers:
             home_page.clear_review_outputs(folder)
         return due_message

@@ -65,8 +65,11 @@ This course is for engineers who know SQL and a little Python, and are new to AW
 repair them in a simulation, so you need no AWS account, and it costs nothing."""
 
 
-def write_home_page(home: Home, paths: CoursePaths, folder: Path) -> str:
-    """Write the page to the learner's folder, and return what to tell them, such as due questions. Raises OSError."""
+def write_home_page(home: Home, paths: CoursePaths, folder: Path) -> tuple[str, str]:
+    """Write the page to the learner's folder. Raises OSError.
+
+    Return the messages about a file that was renamed and about due questions. Either may be empty.
+    """
     lessons = read_learner_catalog(paths.lessons, folder)
     progress = ProgressLog(home)
     solved_at = progress.solved_exercises()
@@ -87,7 +90,7 @@ def write_home_page(home: Home, paths: CoursePaths, folder: Path) -> str:
         (folder / QUESTIONS_NOTEBOOK).write_text(
             notebooks.dumps(_build_questions_notebook()), encoding="utf-8"
         )
-    return " ".join(filter(None, (notice, due_line)))
+    return notice, due_line
 
 
 def _is_home_page(content: bytes) -> bool:

@@ -230,9 +230,16 @@ def test_new_jupyterlab_stays_open_if_it_starts_no_kernel(run_cli, lab, *, home,
 
 def test_due_review_is_announced(run_cli, monkeypatch, port):
     monkeypatch.setattr(
-        "aurora_lab.course.overview.home_page.write_home_page", lambda *_: "2 questions are due"
+        "aurora_lab.course.overview.home_page.write_home_page", lambda *_: ("", "2 questions are due")
     )
     assert "2 questions are due: `aurora-lab review`" in run_cli("open", "--port", port).stderr.splitlines()
+
+
+def test_renamed_home_page_is_announced_without_a_hint_at_the_review(run_cli, monkeypatch, port):
+    monkeypatch.setattr("aurora_lab.course.overview.home_page.write_home_page", lambda *_: ("Renamed.", ""))
+    stderr = run_cli("open", "--port", port).stderr
+    assert "Renamed." in stderr.splitlines()
+    assert "aurora-lab review" not in stderr
 
 
 def test_lesson_opens_even_if_the_home_page_cannot_be_written(run_cli, monkeypatch, port):

@@ -16,8 +16,8 @@ def test_learners_own_page_is_renamed_once(tmp_path):
     page.write_text("# My wiki\n")
     refresh_home_page(home, tmp_path)
     assert page.read_text() == "# My wiki\n"
-    assert "Home.yours.md" in write_home_page(home, find_places(), tmp_path)
-    assert write_home_page(home, find_places(), tmp_path) == ""
+    assert "Home.yours.md" in write_home_page(home, find_places(), tmp_path)[0]
+    assert write_home_page(home, find_places(), tmp_path) == ("", "")
     assert (tmp_path / "Home.yours.md").read_text() == "# My wiki\n"
 
 
