@@ -50,3 +50,22 @@ def test_only_the_reader_in_the_replicas_az_is_kept() -> None:
     }
     TwoShopsScenario(cluster).delete_spare_reader()
     cluster.delete_instances.assert_called_once_with("aurora-1")
+
+
+def test_promoted_replica_is_replaced_after_all_outages_have_ended(fakes):
+    fakes.add_instance("rds-shop", None)
+    replica = fakes.add_instance("rds-copy", None)
+    fakes.rds.answers["create_db_instance_read_replica"] = lambda **_: fakes.instances.update(
+        {"rds-copy": replica}
+    )
+    TwoShopsScenario(fakes.cluster).set_up()
+    copy = {"DBInstanceIdentifier": "rds-copy"}
+    assert fakes.changes == [
+        *(("fault", "az", f"us-west-2{zone}", "undo") for zone in "abc"),
+        ("delete_db_instance", copy | {"SkipFinalSnapshot": True}),
+        (
+            "create_db_instance_read_replica",
+            copy | {"SourceDBInstanceIdentifier": "rds-shop", "AvailabilityZone": "us-west-2c"},
+        ),
+    ]
+    assert fakes.printed() == ["Both writers are in us-west-2a."]

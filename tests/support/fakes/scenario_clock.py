@@ -64,7 +64,8 @@ class ScenarioClock:
         if current_thread() in self._other_tests_threads:
             time.sleep(seconds)
             return
-        self.now = round(self.now + seconds, 6)
+        # A wait for a rounding error must still advance the clock, or a loop with a deadline would never end.
+        self.now = round(self.now + (seconds and max(seconds, 1e-6)), 6)
         assert self.now < MAX_SECONDS, "the wait never ends"
         for item in [item for item in self._scheduled if item[0] <= self.now]:
             self._scheduled.remove(item)

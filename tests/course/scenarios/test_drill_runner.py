@@ -1,0 +1,131 @@
+"""Tests the limits and the output of a notebook's drill, and its cluster while it is graded."""
+
+from __future__ import annotations
+
+from contextlib import nullcontext
+from pathlib import Path
+from types import SimpleNamespace
+
+import psycopg
+import pytest
+
+from aurora_lab.course.scenarios import drill_runner
+from aurora_lab.course.scenarios.drill_runner import NotebookCluster, run_cell_drill
+from aurora_lab.emulator.client.client import RegionError
+from aurora_lab.testing.cluster import ProgramCluster
+from aurora_lab.testing.drill.outcome import Limits, Outcome
+from aurora_lab.testing.drill.run import DrillError
+from support.fakes.scenario_aws import resolve_answer
+from support.fakes.shift_cluster import FakeShiftCluster
+
+
+@pytest.fixture
+def region(fakes):
+    info = SimpleNamespace(token="token", address="127.0.0.1", port=5432)
+    fakes.patch(drill_runner, "require_region_info", lambda home: home.folder and info)
+    fakes.patch("aurora_lab.testing.cluster.require_region_info", lambda _home: info)
+    fakes.patch(ProgramCluster, "endpoint_addresses", lambda _self: {"writer": "127.0.0.2"})
+    return info
+
+
+@pytest.fixture
+def cluster(fakes, region):  # noqa: ARG001 - it replaces the real one
+    fake = FakeShiftCluster(fakes)
+    fakes.patch(NotebookCluster, "rds", fakes.rds)
+    cluster = NotebookCluster(fake.home, fake.name, fake.login)
+    cluster.connect, cluster.status = fake.connect, fake.status
+    return cluster
+
+
+@pytest.fixture
+def drill(fakes):
+    """Set `result` to the drill's outcomes. Afterward, the other attributes say how it was run."""
+    seen = SimpleNamespace(result=DrillError("It never wrote."))
+
+    def build_drill(_cluster, program, limits, _seed, progress, **options):
+        def run(incidents, *, in_order):
+            seen.incidents = [item.name for item in incidents if in_order]
+            seen.source = Path(program[1]).read_text(encoding="utf-8")
+            fakes.clock.sleep(1.5)
+            progress("It runs.")
+            return resolve_answer(seen.result)
+
+        seen.limits, seen.options = limits, options
+        return SimpleNamespace(run=run)
+
+    fakes.patch(drill_runner, "Drill", build_drill)
+    fakes.patch(drill_runner, "ProgramUnderTest", lambda command, *_: command)
+    fakes.patch(drill_runner, "build_program_environment", lambda *_: {})
+    fakes.patch(drill_runner, "resolvable_endpoints", lambda *_: nullcontext())
+    fakes.patch(drill_runner, "execute_on_writer", lambda *_: [[0, "orders", "{}"]])
+    return seen
+
+
+@pytest.mark.parametrize(("token", "factor"), [("token", 1), ("", 3)])
+def test_graded_drill_has_three_times_as_long(fakes, region, cluster, drill, *, token, factor):
+    region.token = token
+    fakes.clusters["pizzeria"]["Status"] = "failing-over"
+    fakes.clock.at(2, lambda: fakes.clusters["pizzeria"].update(Status="available"))
+    assert run_cell_drill("print(1)", cluster, ["old-names", "az"]) is None
+    assert drill.limits == Limits(8 * factor)
+    assert drill.options == {"first_write_timeout": 20 * factor, "history_table": "notes_old_names_az"}
+    assert (drill.incidents, drill.source) == (["old-names", "az"], "\nprint(1)")
+    assert fakes.printed() == [
+        "Waiting until all instances of pizzeria have recovered.",
+        " 1.5 s  It runs.",
+        "It never wrote.",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("incident", "fields", "has_timeline", "ending"),
+    [
+        ("failover", {}, True, "Then nothing more."),
+        ("failover", {"exit_code": 3, "mistakes": ["ended"]}, True, "code 3."),
+        ("failover", {"skipped": "no reader"}, False, ""),
+        ("crash", {}, False, ""),
+    ],
+)
+def test_only_a_single_failover_gets_the_timeline_instead_of_the_report(
+    fakes, cluster, drill, *, incident, fields, has_timeline, ending
+):
+    drill.result = [Outcome(incident, "it happened", **fields)]
+    run_cell_drill("", cluster, [incident])
+    lines = fakes.printed()
+    assert ("What your program stored around the failover:" in lines) is has_timeline
+    assert ("When it happened:" in lines) is not has_timeline
+    assert lines[-1].endswith(ending)
+    assert max(map(len, lines)) <= 92
+
+
+@pytest.mark.parametrize(
+    ("token", "address", "rows"), [("token", "127.0.0.2", [["admin"]]), ("", "127.0.0.1", [[7]])]
+)
+def test_cluster_without_the_regions_token_uses_the_learners_login(
+    fakes, region, cluster, *, token, address, rows
+):
+    region.token = token
+    fakes.lab_answers["sql"] = {"rows": [["admin"]]}
+    fakes.db.answers["select"] = lambda value: [(value,)]
+    assert cluster.execute_as_admin("pizzeria-2", "select %s", 7) == rows
+    assert fakes.db.logins("select") == [{"host": "pizzeria-2.rds.test"}] * (not token)
+    assert (cluster.endpoint_addresses(), cluster.port) == ({"writer": address}, 5433)
+
+
+def test_instance_that_is_down_raises_the_regions_error(fakes, region, cluster):
+    region.token = ""
+    assert cluster.execute_as_admin("pizzeria-2", "checkpoint") == []
+    fakes.db.connect_answer = psycopg.OperationalError("gone")
+    with pytest.raises(RegionError, match=r"^gone$"):
+        cluster.execute_as_admin("pizzeria-2", "checkpoint")
+
+
+def test_cluster_is_healthy_enough_as_soon_as_it_has_a_writer(fakes, cluster):
+    fakes.instances["pizzeria-1"]["DBInstanceStatus"] = "rebooting"
+    with pytest.raises(TimeoutError, match="for 2 s: pizzeria has a writer"):
+        cluster.wait_until_healthy(2)
+    fakes.writers["pizzeria"] = "pizzeria-2"
+    fakes.clusters["pizzeria"]["Status"] = "failing-over"
+    fakes.clock.at(5, lambda: fakes.clusters["pizzeria"].update(Status="available"))
+    cluster.wait_until_healthy()
+    assert fakes.clock.now == 5

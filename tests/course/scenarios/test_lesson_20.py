@@ -1,0 +1,413 @@
+"""Tests lesson 20's shop, its network, its measurements and its cleanup, on fakes."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+from types import SimpleNamespace
+
+import psycopg
+import pytest
+
+from aurora_lab.course.scenarios import lesson_20
+from aurora_lab.course.scenarios.checkout import Checkout
+from aurora_lab.course.scenarios.lesson_20 import DUMP_MARK, ShopMoveScenario, StepOrderError
+from support.fakes.scenario_aws import aws_error, in_turn
+from support.fakes.scenario_clock import START, after
+from support.fakes.scenarios import WRITER_HOST
+
+OLD_HOST = "shop-old.rds.test"
+OLD = {"DBInstanceIdentifier": "shop-old"}
+REPLICA = {"ReplicationSourceIdentifier": "arn:old"}
+IN_VPC = {"Name": "vpc-id", "Values": ["vpc-1"]}
+
+
+class InstantCheckout(Checkout):
+    """Confirms one order as soon as it starts, unless `refusal` is set."""
+
+    refusal = ""
+    is_running = False
+
+    def start(self, host):
+        self.host, self.last_error, self.is_running = host, self.refusal, True
+        self.next_order += not self.refusal
+
+    def stop(self):
+        self.is_running = False
+
+
+@pytest.fixture
+def checkout(fakes):
+    fakes.patch(lesson_20, "_checkout", checkout := InstantCheckout())
+    return checkout
+
+
+@pytest.fixture
+def shop(fakes, checkout, monkeypatch, tmp_path):  # noqa: ARG001 - it replaces the real one
+    monkeypatch.chdir(tmp_path)
+    fakes.add_instance("shop-old", None, DBInstanceArn="arn:old", DeletionProtection=False)
+    fakes.db.answers = {
+        "select to_regclass": [("orders",)],
+        "select max(id)": [(400_002,)],
+        "'phone'": [(9_000_001,)],
+    }
+    return ShopMoveScenario(fakes.cluster)
+
+
+@pytest.fixture
+def network(fakes):
+    """The lesson's VPC, and the IDs of its security groups by name."""
+    network = SimpleNamespace(vpcs=["vpc-1"], groups={"default": "sg-0", "shop-aurora": "sg-1"}, rules=[])
+
+    def describe_vpcs(Filters):
+        assert Filters == [{"Name": "tag:Name", "Values": ["shop"]}, {"Name": "tag:lesson", "Values": ["20"]}]
+        return {"Vpcs": [{"VpcId": vpc} for vpc in network.vpcs]}
+
+    def describe_groups(Filters=(), GroupIds=()):
+        assert IN_VPC in Filters or GroupIds == ["sg-2"]
+        names = next((item["Values"] for item in Filters if item["Name"] == "group-name"), network.groups)
+        return {
+            "SecurityGroups": [
+                {"GroupName": name, "GroupId": group_id, "IpPermissions": network.rules}
+                for name, group_id in network.groups.items()
+                if name in names
+            ]
+        }
+
+    fakes.aws("ec2").answers = {
+        "describe_vpcs": describe_vpcs,
+        "describe_security_groups": describe_groups,
+        "describe_subnets": lambda Filters: {"Subnets": [{"SubnetId": "subnet-1"}] * (Filters == [IN_VPC])},
+        "create_vpc": lambda **_: network.vpcs.append("vpc-1") or {"Vpc": {"VpcId": "vpc-1"}},
+        "create_security_group": lambda GroupName, **_: network.groups.update({GroupName: "sg-2"}),
+    }
+    return network
+
+
+def test_first_set_up_creates_the_network_the_instance_and_the_tables(fakes, shop, network):
+    fakes.clusters.clear()
+    fakes.instances.clear()
+    network.vpcs.clear()
+    fakes.db.answers["select to_regclass"] = [(None,)]
+    Path("shop.dump").write_text("mine")
+    shop.set_up(all_tables=True)
+    tags = [{"Key": "Name", "Value": "shop"}, {"Key": "lesson", "Value": "20"}]
+    description = "The shop's RDS instance"
+    instance = {
+        "Engine": "postgres",
+        "DBInstanceClass": "db.t4g.medium",
+        "AllocatedStorage": 20,
+        "MasterUsername": "ann",
+        "MasterUserPassword": "secret",
+        "DBName": "sales",
+        "DBSubnetGroupName": "shop-old",
+        "VpcSecurityGroupIds": ["sg-2"],
+    }
+    assert fakes.changes == [
+        (
+            "create_vpc",
+            {"CidrBlock": "10.20.0.0/16", "TagSpecifications": [{"ResourceType": "vpc", "Tags": tags}]},
+        ),
+        ("create_subnet", {"VpcId": "vpc-1", "AvailabilityZone": "us-west-2a", "CidrBlock": "10.20.1.0/24"}),
+        ("create_subnet", {"VpcId": "vpc-1", "AvailabilityZone": "us-west-2b", "CidrBlock": "10.20.2.0/24"}),
+        (
+            "create_db_subnet_group",
+            {
+                "DBSubnetGroupName": "shop-old",
+                "DBSubnetGroupDescription": description,
+                "SubnetIds": ["subnet-1"],
+            },
+        ),
+        ("create_security_group", {"GroupName": "shop-old", "Description": description, "VpcId": "vpc-1"}),
+        ("create_db_instance", OLD | instance),
+        (
+            "authorize_security_group_ingress",
+            {
+                "GroupId": "sg-2",
+                "IpProtocol": "tcp",
+                "FromPort": 5433,
+                "ToPort": 5433,
+                "CidrIp": "10.20.0.0/16",
+            },
+        ),
+    ]
+    notice, *lines = fakes.printed()
+    assert "shop.yours.dump" in notice
+    assert lines == [
+        "Creating the shop's VPC and shop-old ...",
+        "Loading 400,000 past orders ...",
+        "The shop is writing orders to shop-old.",
+    ]
+    assert fakes.db.logins("create unlogged table") == [
+        {"autocommit": True, "host": OLD_HOST, "connect_timeout": 3}
+    ]
+    assert shop.confirmed_orders() == {400_001, 400_002, 400_003}
+
+
+def test_set_up_reuses_a_network_that_is_left(fakes, shop, network):
+    del fakes.instances["shop-old"]
+    network.groups["shop-old"] = "sg-2"
+    network.rules.append({"IpProtocol": "tcp"})
+    fakes.rds.answers["create_db_subnet_group"] = aws_error("DBSubnetGroupAlreadyExistsFault")
+    shop.set_up()
+    assert [name for name, _ in fakes.changes] == ["create_db_instance"]
+
+
+@pytest.mark.parametrize(
+    ("clusters", "options", "drops_role", "sells_cards"),
+    [
+        ([], {}, True, False),
+        (["shop-trial"], {"all_tables": True}, False, True),
+        (["shop"], {"all_tables": True}, True, False),
+    ],
+)
+def test_later_set_up_changes_the_source_only_before_it_is_copied(
+    fakes, shop, checkout, *, clusters, options, drops_role, sells_cards
+):
+    fakes.clusters.clear()
+    for name in clusters:
+        fakes.add_cluster(name)
+    checkout.login, checkout.next_order = {"user": "shop_app"}, 7
+    shop.set_up(**options)
+    assert [len(fakes.db.find(text)) for text in ("drop role", "create unlogged")] == [
+        drops_role,
+        sells_cards,
+    ]
+    assert (checkout.login, checkout.next_order) == ({}, 400_004)
+
+
+@pytest.mark.parametrize(
+    ("writer", "orders", "host"),
+    [
+        ("shop-1", [("orders",)], WRITER_HOST),
+        (None, [("orders",)], OLD_HOST),
+        ("shop-1", [(None,)], OLD_HOST),
+        ("shop-1", psycopg.OperationalError(), OLD_HOST),
+    ],
+)
+def test_new_kernel_sells_on_the_cluster_only_if_that_is_promoted_and_has_the_orders(
+    fakes, shop, checkout, *, writer, orders, host
+):
+    fakes.writers["shop"] = writer
+    fakes.db.answers["select to_regclass"] = orders
+    shop.log_in_as("app", "pw")
+    assert (checkout.host, checkout.login, fakes.clock.now) == (host, {"user": "app", "password": "pw"}, 0)
+    assert {login["host"] for login in fakes.db.logins("select max")} == {OLD_HOST, host}
+
+
+@pytest.mark.parametrize("host", [..., "shop"])
+def test_resume_needs_an_endpoint(shop, host):
+    with pytest.raises(ValueError, match="resume needs an endpoint"):
+        shop.resume(host)
+
+
+@pytest.mark.parametrize(
+    ("host", "cluster", "seconds"),
+    [
+        (WRITER_HOST, REPLICA, 0),
+        (WRITER_HOST, REPLICA | {"Status": "promoting"}, 15),
+        (WRITER_HOST, {}, 15),
+        (OLD_HOST, REPLICA, 15),
+    ],
+)
+def test_refused_shop_keeps_trying_unless_nobody_is_promoting_the_replica(
+    fakes, shop, checkout, *, host, cluster, seconds
+):
+    fakes.clusters["shop"].update(cluster)
+    checkout.refusal = "read-only"
+    shop.resume(host)
+    assert fakes.printed()[-1] == f"The shop can't write to {host.partition('.')[0]}: read-only"
+    assert round(fakes.clock.now) == seconds
+
+
+def test_waiting_for_the_replica_belongs_between_the_pause_and_the_promotion(fakes, shop):
+    fakes.clusters["shop"].update(REPLICA)
+    shop.resume(OLD_HOST)
+    with pytest.raises(StepOrderError, match="still taking orders"):
+        shop.check_step_order()
+    shop.pause()
+    shop.check_step_order()
+    for fields in (REPLICA | {"Status": "promoting"}, {}):
+        fakes.add_cluster("shop", **fields)
+        with pytest.raises(StepOrderError, match="promotion has already started"):
+            shop.check_step_order()
+
+
+def test_source_metrics_are_printed_in_megabytes_once_all_have_a_value(fakes, shop):
+    values = {
+        "FreeStorageSpace": 2e10,
+        "OldestReplicationSlotLag": -1e6,
+        "TransactionLogsDiskUsage": 1_260_000,
+    }
+    cloudwatch = fakes.aws("cloudwatch")
+    cloudwatch.answers["get_metric_statistics"] = lambda MetricName, **_: {
+        "Datapoints": [{"Average": values[MetricName]}] * (fakes.clock.now >= list(values).index(MetricName))
+    }
+    shop.print_source_metrics()
+    assert fakes.printed() == [
+        "FreeStorageSpace             20,000.0 MB",
+        "OldestReplicationSlotLag          0.0 MB",
+        "TransactionLogsDiskUsage          1.3 MB",
+    ]
+    assert fakes.clock.now == 2
+    assert cloudwatch.requests["get_metric_statistics"][0] == {
+        "Namespace": "AWS/RDS",
+        "MetricName": "FreeStorageSpace",
+        "Dimensions": [{"Name": "DBInstanceIdentifier", "Value": "shop-old"}],
+        "StartTime": START,
+        "EndTime": after(3600),
+        "Period": 1,
+        "Statistics": ["Average"],
+    }
+
+
+@pytest.mark.parametrize(
+    ("states", "line", "seconds"),
+    [
+        (["ALARM"], "busy is ALARM. Why.", 0),
+        (["OK"], "busy is OK. Why.", 18),
+        ([], "There is no alarm named busy.", 0),
+    ],
+)
+def test_alarm_is_awaited_for_three_lab_minutes(fakes, shop, states, line, seconds):
+    fakes.aws("cloudwatch").answers["describe_alarms"] = lambda AlarmNames: {
+        "MetricAlarms": [
+            {"StateValue": state, "StateReason": "Why."} for state in states if AlarmNames == ["busy"]
+        ]
+    }
+    shop.wait_for_alarm("busy")
+    assert (fakes.printed()[-1], round(fakes.clock.now)) == (line, seconds)
+
+
+def test_downtime_of_each_move_is_its_longest_gap_between_orders(fakes, shop, checkout, assert_plot):
+    shop.plot_downtime()
+    assert fakes.printed()[0].startswith("There is nothing to plot yet.")
+    for label, seconds in (("a dump", 8), ("a replica", 1.5)):
+        with shop.measure(label):
+            checkout.confirmed_at.append(fakes.clock.monotonic())
+            fakes.clock.sleep(seconds)
+            checkout.confirmed_at.append(fakes.clock.monotonic())
+    assert fakes.printed() == [
+        "The shop is writing orders to shop.",
+        "Downtime with a dump: 8.0 s",
+        "Downtime with a replica: 1.5 s",
+    ]
+    assert checkout.confirmed_at is None
+    shop.plot_downtime()
+    assert_plot("moves")
+
+
+@pytest.mark.parametrize("state", [{"is_running": False}, {"last_error": "read-only"}])
+def test_move_after_which_the_shop_does_not_sell_has_no_downtime(fakes, shop, checkout, state):
+    with shop.measure("a dump"):
+        vars(checkout).update(state)
+    assert (fakes.printed()[-1], shop.moves) == (
+        "The shop isn't taking orders, so its downtime hasn't ended.",
+        {},
+    )
+
+
+def test_failed_restore_raises_what_pg_restore_printed(fakes, shop):
+    commands = []
+
+    def run(command, *, cwd, **options):
+        assert (Path(cwd).is_dir(), options) == (True, {"capture_output": True, "text": True, "check": False})
+        commands.append(" ".join(command))
+        return subprocess.CompletedProcess(command, len(commands) - 1, "", "no role agency\n")
+
+    fakes.patch(lesson_20, "subprocess", SimpleNamespace(run=run))
+    with pytest.raises(RuntimeError, match=r"^no role agency$"):
+        shop.restore_dump(WRITER_HOST)
+    assert commands == [
+        f"pg_dump --host={OLD_HOST} --format=custom --file=shop.dump",
+        f"pg_restore --host={WRITER_HOST} --dbname=sales --no-owner --clean --if-exists --single-transaction shop.dump",
+    ]
+    assert fakes.printed()[0] == "→ pg_dump --host=shop-old... --format=custom --file=shop.dump"
+
+
+@pytest.mark.usefixtures("network")
+def test_restored_replica_replaces_the_cluster_and_the_shop_goes_back(fakes, shop, checkout):
+    checkout.next_order = 500_000
+    shop.restore_replica()
+    assert fakes.rds.requests["create_db_cluster"] == [
+        {
+            "DBClusterIdentifier": "shop",
+            "Engine": "aurora-postgresql",
+            **REPLICA,
+            "DBSubnetGroupName": "shop-aurora",
+            "VpcSecurityGroupIds": ["sg-1"],
+        }
+    ]
+    assert (list(fakes.cluster.instances()), checkout.host, checkout.next_order) == (
+        ["shop-1"],
+        OLD_HOST,
+        400_004,
+    )
+
+
+@pytest.mark.parametrize("is_protected", [True, False])
+@pytest.mark.usefixtures("network")
+def test_everything_is_deleted_even_if_it_is_protected(fakes, shop, checkout, is_protected):
+    for item in (fakes.clusters["shop"], fakes.instances["shop-old"]):
+        item["DeletionProtection"] = is_protected
+    fakes.rds.answers["delete_db_subnet_group"] = in_turn(aws_error("DBSubnetGroupNotFoundFault"), {})
+    Path("shop.dump").write_text(DUMP_MARK if is_protected else "mine")
+    shop.resume(OLD_HOST)
+    shop.start_forgotten_client()
+    shop.delete_everything()
+    unprotect = {"DeletionProtection": False, "ApplyImmediately": True}
+    assert fakes.changes == [
+        ("delete_alarms", {"AlarmNames": ["shop-old-in-use"]}),
+        *[("modify_db_cluster", {"DBClusterIdentifier": "shop", **unprotect})] * is_protected,
+        *(("delete_db_instance", {"DBInstanceIdentifier": name}) for name in ("shop-2", "shop-1")),
+        ("delete_db_cluster", {"DBClusterIdentifier": "shop", "SkipFinalSnapshot": True}),
+        *[("modify_db_instance", OLD | unprotect)] * is_protected,
+        ("delete_db_instance", OLD | {"SkipFinalSnapshot": True}),
+        ("delete_db_subnet_group", {"DBSubnetGroupName": "shop-old"}),
+        ("delete_security_group", {"GroupId": "sg-1"}),
+        ("delete_subnet", {"SubnetId": "subnet-1"}),
+        ("delete_vpc", {"VpcId": "vpc-1"}),
+    ]
+    assert Path("shop.dump").exists() is not is_protected
+    assert (checkout.is_running, checkout.host, checkout.next_order, fakes.db.open_sessions()) == (
+        False,
+        "",
+        0,
+        [],
+    )
+
+
+def test_cluster_network_is_deleted_as_far_as_it_exists(fakes, shop, network):
+    fakes.rds.answers["delete_db_subnet_group"] = in_turn({}, aws_error("DBSubnetGroupNotFoundFault"))
+    shop.delete_cluster_network()
+    network.vpcs.clear()
+    shop.delete_cluster_network()
+    assert fakes.changes == [
+        ("delete_db_subnet_group", {"DBSubnetGroupName": "shop-aurora"}),
+        ("delete_security_group", {"GroupId": "sg-1"}),
+    ]
+
+
+@pytest.mark.parametrize("is_selling", [True, False])
+@pytest.mark.parametrize("has_phone", [True, False])
+def test_rollback_restores_the_clients_as_they_were(fakes, shop, checkout, is_selling, has_phone):
+    shop.log_in_as("app", "pw")
+    checkout.is_running = is_selling
+    if has_phone:
+        assert shop.start_forgotten_client() == 9_000_001
+    clients = shop._describe_clients()
+    checkout.host, checkout.login, checkout.next_order = OLD_HOST, {}, 500_000
+    shop._before_rollback()
+    assert (checkout.is_running, fakes.db.open_sessions()) == (False, [])
+    shop._after_rollback(clients)
+    assert (checkout.host, checkout.login["user"], checkout.is_running) == (WRITER_HOST, "app", is_selling)
+    assert checkout.next_order == (400_004 if is_selling else 0)
+    phone = {"host": OLD_HOST, "autocommit": True, "application_name": "phone orders"}
+    assert [session.params for session in fakes.db.open_sessions()] == [phone] * has_phone
+    assert len(fakes.db.find("relpersistence")) == 1
+
+
+def test_rollback_to_before_the_shop_existed_touches_nothing(fakes, shop):
+    fakes.instances.clear()
+    shop._after_rollback(None)
+    assert fakes.db.sessions == []
