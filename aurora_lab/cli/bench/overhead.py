@@ -22,6 +22,8 @@ BECOME_IDLE_SECONDS = 55.0
 """The time until a new cluster is idle. PostgreSQL writes WAL for about 40 s, and idling starts 10 s later."""
 IDLE_SAMPLE_SECONDS = 10.0
 FEW_CLUSTERS = 4
+CREATION_ROUNDS = 7
+"""Samples differ by a third, and a region's first cluster is its slowest. Three would give no stable median."""
 
 
 def measure_startup(bench: BenchRegion) -> Iterator[ResultRow]:
@@ -35,8 +37,8 @@ def measure_startup(bench: BenchRegion) -> Iterator[ResultRow]:
 
 def measure_cluster_creation(bench: BenchRegion) -> Iterator[ResultRow]:
     client.call_lab_api(bench.home, "scale", {"scale": 100})
-    by_hand = median_of(partial(baselines.time_manual_cluster_start, bench.home))
-    seconds = median_of(partial(_time_cluster_creation, bench))
+    by_hand = median_of(partial(baselines.time_manual_cluster_start, bench.home), CREATION_ROUNDS)
+    seconds = median_of(partial(_time_cluster_creation, bench), CREATION_ROUNDS)
     label = "cluster of three: all available, both endpoints answer"
     yield ResultRow(label, seconds, "s", by_hand, baselines.THREE_SERVERS, at_most=2)
 

@@ -32,7 +32,9 @@ def test_creation_lasts_until_the_last_instance_is_available(bench, simulation, 
     assert list(overhead.measure_cluster_creation(bench)) == [
         ResultRow(label, about(2.5), "s", 2, "three servers by hand", at_most=2)
     ]
-    assert [name for name, _ in simulation.requests].count("create_db_instance") == 3 * 3
+    assert [name for name, _ in simulation.requests].count(
+        "create_db_instance"
+    ) == 3 * overhead.CREATION_ROUNDS
     assert (simulation.scale, simulation.databases) == (100, {})
 
 
