@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import signal
 import subprocess
@@ -157,7 +158,10 @@ def test_processes_that_cannot_be_inspected_are_passed_over(
 
 
 def test_exit_is_awaited_by_polling_without_pidfd(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delattr(os, "pidfd_open", raising=False)
+    def refuse(*_):
+        raise OSError(errno.ENOSYS, "Function not implemented")
+
+    monkeypatch.setattr(os, "pidfd_open", refuse, raising=False)
     with idle_process("server") as child:
         process = psutil.Process(child.pid)
         assert processes.wait_for_exit(process, 0.01) is False

@@ -13,6 +13,8 @@ from support.mutation.sample import Mutant
 
 UNCHECKED_HASH_HEADER = (1).to_bytes(4, "little") + bytes(8)
 """With it, Python doesn't compare a `.pyc` file with its source (PEP 552)."""
+PROBE_CALL = "try: __import__('mutation_probe').hit({})\nexcept ImportError: pass"
+"""The forwarder's process runs without site-packages."""
 
 
 def plant_probes(clone: Path, mutants: Sequence[Mutant]) -> list[Path]:
@@ -26,7 +28,7 @@ def plant_probes(clone: Path, mutants: Sequence[Mutant]) -> list[Path]:
         places = {number: _places(tree, line) for number, line in numbered_lines.items()}
         for number, statements in places.items():
             for block, statement in statements:
-                probe = ast.parse(f"__import__('mutation_probe').hit({number})").body[0]
+                probe = ast.parse(PROBE_CALL.format(number)).body[0]
                 for node in ast.walk(probe):
                     ast.copy_location(node, statement)
                 block.insert(block.index(statement), probe)

@@ -4,6 +4,6 @@ from support.fakes.proxied_database import start_proxied_database
 
 
 @pytest.fixture
-def proxied():
+def fake_proxy():
     with start_proxied_database() as database:
         yield database
