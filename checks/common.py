@@ -16,16 +16,12 @@ from collections import Counter
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
-from typing import Any, NamedTuple
+from typing import Any
 
+from aurora_lab.common.lab_events import ZoneEvent, parse_fault_event
 from aurora_lab.course.exercises import Evidence, Exercise, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import Document, RegionView, SqlError
 
-ZONE_EVENT = re.compile(r"AZ (?P<zone>\S+) is (?P<state>out|back)\b")
-NODE_EVENT = re.compile(
-    r"Storage node (?P<node>..) has been (?P<change>killed|paused|cut|destroyed|brought back|rebuilt)\b"
-    r"( from (?P<source>\w+))?"
-)
 DRILL_DATABASE = "drill"
 """The database of the latest `%%drill`."""
 IN_FLIGHT_WINDOW = timedelta(seconds=0.5)
@@ -43,41 +39,6 @@ SQL_QUOTES_ADVICE = (
     "After `-c`, put the statement in double quotes, and text inside it in single quotes. If the statement is in "
     "single quotes too, the shell removes the inner ones before psql sees them."
 )
-
-
-class ZoneEvent(NamedTuple):
-    """An AZ went down, or came back."""
-
-    at: datetime
-    zone: str
-    is_down: bool
-
-
-class NodeEvent(NamedTuple):
-    """A storage node went down, or came back."""
-
-    at: datetime
-    node: str
-    change: str
-    """One of the words in NODE_EVENT."""
-    source: str | None
-    """The node from which this one was rebuilt."""
-
-    @property
-    def is_down(self) -> bool:
-        return self.change not in ("brought back", "rebuilt")
-
-
-def parse_fault_event(event: Document) -> ZoneEvent | NodeEvent | None:
-    """Return what an RDS event says about an AZ or a storage node.
-
-    DescribeEvents gives only a sentence, as on AWS, and stored regions have these. Checks read them only here.
-    """
-    if match := ZONE_EVENT.match(event["Message"]):
-        return ZoneEvent(event["Date"], match["zone"], match["state"] == "out")
-    if match := NODE_EVENT.match(event["Message"]):
-        return NodeEvent(event["Date"], match["node"], match["change"], match["source"])
-    return None
 
 
 def zone_events(events: Iterable[Document]) -> list[ZoneEvent]:

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any
 
+from aurora_lab.common.lab_events import NodeEvent, ZoneEvent, parse_fault_event
 from aurora_lab.common.timeouts import wait_until
 from aurora_lab.course.exercises import Evidence, Mistake, need
 from aurora_lab.course.region_view import Connection, Document, RegionView
@@ -12,11 +13,8 @@ from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from aurora_lab.models.quorum import AURORA_QUORUM
 
 from ..common import (
-    NodeEvent,
-    ZoneEvent,
     describe_variable,
     from_epoch,
-    parse_fault_event,
     query_instance,
     read_numbers,
     require_cluster,

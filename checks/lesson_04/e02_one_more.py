@@ -1,8 +1,9 @@
+from aurora_lab.common.lab_events import ZoneEvent
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.quorum import AURORA_QUORUM
 
-from ..common import ZoneEvent, format_names, require_available, require_cluster
+from ..common import format_names, require_available, require_cluster
 from .common import (
     CLUSTER,
     StorageState,

@@ -1,10 +1,11 @@
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 
+from aurora_lab.common.lab_events import NodeEvent
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import NodeEvent, format_names, require_available, require_cluster
+from ..common import format_names, require_available, require_cluster
 from .common import (
     CLUSTER,
     SLOW_NODE,

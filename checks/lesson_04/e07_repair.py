@@ -1,9 +1,10 @@
+from aurora_lab.common.lab_events import NodeEvent
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.availability import Placement, Rates, lost_within, mean_time_to_loss
 from aurora_lab.models.quorum import AURORA_QUORUM
 
-from ..common import SECONDS_UNIT, NodeEvent, read_number, require_available, require_cluster
+from ..common import SECONDS_UNIT, read_number, require_available, require_cluster
 from .common import CLUSTER, storage_history
 
 SEGMENT_SIZES_GB = [1, 10, 100, 1000, 10000]

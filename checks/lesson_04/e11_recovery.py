@@ -1,3 +1,4 @@
+from aurora_lab.common.lab_events import NO_READ_QUORUM
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 from aurora_lab.models.quorum import AURORA_QUORUM
@@ -14,8 +15,6 @@ from .common import (
     probed_node_counts,
     storage_history,
 )
-
-NO_READ_QUORUM_EVENT = "The cluster volume has no read quorum"
 
 _KILL_FOUR_NODES = node_fault_code("a1", "a2", "b1", "c1")
 _CRASH_WRITER = _KILL_FOUR_NODES + 'lab.fault("instance", weather.writer())\n' + PROBE_CODE
@@ -69,7 +68,7 @@ def check_failover_without_read_quorum(region: RegionView, _evidence: Evidence) 
     waits = [
         (event["Date"], until)
         for event in cluster_events(region)
-        if event["Message"].startswith(NO_READ_QUORUM_EVENT)
+        if event["Message"].startswith(NO_READ_QUORUM)
         for since, until in list_outages(history)
         if since < event["Date"] < until
     ]

@@ -1,7 +1,7 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import format_names, last_deleted_at
+from ..common import format_names, last_deleted_at, was_cluster_deleted
 from .common import CLUSTER, bash_cell, delete_instance
 
 _DELETE_CLUSTER = "aws rds delete-db-cluster --db-cluster-identifier library"
@@ -39,9 +39,8 @@ _DELETE_CLUSTER = "aws rds delete-db-cluster --db-cluster-identifier library"
 def check_cleanup(region: RegionView, _evidence: Evidence) -> Passed:
     """Check that the cluster was created, and has been deleted with its instances."""
     cluster = region.cluster(CLUSTER)
-    messages = " ".join(event["Message"] for event in region.events(CLUSTER)).lower()
     if cluster is None:
-        if "deleted" not in messages or last_deleted_at(region, "library-2") is None:
+        if not was_cluster_deleted(region, CLUSTER) or last_deleted_at(region, "library-2") is None:
             raise Mistake(
                 "no-cluster",
                 f"There's no cluster `{CLUSTER}`, and the event log doesn't show that a `library-2` was deleted.",

@@ -1,3 +1,4 @@
+from aurora_lab.common.lab_events import KEY_LOST
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
@@ -63,7 +64,7 @@ def check_disabled_key_recovery(region: RegionView, _evidence: Evidence) -> Pass
     key_event_times = [
         event["Date"]
         for event in region.events(CUSTOMER_KEY_CLUSTER)
-        if "key" in event["Message"].lower() and event["Date"] >= created_at
+        if KEY_LOST in event["Message"] and event["Date"] >= created_at
     ]
     status = cluster["Status"]
     if status.startswith(INACCESSIBLE_STATUS):

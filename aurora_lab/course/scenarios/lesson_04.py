@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Any
 
 from aurora_lab.common.home import Home, default_home
+from aurora_lab.common.lab_events import NodeEvent, parse_fault_event
 from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.display.output import print_line
 from aurora_lab.course.scenarios.base import Scenario
@@ -153,12 +154,13 @@ class StorageScenario(Scenario):
         pages = self.cluster.rds.get_paginator("describe_events").paginate(
             SourceType="db-cluster", SourceIdentifier=self.cluster.name, Duration=24 * 60
         )
-        events = {
-            event["Message"].partition(" from ")[0].strip("."): event
-            for page in pages
-            for event in page["Events"]
-        }
-        return [events.get(f"Storage node {node} has been {step}", {}) for step in ("destroyed", "rebuilt")]
+        latest = {}
+        for page in pages:
+            for event in page["Events"]:
+                fault = parse_fault_event(event)
+                if isinstance(fault, NodeEvent) and fault.node == node:
+                    latest[fault.change] = event
+        return [latest.get("destroyed", {}), latest.get("rebuilt", {})]
 
     def risk(self, gigabytes: float) -> float:
         """Return the probability that six copies of this size lose their read quorum during a 6-hour AZ outage."""

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from aurora_lab.common.lab_events import NO_READ_QUORUM
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.models.quorum import AURORA_QUORUM
 
@@ -26,7 +27,7 @@ class NoReadQuorumError(ClusterError):
 
     def __init__(self, answering: int) -> None:
         super().__init__(
-            f"The cluster volume has no read quorum: {answering} of {len(NODE_NAMES)} storage nodes answer, and "
+            f"{NO_READ_QUORUM}: {answering} of {len(NODE_NAMES)} storage nodes answer, and "
             f"{READ_QUORUM} are needed to determine which commits were acknowledged. Restore the failed AZ "
             "(`aurora-lab fault az NAME --undo`) or nodes (`aurora-lab fault storage-node NAME --undo`). "
             "The cluster then recovers automatically."

@@ -34,6 +34,7 @@ from secrets import token_hex
 from time import monotonic
 from typing import Any
 
+from aurora_lab.common.lab_events import format_rebuild_event
 from aurora_lab.common.timeouts import wait_until
 from aurora_lab.emulator.dataplane import wal_files
 from aurora_lab.emulator.dataplane.connections import Address
@@ -482,7 +483,7 @@ class NodeWalCopies:
         peer = max(counts, key=lambda name: counts[name])
         wal_files.rebuild_copy(self._runtime, self._records.wal_dir(peer), self._records.wal_dir(node))
         self._records.set_node_state(node, {"epoch": self._records.epoch()})
-        return f"Storage node {node} has been rebuilt from {peer}."
+        return format_rebuild_event(node, peer)
 
     def rebuild_from_writer(self, node: str, writer: str) -> None:
         """Copy the running writer's WAL to a node, when no peer has the WAL that it needs.

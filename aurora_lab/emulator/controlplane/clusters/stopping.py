@@ -17,6 +17,7 @@ from datetime import timedelta
 from functools import partial
 from typing import Any, ClassVar, NamedTuple
 
+from aurora_lab.common.lab_events import KEY_LOST
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController
 from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
 from aurora_lab.emulator.controlplane.schema.documents import (
@@ -72,7 +73,7 @@ def find_key_loss(region: RegionState, document: Cluster | Instance) -> KeyLoss 
     title, noun = ("DB instance", "instance") if is_instance(document) else ("cluster", "cluster")
     if status in ("available", "stopped") and has_inaccessible_key(region, document):
         message = (
-            f"The {title} has lost its KMS key. Within 7 days, enable the key and start the {noun}. Key: "
+            f"The {title} {KEY_LOST}. Within 7 days, enable the key and start the {noun}. Key: "
             f"{document['KmsKeyId']}."
         )
         return KeyLoss("stopping", region.clock.timestamp_after(MAX_RECOVERABLE_TIME), message)

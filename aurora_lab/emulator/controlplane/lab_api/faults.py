@@ -24,6 +24,7 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Any
 
+from aurora_lab.common.lab_events import format_node_event, format_zone_event
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.clusters.controller import ClusterController, get_cluster_controller
 from aurora_lab.emulator.controlplane.controllers.controller import Controller
@@ -168,15 +169,13 @@ def _apply_storage_node_fault(region: RegionState, cluster: Cluster, node: str, 
     controller = get_cluster_controller(region, cluster)
     if action != UNDO:
         controller.plane.nodes.inject_fault(node, action)
-        outcome = FAULT_STATES[action]
     elif is_zone_down_for(region, storage_node_zone(region, node), cluster):
         raise LabError(
             f"Storage node {node} is in an AZ that is down: bring back {storage_node_zone(region, node)} instead."
         )
     else:
         controller.plane.nodes.clear_fault(node)
-        outcome = "brought back"
-    controller.emit_event(f"Storage node {node} has been {outcome}.")
+    controller.emit_event(format_node_event(node, FAULT_STATES.get(action)))
     controller.maintain_volume()
 
 
@@ -209,9 +208,7 @@ def _apply_zone_fault(region: RegionState, zone: str, action: str, lesson: str) 
         for instance in controller.instances(cluster):
             if instance["AvailabilityZone"] == zone:
                 _apply_to_server(controller, active_server_id(instance), action)
-        controller.emit_event(
-            f"AZ {zone} is back." if action == UNDO else f"AZ {zone} is out ({FAULT_STATES[action]})."
-        )
+        controller.emit_event(format_zone_event(zone, FAULT_STATES.get(action)))
         controller.maintain_volume()
         controller.wake()
     for instance in region.store.all(INSTANCE):
