@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter, defaultdict, deque
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import accumulate, combinations
 
@@ -59,7 +59,7 @@ class DuplicateDetector:
         self._baseline.clear()
 
     def examine(
-        self, since: float, begin: float, unacknowledged: Collection[str], confirmed: Sequence[ConfirmedWrite]
+        self, since: float, begin: float, unacknowledged: Collection[str], confirmed: Iterable[ConfirmedWrite]
     ) -> RepeatedWork:
         """Compare the transactions since an injection at `begin` with those from `since` until then."""
         rows = [*self._recorder.row_changes(since - MAX_TRANSACTION_SECONDS, begin, last=True)]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 import uuid
 from collections import Counter
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
 from itertools import dropwhile
 
@@ -96,7 +96,7 @@ class LostWriteDetector:
 class ConfirmedKeys:
     """Relates recorded rows to the keys that the program has confirmed."""
 
-    def __init__(self, rows: Sequence[RowChange], confirmed_writes: Sequence[ConfirmedWrite]) -> None:
+    def __init__(self, rows: Sequence[RowChange], confirmed_writes: Iterable[ConfirmedWrite]) -> None:
         self._confirmed = {
             (write.table.lower(), key): write.at
             for write in confirmed_writes

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Sequence
+from collections.abc import Iterable
+from itertools import islice
 
 from aurora_lab.testing.drill import duplicates, lost_writes
 from aurora_lab.testing.drill.incidents import IncidentContext
@@ -55,6 +56,8 @@ class WriteAnalyzer:
             )
             outcome.sessions_after = len(recorder.transactions_per_session(recovered_at, time.time()))
         confirmed_writes = program.confirmed_writes[self._checked_write_count :]
+        # The program keeps writing. This iterator also yields what it confirms until its rows have been read.
+        live_confirmations = islice(program.confirmed_writes, self._checked_write_count, None)
         self._checked_write_count += len(confirmed_writes)
         outcome.confirmed = len(confirmed_writes)
         outcome.unanswered = len(context.unacknowledged)
@@ -64,7 +67,7 @@ class WriteAnalyzer:
         if outcome.silent or not outcome.wrote_again:
             outcome.uncommitted = recorder.uncommitted_tables()
         self._find_misplaced_and_stuck_rows(outcome, context, baseline_start)
-        self._find_repeated_work(outcome, context, baseline_start, confirmed_writes)
+        self._find_repeated_work(outcome, context, baseline_start, live_confirmations)
         if not self._keeps_history:
             self._lost_write_detector.records_pruned = recorder.prune_records()
 
@@ -83,7 +86,7 @@ class WriteAnalyzer:
         outcome: Outcome,
         context: IncidentContext,
         baseline_start: float,
-        confirmed_writes: Sequence[ConfirmedWrite],
+        confirmed_writes: Iterable[ConfirmedWrite],
     ) -> None:
         if self._examined_start_count != self._program.start_count:
             self._examined_start_count = self._program.start_count
