@@ -1,4 +1,4 @@
-"""The registry of engines. A new engine needs a package in `dataplane/`, an `Engine` subclass, and an entry here."""
+"""The registry of engines. docs/contributing/architecture.md lists what a new one needs."""
 
 from __future__ import annotations
 
