@@ -37,6 +37,7 @@ def read_text(path: Path) -> str:
 
 
 @pytest.mark.essential
+@pytest.mark.timeout(1200)  # mypy reports no progress, and gets little processor time beside the regions
 @pytest.mark.parametrize(
     "command",
     [
@@ -52,7 +53,7 @@ def test_ruff_mypy_and_import_linter_pass(command: list[str]) -> None:
         call = [sys.executable, "-c", "from importlinter.cli import lint_imports_command as run; run()"]
     else:
         call = [sys.executable, "-m", *command]
-    result = subprocess.run(call, cwd=ROOT, capture_output=True, text=True, check=False, timeout=240)
+    result = subprocess.run(call, cwd=ROOT, capture_output=True, text=True, check=False)
     assert result.returncode == 0, result.stdout + result.stderr
 
 

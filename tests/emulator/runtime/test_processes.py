@@ -159,7 +159,8 @@ def test_processes_that_cannot_be_inspected_are_passed_over(
 
 def test_exit_is_awaited_by_polling_without_pidfd(monkeypatch: pytest.MonkeyPatch) -> None:
     def refuse(*_):
-        raise OSError(errno.ENOSYS, "Function not implemented")
+        # psutil remembers that the call exists, and would pass ENOSYS on.
+        raise OSError(errno.EMFILE, "Too many open files")
 
     monkeypatch.setattr(os, "pidfd_open", refuse, raising=False)
     with idle_process("server") as child:
