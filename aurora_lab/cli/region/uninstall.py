@@ -46,6 +46,7 @@ DOWNLOADS: Layout = {
     },
     "postgresql": {r"\.?[\d.]+-[0-9a-f]{8}.*": None},
     "templates": {**TEMPLATES, "authority": None},
+    r"templates\.lock": None,
     "release-homes": {r"[0-9a-f]+(-[0-9a-f]+\.tar\.(gz|new)|\.lock)": None},
     r"\.?locales-[0-9a-f]+(\..+)?|(passwd|group)-\d+": None,
 }

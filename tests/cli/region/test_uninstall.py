@@ -28,6 +28,7 @@ LAB_FILES = {
     "home.2026-03-04-050607/region.lock": "",
     "home.2026-03-04-050607/region.sqlite3": "x",
     "cache/aurora-lab/packages/postgresql-17.10-abcdef/bin/postgres": "x",
+    "cache/aurora-lab/templates.lock": "",
     "cache/pytest-aurora/0123456789ab/ready": "x",
 }
 OWN_FILES = (
