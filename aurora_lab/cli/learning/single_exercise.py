@@ -21,6 +21,7 @@ from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.kernel.kernel_runner import KernelRunner
 from aurora_lab.course.kernel.request_author import lesson_environment
+from aurora_lab.course.kernel.rerun.lesson_cells import SINGLE_EXERCISE_TITLE
 from aurora_lab.course.places import CourseError, CoursePaths
 
 STATEMENT_TIMEOUT_SECONDS = 600.0
@@ -41,7 +42,7 @@ def write_exercise_notebook(paths: CoursePaths, exercise: str, folder: Path) -> 
     section = split_into_sections(notebook)[exercise]
     check_index = [notebooks.cell_mark(cell).get("role") for cell in section].index("check")
     title = TITLE_TEMPLATE.format(exercise=exercise, lesson=lesson.id, name=lesson_path.name)
-    notebook.cells = [notebooks.new_markdown_cell(title, "alone"), *section[: check_index + 1]]
+    notebook.cells = [notebooks.new_markdown_cell(title, SINGLE_EXERCISE_TITLE), *section[: check_index + 1]]
     name = f"{exercise}.ipynb"
     if not (folder / name).exists():
         (folder / name).write_text(notebooks.dumps(notebook), encoding="utf-8")

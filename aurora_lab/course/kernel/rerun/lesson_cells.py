@@ -13,6 +13,8 @@ from aurora_lab.common.type_aliases import Document
 
 VS_CODE_CELL_PREFIX = "vscode-notebook-cell:"
 """VS Code sends a handle instead of the notebook's cell id, and the cell's metadata, which has the lab's id."""
+SINGLE_EXERCISE_TITLE = "alone"
+"""The id of the first cell in a notebook that a command such as `aurora-lab 08.4` writes."""
 WRITTEN_FOLDER = re.compile(r"^%%writefile ([\w-]+)/", re.MULTILINE)
 
 
@@ -37,6 +39,7 @@ class LessonCells:
         self._handles_by_mark: dict[str, str] = {}
         self.folder = path.parent
         self.lesson = ""
+        self.is_single_exercise = False
         self.cells: dict[str, LessonCell] = {}
         self._read_if_changed()
 
@@ -79,6 +82,7 @@ class LessonCells:
         if not cells or not re.fullmatch(r"[0-9]{2}\.[0-9]+", cells[0].exercise):
             raise ValueError(f"{self._path} has no exercises.")
         self.lesson = cells[0].exercise[:2]
+        self.is_single_exercise = any(cell.get("id") == SINGLE_EXERCISE_TITLE for cell in notebook["cells"])
         self._modified_ns = modified_ns
         self.cells = {cell.id: cell for cell in cells}
         self._ids_by_mark = {

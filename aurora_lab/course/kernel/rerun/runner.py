@@ -179,7 +179,8 @@ class CellRunner:
         if taken := self._names.claim():
             self._refusal = Refusal(taken_card(self._cells.lesson, taken))
             return
-        if cell.index == 0 and not runs and self._names.own:
+        starts_lesson = cell.index == 0 and not runs and not self._cells.is_single_exercise
+        if starts_lesson and self._names.own:
             self._show(leftovers_card(cell.exercise, self._names.own))
         self._go_back_and_begin(cell, source, runs, question, is_run_all=is_run_all)
 

@@ -7,6 +7,7 @@ from contextlib import nullcontext
 import pytest
 from botocore.exceptions import ClientError
 
+from aurora_lab.cli.learning.single_exercise import write_exercise_notebook
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.kernel.lesson_names import hand_over
 from aurora_lab.course.kernel.request_author import attributed_to
@@ -163,6 +164,14 @@ def test_first_cell_names_what_an_earlier_try_has_left(lab, tmp_path, kernel):
     journal_path(lab.home, "91").unlink()
     card = Kernel(lab, tmp_path / "91.ipynb", **NAMES).run("first", "pass")
     assert 'has left the snapshot `last`. To start from scratch, run `lab.set_up("91.1")`' in card
+
+
+def test_setup_of_a_single_exercise_is_not_called_an_earlier_try(lab, tmp_path):
+    Kernel(lab, write_lesson(tmp_path / "04.ipynb", "04"), **NAMES).run("1", "lab.create_cluster('shop')")
+    journal_path(lab.home, "04").unlink()
+    name, _ = write_exercise_notebook(PLACES, "04.7", tmp_path)
+    first, *_ = LessonCells(tmp_path / name).cells
+    assert Kernel(lab, tmp_path / name, **NAMES).run(first, "pass") == ""
 
 
 @pytest.mark.parametrize("number", PLACES.lesson_numbers())
