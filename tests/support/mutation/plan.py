@@ -47,8 +47,8 @@ def _plan(subjects: dict, path: str, traced: set[str]) -> list[list[str]]:
         found = distance(subject, [path])
         return UNRELATED if found is None else found
 
-    # Checks are never loaded from `.pyc` files, so they have no trace.
-    near = SAME_FOLDER if path.startswith("checks/") else IMPORTED
+    # Checks, modules of constants, and code in the grader's sandbox run without leaving a trace.
+    near = IMPORTED if traced else SAME_FOLDER
     items = [item for item, subject in subjects.items() if item.nodeid in traced or steps(subject) <= near]
     items.sort(key=lambda item: (item.nodeid not in traced, steps(subjects[item]), expected_seconds(item)))
     return [
