@@ -159,8 +159,9 @@ def test_fact_cards_contain_no_markdown_emphasis() -> None:
     assert [text for text in values if "**" in text or " *" in text] == []
 
 
-def test_facts_older_than_lists_stale_facts_oldest_first() -> None:
-    result = CliRunner().invoke(main, ["facts", "--older-than", "2026-01-01", "quorum"])
+@pytest.mark.parametrize("date", ["2026-01-01", "2026-01"])
+def test_facts_older_than_lists_stale_facts_oldest_first(date) -> None:
+    result = CliRunner().invoke(main, ["facts", "--older-than", date, "quorum"])
     assert result.exit_code == 0
     *rows, last = result.output.splitlines()
     days = [row[:10].replace("no date", "").strip() for row in rows]

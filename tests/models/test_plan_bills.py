@@ -215,6 +215,11 @@ def test_implausible_or_unused_price_gets_a_note(price, note):
         ("storage_type = “aurora”", "curly quotes"),
         ("storage_type = aurora", "Put text in quotes"),
         ("proxy = True", "in lowercase"),
+        ("backup_gb\xa0= 600", "non-breaking space"),
+        ("backup_gb = $600", "without a currency sign"),
+        ("backup_gb = .5", "a digit before the point"),
+        ("backup_gb: 600", "not a colon"),
+        ("engine_version = 17.5.1", 'in quotes: "17.5"'),
         ("backup_retention_days = 1.5", "from 1 to 35, not 1.5."),
         ("engine_version = 17.5", "a quoted string, not 17.5."),
         ('region = "eu-west-1"', "at the top of the file"),
@@ -229,7 +234,8 @@ def test_implausible_or_unused_price_gets_a_note(price, note):
     ],
 )
 def test_error_shows_the_line_and_its_cause(line, cause):
-    with pytest.raises(PlanError, match=f"{re.escape(f'line 4: `{line}`')}.*{re.escape(cause)}"):
+    shown = " ".join(line.split())
+    with pytest.raises(PlanError, match=f"{re.escape(f'line 4: `{shown}`')}.*{re.escape(cause)}"):
         priced(f"{CLUSTER}{line}\n# the end\n")
 
 

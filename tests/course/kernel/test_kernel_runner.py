@@ -51,7 +51,9 @@ def test_cell_ignoring_interrupt_is_abandoned_after_load_scaled_timeout(
     clock.load_factor = load_factor
     runner = KernelRunner(tmp_path, {}, "05", output.append)
     runner._kernel = runner._client = UninterruptibleKernel(clock)
+    assert not runner.was_interrupted
     assert not runner.run("while True: print('still here')")
+    assert runner.was_interrupted
     assert clock.now == INTERRUPT_TIMEOUT_SECONDS * load_factor
     assert output[-1] == "\nInterrupted.\n"
 

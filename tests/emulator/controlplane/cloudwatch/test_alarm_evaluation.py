@@ -1,12 +1,14 @@
 """Tests that each setting of an alarm reaches its evaluation, and which periods are evaluated."""
 
 import json
+from datetime import UTC, datetime, timedelta
 from unittest.mock import Mock
 
 import pytest
 
 from aurora_lab.emulator.controlplane.cloudwatch import alarm_controller, alarm_evaluation
 from aurora_lab.emulator.controlplane.cloudwatch.alarm_documents import ALARM
+from aurora_lab.emulator.controlplane.state.metrics import MetricSample, StatisticSet
 from support.fakes.alarm_region import TILL
 from support.waiting import eventually
 
@@ -111,6 +113,17 @@ def test_sample_of_the_region_expires_by_the_lab_clock_after_a_minute_of_grace(
     alarms.publish(12, seconds_ago, namespace="AWS/RDS")
     alarms.put_alarm(Namespace="AWS/RDS", Period=period)
     assert alarms.evaluate()["StateValue"] == state
+
+
+@pytest.mark.parametrize(
+    ("seconds_ago", "values"), [(0, [None, None, 12]), (24, [None, None, 12]), (25, [None, 12, None])]
+)
+def test_newest_period_is_missing_only_once_the_regions_next_sample_is_overdue(seconds_ago, values):
+    now = datetime(2026, 11, 23, 12, tzinfo=UTC)
+    alarm = {"namespace": "AWS/RDS", "period": 60, "evaluation_periods": 1, "statistic": "Maximum"}
+    samples = [MetricSample((), StatisticSet(12, 12, 12, 1), "Count", now - timedelta(seconds=seconds_ago))]
+    found = alarm_evaluation.alarm_datapoints(alarm, samples, timedelta(seconds=10), now)
+    assert [point and point.value for point in found] == values
 
 
 @pytest.mark.parametrize(("namespace", "seconds"), [("Shop", 180), ("AWS/RDS", 30)])

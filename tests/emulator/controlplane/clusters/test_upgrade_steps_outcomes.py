@@ -104,6 +104,20 @@ def test_major_upgrade_takes_a_snapshot_and_moves_to_the_new_default_groups(regi
     assert (snapshot["EngineVersion"], snapshot["Status"]) == ("17.10", "available")
 
 
+@pytest.mark.parametrize(
+    ("change", "version"), [({"ApplyImmediately": True}, "18.6"), ({"EngineVersion": "17.10"}, "17.10")]
+)
+def test_deferred_upgrade_is_gone_once_applied_or_canceled(region, change, version):
+    def modify(**request):
+        return region.rds("ModifyDBCluster", DBClusterIdentifier="shop", **request)["DBCluster"]
+
+    modify(EngineVersion="18.6", AllowMajorVersionUpgrade=True)
+    modify(**change)
+    region.wait_for_status("shop")
+    cluster = modify(ApplyImmediately=True)
+    assert (cluster["Status"], cluster["EngineVersion"]) == ("available", version)
+
+
 def test_failed_precheck_lists_its_reasons_and_stops_no_server(region, tmp_path, monkeypatch):
     monkeypatch.setattr(FakeUpgrade, "find_blockers", lambda *_: ["a is wrong", "b is wrong"])
     writer = region.server("shop-1")

@@ -37,3 +37,16 @@ def test_capacity_rises_in_one_step_and_falls_gradually_after_the_queries_end(mo
         scaler.adjust_capacities(plane, CLUSTER, [WRITER], WRITER)
         history.append(scaler.current_acus("db-1"))
     assert history == [0.5, 11.5, 11.5, 11.5, 10.5, 9.5]
+
+
+@pytest.mark.parametrize(("writer_class", "writer_acus"), [("db.serverless", 4), ("db.r6g.large", 8)])
+@pytest.mark.parametrize(("tier", "follows"), [(0, True), (1, True), (2, False)])
+def test_only_readers_in_the_first_two_tiers_scale_with_the_writer(
+    monkeypatch, writer_class, writer_acus, tier, follows
+):
+    monkeypatch.setattr(capacity, "CapacityLog", MagicMock())
+    monkeypatch.setattr(capacity.ServerlessScaler, "current_acus", lambda _, name: {"db-1": 4}[name])
+    scaler = capacity.ServerlessScaler(MagicMock(), "cluster-1")
+    reader = WRITER | {"DbiResourceId": "db-2", "PromotionTier": tier}
+    bounds = scaler._capacity_bounds(CLUSTER, reader, WRITER | {"DBInstanceClass": writer_class})
+    assert bounds == capacity.serverless.capacity_bounds(writer_acus if follows else 0.5, 16)

@@ -17,7 +17,7 @@ from botocore.serialize import create_serializer
 
 from aurora_lab.emulator.controlplane.api.codec.select import select_codec
 from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpRequest, HttpResponse
-from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.errors import AwsError, aws_error
 from aurora_lab.emulator.controlplane.api.known_parameters import SERVICES as NATIVE_SERVICES
 from aurora_lab.emulator.controlplane.api.models import error_code, service_model
 from support.api.random_values import random_value
@@ -118,6 +118,16 @@ def test_botocore_parses_every_modeled_error_serialized_by_codec(service: str) -
         assert model.shape_for_error_code(parsed["Error"]["Code"]).name == shape.name
         status = shape.metadata.get("error", {}).get("httpStatusCode")
         assert response.status == (status or 400)
+
+
+@pytest.mark.parametrize(("service", "protocol"), [("rds", "query"), ("cloudwatch", "json")])
+@pytest.mark.parametrize(("sender", "status", "party"), [(True, 400, "Sender"), (False, 500, "Receiver")])
+def test_error_says_who_is_at_fault(service, protocol, sender, status, party) -> None:
+    codec = select_codec(service)
+    response = codec.serialize_error(AwsError("Oops", "Why.", status, sender=sender), "r")
+    received = {"status_code": response.status, "headers": dict(response.headers), "body": response.body}
+    error = create_parser(protocol).parse(received, None)["Error"]
+    assert (error["Code"], error["Type"]) == ("Oops", party)
 
 
 def test_empty_lists_round_trip_and_null_or_unknown_members_are_omitted() -> None:
