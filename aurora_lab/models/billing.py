@@ -6,23 +6,27 @@
     I/O               reads and writes; only while storage is Standard      (FACTS 8.4)
     automated backup  the part above the volume's size, unless the retention period is 1 day (FACTS 8.36)
     snapshots         each at its full size                                 (FACTS 8.36)
-    global database   each write once more for each secondary, with either storage type (FACTS 8.8)
+    global database   each write once more for each secondary, with either storage type (FACTS 8.8),
+                      and again as the secondary's own I/O                  (FACTS 9.15)
     RDS Proxy         each vCPU-hour, and each ACU-hour but at least 8 ACUs  (FACTS 8.10)
     Extended Support  each vCPU-hour and ACU-hour, readers too              (FACTS 8.12)
 
 A change of the storage type or of the Extended Support tier starts a new period with its own prices. A month has 730
 hours (FACTS section 8), and monthly free allowances are prorated to the bill's hours. Lines are exact, and the total
-is rounded once (see `money.py`).
+is rounded once (see `money.py`). `charges.toml` lists all of AWS's charges, so that a bill can name those it lacks.
 """
 
 from __future__ import annotations
 
+import re
+import tomllib
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from decimal import Decimal
 from fractions import Fraction
 from itertools import pairwise
+from pathlib import Path
 from typing import Any, Final
 
 from aurora_lab.models.curves import ZERO_CURVE, Curve, Number, to_fraction
@@ -43,6 +47,7 @@ SECTIONS = (COMPUTE, STORAGE, IO, BACKUP, SUPPORT, GLOBAL, EXTRA)
 """The order of a bill's sections."""
 MILLION: Final = 10**6
 MIN_PROXY_ACUS: Final = 8
+CHARGES: Final = tomllib.loads(Path(__file__).with_name("charges.toml").read_text("utf-8"))["charges"]
 _SURCHARGES: Final = {
     "support.years-1-2": (SUPPORT, "Extended Support years 1–2"),
     "support.year-3": (SUPPORT, "Extended Support year 3"),
@@ -92,6 +97,23 @@ class Bill:
     not_measured: tuple[str, ...] = ()
     """Quantities that are missing from the bill because they weren't measured."""
     notes: tuple[str, ...] = ()
+    designs: frozenset[str] = frozenset()
+    """Decides which rows of `charges.toml` apply."""
+
+    @property
+    def not_included(self) -> list[str]:
+        """The charges that AWS can make for this design, and that have no line."""
+        return [
+            charge["name"]
+            for charge in CHARGES
+            if self.designs.intersection(charge["designs"])
+            and not any(re.fullmatch(charge.get("items", ""), line.price.item) for line in self.lines)
+        ]
+
+    @property
+    def not_included_note(self) -> str:
+        names = ", ".join(self.not_included)
+        return names and f"Not included, but AWS may charge for them: {names}."
 
     @property
     def hours(self) -> Fraction:
@@ -122,6 +144,7 @@ class Bill:
             lines=merge_lines(self.lines + other.lines),
             not_measured=tuple(dict.fromkeys(self.not_measured + other.not_measured)),
             notes=tuple(dict.fromkeys(self.notes + other.notes)),
+            designs=self.designs | other.designs,
         )
 
     def to_json(self) -> dict[str, Any]:
@@ -138,6 +161,7 @@ class Bill:
             },
             "lines": [_line_to_json(line) for line in self.lines],
             "not_measured": list(self.not_measured),
+            "not_included": self.not_included,
             "notes": list(self.notes),
         }
 
@@ -198,16 +222,21 @@ def bill(book: PriceBook, usage: ClusterUsage, start: Number, end: Number) -> Bi
     lines += _item_lines(book, usage.name, _backup_items(usage), first, last)
     lines += _replication_lines(book, usage, first, last)
     lines += _item_lines(book, usage.name, [(EXTRA, amount) for amount in usage.amounts], first, last)
+    pays_io = not all(period.io_optimized for period in periods)
+    designs = {"aurora": True, "standard": pays_io, "global": usage.secondaries}
     result = Bill(
         usage.name,
         book.region,
         first,
         last,
         merge_lines(lines),
-        tuple(_unmeasured_quantities(usage, periods)),
+        tuple(_unmeasured_quantities(usage, pays_io)),
+        designs=frozenset(filter(designs.get, designs)),
     )
+    # An I/O-Optimized plan for another Region may lack this price. Its bill then lists these writes as missing.
+    writes = usage.writes if "io.standard" in book.prices else None
     for secondary in usage.secondaries:
-        result = result.merge(bill(book, secondary, first, last))
+        result = result.merge(bill(book, replace(secondary, writes=writes), first, last))
     return _with_price_notes(result, (line for line in lines if line.price.free))
 
 
@@ -220,7 +249,9 @@ def bill_dsql(book: PriceBook, usage: DsqlUsage, start: Number, end: Number) -> 
         (STORAGE, ItemUsage("dsql.storage", "storage", usage.storage)),
     )
     lines = _item_lines(book, usage.name, items, first, last)
-    return _with_price_notes(Bill(usage.name, book.region, first, last, merge_lines(lines)), lines)
+    return _with_price_notes(
+        Bill(usage.name, book.region, first, last, merge_lines(lines), designs=frozenset({"dsql"})), lines
+    )
 
 
 def bill_rds_instance(book: PriceBook, usage: RdsInstanceUsage, start: Number, end: Number) -> Bill:
@@ -245,7 +276,9 @@ def bill_rds_instance(book: PriceBook, usage: RdsInstanceUsage, start: Number, e
     )
     used = [(section, amount) for section, amount in items if amount.curve.points]
     lines += _item_lines(book, usage.name, used, first, last)
-    return _with_price_notes(Bill(usage.name, book.region, first, last, merge_lines(lines)))
+    return _with_price_notes(
+        Bill(usage.name, book.region, first, last, merge_lines(lines), designs=frozenset({"rds"}))
+    )
 
 
 def billed_quantity(curve: Curve, price: Price, start: Fraction, end: Fraction) -> Fraction:
@@ -363,9 +396,8 @@ def _item_lines(
     return lines
 
 
-def _unmeasured_quantities(usage: ClusterUsage, periods: list[_PricePeriod]) -> Iterator[str]:
+def _unmeasured_quantities(usage: ClusterUsage, pays_io: bool) -> Iterator[str]:
     """Yield the names of quantities that the bill needs, but that weren't measured."""
-    pays_io = not all(period.io_optimized for period in periods)
     for serverless in usage.serverless:
         if serverless.capacity is None:
             yield f"capacity of {serverless.name} (ACU)"

@@ -65,6 +65,9 @@ class Curve:
         """Return the curve, raised to `minimum` from its first point on."""
         return Curve(tuple((hour, max(value, to_fraction(minimum))) for hour, value in self.points))
 
+    def at_most(self, maximum: Fraction | int) -> Curve:
+        return Curve.steps((hour, min(value, maximum)) for hour, value in self.points)
+
     def scaled_by(self, factor: Number) -> Curve:
         return Curve(tuple((hour, value * to_fraction(factor)) for hour, value in self.points))
 

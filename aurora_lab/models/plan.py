@@ -24,11 +24,10 @@ from aurora_lab.models.extended_support import SupportTier, support_tier_on
 from aurora_lab.models.plan_schedule import (
     HOURS_PER_DAY,
     MAX_HOURS,
-    MIN_RUNNING_ACUS,
-    read_capacity,
     read_running_hours,
     read_schedule,
 )
+from aurora_lab.models.plan_serverless import ServerlessRows
 from aurora_lab.models.plan_table import PlanError, PlanTable, format_amount, locate_error
 from aurora_lab.models.price_book import INSTANCE_CLASS_PATTERN, Price, item_unit, own_price, price_book
 from aurora_lab.models.toml_errors import KeyPath, describe_syntax_error
@@ -52,6 +51,15 @@ FEW_IOS = 100_000
 """Fewer cost less than two cents, so they were probably meant as millions."""
 DEFAULT_VERSION = "17"
 OLDEST_VERSION_WITHOUT_DATE = 15
+_ONE_REGION = (
+    "a plan has one Region's prices, also for its secondaries. To see the difference, price this one as the "
+    "[cluster] of a second plan, with its own region and [prices]"
+)
+_PRIMARY_ONLY_KEYS = {
+    "region": _ONE_REGION,
+    "prices": _ONE_REGION,
+    "log_writes": "a secondary is billed for as many as the primary",
+}
 _VERSION_PATTERN = re.compile(r"(\d{1,2})(\.\d{1,2})?")
 
 
@@ -80,10 +88,14 @@ class _Period:
     start_date: date | None
 
 
-def read_plan(text: str, source: str = "The plan") -> Plan:
-    """Parse a plan from TOML. Raise PlanError if it is invalid. `source` names the text in error messages."""
+def read_plan(text: str, source: str = "The plan", *, follow_writer: bool = True) -> Plan:
+    """Parse a plan from TOML. Raise PlanError if it is invalid. `source` names the text in error messages.
+
+    Without `follow_writer`, no instance's capacity depends on another's. Checks use that, because their exercises
+    don't ask which instance is the writer.
+    """
     try:
-        plan = _parse_plan(PlanTable(tomllib.loads(text, parse_float=Decimal), "", ""))
+        plan = _parse_plan(PlanTable(tomllib.loads(text, parse_float=Decimal), "", ""), follow_writer)
     except tomllib.TOMLDecodeError as error:
         raise PlanError(describe_syntax_error(text, source, error)) from error
     except PlanError as error:
@@ -93,7 +105,7 @@ def read_plan(text: str, source: str = "The plan") -> Plan:
     return plan
 
 
-def _parse_plan(root: PlanTable) -> Plan:
+def _parse_plan(root: PlanTable, follow_writer: bool) -> Plan:
     name = root.read_str("name", "plan")
     hours = root.read_number("hours", HOURS_PER_MONTH, MAX_HOURS)
     if not hours:
@@ -115,7 +127,7 @@ def _parse_plan(root: PlanTable) -> Plan:
     dsql = root.read_table("dsql", "[dsql]")
     prices = root.read_table("prices", "[prices]")
     root.reject_unknown_keys()
-    usage = _parse_primary(cluster, period, name) if cluster else None
+    usage = _parse_primary(cluster, period, name, follow_writer) if cluster else None
     if period.start_date and not (usage and usage.support):
         root.note("only decides the price of Aurora's Extended Support, and this plan has none.", "date")
     return Plan(
@@ -149,12 +161,28 @@ def _parse_prices(table: PlanTable) -> Iterator[Price]:
         yield own_price(item, Decimal(table.read_raw(key)))
 
 
-def _parse_primary(table: PlanTable, period: _Period, name: str) -> ClusterUsage:
+def _parse_primary(table: PlanTable, period: _Period, name: str, follow_writer: bool) -> ClusterUsage:
     rows = table.read_tables("secondaries", "{ name = …, instances = [ … ] }")
-    primary = _parse_cluster(table, period, name, None, is_global=bool(rows))
+    primary = _parse_cluster(table, period, name, None, is_global=bool(rows), follow_writer=follow_writer)
     if not rows:
         return primary
-    table.note("are priced like the primary's Region, though prices differ between Regions.", "secondaries")
+    for row in rows:
+        for key in row.list_keys():
+            if reason := _PRIMARY_ONLY_KEYS.get(key):
+                raise row.error(f"is not a known key. Remove it: {reason}.", key)
+    table.note(
+        "are priced like the primary's Region, though prices differ between Regions. Data transfer to them is billed "
+        "only as far as it is in other_region_gb [9.15].",
+        "secondaries",
+    )
+    table.note(
+        "have no replicated writes on this bill. AWS charges for them on either storage type: add log_writes to "
+        "[cluster] [8.8]."
+        if primary.writes == ZERO_CURVE
+        else "on Standard pay for their own log writes, besides the replicated ones. We assume as many as the "
+        "primary's, which no source confirms [9.15].",
+        "secondaries",
+    )
     if primary.proxy or primary.insights:
         table.note("don't inherit proxy or insights_advanced. Set those for each.", "secondaries")
     names = [row.read_str("name", f"secondary {position}") for position, row in enumerate(rows, 1)]
@@ -166,7 +194,13 @@ def _parse_primary(table: PlanTable, period: _Period, name: str) -> ClusterUsage
 
 
 def _parse_cluster(
-    table: PlanTable, period: _Period, name: str, primary: ClusterUsage | None, *, is_global: bool
+    table: PlanTable,
+    period: _Period,
+    name: str,
+    primary: ClusterUsage | None,
+    *,
+    is_global: bool,
+    follow_writer: bool = False,
 ) -> ClusterUsage:
     """`primary` is given for a secondary cluster."""
     io_optimized = table.read_str("storage_type", "aurora", ("aurora", "aurora-iopt1")) == "aurora-iopt1"
@@ -183,12 +217,15 @@ def _parse_cluster(
             table.note(f"has no {' or '.join(missing)}, so none are billed. Standard charges for each.")
     proxy = table.read_bool("proxy")
     pause_blocker = "RDS Proxy" if proxy else "a global database" if is_global else ""
-    instances = table.read_tables("instances", '{ class = "db.r6g.large", count = 2 }')
-    serverless = table.read_tables("serverless", "{ count = 1, acu = 2.5 }")
+    rows = table.read_tables("instances", '{ class = "db.r6g.large", count = 2 }')
+    instances = tuple(_parse_instances(rows, period))
+    serverless = ServerlessRows(table, period.hours, pause_blocker)
+    if follow_writer and serverless.curves:
+        serverless.follow_writer(instances[0].spans[0] if instances else None)
     usage = ClusterUsage(
         name=name,
-        instances=tuple(_parse_instances(instances, period)),
-        serverless=tuple(_parse_serverless(serverless, period, pause_blocker)),
+        instances=instances,
+        serverless=tuple(_parse_serverless(serverless)),
         io_optimized=Curve.constant(1) if io_optimized else ZERO_CURVE,
         volume=_constant_or_zero(volume),
         reads=reads,
@@ -287,21 +324,10 @@ def _parse_instances(rows: list[PlanTable], period: _Period) -> Iterator[Instanc
         yield from (InstanceUsage(name, (span,)) for name in names)
 
 
-def _parse_serverless(
-    rows: list[PlanTable], period: _Period, pause_blocker: str
-) -> Iterator[ServerlessUsage]:
-    """`pause_blocker` names what keeps the instances from pausing, if anything does (FACTS 5.18)."""
-    for position, row in enumerate(rows, 1):
+def _parse_serverless(rows: ServerlessRows) -> Iterator[ServerlessUsage]:
+    for position, (row, curve) in enumerate(rows.curves.items(), 1):
         names = _parse_instance_names(row, f"serverless {position}")
-        curve = read_capacity(row, period.hours)
         row.reject_unknown_keys()
-        if pause_blocker and any(acus < MIN_RUNNING_ACUS for _, acus in curve.points):
-            row.note(f"is billed for at least 0.5 ACUs, because {pause_blocker} prevents the pause.")
-            curve = curve.at_least(MIN_RUNNING_ACUS)
-        elif any(0 < acus < MIN_RUNNING_ACUS for _, acus in curve.points):
-            row.note(
-                "is below 0.5 ACUs, which is right only as an average with pauses. Awake, it has at least 0.5."
-            )
         yield from (ServerlessUsage(name, curve) for name in names)
 
 

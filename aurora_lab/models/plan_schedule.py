@@ -58,8 +58,8 @@ def read_running_hours(table: PlanTable, plan_hours: Fraction) -> Fraction:
     return hours
 
 
-def read_capacity(table: PlanTable, plan_hours: Fraction) -> Curve:
-    """Return the ACUs of a row of serverless instances."""
+def read_capacity(table: PlanTable, plan_hours: Fraction, min_acus: Fraction | None) -> Curve:
+    """Return the ACUs of a row of serverless instances. Outside its schedule, the default is `min_acus`, if given."""
     if table.has_key("acu") == table.has_key("capacity"):
         raise table.error("needs either acu or capacity: one figure, or a list of [hour, ACU].")
     schedule = read_schedule(table)
@@ -72,7 +72,7 @@ def read_capacity(table: PlanTable, plan_hours: Fraction) -> Curve:
     else:
         curve = _parse_curve(table)
     if schedule.share < 1:
-        return _scheduled_curve(table, curve, schedule, plan_hours)
+        return _scheduled_curve(table, curve, schedule, plan_hours, min_acus)
     if table.has_key("idle_acu"):
         table.note("has no effect without a shorter hours_per_day or days_per_week.", "idle_acu")
     return _repeated_curve(table, curve, plan_hours)
@@ -112,13 +112,15 @@ def _natural_period(curve: Curve) -> int:
     return 0
 
 
-def _scheduled_curve(table: PlanTable, day: Curve, schedule: Schedule, plan_hours: Fraction) -> Curve:
+def _scheduled_curve(
+    table: PlanTable, day: Curve, schedule: Schedule, plan_hours: Fraction, min_acus: Fraction | None
+) -> Curve:
     """Return average weeks that have the curve `day` in the scheduled hours, and `idle_acu` in the others."""
     if table.read_number("repeat_hours", HOURS_PER_DAY) != HOURS_PER_DAY or day.points[-1][0] > HOURS_PER_DAY:
         raise table.error("has a schedule, so its capacity must describe one day, and repeat every 24 hours.")
     lowest = min(acus for _, acus in day.points)
     default_idle = lowest if len(day.points) > 1 else min(lowest, MIN_RUNNING_ACUS)
-    idle = table.read_number("idle_acu", default_idle, MAX_ACUS)
+    idle = table.read_number("idle_acu", default_idle if min_acus is None else min_acus, MAX_ACUS)
     table.note(
         f"is scheduled for {format_amount(plan_hours * schedule.share)} of the plan's {format_amount(plan_hours)} "
         f"hours, and has {format_amount(idle)} ACUs in the others (idle_acu)."

@@ -6,11 +6,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from datetime import date
 from decimal import Decimal
-from difflib import get_close_matches
 from fractions import Fraction
 from typing import Any
 
-from aurora_lab.models.toml_errors import KeyPath, format_value, locate_key
+from aurora_lab.models.toml_errors import KeyPath, format_value, locate_key, spelling_hint
 
 MAX_AMOUNT = 10**15
 """A larger amount is assumed to be a typo."""
@@ -21,6 +20,15 @@ _MISPLACED_KEY_HINTS = {
         "It goes at the top of the file, above any [table], and applies to the whole plan.",
     ),
     **dict.fromkeys(("hours_per_day", "days_per_week", "weekdays", "weekdays_only"), _SCHEDULE_HINT),
+}
+_SYNONYMS = {
+    "storage": "storage_gb",
+    "reads": "page_reads",
+    "writes": "log_writes",
+    "servers": "instances",
+    "min_capacity": "min_acu",
+    "max_capacity": "max_acu",
+    "tier": "promotion_tier",
 }
 
 
@@ -145,9 +153,8 @@ class PlanTable:
     def _suggest_key(self, key: str) -> str:
         if key in _MISPLACED_KEY_HINTS and "hours_per_day" not in self._known_keys:
             return _MISPLACED_KEY_HINTS[key]
-        if suggestions := get_close_matches(key, self._known_keys, 1, 0.6):
-            return f"Did you mean {suggestions[0]}?"
-        return f"The valid keys are {', '.join(sorted(set(self._known_keys)))}."
+        hint = spelling_hint(_SYNONYMS.get(key, key), self._known_keys)
+        return hint or f"The valid keys are {', '.join(sorted(set(self._known_keys)))}."
 
     def _wrong_value(self, key: str, expected: str) -> PlanError:
         return self.error(f"must be {expected}, not {format_value(self._values[key])}.", key)

@@ -16,7 +16,7 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Any
 
-from aurora_lab.models.toml_errors import describe_syntax_error, format_value
+from aurora_lab.models.toml_errors import describe_syntax_error, format_value, spelling_hint
 
 DEFAULT_BOOK_PATH = Path(__file__).with_name("prices.toml")
 INSTANCE_CLASS_PATTERN = re.compile(r"db\.[a-z0-9]+\.[a-z0-9]+")
@@ -211,13 +211,13 @@ def own_price(item: str, dollars: Decimal) -> Price:
             unit,
             date="",
             free=listed.free if listed else Decimal(0),
-            vcpu=_vcpus_of_size(item) if unit == "hour" else 0,
+            vcpu=vcpus_of_size(item) if unit == "hour" else 0,
             is_own=True,
         )
     )
 
 
-def _vcpus_of_size(item: str) -> int:
+def vcpus_of_size(item: str) -> int:
     """Return the vCPUs of an instance item. All families have the same for a size (FACTS 5.27)."""
     match = re.search(r"\.(\d*)xlarge$", item)
     return 4 * int(match[1] or 1) if match else 2
@@ -230,7 +230,7 @@ def _with_unit_note(price: Price) -> Price:
         usual = rows[price.item]["price"]
     else:
         two_vcpus = "instance.db.t4g.medium" if ".db.t" in price.item else "instance.db.r6g.large"
-        usual = rows[two_vcpus]["price"] * _vcpus_of_size(price.item) / 2
+        usual = rows[two_vcpus]["price"] * vcpus_of_size(price.item) / 2
     if usual <= price.price * MAX_PLAUSIBLE_RATIO and price.price <= usual * MAX_PLAUSIBLE_RATIO:
         return price
     note = f"{price.item} = {price.price:f} is far from the usual {usual}: is it in dollars per {price.unit}?"
@@ -252,11 +252,9 @@ def _parse_row(row: Any, location: str) -> Price:
     item = row["item"]
     unit = item_unit(item) if isinstance(item, str) else None
     if unit is None:
-        suggestions = get_close_matches(str(item), _units_by_item(), 1, 0.6)
         hint = (
-            f"Did you mean {suggestions[0]}?"
-            if suggestions
-            else "The lab's default price book lists all valid items."
+            spelling_hint(str(item), _units_by_item())
+            or "The lab's default price book lists all valid items."
         )
         raise PriceBookError(f"{location} has the unknown item {item!r}. {hint}")
     for name in _STRING_FIELDS:

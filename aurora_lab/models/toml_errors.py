@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import re
 import tomllib
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from itertools import islice
+from difflib import get_close_matches
+from itertools import islice, zip_longest
 
 KeyPath = Sequence[str | int]
 """The keys and list indexes that lead to a value."""
@@ -76,3 +77,16 @@ def _quote_line(text: str, number: int) -> str:
     if len(line) > MAX_LINE_CHARS:
         line = f"{line[:MAX_LINE_CHARS]}…"
     return f"line {number}: `{line}`"
+
+
+def spelling_hint(name: str, known_names: Iterable[str]) -> str:
+    """Return "Did you mean …?" if `name` is a misspelling, or else "".
+
+    Each word has to match: names that merely look alike, such as storage_tb and storage_gb, mean different things.
+    """
+    words = re.split(r"[\W_]", name.lower())
+    for known in known_names:
+        pairs = zip_longest(words, re.split(r"[\W_]", known), fillvalue="")
+        if all(get_close_matches(word, [other], cutoff=0.8) for word, other in pairs):
+            return f"Did you mean {known}?"
+    return ""

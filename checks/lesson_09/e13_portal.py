@@ -135,7 +135,7 @@ def check_portal_plan(_region: RegionView, evidence: Evidence) -> Passed:
 def _compare_storage_types(text: object) -> BreakEven:
     if not isinstance(text, str):
         raise PlanError(f"`portal` holds {str(text)[:100]}, but it has to be text, in TOML.")
-    plan = read_plan(text, "`portal`")
+    plan = read_plan(text, "`portal`", follow_writer=False)
     if plan.cluster is None:
         raise PlanError("`portal` has no [cluster].")
     return compute_break_even(price_book(), plan.cluster, 0, plan.hours)

@@ -53,13 +53,13 @@ CANDIDATES = ("rds", "rds-mysql", "aurora", "aurora-mysql", "global", "global-my
 """The lesson's names for the database options that the learner chooses from, simplest first."""
 
 
-def read_priced_plan(evidence: Evidence) -> tuple[ClusterUsage, Fraction]:
+def read_priced_plan(evidence: Evidence, follow_writer: bool = False) -> tuple[ClusterUsage, Fraction]:
     """Return the notebook's plan and its monthly cost in dollars. Raise Mistake `no-plan`."""
     text = need(evidence, "plan")
     try:
         if not isinstance(text, str):
             raise PlanError(f"`plan` holds {str(text)[:100]}, but it has to be text, in TOML.")
-        usage = read_plan(text, "`plan`").cluster
+        usage = read_plan(text, "`plan`", follow_writer=follow_writer).cluster
         if usage is None:
             raise PlanError("`plan` has no [cluster].")
         return usage, bill(price_book(), usage, 0, MONTH_HOURS).total

@@ -155,7 +155,12 @@ def check_design_meets_brief(_region: RegionView, evidence: Evidence) -> Passed:
                 "otherwise? And is there anything else in the plan that isn't required?",
             )
         raise Mistake("over-budget", seen, expected)
-    return Passed(f"{seen} That's {format_money(BUDGET_DOLLARS - cost)} under the budget.")
+    seen += f" That's {format_money(BUDGET_DOLLARS - cost)} under the budget."
+    if read_priced_plan(evidence, follow_writer=True)[1] > cost:
+        seen += (
+            " This assumes that each serverless instance is the writer, or a reader in tiers 2 to 15 [5.8]."
+        )
+    return Passed(seen)
 
 
 def _has_memory_on_first_day_only(usage: ClusterUsage) -> bool:

@@ -99,10 +99,12 @@ def check_measured_bill(region: RegionView, evidence: Evidence) -> Passed:
             "`measure_writes` returns both numbers, for the same period. Divide them.",
         )
     usage, _ = read_priced_plan(evidence)
+    as_printed, _ = read_priced_plan(evidence, follow_writer=True)
     # Some learners round `each`, but compute `month` from the exact ratio. Accept either price.
     correct = min(
         (
-            _monthly_cost_with_writes(usage, per_report * MONTHLY_REPORTS)
+            _monthly_cost_with_writes(reading, per_report * MONTHLY_REPORTS)
+            for reading in (usage, as_printed)
             for per_report in (writes_per_report, ratio)
         ),
         key=lambda cost: abs(month - cost),

@@ -176,11 +176,11 @@ def test_replicated_writes_are_billed_per_secondary_even_on_io_optimized() -> No
         "shop",
         writes=Curve.constant(10**6),
         io_optimized=OPTIMIZED,
-        secondaries=(secondary, replace(secondary, name="ap")),
+        secondaries=(secondary, replace(secondary, name="ap", io_optimized=OPTIMIZED)),
     )
     result = monthly_bill(usage)
     assert result.section("global") == 730 * 2 * Fraction("0.20")
-    assert result.section(IO) == 0
+    assert [(line.resource, line.cost) for line in result.lines if line.section == IO] == [("eu", 146)]
     assert {line.resource for line in result.lines} == {"shop", "eu", "ap"}
 
 

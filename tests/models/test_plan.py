@@ -34,7 +34,7 @@ def test_example_plan_has_expected_cluster_rds_and_dsql_costs() -> None:
     assert by_section == {
         "compute": "959.04",  # 3 × 189.80, and 3,247 ACU-hours
         "storage": "30.00",
-        "I/O": "292.56",  # 1,200 million, and 100 a second from the requests
+        "I/O": "365.70",  # 1,200 million, 100 a second from the requests, and the secondary's writes
         "backup": "32.55",
         "global": "73.14",
         "other": "0.50",

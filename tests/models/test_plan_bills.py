@@ -7,6 +7,8 @@ from decimal import Decimal
 
 import pytest
 
+from aurora_lab.course.facts import load_facts
+from aurora_lab.models.billing import CHARGES
 from aurora_lab.models.plan import read_plan
 from aurora_lab.models.plan_bills import PlanBills, bill_plan
 from aurora_lab.models.plan_table import PlanError, PlanTable
@@ -15,6 +17,8 @@ from aurora_lab.models.price_book import price_book
 LARGE = 'instances = [ { class = "db.r6g.large" } ]\n'
 CLUSTER = f"[cluster]\nstorage_gb = 100\n{LARGE}"
 IRELAND = f'region = "eu-west-1"\n{CLUSTER}[prices]\n"db.r6g.large" = 0.3\nstorage.standard = 0.11\n'
+MIXED = LARGE + "serverless = [ { acu = 2 } ]\n"
+OPTIMIZED = 'storage_type = "aurora-iopt1"\n'
 SCHEDULE = {"hours_per_day": "9", "days_per_week": "5"}
 CLUSTER_KEYS = {
     "storage_type": '"aurora-iopt1"',
@@ -28,6 +32,8 @@ CLUSTER_KEYS = {
     "changed_gb_per_day": "5",
     "insights_advanced": "true",
     "proxy": "true",
+    "min_acu": "2",
+    "max_acu": "2",
     "cross_az_gb": "50",
     "other_region_gb": "50",
     "internet_gb": "50",
@@ -63,7 +69,7 @@ TABLES = {
     "acu row": (
         "cluster.serverless = [ { %s } ]",
         {"acu": "2"},
-        {"acu": "3", "count": "2", "repeat_hours": "24", "idle_acu": "1", **SCHEDULE},
+        {"acu": "3", "count": "2", "repeat_hours": "24", "idle_acu": "1", "promotion_tier": "2", **SCHEDULE},
     ),
     "curve row": (
         "cluster.serverless = [ { %s } ]",
@@ -147,6 +153,28 @@ def test_every_key_that_the_parser_knows_is_tried(monkeypatch):
         ("storage_gb = 100\nchanged_gb_per_day = 5", "10.00", "Set backup_retention_days"),
         ("storage_gb = 100\nbackup_retention_days = 7", "10.00", "7 days of backups aren't billed"),
         ("storage_gb = 100\nsnapshots = [ { count = 10 } ]", "31.00", "has no instances or serverless"),
+        ("log_writes = 300e6\nsecondaries = [ {} ]", "180.00", "pay for their own log writes"),
+        (f"{OPTIMIZED}secondaries = [ {{}} ]", "0.00", "add log_writes"),
+        (
+            "serverless = [ { min_acu = 5, capacity = [[0, 1], [12, 19]], days_per_week = 5 } ]",
+            "876.00",
+            "limits",
+        ),
+        ("serverless = [ { acu = 1 }, { acu = 1, min_acu = 5 } ]", "876.00", "every serverless instance"),
+        (
+            "min_acu = 0\nserverless = [ { acu = 7, days_per_week = 5 } ]",
+            "438.00",
+            "has 0 ACUs in the others",
+        ),
+        ("max_acu = 2\nserverless = [ { acu = 7 } ]", "175.20", "limits"),
+        (MIXED.replace("large", "8xlarge"), "14243.76", "billed for 128 ACUs"),
+        (f"{MIXED}max_acu = 4", "540.20", "billed for 4 ACUs"),
+        (MIXED.replace("= 2", "= 2, promotion_tier = 2"), "365.00", "tiers 0 and 1"),
+        (LARGE + "serverless = [ { capacity = [[0, 0], [365, 12]] } ]", "1065.80", "billed for 10 ACUs"),
+        ("serverless = [ { acu = 6 }, { acu = 1 } ]", "1051.20", "as large as the writer"),
+        ("serverless = [ { capacity = [[0, 1], [365, 3]] }, { acu = 2 } ]", "350.40", "stays at 3"),
+        ("serverless = [ { acu = 0 }, { acu = 1, promotion_tier = 2 } ]", "131.40", "the writer can't pause"),
+        ("secondaries = [ { serverless = [ { acu = 6 }, { acu = 0 } ] } ]", "569.40", "prevents the pause"),
         (LARGE, "189.80", "has no storage_gb"),
         (LARGE, "189.80", "has no page_reads or log_writes"),
         (
@@ -165,6 +193,37 @@ def test_plan_has_its_total_and_note(keys, dollars, note):
     text = f"[cluster]\n{keys}"
     assert total(text) == Decimal(dollars)
     assert note in " ".join(all_notes(text))
+
+
+@pytest.mark.parametrize("secondaries", ["", "secondaries = [ {} ]\n"])
+@pytest.mark.parametrize("storage", ["", OPTIMIZED])
+@pytest.mark.parametrize("compute", [LARGE, "serverless = [ { acu = 1 } ]\n", MIXED])
+def test_every_charge_is_billed_or_named(compute, storage, secondaries):
+    designs = {"aurora", "standard", "global"} if secondaries else {"aurora", storage or "standard"}
+    charges = [charge for charge in CHARGES if designs & set(charge["designs"])]
+    text = f"date = 2026-12-01\n[cluster]\n{storage}{secondaries}"
+    assert priced(text).bills[0].not_included == [charge["name"] for charge in charges]
+    amounts = (
+        "storage_gb log_writes cross_az_gb other_region_gb internet_gb data_api_requests snapshot_export_gb"
+    )
+    text += "".join(f"{key} = 500\n" for key in amounts.split())
+    text += f'{compute}proxy = true\ninsights_advanced = true\nengine_version = "13"\nsnapshots = [ {{}} ]'
+    assert priced(text).bills[0].not_included == [
+        charge["name"] for charge in charges if "items" not in charge
+    ]
+
+
+def test_every_charge_has_a_source_and_every_price_a_charge():
+    assert all(load_facts().get(charge["fact"]).source for charge in CHARGES)
+    pattern = "|".join(charge.get("items", "") for charge in CHARGES)
+    unmatched = {item for item in price_book().prices if not re.fullmatch(pattern, item)}
+    assert unmatched == {"backtrack", "io-optimized.factor", "rds-multi-az.factor"}
+
+
+def test_secondarys_writes_without_a_price_are_named():
+    text = f'region = "eu-west-1"\n[cluster]\n{OPTIMIZED}log_writes = 1e6\nsecondaries = [ {{}} ]\n'
+    (result,) = priced(f'{text}[prices]\n"global.replicated-write-io" = 0.22').bills
+    assert result.not_measured == ("log writes of secondary 1 (I/Os)",)
 
 
 def test_defaults_are_listed():
@@ -223,6 +282,13 @@ def test_implausible_or_unused_price_gets_a_note(price, note):
         ("backup_retention_days = 1.5", "from 1 to 35, not 1.5."),
         ("engine_version = 17.5", "a quoted string, not 17.5."),
         ('region = "eu-west-1"', "at the top of the file"),
+        ('secondaries = [ { region = "eu-west-1" } ]', "a plan has one Region's prices"),
+        ("min_acu = 0.3", "in steps of 0.5"),
+        ("serverless = [ { acu = 1, min_acu = 4, max_acu = 2 } ]", "max_acu must be at least 4"),
+        ("serverless = [ { acu = 1, min_acu = 4 }, { acu = 1, min_acu = 2 } ]", "only one range"),
+        ("Stroage-GB = 1", "Did you mean storage_gb?"),
+        *((f"{key} = 1", "The valid keys") for key in ("storage_tb", "snapshot_gb", "page_writes", "acu")),
+        ("serverless = [ { acu = 1, hours_per_week = 9 } ]", "The valid keys"),
         ("days_per_week = 5", "in a row of instances, serverless or requests"),
         ("secondaries = [ { storage_gb = -1 } ]", "not -1."),
         ('secondaries = [ { instances = [ { class = "db.r7i.large" } ] } ]', '"instance.db.r7i.large" = …'),

@@ -32,7 +32,7 @@ def print_bill(bill: Bill, console: Console) -> None:
         console.print(Text.assemble("  Nothing is billed. Total ", (format_money(bill.total), "bold")))
     for missing in bill.not_measured:
         console.print(Text.assemble(("  not measured  ", "yellow"), f"{missing}: not on this bill"))
-    for note in bill.notes:
+    for note in filter(None, (*bill.notes, bill.not_included_note)):
         console.print(Text(f"  note  {note}", "dim"))
 
 

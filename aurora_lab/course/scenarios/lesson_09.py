@@ -151,7 +151,7 @@ def price_plan(plan: str) -> float:
     if priced.plan.cluster is None:
         raise PlanError(NO_CLUSTER_MESSAGE)
     result = priced.bills[0]
-    for note in priced.notes:
+    for note in (*priced.notes, result.not_included_note):
         print_line(f"note: {note}")
     for line in result.lines:
         print_line(f"{float(line.cost):10,.2f}  {line.section}: {line.what}")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from fractions import Fraction
 
@@ -40,6 +40,7 @@ class ClusterBill:
             for line in self.bill.lines
         ]
         lines += [f"  not measured: {missing}" for missing in self.bill.not_measured]
+        lines.append(f"  {self.bill.not_included_note}")
         return "\n".join([*lines, *(f"  {assumption}" for assumption in self.metered.assumptions)])
 
     def _repr_mimebundle_(self, **_: object) -> MimeBundle:
@@ -72,7 +73,10 @@ def compute_cluster_bill(
         bytes_now=_current_volume_bytes(home, cluster),
     )
     arguments = (book, metered.usage, metered.start, metered.end)
-    return ClusterBill(metered, bill(*arguments), compute_break_even(*arguments))
+    result = bill(*arguments)
+    # The ledger doesn't say whether the cluster was in a global database.
+    result = replace(result, designs=result.designs | {"global"})
+    return ClusterBill(metered, result, compute_break_even(*arguments))
 
 
 def _current_volume_bytes(home: Home, cluster: str) -> int | None:

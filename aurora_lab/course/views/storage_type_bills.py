@@ -28,7 +28,7 @@ class StorageTypeBills:
         rows.append(("total", format_money(standard.total), format_money(optimized.total)))
         width = max(len(name) for name, _, _ in rows)
         lines = [f"{name:{width}} {left:>14} {right:>14}" for name, left, right in rows]
-        notes = filter(None, (self.comparison.scope, *self.notes))
+        notes = filter(None, (self.comparison.scope, *self.notes, standard.not_included_note))
         return "\n".join([*lines, *(f"note: {note}" for note in notes)])
 
     def _repr_mimebundle_(self, **_: object) -> MimeBundle:

@@ -39,8 +39,9 @@ def test_saving_again_keeps_the_learners_numbers(tmp_path, capsys):
 
 def test_plan_is_shown_as_a_bar_and_a_column_for_each_storage_type():
     output = compare_storage_types(PLAN)._repr_mimebundle_()
-    *table, storage, writes = output["text/plain"].splitlines()
+    *table, storage, writes, others = output["text/plain"].splitlines()
     assert ("no storage_gb" in storage, "no log_writes" in writes) == (True, True)
+    assert "data transfer" in others
     assert [line.split() for line in table] == [
         ["Standard", "I/O-Optimized"],
         ["compute", "$189.80", "$246.74"],
