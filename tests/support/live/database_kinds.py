@@ -8,7 +8,7 @@ from contextlib import closing, contextmanager, suppress
 import psycopg
 import pymysql
 
-from aurora_lab.emulator.client.client import RegionError
+from aurora_lab.emulator.client.client import RegionError, endpoint_socket_addresses
 from aurora_lab.testing.cluster import Login, MySqlCluster
 from support.live.dsql import DsqlCluster
 from support.live.global_database import OTHER_REGION
@@ -67,7 +67,8 @@ class Database:
         return eventually(attempt, f"{host} runs {statements}")[0]
 
     def token(self, host, user):
-        return self.rds.generate_db_auth_token(host, self.region.info.port, user)
+        _, port = endpoint_socket_addresses(self.region.home)[host]
+        return self.rds.generate_db_auth_token(host, port, user)
 
     def token_login(self):
         self.retry_query(self.write_host, f"CREATE USER {TOKEN_USER} IN ROLE rds_iam, pg_read_all_data")

@@ -14,6 +14,7 @@ from aurora_lab.emulator.controlplane.pgwire.sigv4 import AuthToken, parse_auth_
 from aurora_lab.emulator.controlplane.schema.documents import REGION
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind
+from aurora_lab.emulator.endpoints.addresses import LOOPBACK, POSTGRESQL_PORT
 
 EXPIRED_TOKENS_KEY = "expired-tokens"
 TOKEN_SERVICE = "rds-db"
@@ -44,13 +45,38 @@ class TokenAudience:
     """Tokens signed before this time count as expired."""
     secrets: Callable[[], Mapping[str, str]] = dict
     """Returns the secrets of IAM's active access keys."""
+    accepts_port: Callable[[str, int], bool] = lambda _host, _port: True
+    """Returns whether an endpoint has this port (FACTS 21.19)."""
 
 
 def build_token_audience(region: RegionState, accepts_host: Callable[[str], bool]) -> TokenAudience:
     expired_before = (region.store.get(REGION, EXPIRED_TOKENS_KEY) or {}).get("before", 0)
     valid_from = datetime.fromtimestamp(expired_before, UTC)
     secrets = partial(active_access_keys, region)
-    return TokenAudience(region.name, accepts_host, region.clock.to_real_seconds, valid_from, secrets)
+    return TokenAudience(
+        region.name,
+        accepts_host,
+        region.clock.to_real_seconds,
+        valid_from,
+        secrets,
+        partial(_is_endpoint_port, region),
+    )
+
+
+def _is_endpoint_port(region: RegionState, host: str, port: int) -> bool:
+    """Accept the port that the API shows, and those that the lab gives clients in its place."""
+    if region.frontend.published is not None:
+        return True  # A container can't know which ports its host maps to it.
+    if (record := region.dns_zone.find_record(host)) is None:
+        return False
+    # If the router doesn't have the endpoint's port, each of its ports reaches the endpoint.
+    router_ports = region.router.ports()
+    ports = [record.port] if record.port in router_ports else [record.port, *router_ports]
+    # The default port stands in for 5432 if another program has taken that.
+    if port in ports or (port == POSTGRESQL_PORT and region.default_port in ports):
+        return True
+    # Where endpoints share one IP address, as on macOS, each also has a dedicated port.
+    return region.router.socket_addresses().get(record.name) == (LOOPBACK, port)
 
 
 def active_access_keys(region: RegionState) -> dict[str, str]:
@@ -99,6 +125,8 @@ def _scope_rejection_reason(parsed: AuthToken, user: str, audience: TokenAudienc
         return f"The token is for the user {token_user}, not for {user}. {NEW_TOKEN_HINT}"
     if not audience.accepts_host(parsed.host):
         return f"The token is for the host {parsed.host}, not for the endpoint that you connected to. {NEW_TOKEN_HINT}"
+    if parsed.port is None or not audience.accepts_port(parsed.host, parsed.port):
+        return f"The token is for the port {parsed.port or '(none)'}, not for the endpoint's port. {NEW_TOKEN_HINT}"
     return ""
 
 

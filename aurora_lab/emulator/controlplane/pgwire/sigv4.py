@@ -1,6 +1,6 @@
 """Parses auth tokens and verifies their SigV4 signatures.
 
-A token is a presigned URL without `https://`. It states the host and user that it is valid for, and when it expires.
+A token is a presigned URL without `https://`. It states its host, port and user, and when it expires.
 None of that can be changed without the secret key.
 """
 
@@ -26,6 +26,7 @@ class AuthToken:
     params: dict[str, str]
     """The URL's query parameters."""
     host: str
+    port: int | None = None
 
     @property
     def is_auth_token(self) -> bool:
@@ -81,6 +82,6 @@ def parse_auth_token(token: str) -> AuthToken:
     """Parse the text that a client has sent as its password, which may be anything."""
     try:
         parts = urlsplit(f"https://{token}")
-        return AuthToken(token, dict(parse_qsl(parts.query)), parts.hostname or "")
-    except ValueError:  # brackets that don't enclose an IPv6 address
+        return AuthToken(token, dict(parse_qsl(parts.query)), parts.hostname or "", parts.port)
+    except ValueError:  # brackets that don't enclose an IPv6 address, or a port that isn't a number
         return AuthToken(token, {}, "")

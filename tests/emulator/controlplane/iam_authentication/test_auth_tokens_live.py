@@ -126,6 +126,7 @@ def test_sigv4_verification_rejects_and_logs_invalid_tokens(iam: IamCluster) -> 
         iam.token(user=BOB): "not for jane",
         iam.token("elsewhere.example"): "elsewhere.example",
         iam.token().replace("X-Amz-Expires=900", "X-Amz-Expires=901"): "signature",
+        iam.region.rds.generate_db_auth_token(iam.host, 3306, JANE): "for the port 3306",
         dsql_token: "not for a DB instance",
     }
     for token, reason in invalid_tokens.items():

@@ -52,9 +52,8 @@ def region(request: pytest.FixtureRequest) -> Iterator[LocalRegion]:
 
 
 def auth_token(region: LocalRegion, user: str = "jane", host: str = "") -> str:
-    return str(
-        region.rds.generate_db_auth_token(host or region.describe_cluster("shop")["Endpoint"], 3306, user)
-    )
+    cluster = region.describe_cluster("shop")
+    return str(region.rds.generate_db_auth_token(host or cluster["Endpoint"], cluster["Port"], user))
 
 
 def query_as(
