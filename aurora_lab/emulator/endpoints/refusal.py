@@ -12,7 +12,7 @@ from enum import StrEnum
 from pathlib import Path
 
 from aurora_lab.emulator.endpoints.client_hello import MAX_BUFFERED_BYTES
-from aurora_lab.emulator.endpoints.dns import NoTargetError, Target, UnknownNameError
+from aurora_lab.emulator.endpoints.dns import Target, UnknownNameError
 from aurora_lab.emulator.endpoints.handshake import (
     ClientDisconnected,
     HandshakeParser,
@@ -76,12 +76,14 @@ def tls_required_error(startup: PlainStartup, client_host: str) -> Refusal:
 
 
 def unroutable_plaintext_error(startup: PlainStartup, client_host: str) -> Refusal:
-    """Refuse a client without TLS at the shared address, where only TLS tells which endpoint it wants."""
+    """Refuse a client without TLS at the shared address, where only TLS tells which endpoint it wants.
+
+    So the cluster's `rds.force_ssl` is unknown, and the hint has to hold for both values.
+    """
     refusal = tls_required_error(startup, client_host)
     hint = (
-        f"{refusal.hint} This refusal is the lab's own: its shared address needs TLS even with rds.force_ssl = 0. "
-        "To connect without TLS then, unset PGHOSTADDR and use the endpoint's own address, which `aurora-lab hosts` "
-        "prints."
+        f"{refusal.hint} AWS requires TLS too, unless rds.force_ssl is 0. If it is 0, only the lab's shared address "
+        "needs TLS: unset PGHOSTADDR, and use the address that `aurora-lab hosts` prints."
     )
     return replace(refusal, hint=hint)
 
@@ -118,8 +120,8 @@ def unknown_name_error(error: UnknownNameError) -> Refusal:
     return Refusal(RefusalReason.UNKNOWN_NAME, "08001", message, hint)
 
 
-def no_target_error(error: NoTargetError) -> Refusal:
-    return Refusal(RefusalReason.NO_TARGET, "57P03", f"no instance is behind {error.name} now: {error}")
+def no_target_error(name: str, reason: str) -> Refusal:
+    return Refusal(RefusalReason.NO_TARGET, "57P03", f"no instance is behind {name} now: {reason}")
 
 
 def wrong_port_error(name: str, port: int, requested_port: int) -> Refusal:
@@ -138,9 +140,9 @@ def backend_unavailable_error(name: str, target: Target, cause: str) -> Refusal:
         "57P03",
         f'the instance "{target.instance}" is not accepting connections: {cause}',
         (
-            f"{name} resolved to this instance. After a failover or a restart, DNS may return the old instance "
-            "until the name's TTL expires, so try again. If the error persists, run `aurora-lab status` to find "
-            "out why."
+            f"{name} resolved to this instance. If it is being created or restarted, wait until it is available. "
+            "After a failover, DNS may return the old instance until the name's TTL expires, so try again. "
+            "`aurora-lab status` shows the instance's state."
         ),
     )
 

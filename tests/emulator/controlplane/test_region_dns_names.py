@@ -10,6 +10,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import pytest
+
+from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE
+from aurora_lab.emulator.endpoints.dns import NoTargetError
+from support.fakes.frozen_region import change_document
 from support.fakes.region import start_fake_region
 from support.waiting import eventually
 
@@ -65,3 +70,17 @@ def test_dns_zone_has_exactly_the_host_names_that_api_returns(tmp_path: Path) ->
         names = {host for operation in DESCRIBE_ACTIONS for host in find_host_names(region.rds(operation))}
         assert len(names) == 8
         assert set(region.dns_zone.names()) == names
+
+
+def test_every_endpoint_of_a_stopped_database_says_how_to_start_it(frozen) -> None:
+    change_document(frozen, CLUSTER, "shop", Status="stopped")
+    change_document(frozen, INSTANCE, "pg", DBInstanceStatus="stopped")
+    frozen.publish_changes()
+    for name, kind, count in (("shop", "cluster", 4), ("pg", "instance", 1)):
+        hosts = [host for host in frozen.dns_zone.names() if host.startswith(name)]
+        assert len(hosts) == count
+        for host in hosts:
+            with pytest.raises(
+                NoTargetError, match=f"is stopped.*start-db-{kind} --db-{kind}-identifier {name}`"
+            ):
+                frozen.frontend.resolver.resolve(host)

@@ -191,7 +191,7 @@ def test_sslmode_disable_is_refused_but_allow_and_prefer_connect(endpoint_router
     message = endpoint_router.expect_connection_error(WRITER_HOST, sslmode="disable")
     assert 'no pg_hba.conf entry for host "127.0.0.1", user "teacher", database "postgres"' in message
     assert "no encryption" in message
-    assert "the lab's own" in message
+    assert "AWS requires TLS too" in message
     assert re.search("HINT: .*sslmode=verify-full", message)
     assert endpoint_router.refusal_counts() == {"no TLS": 1}
     assert endpoint_router.connected_instance(WRITER_HOST, sslmode="allow") == "one"

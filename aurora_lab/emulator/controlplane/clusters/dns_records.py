@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import replace
 
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
 from aurora_lab.emulator.controlplane.schema.documents import (
@@ -19,9 +18,9 @@ from aurora_lab.emulator.controlplane.schema.documents import (
 )
 from aurora_lab.emulator.controlplane.schema.shapes import DBClusterEndpoint
 from aurora_lab.emulator.controlplane.state.auto_pause import pause_state
+from aurora_lab.emulator.controlplane.state.databases import explain_stopped
 from aurora_lab.emulator.controlplane.state.global_databases import secondary_storage_server
 from aurora_lab.emulator.controlplane.state.identity import Identity
-from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE_STATUSES
 from aurora_lab.emulator.controlplane.store import Store
 from aurora_lab.emulator.endpoints import names
 from aurora_lab.emulator.endpoints.dns import Record, Target
@@ -38,9 +37,14 @@ def build_dns_records(store: Store, identity: Identity, is_serving: IsServing) -
         server_speaks_first = get_engine(cluster).server_speaks_first
         instances = cluster_members(store, identifier)
         custom_endpoints = find_custom_endpoints(store, identifier)
+        stopped_reason = explain_stopped(cluster)
         for record in _cluster_records(cluster, instances, custom_endpoints, identity, is_serving):
-            records[record.name] = (
-                replace(record, server_speaks_first=True) if server_speaks_first else record
+            records[record.name] = Record(
+                record.name,
+                () if stopped_reason else record.targets,
+                stopped_reason or record.no_target_reason,
+                record.port,
+                server_speaks_first,
             )
     for instance in store.view(INSTANCE).values():
         if is_rds_instance(instance):
@@ -57,8 +61,9 @@ def _rds_instance_record(instance: Instance, identity: Identity, is_serving: IsS
     name = names.instance_endpoint(instance["DBInstanceIdentifier"], identity.dns_id, identity.region)
     status = instance["DBInstanceStatus"]
     port = instance["Endpoint"]["Port"]
-    is_down = status in KEY_INACCESSIBLE_STATUSES | {"creating", "stopping", "stopped", "starting"}
-    if is_down or instance["_lab"].get("is_closed"):
+    if reason := explain_stopped(instance):
+        return Record(name, (), reason, port)
+    if status in ("creating", "starting") or instance["_lab"].get("is_closed"):
         return Record(name, (), f"DB instance {instance['DBInstanceIdentifier']} is {status}", port)
     return Record(name, (_dns_target(instance, is_serving),), port=port)
 
@@ -154,8 +159,6 @@ def _explain_empty_endpoint(cluster: Cluster, instances: list[Instance]) -> str:
             f"cluster {identifier} is a secondary cluster of a global database and has no writer: read through its "
             "reader endpoint, and write in the primary Region"
         )
-    if cluster["Status"] in KEY_INACCESSIBLE_STATUSES | {"stopping", "stopped", "starting"}:
-        return f"cluster {identifier} is {cluster['Status']}"
     if not instances:
         return f"cluster {identifier} has no instance yet: create one with create-db-instance"
     return f"cluster {identifier} currently has no writer"

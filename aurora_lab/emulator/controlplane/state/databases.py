@@ -11,14 +11,34 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     Instance,
     is_instance,
     is_rds_instance,
+    resource_status,
 )
+from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE, KEY_INACCESSIBLE_RECOVERABLE
 from aurora_lab.emulator.controlplane.store import Kind, Store
 
 D = TypeVar("D", Cluster, Instance)
 
+START_ADVICE = {
+    "stopping": "Once it has stopped, start it with `{command}`",
+    "stopped": "Start it with `{command}`",
+    KEY_INACCESSIBLE_RECOVERABLE: "Enable its KMS key, then start it with `{command}`",
+    KEY_INACCESSIBLE: "It can't be started. Enable its KMS key, and restore a backup",
+}
+
 
 def resource_name(document: Cluster | Instance) -> str:
     return document["DBInstanceIdentifier"] if is_instance(document) else document["DBClusterIdentifier"]
+
+
+def explain_stopped(database: Cluster | Instance) -> str:
+    """Say that a cluster or an RDS instance is stopped, and how to start it. Return "" if it isn't stopped."""
+    status = resource_status(database)
+    if status not in START_ADVICE:
+        return ""
+    kind = "instance" if is_instance(database) else "cluster"
+    name = resource_name(database)
+    command = f"aws rds start-db-{kind} --db-{kind}-identifier {name}"
+    return f"DB {kind} {name} is {status}. {START_ADVICE[status].format(command=command)}"
 
 
 def controller_id(store: Store, document: Cluster | Instance) -> str | None:
@@ -32,7 +52,7 @@ def controller_id(store: Store, document: Cluster | Instance) -> str | None:
 
 
 def find_writer(store: Store, cluster: Cluster) -> Instance | None:
-    """Return the cluster's writer, read-only."""
+    """Return the document of the cluster's writer. The caller must not change it."""
     return store.view(INSTANCE).get(cluster["_lab"]["writer"] or "")
 
 
@@ -41,7 +61,10 @@ def is_reader(cluster: Cluster, instance: Instance) -> bool:
 
 
 def find_restores(store: Store, kind: Kind[D], field: str, source: str) -> list[D]:
-    """Return the clusters or instances whose unfinished restore names `source` in this field, read-only."""
+    """Return the clusters or instances that are being restored from `source`. The caller must not change them.
+
+    `field` is the key under which a restore record names its source.
+    """
     return [
         item for item in store.view(kind).values() if (item["_lab"].get("restore") or {}).get(field) == source
     ]

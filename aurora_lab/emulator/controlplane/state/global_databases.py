@@ -19,7 +19,7 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     find_cluster,
 )
 from aurora_lab.emulator.controlplane.schema.shapes import GlobalCluster
-from aurora_lab.emulator.controlplane.state.databases import find_writer
+from aurora_lab.emulator.controlplane.state.databases import explain_stopped, find_writer
 from aurora_lab.emulator.controlplane.state.identity import LOWERCASE_ALNUM, random_id
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind, Store
@@ -154,10 +154,10 @@ def global_dns_records(region: RegionState) -> dict[str, Record]:
             writer = find_writer(region.store, cluster)
             targets = (
                 (Target(writer["DBInstanceIdentifier"], "127.0.0.1", writer["_lab"]["port"]),)
-                if writer
+                if writer and not explain_stopped(cluster)
                 else ()
             )
-            no_target_reason = (
+            no_target_reason = explain_stopped(cluster) or (
                 f"the primary cluster of global database {global_database['GlobalClusterIdentifier']} has no "
                 "writer"
             )
