@@ -137,3 +137,13 @@ def test_server_parameters_come_from_a_connection_that_stays_in_the_pool(fake_pr
         assert fake_proxy.counts() == (1, 0, 0)
     opened, reused = fake_proxy.pool.metrics.borrow_latencies
     assert 0 == reused <= opened < 60
+
+
+def test_refused_login_fails_only_the_waiting_clients_of_that_user(fake_proxy):
+    holder, bob, ann = map(fake_proxy.connect, ("eve", "bob", "ann"))
+    holder.call(query("begin"))
+    assert bob.call(SYNC, query("select 1")) == ann.call(SYNC, query("select 2")) == ["ZI"]
+    fake_proxy.login_errors = [RefusedError("28P01", "wrong password")]
+    holder.call(query("commit"))
+    assert bob.read() == ["28P01", "ZI"]
+    assert ann.read() == ["2:select 2", "C", "ZI"]
