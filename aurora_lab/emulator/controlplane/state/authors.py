@@ -1,7 +1,7 @@
-"""Records who has created and changed each resource, and keeps a lesson's cells from changing what isn't the lesson's.
+"""Records who created and changed each resource, and lets a lesson's cells change only that lesson's resources.
 
-The record is the lab's only proof that a resource is a lesson's. One without a record, as in the home of an earlier
-release, is the user's. A record outlives its resource, because a rename stores the resource anew.
+The record is the lab's only proof that a resource belongs to a lesson. A resource without a record, such as one from
+an earlier release, belongs to the user. Records are kept after a deletion, because a rename deletes the old document.
 """
 
 from __future__ import annotations
@@ -18,19 +18,19 @@ from aurora_lab.emulator.controlplane.store import CURRENT_AUTHOR, USER, Documen
 
 class Author(TypedDict):
     creator: str
-    """A lesson's number, `store.USER`, or "" if the region created it by itself or its creator is unknown."""
+    """A lesson's number, `store.USER`, or "" if the region created the resource or the creator is unknown."""
     changes: dict[str, int]
-    """The number of changes by each author, the latest author last."""
+    """The number of changes by each author. The most recent author comes last."""
 
 
 AUTHOR: Final = Kind[Author]("Author")
-"""Stored by `resource_kinds.identity`."""
+"""Keyed by `resource_kinds.identity`."""
 SHARED_RESOURCE = re.compile(
     r"(DBSubnetGroup|OptionGroup|DB(Cluster)?ParameterGroup|EventBus) default($|[.:])"
 )
-"""Matches a kind and a key that the region creates at its first use, for everybody. So it does AWS's own keys."""
+"""Matches the kind and key of a default resource, which all authors share. AWS-managed KMS keys are shared, too."""
 SERVICE_NAME = re.compile(r"rds!|TargetTracking-")
-"""RDS's secrets and auto scaling's alarms change with the resource that they serve, whoever asked for them."""
+"""Matches RDS's secrets and auto scaling's alarms. A service manages these, so they have no owner."""
 
 
 def track_authors(store: Store) -> None:
@@ -42,7 +42,7 @@ def find_author(store: Store, resource_identity: str) -> Author:
 
 
 def find_owner(store: Store, kind: str, key: str, document: DocumentView) -> str | None:
-    """Return the creator of the resource or, for a part such as an instance, of its whole. None is everybody."""
+    """Return the resource's creator, or None if it is shared. A child, such as an instance, has its parent's owner."""
     rules = ATTRIBUTED_KINDS[kind]
     if _is_shared(kind, key, document) or SERVICE_NAME.match(rules.name(key, document)):
         return None
@@ -52,7 +52,7 @@ def find_owner(store: Store, kind: str, key: str, document: DocumentView) -> str
         for other_key, other in store.view(Kind[Document](other_kind)).items():
             if other_kind in COVERED_KINDS and parent in other_rules.handles(other_kind, other_key, other):
                 return find_owner(store, other_kind, other_key, other)
-    return None  # Its whole is being created or deleted, which is checked by itself.
+    return None  # The parent is being created or deleted, and has its own check.
 
 
 def hand_over(store: Store, resource_identity: str, lesson: str) -> None:
@@ -74,7 +74,7 @@ def _record_change(store: Store, kind: str, key: str, new: Document | None) -> N
     unique_id = rules.unique_id(key, document)
     name = f"{kind} {unique_id or key}"
     record = store.get_uncached(AUTHOR, name)
-    # With a record under its id, a database or snapshot that seems new is being renamed.
+    # If a database's or snapshot's unique id already has a record, this is a rename and not a creation.
     if old is None and (record is None if unique_id else not _is_shared(kind, key, document)):
         record = Author(creator=author or _find_requester(store, kind, key, document), changes={})
     record = record or Author(creator="", changes={})
@@ -91,7 +91,7 @@ def _is_shared(kind: str, key: str, document: DocumentView) -> bool:
 
 
 def refuse_unless_owner(store: Store, lesson: str, kind: str, key: str, document: DocumentView) -> None:
-    """Raise AwsError, which rolls back the request's transaction."""
+    """Raise AwsError if the resource has another owner. That rolls back the request's transaction."""
     owner = find_owner(store, kind, key, document)
     if owner in (None, lesson):
         return
@@ -107,13 +107,14 @@ def refuse_unless_owner(store: Store, lesson: str, kind: str, key: str, document
 
 
 def _find_requester(store: Store, kind: str, key: str, document: DocumentView) -> str:
-    """Return whose request a controller is carrying out by creating a final snapshot, a green cluster or a branch."""
+    """Return the author who requested a final snapshot, green cluster or branch that a controller is creating."""
     if document.get("SnapshotType") == "manual":
         source = f"DBCluster {document.get('DbClusterResourceId')}"
         if kind == "DBSnapshot":
             source = f"DBInstance {document.get('DbiResourceId')}"
         author = find_author(store, source)
-        return next(reversed(author["changes"]), author["creator"])  # No request has changed a green cluster.
+        # A green cluster may have no recorded changes.
+        return next(reversed(author["changes"]), author["creator"])
     if kind == "DBCluster":
         for name, deployment in store.view(Kind[Document]("BlueGreenDeployment")).items():
             if key.endswith(deployment["_lab"]["suffix"]):
