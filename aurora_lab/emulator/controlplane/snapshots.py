@@ -188,9 +188,10 @@ def describe_snapshots(
 
     A call from an AWS waiter is long-polled: the response is delayed while any of them is being created or copied.
     """
-    if owner is not None and identifier is not None:
+    # The API reference has this rule only for DescribeDBClusterSnapshots.
+    if kind.store_kind == CLUSTER_SNAPSHOT and owner is not None and identifier is not None:
         raise invalid_parameter_combination(
-            f"{kind.owner_api_prefix}Identifier cannot be used together with {kind.api_prefix}Identifier."
+            "DBClusterIdentifier cannot be used together with DBClusterSnapshotIdentifier."
         )
     validate_choice("snapshot type", snapshot_type, SNAPSHOT_TYPES)
     criteria = {

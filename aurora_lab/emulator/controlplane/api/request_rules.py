@@ -20,6 +20,12 @@ from aurora_lab.emulator.controlplane.api.codec.base import UNSET_VALUES
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 
 
+class NotApplicable(str):
+    """The reason for refusing a parameter that doesn't apply on AWS either. Other reasons are limits of the lab."""
+
+    __slots__ = ()
+
+
 class RequestRules:
     """The table of applied, recorded and refused parameters of one operation."""
 
@@ -46,4 +52,6 @@ class RequestRules:
         for name, reason in self.refused.items():
             if params.get(name) not in (*UNSET_VALUES, (no_op_values or {}).get(name)):
                 code = "InvalidParameterCombination" if self.service == "rds" else "ValidationException"
+                if isinstance(reason, NotApplicable):
+                    raise AwsError(code, f"{name} doesn't apply to this request: {reason}.")
                 raise AwsError(code, f"{name} is not offered by this local region: {reason}.")

@@ -195,7 +195,9 @@ class BlueGreenActions(Actions):
                 )
         require_not_replica(cluster, "A blue/green deployment")
         if find_global_database(region, cluster) is not None:
-            raise _unsupported_source_error(cluster, "it belongs to a global cluster")
+            raise _unsupported_source_error(
+                cluster, "it belongs to a global cluster, which this local region can't deploy"
+            )
         if uses_or_awaits_gateway(cluster):
             raise _unsupported_source_error(
                 cluster, "it uses an internet access gateway. Move it into a VPC first"

@@ -95,7 +95,7 @@ def create_green_cluster(region: RegionState, deployment: Deployment, blue: Clus
         if (database_count := blue_replication.publish()) > subscriptions.MAX_SUBSCRIPTIONS:
             blue_replication.unpublish()
             raise ProvisioningError(
-                f"the blue cluster has {database_count} databases, but this region can replicate at most "
+                f"the blue cluster has {database_count} databases, but this local region can replicate at most "
                 f"{subscriptions.MAX_SUBSCRIPTIONS}"
             )
         fingerprints = blue_replication.unreplicated_fingerprints()

@@ -151,7 +151,8 @@ class ClusterDeletionActions(Actions):
             if find_restores(region.store, CLUSTER, "resource", resource_id):
                 raise aws_error(
                     "InvalidDBClusterAutomatedBackupStateFault",
-                    f"The automated backup of {backup['DBClusterIdentifier']} is being restored.",
+                    f"The automated backup of {backup['DBClusterIdentifier']} is being restored. This local "
+                    "region can delete it only after that.",
                 )
             response = format_retained_backup(region, backup)
             delete_backup_documents(region, resource_id)

@@ -120,11 +120,6 @@ class InstanceActions(Actions):
                     cluster,
                     f"is in {cluster['Status']} state: an instance cannot be added now.",
                 )
-            if cluster["Status"] == "creating" and cluster["_lab"].get("restore"):
-                raise cluster_state_error(
-                    cluster,
-                    "is being restored: wait until it is available.",
-                )
             require_same_engine(cluster, Engine)
             require_same_version(cluster, params.get("EngineVersion"))
             siblings = load_cluster_instances(region, cluster)

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
+from aurora_lab.emulator.controlplane.api.request_rules import NotApplicable, RequestRules
 
 PRODUCT = "Aurora"
 """The product that `aurora-lab api` lists these rules under."""
@@ -17,21 +17,23 @@ NO_OP_VALUES = {
 }
 """Parameter values that match what the emulator does anyway, and are therefore ignored."""
 
-MULTI_AZ_CLUSTERS_ONLY = "it is for Multi-AZ DB clusters, and this is an Aurora cluster"
-NO_SERVERLESS_V1 = "Aurora Serverless v1 has been discontinued; use ServerlessV2ScalingConfiguration"
+MULTI_AZ_CLUSTERS_ONLY = NotApplicable("it is for Multi-AZ DB clusters, and this is an Aurora cluster")
+NO_SERVERLESS_V1 = NotApplicable(
+    "Aurora Serverless v1 has been discontinued; use ServerlessV2ScalingConfiguration"
+)
 NO_KERBEROS = "there is no Active Directory"
-RESERVED_BY_AWS = "AWS has reserved it for future use"
+RESERVED_BY_AWS = NotApplicable("AWS has reserved it for future use")
 NO_WRITE_FORWARDING = "readers do not forward writes here; connect to the cluster endpoint"
 NO_LIMITLESS = "there is no Aurora Limitless Database"
-OTHER_ENGINES_ONLY = "it is for engines other than Aurora"
-RDS_INSTANCES_ONLY = "it is for RDS DB instances, and this is an Aurora instance"
+OTHER_ENGINES_ONLY = NotApplicable("it is for engines other than Aurora")
+RDS_INSTANCES_ONLY = NotApplicable("it is for RDS DB instances, and this is an Aurora instance")
 NO_OUTPOSTS = "there are no AWS Outposts"
 NO_DATA_GROUPS = "there are no data groups"
 
 REFUSED_FOR_CLUSTERS = {
     "AllocatedStorage": MULTI_AZ_CLUSTERS_ONLY,
-    "CACertificateIdentifier": f"{MULTI_AZ_CLUSTERS_ONLY}; set it on the DB instances",
-    "DBClusterInstanceClass": f"{MULTI_AZ_CLUSTERS_ONLY}; set the class on the DB instances",
+    "CACertificateIdentifier": NotApplicable(f"{MULTI_AZ_CLUSTERS_ONLY}; set it on the DB instances"),
+    "DBClusterInstanceClass": NotApplicable(f"{MULTI_AZ_CLUSTERS_ONLY}; set the class on the DB instances"),
     "Domain": NO_KERBEROS,
     "DomainIAMRoleName": NO_KERBEROS,
     "EnableGlobalWriteForwarding": NO_WRITE_FORWARDING,
@@ -61,7 +63,7 @@ CREATE_CLUSTER = RequestRules(
         "CharacterSetName": "the initial database uses UTF8; for another encoding, use CREATE DATABASE",
         "ClusterScalabilityType": NO_LIMITLESS,
         "DBSystemId": RESERVED_BY_AWS,
-        "PubliclyAccessible": f"{MULTI_AZ_CLUSTERS_ONLY}; set it on the DB instances",
+        "PubliclyAccessible": NotApplicable(f"{MULTI_AZ_CLUSTERS_ONLY}; set it on the DB instances"),
         "RdsCustomClusterConfiguration": RESERVED_BY_AWS,
     },
 )
@@ -144,7 +146,9 @@ BELONGS_TO_CLUSTER = "it belongs to the DB cluster"
 REFUSED_FOR_INSTANCES = {
     "AdditionalStorageVolumes": OTHER_ENGINES_ONLY,
     "DBCapacityReservationIdentifier": "there are no capacity reservations",
-    "DBSecurityGroups": "they were for EC2-Classic; VPC security groups belong to the DB cluster",
+    "DBSecurityGroups": NotApplicable(
+        "they were for EC2-Classic; VPC security groups belong to the DB cluster"
+    ),
     "DedicatedLogVolume": RDS_INSTANCES_ONLY,
     "Domain": NO_KERBEROS,
     "DomainAuthSecretArn": NO_KERBEROS,
@@ -154,7 +158,7 @@ REFUSED_FOR_INSTANCES = {
     "DomainOu": NO_KERBEROS,
     "EnableCustomerOwnedIp": NO_OUTPOSTS,
     "MasterUserAuthenticationType": BELONGS_TO_CLUSTER,
-    "MultiAZ": "an Aurora cluster has readers in other zones instead",
+    "MultiAZ": NotApplicable("an Aurora cluster has readers in other zones instead"),
     "MultiTenant": OTHER_ENGINES_ONLY,
     "ProcessorFeatures": RDS_INSTANCES_ONLY,
     "TagSpecifications": "the automated backup belongs to the DB cluster; tag it when you create the cluster",
@@ -176,7 +180,7 @@ CREATE_INSTANCE = RequestRules(
         **dict.fromkeys(CLUSTER_LEVEL_CREATE_PARAMS, BELONGS_TO_CLUSTER),
         **REFUSED_FOR_INSTANCES,
         "BackupTarget": NO_OUTPOSTS,
-        "CustomIamInstanceProfile": "it is for RDS Custom",
+        "CustomIamInstanceProfile": NotApplicable("it is for RDS Custom"),
         "DBSystemId": OTHER_ENGINES_ONLY,
         "NcharCharacterSetName": OTHER_ENGINES_ONLY,
         "Timezone": OTHER_ENGINES_ONLY,
@@ -195,12 +199,12 @@ MODIFY_INSTANCE = RequestRules(
         **dict.fromkeys(CLUSTER_LEVEL_MODIFY_PARAMS, BELONGS_TO_CLUSTER),
         **REFUSED_FOR_INSTANCES,
         "AllowMajorVersionUpgrade": BELONGS_TO_CLUSTER,
-        "AutomationMode": "it is for RDS Custom",
+        "AutomationMode": NotApplicable("it is for RDS Custom"),
         "AwsBackupRecoveryPointArn": "there is no AWS Backup",
         "DisableDomain": NO_KERBEROS,
         "Engine": OTHER_ENGINES_ONLY,
         "ReplicaMode": OTHER_ENGINES_ONLY,
-        "ResumeFullAutomationModeMinutes": "it is for RDS Custom",
+        "ResumeFullAutomationModeMinutes": NotApplicable("it is for RDS Custom"),
         "UseDefaultProcessorFeatures": RDS_INSTANCES_ONLY,
     },
 )

@@ -261,8 +261,8 @@ def _resolve_restore_version(region: RegionState, source_version: str, requested
     is_same_major = major_version(requested) == major_version(source_version)
     if not is_same_major or parse_version(requested) <= parse_version(source_version):
         raise invalid_parameter_combination(
-            f"The source has engine version {source_version}. The new cluster needs that version or a later "
-            "minor version of "
+            f"The source has engine version {source_version}. This local region restores only to that version or "
+            "a later minor version of "
             f"{major_version(source_version)}; "
             "for another major version, upgrade it after the restore."
         )

@@ -148,7 +148,8 @@ class ClusterSnapshotActions(Actions):
             restores = find_restores(region.store, CLUSTER, "snapshot", identifier)
             if restores or copied_elsewhere or _is_being_copied(region, arn):
                 raise CLUSTER_SNAPSHOT_KIND.invalid_state_error(
-                    f"The snapshot {identifier} is being restored or copied: it cannot be deleted now."
+                    f"The snapshot {identifier} is being restored or copied. This local region can delete it "
+                    "only after that."
                 )
             response = format_snapshot(region, CLUSTER_SNAPSHOT_KIND, snapshot)
             delete_snapshot_document(region, CLUSTER_SNAPSHOT_KIND, snapshot)

@@ -21,7 +21,7 @@ from aurora_lab.emulator.controlplane.clusters.request_rules import (
     NO_OP_VALUES,
 )
 from aurora_lab.emulator.controlplane.controllers.failures import failure_cause
-from aurora_lab.emulator.controlplane.engines.registry import AURORA_ENGINE_NAMES, ENGINES, get_engine
+from aurora_lab.emulator.controlplane.engines.registry import ENGINES, get_engine
 from aurora_lab.emulator.controlplane.managed_passwords import generate_password, generate_password_if_managed
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER_PARAMETER_GROUP,
@@ -31,6 +31,10 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     Instance,
 )
 from aurora_lab.emulator.controlplane.simple_resources.certificates import AUTHORITY_NAMES
+from aurora_lab.emulator.controlplane.simple_resources.engines import (
+    UNSUPPORTED_ENGINES,
+    require_aurora_engine,
+)
 from aurora_lab.emulator.controlplane.simple_resources.instance_classes import (
     RDS_CLASSES,
     SERVERLESS_CLASS,
@@ -75,6 +79,8 @@ BACKUP_RESOURCE_TYPE = "cluster-auto-backup"
 DELETABLE_INSTANCE_STATUSES = KEY_INACCESSIBLE_STATUSES | {
     "available",
     "creating",
+    "modifying",
+    "rebooting",
     "stopped",
     "failed",
     "upgrading",
@@ -195,8 +201,9 @@ def resolve_cluster_parameter_group(region: RegionState, version: str, name: str
 
 def validate_create_instance(engine: str, class_name: str, params: dict[str, Any]) -> None:
     """Validate the parts of CreateDBInstance that don't depend on the cluster. Raise AwsError."""
-    if engine not in AURORA_ENGINE_NAMES:
+    if engine in UNSUPPORTED_ENGINES.split():
         raise unsupported_error(f"A DB instance with engine {engine}")
+    require_aurora_engine(engine)
     if not params.get("DBClusterIdentifier"):
         raise invalid_parameter_combination(f"DBClusterIdentifier is required for engine {engine}.")
     if params.get("DeletionProtection") is not None:
@@ -314,7 +321,7 @@ def validate_certificate_authority(name: str | None) -> None:
 def can_delete_instance(region: RegionState, instance: Instance) -> bool:
     """Return whether an instance can be deleted now.
 
-    A brief transitional status such as `rebooting` blocks deletion, unless the step for that status keeps failing.
+    A status such as `starting` blocks deletion, unless the step for that status keeps failing.
 
     Deleting the writer during an upgrade cancels the upgrade, if that is still possible.
     """

@@ -88,9 +88,10 @@ def fail_creation(controller: ClusterController, cluster: Cluster, error: Except
     controller.emit_event(
         f"The cluster could not be {verb}: {describe_failure(error, 'a server')}", "failure"
     )
-    for instance in controller.instances(cluster):
-        controller.set_instance_status(instance, status)
-    controller.update_cluster(lambda item: _finish_creation(item, status))
+    with controller.region.store.transaction():  # An instance added in between would stay `creating`.
+        for instance in controller.instances(cluster):
+            controller.set_instance_status(instance, status)
+        controller.update_cluster(lambda item: _finish_creation(item, status))
 
 
 def _create_or_restore_volume(

@@ -58,7 +58,8 @@ class DataApiTransactions(ReconcilingComponent):
         if len(self._open) >= MAX_OPEN_TRANSACTIONS:
             session.close()
             raise bad_request_error(
-                f"There are {MAX_OPEN_TRANSACTIONS} open transactions. Commit or roll back some of them."
+                f"There are {MAX_OPEN_TRANSACTIONS} open transactions, which is this local region's limit. "
+                "Commit or roll back some of them."
             )
         transaction_id = secrets.token_urlsafe(96)
         self._open[transaction_id] = OpenTransaction(session, arns)

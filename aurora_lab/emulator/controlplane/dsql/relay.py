@@ -87,7 +87,11 @@ class DsqlRelay(PostgresListener):
             request_auth_token(channel), host, self._region.name, user, active_access_keys(self._region)
         )
         if user != ADMIN_USER:
-            raise RefusedError("28000", f'role "{user}" does not exist', "Connect as admin.")
+            raise RefusedError(
+                "28000",
+                f'Logging in as "{user}" is not implemented by this local Aurora region.',
+                "Connect as admin.",
+            )
         if (database := options.pop("database", "postgres")) != "postgres":
             raise RefusedError(
                 "3D000", f'database "{database}" does not exist', "A cluster has only one database: postgres."

@@ -76,7 +76,7 @@ class GlobalFailoverActions(Actions):
                 raise aws_error(
                     "InvalidGlobalClusterStateFault",
                     f"Cluster {cluster['DBClusterArn']} was the primary, and has none of the new primary's data yet: "
-                    "it can be removed once it is resynchronized.",
+                    "this local region can remove it only once it is resynchronized.",
                 )
             require_cluster_available(cluster)
             _set_status(member_region, cluster, "promoting")

@@ -207,7 +207,7 @@ def _parse_metric(name: str, statistics: Sequence[str] = ("avg",)) -> tuple[str,
         valid = ", ".join(
             f"{valid_metric}.{valid_statistic}" for valid_metric in METRICS for valid_statistic in statistics
         )
-        raise _invalid_argument_error(f"Unknown metric {name}. Valid metrics: {valid}.")
+        raise _invalid_argument_error(f"Unknown metric {name}. This local region has only: {valid}.")
     return metric, statistic
 
 
@@ -217,10 +217,14 @@ def _parse_group_by(group_by: Mapping[str, Any] | None) -> tuple[tuple[str, ...]
         return (), 0
     group = group_by["Group"]
     if group not in DIMENSION_GROUPS:
-        raise _invalid_argument_error(f"Unknown group {group}. Valid groups: {', '.join(DIMENSION_GROUPS)}.")
+        raise _invalid_argument_error(
+            f"Unknown group {group}. This local region has only: {', '.join(DIMENSION_GROUPS)}."
+        )
     dimensions = tuple(group_by.get("Dimensions") or DIMENSION_GROUPS[group])
     if unknown := set(dimensions) - set(DIMENSION_GROUPS[group]):
-        raise _invalid_argument_error(f"Group {group} has no dimension {', '.join(sorted(unknown))}.")
+        raise _invalid_argument_error(
+            f"Group {group} has no dimension {', '.join(sorted(unknown))} in this local region."
+        )
     return dimensions, group_by.get("Limit") or DEFAULT_KEY_LIMIT
 
 
@@ -230,7 +234,9 @@ def _select_samples(
     """Return the samples of a time range, with only the sessions that have the `requested` dimensions."""
     valid = {name for names in DIMENSION_GROUPS.values() for name in names}
     if unknown := set(requested or ()) - valid:
-        raise _invalid_argument_error(f"There is no dimension {', '.join(sorted(unknown))} to filter by.")
+        raise _invalid_argument_error(
+            f"This local region has no dimension {', '.join(sorted(unknown))} to filter by."
+        )
     return filter_sessions([sample for sample in samples if begin <= sample.at < end], requested or {})
 
 
@@ -255,7 +261,8 @@ def _align_to_period(start: datetime, end: datetime, period: int | None) -> tupl
         )
     if (until - begin) / period > MAX_POINTS:
         raise _invalid_argument_error(
-            f"The result would have more than {MAX_POINTS:,} points. Use a longer PeriodInSeconds."
+            f"The result would have more than {MAX_POINTS:,} points, which is this local region's limit. "
+            "Use a longer PeriodInSeconds."
         )
     return math.floor(begin / period) * period, math.ceil(until / period) * period, period
 

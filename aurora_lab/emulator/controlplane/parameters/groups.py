@@ -310,10 +310,13 @@ def _require_modifiable(
                 f"The parameter {name} is not offered by this local region, which lacks its extension."
             )
         if name not in definitions:
-            raise invalid_parameter_value(f"Could not find parameter with name: {name}")
+            raise invalid_parameter_value(
+                f"Could not find parameter with name: {name}. Check the spelling. If AWS has this parameter, "
+                "this local region lacks it."
+            )
         if name in RESERVED_BY_LAB:
             raise invalid_parameter_value(
-                f"The parameter {name} cannot be modified. AWS allows it, but the region's own replication and "
+                f"The parameter {name} cannot be modified. AWS allows it, but this local region's replication and "
                 "endpoints depend on it."
             )
         if not definitions[name].modifiable:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
+from aurora_lab.emulator.controlplane.api.request_rules import NotApplicable, RequestRules
 
 PRODUCT = "RDS Proxy"
 _AUTH_SCHEME_REASON = (
@@ -45,5 +45,5 @@ MODIFY_ENDPOINT_RULES = RequestRules(
 MODIFY_TARGET_GROUP_RULES = RequestRules(
     "ModifyDBProxyTargetGroup",
     applied="ConnectionPoolConfig DBProxyName TargetGroupName",
-    refused={"NewName": "a proxy has only one target group, which is always named default"},
+    refused={"NewName": NotApplicable("a proxy has only one target group, which is always named default")},
 )

@@ -61,6 +61,8 @@ DELETABLE_STATUSES = (
     "available",
     "backing-up",
     "creating",
+    "modifying",
+    "rebooting",
     "stopped",
     "failed",
     "incompatible-restore",
@@ -266,8 +268,8 @@ def _require_promotable_replicas(region: RegionState, source: Instance) -> None:
     ):
         raise aws_error(
             "InvalidDBInstanceStateFault",
-            f"A replica of {source['DBInstanceIdentifier']} has lost its KMS key, so it can't be promoted. Start or "
-            "delete that replica first.",
+            f"A replica of {source['DBInstanceIdentifier']} has lost its KMS key, so this local region can't "
+            "promote it. Start or delete that replica first.",
         )
 
 

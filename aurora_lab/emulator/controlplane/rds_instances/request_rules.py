@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import Final
 
-from aurora_lab.emulator.controlplane.api.request_rules import RequestRules
+from aurora_lab.emulator.controlplane.api.request_rules import NotApplicable, RequestRules
 
 PRODUCT = "RDS for PostgreSQL"
 
 NO_DIRECTORY_SERVICE = "its servers can't join a directory service domain"
 NO_SECRETS_MANAGER = "Secrets Manager manages only the passwords of clusters here"
-NOT_IN_POSTGRESQL = "it does not apply to PostgreSQL"
-RDS_CUSTOM_ONLY = "it is for RDS Custom"
+NOT_IN_POSTGRESQL = NotApplicable("it is for engines other than PostgreSQL")
+RDS_CUSTOM_ONLY = NotApplicable("it is for RDS Custom")
 NO_RESERVATION = "it has no capacity reservations"
 NO_BACKUP_TAGS = "an instance's continuous backup can't be tagged separately here"
 
@@ -65,14 +65,16 @@ CREATE_RULES: Final = RequestRules(
         **_HARDWARE_PARAMS,
         **_SECRET_PARAMS,
         **_TDE_PARAMS,
-        "CharacterSetName": "set a database's encoding with CREATE DATABASE instead",
+        "CharacterSetName": NotApplicable("set a database's encoding with CREATE DATABASE instead"),
         "CustomIamInstanceProfile": RDS_CUSTOM_ONLY,
-        "DBSecurityGroups": "DB security groups were for EC2-Classic; use VpcSecurityGroupIds instead",
+        "DBSecurityGroups": NotApplicable(
+            "DB security groups were for EC2-Classic; use VpcSecurityGroupIds instead"
+        ),
         "DBSystemId": NOT_IN_POSTGRESQL,
         "MasterUserAuthenticationType": "the master user always signs in with a password here",
         "MultiTenant": NOT_IN_POSTGRESQL,
         "NcharCharacterSetName": NOT_IN_POSTGRESQL,
-        "Timezone": "set timezone in the DB parameter group instead",
+        "Timezone": NotApplicable("set timezone in the DB parameter group instead"),
     },
 )
 MODIFY_RULES: Final = RequestRules(
@@ -96,7 +98,9 @@ MODIFY_RULES: Final = RequestRules(
         **_TDE_PARAMS,
         "AutomationMode": RDS_CUSTOM_ONLY,
         "AwsBackupRecoveryPointArn": "it doesn't emulate AWS Backup",
-        "DBSecurityGroups": "DB security groups were for EC2-Classic; use VpcSecurityGroupIds instead",
+        "DBSecurityGroups": NotApplicable(
+            "DB security groups were for EC2-Classic; use VpcSecurityGroupIds instead"
+        ),
         "DisableDomain": NO_DIRECTORY_SERVICE,
         "Engine": NOT_IN_POSTGRESQL,
         "MasterUserAuthenticationType": "the master user always signs in with a password here",

@@ -154,7 +154,8 @@ class RdsSnapshotActions(Actions):
             require_snapshot_status(INSTANCE_SNAPSHOT_KIND, snapshot, "available", "failed", "copying")
             if _is_being_restored_or_copied(region, identifier):
                 raise INSTANCE_SNAPSHOT_KIND.invalid_state_error(
-                    f"The snapshot {identifier} is being restored or copied: it cannot be deleted now."
+                    f"The snapshot {identifier} is being restored or copied. This local region can delete it "
+                    "only after that."
                 )
             response = format_db_snapshot(region, snapshot) | {"Status": "deleted"}
             delete_snapshot_document(region, INSTANCE_SNAPSHOT_KIND, snapshot)

@@ -54,7 +54,7 @@ def require_aurora_engine(engine: str) -> None:
             else "does not exist"
         )
         raise invalid_parameter_value(
-            f"Invalid DB engine: {engine} {reason}; use {' or '.join(AURORA_ENGINE_NAMES)}."
+            f"Invalid DB engine: {engine} {reason}; use {' or '.join(AURORA_ENGINE_NAMES)} for Aurora."
         )
 
 

@@ -353,7 +353,10 @@ def test_rds_postgresql_group_has_own_parameters_and_no_cluster_level(
         DBParameterGroupName="pg",
         Parameters=[{"ParameterName": "apg_ccm_enabled", "ParameterValue": "1", "ApplyMethod": "immediate"}],
     )
-    assert (code, message) == ("InvalidParameterValue", "Could not find parameter with name: apg_ccm_enabled")
+    assert (code, "Could not find parameter with name: apg_ccm_enabled" in message) == (
+        "InvalidParameterValue",
+        True,
+    )
     engine = call_rds("DescribeEngineDefaultParameters", DBParameterGroupFamily="postgres17")[
         "EngineDefaults"
     ]

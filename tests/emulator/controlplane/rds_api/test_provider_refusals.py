@@ -266,7 +266,7 @@ def test_cluster_in_the_wrong_status_is_refused(frozen, status, operation, param
     ("name", "status", "operation", "params", "cause"),
     [
         ("shop-2", "rebooting", "StopDBCluster", SHOP, "shop-2 is in rebooting state: it must be available"),
-        ("shop-2", "rebooting", "DeleteDBInstance", {"DBInstanceIdentifier": "shop-2"}, "in rebooting state"),
+        ("shop-2", "starting", "DeleteDBInstance", {"DBInstanceIdentifier": "shop-2"}, "in starting state"),
         (
             "shop-2",
             "creating",
@@ -293,7 +293,7 @@ def test_instance_in_the_wrong_status_is_refused(frozen, *, name, status, operat
     ("status", "restore", "cause"),
     [
         ("stopped", None, "shop is in stopped state: an instance cannot be added now."),
-        ("creating", {"snapshot": "s"}, "shop is being restored"),
+        ("creating", {"snapshot": "s"}, ""),
         *((status, None, "") for status in ("creating", "modifying", "failing-over")),
     ],
 )
@@ -396,3 +396,35 @@ WORLD = {"GlobalClusterIdentifier": "world"}
 def test_member_of_a_global_database_is_refused(frozen, operation, params, code, cause):
     frozen.rds("CreateGlobalCluster", **WORLD, SourceDBClusterIdentifier=f"{ARN}cluster:shop")
     assert_refused(frozen, operation, params, code, cause)
+
+
+@pytest.mark.parametrize(
+    ("operation", "params", "is_the_labs"),
+    [
+        ("CreateDBCluster", {"EnableLocalWriteForwarding": True}, True),
+        ("CreateDBCluster", {"PubliclyAccessible": True}, False),
+        ("CreateDBInstance", {"Engine": "mariadb"}, True),
+        ("CreateDBInstance", {"Engine": "aurora-postgres"}, False),
+        ("CreateDBInstance", {"DedicatedLogVolume": True}, True),
+        ("CreateDBInstance", {"MultiTenant": True}, False),
+    ],
+)
+def test_only_a_limit_of_the_lab_is_blamed_on_the_lab(frozen, operation, params, is_the_labs):
+    _, message = frozen.rds.expect_error(operation, **VALID_REQUESTS[operation] | params)
+    assert ("this local region" in message) == is_the_labs
+
+
+@pytest.mark.parametrize("name", ["shop-2", "pg"])
+@pytest.mark.parametrize("status", ["rebooting", "modifying"])
+def test_instance_can_be_deleted_during_a_change(frozen, name, status):
+    change_document(frozen, INSTANCE, name, DBInstanceStatus=status)
+    response = frozen.rds("DeleteDBInstance", DBInstanceIdentifier=name, SkipFinalSnapshot=True)
+    assert response["DBInstance"]["DBInstanceStatus"] == "deleting"
+
+
+def test_db_snapshot_is_found_by_its_name_and_its_instance_together(frozen):
+    for owner, count in ((PG, 1), (RO, 0)):
+        assert (
+            len(frozen.rds("DescribeDBSnapshots", DBSnapshotIdentifier="daily", **owner)["DBSnapshots"])
+            == count
+        )
