@@ -35,9 +35,10 @@ from aurora_lab.testing.cluster import (
 from aurora_lab.testing.connection_env import VARIABLE_HELP, build_program_environment
 from aurora_lab.testing.drill import report
 from aurora_lab.testing.drill.incidents import INCIDENTS
-from aurora_lab.testing.drill.outcome import Limits, Outcome
+from aurora_lab.testing.drill.invariants import read_queries
+from aurora_lab.testing.drill.outcome import DrillError, Limits, Outcome
 from aurora_lab.testing.drill.program import ProgramUnderTest
-from aurora_lab.testing.drill.run import Drill, DrillError
+from aurora_lab.testing.drill.run import Drill
 from aurora_lab.testing.drill.watchdog import restore_if_killed
 from aurora_lab.testing.name_resolution import resolvable_endpoints
 
@@ -47,8 +48,14 @@ READER_COUNT = 2
 DATABASE = "app"
 DEFAULT_REPEATS = 5
 NOT_REACHED_REASON = "the drill ended before this incident"
-CLUSTER_PARAMETERS = {POSTGRESQL: {"rds.logical_replication": "1"}, MYSQL: {"performance_schema": "1"}}
-"""Blue/green deployments need logical replication. MySQL's performance schema counts statements and errors."""
+CLUSTER_PARAMETERS = {
+    POSTGRESQL: {"rds.logical_replication": "1"},
+    MYSQL: {"performance_schema": "1", "authentication_policy": "*:mysql_native_password"},
+}
+"""Blue/green deployments need logical replication. MySQL's performance schema counts statements and errors.
+
+Without TLS, many MySQL drivers refuse caching_sha2_password, which is the default of Aurora MySQL 8.4.
+"""
 VARIABLES_TABLE = "\n".join(f"{name:<24}{what}" for name, what in VARIABLE_HELP)
 HELP = f"""Inject faults into an Aurora cluster while your own program writes to it, and check how it recovers.
 
@@ -73,8 +80,7 @@ lost rows:
 \b
 confirmed orders 4711
 
-Those lines also let it show that a retry stored nothing twice. If a check isn't possible, the report says "not
-checked", and what would settle it.
+The drill searches for duplicates, but can't rule them out. State what must be true of your data with --check.
 
 An outage lasts only as long as this machine takes to recover, often a second. To try AWS's, add --downtime 30.
 
@@ -90,6 +96,13 @@ The exit code is 0 if all went well, and 1 if an incident exposes a problem or c
     context_settings={"allow_interspersed_args": False, "max_content_width": 120},
 )
 @click.argument("command", nargs=-1, type=click.UNPROCESSED)
+@click.option(
+    "--check",
+    multiple=True,
+    metavar="QUERY_OR_FILE",
+    help="An invariant: a SELECT that must return true, or no rows, before the first fault and after each recovery. "
+    "It has 10 seconds to become true, or --gap if that is longer. May be repeated.",
+)
 @click.option(
     "--only",
     multiple=True,
@@ -159,6 +172,7 @@ The exit code is 0 if all went well, and 1 if an incident exposes a problem or c
 def drill_command(
     *,
     command: tuple[str, ...],
+    check: tuple[str, ...],
     only: tuple[str, ...],
     list_incidents: bool,
     seed: int | None,
@@ -195,6 +209,7 @@ def drill_command(
         raise click.UsageError("--downtime must be a number of seconds.")
     if downtime and only and set(only).isdisjoint(HELD_INCIDENTS):
         raise click.UsageError(f"--downtime only applies to these incidents: {', '.join(HELD_INCIDENTS)}.")
+    invariants = _read_invariants(check)
     seed = random.SystemRandom().randrange(1 << 16) if seed is None else seed
     engine = engine or POSTGRESQL
     has_default_gap = click.get_current_context().get_parameter_source("gap") is ParameterSource.DEFAULT
@@ -269,6 +284,7 @@ def drill_command(
                         downtime=downtime,
                         refuses_connections=target.has_dedicated_address,
                         is_shared=bool(cluster),
+                        invariants=invariants,
                     ).run(incidents, on_outcome=record_outcome)
     except DrillError as error:
         raise CommandError(str(error)) from error
@@ -277,6 +293,18 @@ def drill_command(
             with suppress(OSError):  # the terminal may be closed
                 _print_report(all_outcomes(), seed, downtime, as_json=as_json)
     sys.exit(0 if all(outcome.passed for outcome in finished) else 1)
+
+
+def _read_invariants(arguments: Sequence[str]) -> list[str]:
+    queries = []
+    for argument in arguments:
+        try:
+            queries += read_queries(argument)
+        except (OSError, ValueError) as error:
+            raise CommandError(
+                f"Can't use --check {argument!r}: {error}. Give a query, or a UTF-8 file."
+            ) from error
+    return queries
 
 
 def _write_junit(path: Path | None, outcomes: Sequence[Outcome], seed: int, downtime: float | None) -> None:

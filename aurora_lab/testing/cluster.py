@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import json
 import secrets
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -235,11 +236,17 @@ class ProgramCluster:
     def connect(self, host: str = "", **options: Any) -> psycopg.Connection[Any]:
         """Connect with the program's login, by default to the writer endpoint. May raise psycopg.Error."""
         host = host or self.endpoint
-        password = self.auth_token(host, self.login.user) if self.login.uses_tokens else self.login.password
+        password = self.auth_token(host, self.login.user) if self.login.uses_tokens else self._password()
         defaults = psycopg_options(self.home, host, self.login.user, password)
         return psycopg.connect(
             **{**defaults, "dbname": self.login.database, "connect_timeout": 10, **options}
         )
+
+    def _password(self) -> str:
+        if not self.login.secret:
+            return self.login.password
+        secret = aws_client(self.home, "secretsmanager").get_secret_value(SecretId=self.login.secret)
+        return str(json.loads(secret["SecretString"])["password"])
 
     def auth_token(self, host: str, user: str) -> str:
         return str(self.rds.generate_db_auth_token(host, self.port, user))
@@ -289,7 +296,7 @@ class MySqlCluster(ProgramCluster):
 
         if (address := endpoint_socket_addresses(self.home).get(host or self.endpoint)) is None:
             raise OSError(f"{host} doesn't resolve to an address yet")
-        login = {"user": self.login.user, "password": self.login.password, "database": self.login.database}
+        login = {"user": self.login.user, "password": self._password(), "database": self.login.database}
         defaults = {**login, "ssl_ca": str(self.home.ca_file), "autocommit": True, "connect_timeout": 10}
         return pymysql.connect(host=address[0], port=address[1], **{**defaults, **options})
 
@@ -395,6 +402,8 @@ def create_parameter_group(
         **group, DBParameterGroupFamily=family, Description="of a program's cluster"
     )
     for key, value in parameters.items():
+        if (key, family) == ("authentication_policy", "aurora-mysql8.0"):
+            continue  # version 3 has no such parameter, and always uses mysql_native_password (FACTS 12.19)
         parameter = {"ParameterName": key, "ParameterValue": value, "ApplyMethod": "pending-reboot"}
         rds.modify_db_cluster_parameter_group(**group, Parameters=[parameter])
     return name

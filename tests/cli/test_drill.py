@@ -88,6 +88,7 @@ def test_defaults_give_a_new_postgresql_cluster_and_allow_for_backoff(run_cli, s
         "downtime": None,
         "refuses_connections": "yes",
         "is_shared": False,
+        "invariants": [],
     }
     report = json.loads(result.stdout)
     assert report["seed"] == seen.seed in range(1 << 16)
@@ -109,7 +110,7 @@ def test_options_are_used_and_repeated_in_a_command_that_can_be_pasted(run_cli, 
     assert [seen.options[name] for name in ("restart_on_exit", "repeats", "downtime")] == [True, 1, 7]
     assert (seen.cluster[2]["sign_in"], seen.cluster[2]["parameters"]) == (
         "secret",
-        {"performance_schema": "1"},
+        drill.CLUSTER_PARAMETERS["aurora-mysql"],
     )
 
 
@@ -174,6 +175,10 @@ def test_one_failed_incident_fails_the_drill(run_cli, seen):
         ("--gap=-1 true", "Invalid value for '--gap'"),
         ("--lost=-1 true", "Invalid value for '--lost'"),
         ("--twice=-1 true", "Invalid value for '--twice'"),
+        ("--check=missing.sql true", "neither a SELECT nor an existing file"),
+        ("--check=select(1);commit true", "only SELECTs"),
+        ("--check= true", "neither a SELECT"),
+        ("--check=. true", "Is a directory"),
         ("--log=. true", "is a directory"),
         ("--junit=. true", "is a directory"),
         ("--junit=no/such/folder.xml true", "Can't write no/such/folder.xml: No such file or directory."),

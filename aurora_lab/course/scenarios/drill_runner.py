@@ -27,11 +27,11 @@ from aurora_lab.testing.connection_env import build_program_environment
 from aurora_lab.testing.drill import report
 from aurora_lab.testing.drill.findings import describe_findings
 from aurora_lab.testing.drill.incidents import INCIDENTS
-from aurora_lab.testing.drill.outcome import Limits, Outcome
+from aurora_lab.testing.drill.outcome import DrillError, Limits, Outcome
 from aurora_lab.testing.drill.output import describe_exit
 from aurora_lab.testing.drill.program import ProgramUnderTest
 from aurora_lab.testing.drill.recorder import execute_on_writer
-from aurora_lab.testing.drill.run import Drill, DrillError
+from aurora_lab.testing.drill.run import Drill
 from aurora_lab.testing.name_resolution import resolvable_endpoints
 from aurora_lab.testing.temporary_region import require_region_info
 

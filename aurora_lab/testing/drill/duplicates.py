@@ -1,15 +1,15 @@
-"""Accounts for each commit that was stored but not acknowledged. Its retry was:
+"""Searches for work that a retry stored again, by comparing the net effects of transactions.
 
-    harmless     if the program confirmed the commit's own key, and no later transaction can be a repeat
-    a duplicate  if one of the first transactions after the break has its effect again, and new work never does
-    undecided    otherwise. The report then says "not checked"
+One of the first transactions after a fault is a duplicate if it repeats an effect of one of the last commits, and:
 
-The last commits before the break are searched for repeats, too, because a retry may go back to an earlier step.
+- the effect has a value that the program otherwise never repeats, such as an order number, or
+- the commit was unacknowledged, and the transaction has a shape that never occurs without a fault.
+
+Anything else that looks like a retry is undecided, and left to `--check`. Finding nothing proves nothing.
 """
 
 from __future__ import annotations
 
-import re
 from collections import Counter, defaultdict, deque
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
@@ -27,12 +27,6 @@ MIN_DISTINCT = 20
 MAX_REMEMBERED = 200
 MAX_TRANSACTION_SECONDS = 2.0
 """How far back to look for the first rows of a transaction."""
-ATTEMPT_COUNTER = re.compile(r"(?i)(?<![a-z])(attempts?|retry|retries|tries|version|revision)(?![a-z])")
-"""A correct retry may raise such a column again, so that is reported as undecided."""
-USE_A_KEY = (
-    "Insert a key in that transaction, made before the first attempt, and print `confirmed TABLE KEY`."
-)
-LOG_ELSEWHERE = "If that only records the retry, put it in a table of its own."
 
 
 @dataclass
@@ -80,21 +74,25 @@ class DuplicateDetector:
         last, first = _find_last_and_first(items[:split], items[split:], waiting)
         shapes = {item.shape for item in baseline}
         later = [item for item in items[count:] if item.shape in shapes and item not in first]
-        audit = _Audit(baseline, later, first, ConfirmedKeys(rows, confirmed))
+        search = _Search(baseline, later, first, ConfirmedKeys(rows, confirmed))
+        work = search.work
         if len(after) == MAX_COMPARED_ROWS and unacknowledged and not (waiting and first):
-            audit.work.undecided.append(
-                f"The drill compares only {MAX_COMPARED_ROWS} rows. Write more slowly."
+            work.undecided.append(f"The drill compares only {MAX_COMPARED_ROWS} rows.")
+        for commit in (*waiting, *last):
+            if not search.find_duplicate(commit, is_unacknowledged=commit in waiting) and commit in waiting:
+                search.find_possible_retry(commit, items[split:])
+        for item in () if waiting or work.duplicates else first:  # otherwise, a part is a possible retry
+            search.find_partial(item, items)
+        work.out_of_step = _find_tables_out_of_step(items, count, len(items) - split)
+        if work.out_of_step:
+            work.undecided.append(
+                f"Its writes to {' and '.join(work.out_of_step)} no longer match in number."
             )
-        for item in (*waiting, *last):
-            audit.account_for(item, items[split:] if item in waiting else first, is_lost=item in waiting)
-        for item in () if waiting or audit.work.duplicates else first:
-            audit.examine_part(item, items)
-        audit.work.out_of_step = _find_tables_out_of_step(items, count, len(items) - split)
-        return audit.work
+        return work
 
 
-class _Audit:
-    """Judges the `first` transactions after a break by what the program writes when it isn't retrying."""
+class _Search:
+    """Compares the `first` transactions after a fault with what the program writes when it isn't retrying."""
 
     def __init__(
         self,
@@ -107,96 +105,75 @@ class _Audit:
         self._first = first
         self._keys = keys
         self._shapes = Counter(item.shape for item in baseline)
+        self._rows = Counter(effect.row for item in baseline for effect in item.effects)
         self._values: defaultdict[tuple[Kind, str], Counter[str]] = defaultdict(Counter)
         for item in (*baseline, *later):
             for kind, name, value in {(it.kind, *cell) for it in item.effects for cell in it.cells.items()}:
                 self._values[kind, name][value] += 1
-        writers = Counter(kind for item in (*baseline, *later) for kind in item.shape)
+        self._kinds = Counter(kind for item in (*baseline, *later) for kind in item.shape)
+        self._deleted_from = {row.table for item in (*baseline, *first) for row in item.rows if not row.after}
         self._identifying = {
             column
             for column, seen in self._values.items()
-            if writers[column[0]] >= MIN_DISTINCT and max(seen.values()) == 1
+            if self._kinds[column[0]] >= MIN_DISTINCT and max(seen.values()) == 1
         }
 
-    def account_for(self, commit: Transaction, later: Sequence[Transaction], *, is_lost: bool) -> None:
-        """Record whether one of the `later` transactions repeats a commit. `is_lost` is about its acknowledgment."""
-        keys = self._keys.of(commit.rows)
-        is_confirmed = self._keys.are_confirmed(keys)
+    def find_duplicate(self, commit: Transaction, *, is_unacknowledged: bool) -> bool:
+        """Record the transaction that repeats a commit, and return whether there is one."""
         index = {link: effect for effect in commit.effects for link in self._links(effect)}
-        doubt = ""
-        for retry in later:
-            # The retry of a confirmed commit had that commit's key.
-            new_keys = [own - keys.get(table, set()) for table, own in self._keys.of(retry.rows).items()]
-            is_new = is_confirmed and any(new_keys)
-            is_odd = retry.shape not in self._shapes and self._shapes[commit.shape] >= MIN_USUAL
-            # A fault can also lose an acknowledgment by chance. Then the confirmation comes after the retry.
-            is_late = is_odd and self._keys.are_confirmed(keys, after=retry.at)
-            is_due = is_late or (is_lost and (is_odd or retry in self._first))
-            for effect in retry.effects if retry in self._first or not is_new else ():
-                if earlier := next((index[link] for link in self._links(effect) if link in index), None):
-                    is_repeat = self._compare(earlier, effect, is_odd=is_odd, is_new=is_new, is_due=is_due)
-                    if is_repeat and retry in self._first:
-                        self.work.duplicates[retry] = f"It wrote {earlier}, and then {effect}."
-                        return
-                    if is_repeat is not False and not doubt:
-                        advice = LOG_ELSEWHERE if is_odd else USE_A_KEY
-                        doubt = f"It wrote {earlier}, and then {effect}, as a retry or as new work. {advice}"
-        if is_lost and later and not is_confirmed:
+        for retry in self._first:
+            is_new_work = self._is_new_work(retry, commit)
+            is_remainder = (
+                retry.shape not in self._shapes
+                and self._shapes[commit.shape] >= MIN_USUAL
+                # A fault can also lose an acknowledgment by chance. Then the confirmation comes after the retry.
+                and (
+                    is_unacknowledged or self._keys.are_confirmed(self._keys.of(commit.rows), after=retry.at)
+                )
+            )
+            for new in retry.effects:
+                old = next(filter(None, map(index.get, self._links(new))), None)
+                repeated = self._repeated_columns(old, new) if old else set()
+                unique = [new.values.get(name) for name in repeated if (new.kind, name) in self._identifying]
+                if is_new_work:
+                    is_duplicate = any(self._keys.is_confirmed(new.change.table, value) for value in unique)
+                else:
+                    is_duplicate = bool(unique or (is_remainder and repeated))
+                if is_duplicate:
+                    self.work.duplicates[retry] = f"It wrote {old}, and then {new}."
+                    return True
+        return False
+
+    def find_possible_retry(self, commit: Transaction, later: Sequence[Transaction]) -> None:
+        """Record why an unacknowledged commit may have been repeated, although no duplicate was found."""
+        keys = self._keys.of(commit.rows)
+        if later and not self._keys.are_confirmed(keys):
             self.work.unconfirmed += bool(keys)
-            row = commit.effects[0] if commit.effects else f"a delete from {commit.rows[0].table}"
-            advice = "Retry it with the key of the first attempt." if keys else USE_A_KEY
-            doubt = f"It never confirmed {row}, so it may have stored that work again. {advice}"
-        self.work.undecided += [doubt] if doubt else []
-
-    def _links(self, effect: Effect) -> Iterator[object]:
-        """Yield what relates two effects, the closest first: the row, an identifying value, all values, the table."""
-        if effect.key or effect.change.before:
-            yield effect.row
-        for name, value in effect.cells.items():
-            if name == WHOLE_ROW or (effect.kind, name) in self._identifying:
-                yield effect.kind, name, value
-        yield effect.kind if effect.key else effect.row
-
-    def _compare(self, old: Effect, new: Effect, *, is_odd: bool, is_new: bool, is_due: bool) -> bool | None:
-        """Return whether an effect repeats another, or None if it may.
-
-        An odd transaction never occurs without a fault. A due one comes where a retry is to be expected.
-        """
-        shared = {name for name, value in new.cells.items() if old.cells.get(name) == value}
-        fresh = {name for name in new.cells if (new.kind, name) in self._identifying}
-        if new.change.before and new.row == old.row:
-            added = shared & new.added.keys()
-            shared &= {*added, WHOLE_ROW} if added else set()
-            # A step of one, beside other values or under such a name, may count the attempts.
-            is_same = is_equal = any(
-                new.added[name] != 1 or (old.kind == new.kind and not ATTEMPT_COUNTER.search(name))
-                for name in added
+            self.work.undecided.append(
+                f"It never confirmed {commit.effects[0]}, so it may have stored that work again."
             )
-            is_new &= bool(old.change.before)  # new work has no reason to add to the commit's own row
-            # A retry may also compute its amount anew, or toggle a value.
-            is_alike = added or (is_due and (old.kind == new.kind or new.added))
-        else:
-            is_equal = WHOLE_ROW in shared and not new.generated.issuperset(new.values)
-            is_same = old.kind == new.kind and new.differs_only_in(fresh, old)
-            is_alike = shared & fresh or (not new.change.before and (WHOLE_ROW in shared or is_due))
-        if is_new:
-            is_key = any(
-                self._keys.is_confirmed(new.change.table, new.values.get(name)) for name in shared & fresh
-            )
-            return (is_same and is_key) or (None if shared & fresh else False)
-        is_rare = any(self._values[new.kind, name][new.cells[name]] <= 1 for name in shared)
-        if (is_same and shared & fresh) or (is_equal and is_odd and (is_due or is_rare)):
-            return True
-        return None if is_alike else False
+            return
+        for retry in later:
+            is_unusual = retry.shape not in self._shapes
+            is_similar = retry.shape & commit.shape and not self._is_new_work(retry, commit)
+            has_new_amount = any(self._has_new_value(effect, effect.added) for effect in retry.effects)
+            if (is_unusual and is_similar) or (
+                retry in self._first and (is_unusual or is_similar or has_new_amount)
+            ):
+                self.work.undecided.append(
+                    f"After an unacknowledged commit of {commit.effects[0]}, it wrote {retry.effects[-1]}, which "
+                    "may repeat that work."
+                )
+                return
 
-    def examine_part(self, item: Transaction, items: Sequence[Transaction]) -> None:
-        """Record whether a transaction that opens its session is only a part of a usual one."""
+    def find_partial(self, item: Transaction, items: Sequence[Transaction]) -> None:
+        """Record whether the first transaction of a session is only a part of a usual one."""
         wholes = [shape for shape, count in self._shapes.items() if count >= MIN_USUAL and item.shape < shape]
-        omitted = sorted(
-            {table for shape in wholes[:1] for table, _ in shape} - {row.table for row in item.rows}
-        )
+        # A delete may simply have found no row.
+        expected = {table for shape in wholes[:1] for table, operation, _ in shape if operation != "DELETE"}
+        omitted = sorted(expected - {row.table for row in item.rows})
         opener = next(other for other in items if other.session == item.session)
-        if item is not opener or item.shape in self._shapes or not (omitted and item.effects):
+        if item is not opener or item.shape in self._shapes or not omitted:
             return
         elsewhere = {
             value
@@ -206,25 +183,61 @@ class _Audit:
             for value in it.cells.values()
         }
         for effect in item.effects:
-            usual = {name: self._values[effect.kind, name] for name in effect.cells}
-            # A new value where the program otherwise picks among a few, such as an action, marks other work.
-            if any(
-                effect.cells[name] not in usual[name] and min(usual[name].values()) > 1
-                for name in usual.keys() - effect.generated
-            ):
-                continue
+            if not effect.change.after or self._has_new_value(effect, effect.cells.keys() - effect.generated):
+                continue  # other work, such as a cleanup or a log entry about the retry
             is_orphan = any(
-                effect.cells[name] not in elsewhere and len(usual[name].keys() & elsewhere) >= MIN_USUAL
+                effect.cells[name] not in elsewhere
+                and len(self._values[effect.kind, name].keys() & elsewhere) >= MIN_USUAL
                 for name, value in effect.values.items()
                 if name not in effect.generated or isinstance(value, str)  # two sequences may run in step
             )
-            if is_orphan or not all(map(ATTEMPT_COUNTER.search, effect.added)):
+            if is_orphan or self._amounts(effect):
                 self.work.partial = omitted
                 self.work.partial_row = str(effect)
                 return
-            self.work.undecided.append(
-                f"It wrote {effect} without its usual write to {omitted[0]}. {LOG_ELSEWHERE}"
-            )
+        self.work.undecided.append(f"It wrote {item.effects[0]} without its usual write to {omitted[0]}.")
+
+    def _is_new_work(self, item: Transaction, commit: Transaction) -> bool:
+        """Return whether `item` has a key that a confirmed commit lacks. A retry would have only the commit's keys."""
+        keys = self._keys.of(commit.rows)
+        return self._keys.are_confirmed(keys) and any(
+            others - keys.get(table, set()) for table, others in self._keys.of(item.rows).items()
+        )
+
+    def _has_new_value(self, effect: Effect, columns: Iterable[str]) -> bool:
+        """Return whether a column has a new value, although the program otherwise picks among a few."""
+        return any(
+            effect.cells[name] not in (seen := self._values[effect.kind, name]) and 1 not in seen.values()
+            for name in columns
+        )
+
+    def _links(self, effect: Effect) -> Iterator[object]:
+        """Yield what can relate two effects, the closest first: the row, all values, an identifying value."""
+        if effect.key or effect.change.before:
+            yield effect.row
+        for name, value in effect.cells.items():
+            if name == WHOLE_ROW or (effect.kind, name) in self._identifying:
+                yield effect.kind, name, value
+
+    def _amounts(self, effect: Effect) -> set[str]:
+        """Return the columns that an update adds to.
+
+        An increment by 1 may be a retry counter, so it counts only in a total that other work raises in the same way.
+        """
+        is_total = self._rows[effect.row] > 1 and effect.kind in self._kinds
+        return {name for name, amount in effect.added.items() if amount != 1 or is_total}
+
+    def _repeated_columns(self, old: Effect, new: Effect) -> set[str]:
+        """Return the columns whose values `new` stores a second time."""
+        shared = {name for name, value in new.cells.items() if old.cells.get(name) == value}
+        if new.row == old.row and (new.key or new.change.before):
+            amounts = shared & self._amounts(new)  # setting a value twice does no harm
+            return shared & {*amounts, WHOLE_ROW} if amounts else set()
+        # The first row may have been deleted, or the table may be a queue whose consumer ignores a second message.
+        if new.change.table in self._deleted_from or new.generated.issuperset(new.values):
+            return set()
+        fresh = {name for name in new.cells if (new.kind, name) in self._identifying}
+        return shared & {*fresh, WHOLE_ROW} if new.differs_only_in(fresh, old) else set()
 
 
 def _find_last_and_first(
@@ -248,7 +261,7 @@ def _find_last_and_first(
 
 def _find_tables_out_of_step(items: list[Transaction], baseline_count: int, later_count: int) -> list[str]:
     """Return the tables of two kinds of transactions that alternate, if one kind has gained on the other."""
-    counts = Counter(item.shape for item in items[:baseline_count] if item.effects)
+    counts = Counter(item.shape for item in items[:baseline_count])
     usual = [shape for shape, count in counts.most_common(MIN_USUAL) if count >= MIN_USUAL]
     for one, other in combinations(usual if later_count >= MIN_USUAL else (), 2):
         leads = list(accumulate((item.shape == one) - (item.shape == other) for item in items))
@@ -256,5 +269,5 @@ def _find_tables_out_of_step(items: list[Transaction], baseline_count: int, late
         after = leads[-later_count // 2 :]
         is_alternating = max(before) - min(before) <= counts[one] // 4
         if is_alternating and (min(after) - min(before)) * (max(after) - max(before)) > 0:
-            return sorted({table for table, _ in one | other})
+            return sorted({table for table, *_ in one | other})
     return []

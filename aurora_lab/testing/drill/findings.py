@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from aurora_lab.common.wording import pluralize
 from aurora_lab.testing.cluster import MYSQL, POSTGRESQL
 from aurora_lab.testing.drill import examples
-from aurora_lab.testing.drill.outcome import Limits, Outcome
+from aurora_lab.testing.drill.outcome import BASELINE_BUCKETS, DEGRADED_THROUGHPUT_RATIO, Limits, Outcome
 from aurora_lab.testing.drill.output import (
     DUPLICATE_KEY_PATTERN,
     describe_exit,
@@ -26,6 +26,7 @@ DUPLICATES = "duplicates"
 UNFINISHED_WORK = "unfinished work"
 DNS_CACHING = "DNS caching"
 RECOVERY = "recovery"
+INVARIANTS = "invariants"
 OTHER_WRITER_REASON = (
     "Another client writes to the database, and its writes count as the program's. Stop that client."
 )
@@ -79,6 +80,8 @@ def explain_unchecked(outcome: Outcome) -> dict[str, str]:
         UNFINISHED_WORK: _explain_unfinished_work(outcome),
         DNS_CACHING: _explain_cached_address(outcome),
     }
+    if outcome.invariants_held + len(outcome.violations) < outcome.invariant_count:
+        reasons[INVARIANTS] = "A --check had already failed in an earlier incident. Run this one with --only."
     return {} if outcome.skipped else {subject: reason for subject, reason in reasons.items() if reason}
 
 
@@ -129,17 +132,23 @@ def _describe_recovery(outcome: Outcome) -> str:
         text = "It kept writing without a pause."
     if not outcome.lost and LOST_ROWS not in explain_unchecked(outcome):
         text += " Nothing that it confirmed is missing."
-    if outcome.twice:
+    if outcome.duplicate_count:
         text = " ".join(
-            [text, f"It stored {pluralize(outcome.twice, 'transaction')} twice.", *outcome.repeated[:1]]
+            [
+                text,
+                f"It stored {pluralize(outcome.duplicate_count, 'transaction')} twice.",
+                *outcome.repeated[:1],
+            ]
         )
     elif outcome.unanswered and DUPLICATES not in explain_unchecked(outcome):
-        text += f" It stored nothing twice after {pluralize(outcome.unanswered, 'unacknowledged commit')}."
-    if outcome.has_fewer_sessions:
+        text += f" No duplicate was found after {pluralize(outcome.unanswered, 'unacknowledged commit')}."
+    if outcome.invariants_held:
+        text += f" {pluralize(outcome.invariants_held, 'invariant')} held within {outcome.catch_up_seconds:.1f} s."
+    if _may_have_lost_workers(outcome):
         advice = _advice_for_workers(outcome, "Did a worker exit, or did the pool just shrink?")
         text += (
-            f" But only {outcome.sessions_after} of its connections wrote afterwards, compared with "
-            f"{outcome.sessions_before} before. {advice}{_quote_last_line(outcome)}"
+            f" But it slowed down, and only {outcome.sessions_after} of its connections wrote afterwards, "
+            f"compared with {outcome.sessions_before} before. {advice}{_quote_last_line(outcome)}"
         )
     elif outcome.is_stuck_on_reader:
         text += f" {_advice_for_workers(outcome, '')}"
@@ -154,6 +163,13 @@ def _describe_recovery(outcome: Outcome) -> str:
             "request waiting on one of them all that time? If so, set a timeout."
         )
     return f"{text} {outcome.note}".rstrip()
+
+
+def _may_have_lost_workers(outcome: Outcome) -> bool:
+    """Fewer connections alone mean nothing in a pool. With several strikes, the drill tests for lost workers."""
+    before = sum(outcome.transactions[:BASELINE_BUCKETS])
+    after = sum(outcome.transactions[-BASELINE_BUCKETS:])
+    return outcome.has_fewer_sessions and outcome.strikes == 1 and after <= DEGRADED_THROUGHPUT_RATIO * before
 
 
 def _explain_unchecked_rows(outcome: Outcome) -> str:
@@ -177,15 +193,10 @@ def _describe_other_schema(outcome: Outcome) -> str:
 
 
 def _explain_unchecked_duplicates(outcome: Outcome) -> str:
-    if outcome.twice:
+    if outcome.duplicate_count:
         return ""
-    if outcome.out_of_step:
-        return (
-            f"Its writes to {' and '.join(outcome.out_of_step)} are separate transactions, and no longer match in "
-            "number. Did a retry skip or repeat one? Writes that belong together need one transaction."
-        )
-    if outcome.undecided:
-        return outcome.undecided[0]
+    if outcome.undecided and not outcome.invariants_held:
+        return f"{outcome.undecided[0]} Only a --check can tell whether the data is still right."
     if outcome.is_retry_untested:
         return "No commit was left unacknowledged, so there was none to retry. Try more --strikes."
     return ""
@@ -298,12 +309,12 @@ def _find_hang_cause(outcome: Outcome) -> str:
     """Return the cause for which there is the best evidence, as a key that `examples` defines."""
     if outcome.uncommitted:
         return examples.NEVER_COMMITS
-    if outcome.errors_go_on and DUPLICATE_KEY_PATTERN.search(outcome.last_line):
+    if outcome.errors_continue and DUPLICATE_KEY_PATTERN.search(outcome.last_line):
         return examples.RETRIES_STORED_KEY
     if outcome.hangs_connections:
         return examples.NO_TIMEOUT
     # A driver that waits before it reconnects may fail each request meanwhile, just like a dead connection.
-    if outcome.errors_go_on and not outcome.wrote_again:
+    if outcome.errors_continue and not outcome.wrote_again:
         return examples.KEEPS_BAD_CONNECTION
     return examples.LONG_BACKOFF
 
@@ -421,7 +432,7 @@ def _describe_lost_writes(outcome: Outcome) -> str:
 
 def _describe_duplicates(outcome: Outcome) -> str:
     return (
-        f"It stored {pluralize(outcome.twice, 'transaction')} twice, in whole or in part. "
+        f"It stored {pluralize(outcome.duplicate_count, 'transaction')} twice, in whole or in part. "
         f"{' '.join(outcome.repeated[:1])}\n"
         "Give each transaction a key before the first attempt, and reuse it in every retry. Insert the key first. If "
         f"{ENGINE_ADVICE[outcome.engine].stored_key}, skip the rest of the transaction."
@@ -432,6 +443,13 @@ def _describe_partial_transaction(outcome: Outcome) -> str:
     return (
         f"It stored a transaction without its usual write to {', '.join(outcome.partial)}: {outcome.partial_row}.\n"
         "A broken connection rolls back the whole transaction. Retry it from its first statement."
+    )
+
+
+def _describe_violations(outcome: Outcome) -> str:
+    return (
+        f"{' '.join(outcome.violations)}\n"
+        "Did a retry repeat or skip some work? If the program only needs longer to catch up, raise --gap."
     )
 
 
@@ -497,8 +515,11 @@ MISTAKES = {
     "confirms too early": MistakeRule(
         lambda outcome, limits: len(outcome.lost) > limits.lost, _describe_lost_writes
     ),
-    "stores twice": MistakeRule(lambda outcome, limits: outcome.twice > limits.twice, _describe_duplicates),
+    "stores twice": MistakeRule(
+        lambda outcome, limits: outcome.duplicate_count > limits.duplicates, _describe_duplicates
+    ),
     "stores a part": MistakeRule(lambda outcome, _: bool(outcome.partial), _describe_partial_transaction),
+    "violates an invariant": MistakeRule(lambda outcome, _: bool(outcome.violations), _describe_violations),
 }
 """The mistakes that a drill can detect, by their names in the report."""
 

@@ -11,6 +11,13 @@ STEADY_SECONDS = 1.0
 """The time for which the program must write steadily before and after an incident."""
 BUCKET_SECONDS = 0.2
 """The time that one bar of the report's sparkline covers."""
+BASELINE_BUCKETS = round(STEADY_SECONDS / BUCKET_SECONDS)
+DEGRADED_THROUGHPUT_RATIO = 0.8
+"""Throughput up to this share of the baseline counts as clearly reduced."""
+
+
+class DrillError(Exception):
+    """The drill can't continue. The message is meant for the user."""
 
 
 @dataclass(frozen=True)
@@ -20,7 +27,7 @@ class Limits:
     gap: float = 5.0
     """The seconds without a write that are allowed on top of the database's downtime."""
     lost: int = 0
-    twice: int = 0
+    duplicates: int = 0
     allows_backoff: bool = False
     """Whether `gap` grows to the length of a longer outage, as the pause of an exponential backoff does."""
 
@@ -43,7 +50,7 @@ class Outcome:
     """Rows that the program confirmed but that were never stored."""
     unchecked: list[str] = field(default_factory=list)
     """Tables in which the confirmed rows couldn't be checked."""
-    twice: int = 0
+    duplicate_count: int = 0
     """The number of transactions that the program stored a second time."""
     refused_writes: int = 0
     """The number of writes that a reader refused."""
@@ -73,7 +80,7 @@ class Outcome:
     """The number of times that the incident was injected. The measurements are from the worst injection."""
     hangs_connections: bool = False
     """Whether the incident left connections open but unresponsive."""
-    errors_go_on: bool = False
+    errors_continue: bool = False
     """Whether the program kept printing errors after the database had recovered."""
     still_refused: bool = True
     """Whether some of the `refused_writes` happened after the incident was over."""
@@ -94,7 +101,7 @@ class Outcome:
     """The number of connections that kept waiting for a vanished server while the program wrote on others."""
     reported_closed_connections: bool = False
     """Whether the program printed an error when the drill closed its connections to a vanished server."""
-    refusals_go_on: bool = False
+    refusals_continue: bool = False
     """Whether a reader still refused writes a while after the rest of the program had recovered."""
     held_downtime: float = 0.0
     """The seconds for which the outage was held, or 0 if it lasted only as long as the recovery took."""
@@ -111,11 +118,11 @@ class Outcome:
     drops_packets: bool = True
     """Whether a vanished host drops packets, so that TCP timeouts and keepalives can detect it."""
     other_schema: list[str] = field(default_factory=list)
-    """Tables in the default schema that the program began to write, after writing namesakes in another one."""
+    """Tables in the default schema that the program began to write, instead of those in another schema."""
     stuck: list[str] = field(default_factory=list)
     """Rows that stayed halfway through the program's usual sequence of transactions."""
     untested_steps: list[str] = field(default_factory=list)
-    """Updates in the middle of that sequence of which no commit was left unacknowledged."""
+    """Intermediate updates, such as a job's claim, whose commit no fault has interrupted."""
     has_cached_address: bool = False
     """Whether the program reached a new writer without resolving a host name."""
     sees_lookups: bool = True
@@ -126,18 +133,28 @@ class Outcome:
     """For each transaction that was stored twice, a sentence with its table, key and values."""
     repeated_tables: list[str] = field(default_factory=list)
     undecided: list[str] = field(default_factory=list)
-    """For each commit that may have been repeated, what the drill saw, and what would settle it."""
+    """For each commit that may have been repeated, what the drill saw."""
     partial_row: str = ""
     """What was stored without the writes to the `partial` tables."""
     uncommitted: list[str] = field(default_factory=list)
     """Tables that the program wrote in a transaction that it left open."""
     was_reached: bool = True
     """False if the drill ended before this incident had a result."""
+    invariant_count: int = 0
+    """The number of queries that `--check` gave."""
+    invariants_held: int = 0
+    """The number of invariants that held at the end of the incident."""
+    violations: list[str] = field(default_factory=list)
+    """For each violated invariant, a sentence with its query, the preceding fault, and the rows or values."""
+    catch_up_seconds: float = 0.0
+    """The longest time that the drill waited until an invariant held."""
 
     @property
     def is_stuck_on_reader(self) -> bool:
         """Whether some of the program's workers are alive but keep writing to a reader."""
-        return self.refusals_go_on or (self.errors_go_on and bool(READ_ONLY_PATTERN.search(self.last_line)))
+        return self.refusals_continue or (
+            self.errors_continue and bool(READ_ONLY_PATTERN.search(self.last_line))
+        )
 
     @property
     def has_fewer_sessions(self) -> bool:

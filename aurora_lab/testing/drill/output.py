@@ -23,7 +23,10 @@ CONNECTION_ERROR_PATTERN = re.compile(
     rf"|read.only|\bECONN|{DUPLICATE_KEY_PATTERN.pattern}",
     re.IGNORECASE,
 )
+CAUSE_PATTERN = re.compile(r"\s*(\[?cause\]?:|Caused by:|--->) \S")
+"""Matches the cause that Node.js, Java and .NET print below an error that wraps it."""
 MAX_QUOTED_LINES = 10
+MAX_QUOTED_ERRORS = 4
 RECENT_SECONDS = 0.5
 EXIT_WINDOW_SECONDS = 1.0
 """Lines that are printed within this time before the last line count as part of the exit."""
@@ -42,9 +45,12 @@ NOISE_PATTERN = re.compile(r"exit status \d+$|npm (error|ERR!)|make(\[\d+\])?: \
 
 
 def last_error_line(lines: Sequence[str]) -> str:
-    """Return the last line that reports an error, or an empty string."""
+    """Return the last line that reports an error or its cause, or an empty string."""
     errors = [
-        line for line in lines if ERROR_PATTERN.search(line) and not line.startswith(CONTINUATION_PREFIXES)
+        line
+        for line in lines
+        if CAUSE_PATTERN.match(line)
+        or (ERROR_PATTERN.search(line) and not line.startswith(CONTINUATION_PREFIXES))
     ]
     return errors[-1].strip() if errors else ""
 
@@ -73,10 +79,11 @@ def _new_error_filter(baseline: Sequence[str]) -> Callable[[str], bool]:
 
 
 def output_excerpt(lines: Sequence[str]) -> list[str]:
-    """Return the last few lines, preceded by the last error if that is further up, above a long stack trace."""
-    last = list(dict.fromkeys(lines))[-MAX_QUOTED_LINES:]
-    error = last_error_line(lines)
-    return last if not error or error in map(str.strip, last) else [error, "…", *last]
+    """Return the last few lines, preceded by the last error and its causes if a long stack trace hides them."""
+    distinct = list(dict.fromkeys(lines))
+    last = distinct[-MAX_QUOTED_LINES:]
+    errors = [line for line in distinct[:-MAX_QUOTED_LINES] if last_error_line([line])]
+    return [*errors[-MAX_QUOTED_ERRORS:], "…", *last] if errors else last
 
 
 def describe_exit(code: int) -> str:
@@ -120,10 +127,10 @@ def _find_node_error(lines: Sequence[str]) -> str:
 
 
 def _find_other_uncaught_error(lines: Sequence[str]) -> str:
-    """Return the last uncaught error of Go, Java, .NET, PHP or Rust, or an empty string."""
+    """Return the root cause of the last uncaught error of Go, Java, .NET, PHP or Rust, or an empty string."""
     for index in reversed(range(len(lines))):
         if UNCAUGHT_ERROR_PATTERN.match(lines[index]):
-            return lines[index].strip()
+            return next(filter(CAUSE_PATTERN.match, reversed(lines[index:])), lines[index]).strip()
         if RUST_PANIC.match(lines[index]):
             return next(iter(_message_lines(lines[index + 1 :])), lines[index].strip())
     return ""

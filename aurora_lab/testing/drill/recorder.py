@@ -52,8 +52,10 @@ class RowChange(NamedTuple):
 
     def describe(self, key: Collection[str], columns: Collection[str]) -> str:
         """Quote the row by its table, its `key`, and what was written to `columns`."""
-        parts = {name: f"{name} = {_quote(self.after.get(name))}" for name in (*key, *columns)}
-        for name in columns if self.before else ():
+        parts = {
+            name: f"{name} = {_quote((self.after or self.before).get(name))}" for name in (*key, *columns)
+        }
+        for name in columns if self.operation == "UPDATE" else ():
             parts[name] = f"{name} from {_quote(self.before.get(name))} to {_quote(self.after[name])}"
         more = ", …" if len(parts) > MAX_QUOTED_COLUMNS else ""
         return f"{self.table} ({', '.join(list(parts.values())[:MAX_QUOTED_COLUMNS])}{more})"

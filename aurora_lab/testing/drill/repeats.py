@@ -48,9 +48,10 @@ def merge_outcomes(outcomes: Sequence[Outcome]) -> Outcome:
     worst.has_cached_address = any(outcome.has_cached_address for outcome in outcomes)
     worst.unconfirmed = sum(outcome.unconfirmed for outcome in outcomes)
     worst.confirmed = max(outcome.confirmed for outcome in outcomes)
+    worst.catch_up_seconds = max(outcome.catch_up_seconds for outcome in outcomes)
     # The limits may have tolerated these in another injection.
-    most = max(outcomes, key=lambda outcome: outcome.twice)
-    worst.twice = most.twice
+    most = max(outcomes, key=lambda outcome: outcome.duplicate_count)
+    worst.duplicate_count = most.duplicate_count
     worst.repeated = most.repeated
     worst.repeated_tables = most.repeated_tables
     worst.lost = max((outcome.lost for outcome in outcomes), key=len)

@@ -37,6 +37,9 @@ JSON_NAMES = {
     "hangs_connections": "mute",
     "reported_closed_connections": "woke",
     "has_indistinct_transactions": "alike",
+    "duplicate_count": "twice",
+    "errors_continue": "errors_go_on",
+    "refusals_continue": "refusals_go_on",
 }
 """The fields of `Outcome` that have another name in the JSON report, whose names must not change."""
 
@@ -58,7 +61,7 @@ def format_sparkline(transactions: Sequence[int]) -> str:
 
 
 def describe_conditions(outcomes: Sequence[Outcome], downtime: float | None) -> list[str]:
-    """Return sentences that say which outage the drill has tried, and how it differed from one on AWS."""
+    """Return sentences that say which outage the drill has tried, and what its verdict leaves open."""
     tried = [outcome for outcome in outcomes if not outcome.skipped]
     if not tried:
         return []
@@ -78,6 +81,11 @@ def describe_conditions(outcomes: Sequence[Outcome], downtime: float | None) -> 
         sentences.append(
             f"Not checked: {DNS_CACHING}. On this machine, the drill can't see whether the program resolves the "
             "endpoint again. On AWS, its IP address changes in a failover."
+        )
+    if not tried[0].invariant_count:
+        sentences.append(
+            "Not checked: your data's own rules. The search can miss duplicates, so add a query such as "
+            '--check "select (select cups from sales) = (select count(*) from orders)".'
         )
     return sentences
 
@@ -161,7 +169,7 @@ def print_table(outcomes: Sequence[Outcome], console: Console) -> None:
             f"{outcome.downtime:.1f} s",
             NOT_CHECKED if RECOVERY in unchecked else recovery_time,
             NOT_CHECKED if LOST_ROWS in unchecked else str(len(outcome.lost)),
-            NOT_CHECKED if DUPLICATES in unchecked else str(outcome.twice),
+            NOT_CHECKED if DUPLICATES in unchecked else str(outcome.duplicate_count or "none found"),
             format_sparkline(outcome.transactions),
         )
     console.print(table)

@@ -25,7 +25,15 @@ from aurora_lab.testing.drill.incidents import (
     IncidentContext,
     UnsupportedIncidentError,
 )
-from aurora_lab.testing.drill.outcome import BUCKET_SECONDS, STEADY_SECONDS, Limits, Outcome
+from aurora_lab.testing.drill.invariants import InvariantChecker
+from aurora_lab.testing.drill.outcome import (
+    BASELINE_BUCKETS,
+    DEGRADED_THROUGHPUT_RATIO,
+    STEADY_SECONDS,
+    DrillError,
+    Limits,
+    Outcome,
+)
 from aurora_lab.testing.drill.output import (
     describe_exit,
     find_exit_message,
@@ -47,20 +55,13 @@ TOLERATED_PAUSE_SECONDS = 0.5
 """A pause up to this length never counts as an interruption, however fast the program usually writes."""
 QUIET_SECONDS = 2.0
 """The shortest time for which a shared database is watched for other clients' writes."""
-BASELINE_BUCKETS = round(STEADY_SECONDS / BUCKET_SECONDS)
 POLL_SECONDS = 0.05
 THROUGHPUT_SAMPLE_SECONDS = 3.0
 """The time over which throughput is measured to detect workers that have exited."""
-DEGRADED_THROUGHPUT_RATIO = 0.8
-"""Throughput up to this share of the baseline counts as clearly reduced."""
 MAX_CONTROL_RUN_SECONDS = 30.0
 """The limit on a run without faults that shows whether a program stops reading by itself."""
 INFRASTRUCTURE_ERRORS = (TimeoutError, RegionError, BotoCoreError, ClientError, psycopg.Error, pymysql.Error)
 """Failures of the cluster, or of the drill's connection to it, for which the program isn't to blame."""
-
-
-class DrillError(Exception):
-    """The drill can't continue. The message is meant for the user."""
 
 
 def _wait_for_success(probe: DrillProbe, since: float) -> float:
@@ -89,6 +90,7 @@ class Drill:
         downtime: float | None = None,
         refuses_connections: bool = True,
         is_shared: bool = False,
+        invariants: Sequence[str] = (),
     ) -> None:
         """Start recording the program's writes.
 
@@ -102,6 +104,7 @@ class Drill:
         - `downtime` is the number of seconds for which each outage of the writer is held.
         - `refuses_connections` says whether the program connects to addresses that can give it a socket error.
         - `is_shared` says whether other clients may be using the database.
+        - `invariants` are queries that must hold before the first fault and after each recovery.
         """
         self._cluster = cluster
         self._program = program
@@ -124,6 +127,7 @@ class Drill:
         """How long a shared database must go without a write before the program starts."""
         self._lost_ack_count = 0
         """The number of injections during a commit. Each aims at another table or step than the one before."""
+        self._invariants = InvariantChecker(cluster, invariants, limits)
         self._recorder = create_recorder(cluster)
         self._analyzer = WriteAnalyzer(self._recorder, program, keeps_history=bool(history_table))
         self._read_monitor = ReadMonitor(cluster, self._recorder) if check_reads else None
@@ -204,10 +208,16 @@ class Drill:
             try:
                 while needs_another_injection(outcomes, 1 if incident.is_permanent else self._repeats):
                     outcomes.append(self._inject_and_measure(incident, len(outcomes), probe))
+                    self._invariants.verify(outcomes[-1], f"after fault {len(outcomes)} of {incident.name}")
+                    record_mistakes(outcomes[-1], self._limits)
             except UnsupportedIncidentError as error:
                 if not outcomes:
                     return Outcome(incident.name, incident.description, skipped=str(error))
             worst = merge_outcomes(outcomes)
+            if self._invariants.intact:
+                self._progress("waiting for late retries")
+                self._invariants.verify_late_retries(worst)
+                record_mistakes(worst, self._limits)
             if incident.lost_ack_injections:
                 worst.untested_steps = self._analyzer.unfinished_work.untested_steps
             if self._repeats > 1 and worst.has_fewer_sessions and not worst.mistakes:
@@ -229,10 +239,11 @@ class Drill:
         program = self._program
         recorder = self._recorder
         baseline_start, write_interval = self._ensure_steady_writes(probe)
+        outcome = self._create_outcome(incident, write_interval)
+        self._invariants.before_fault(outcome)
         recorder.prepare_for_fault()
         read_tables = self._read_monitor.find_steadily_read_tables() if self._read_monitor else set()
         loaded_files = program.loaded_files
-        outcome = self._create_outcome(incident, write_interval)
         count_refusals = recorder.start_refusal_counter()
         baseline_output = program.recent_output(baseline_start)
         context = self._create_context(incident, number, baseline_start, write_interval)
@@ -265,7 +276,7 @@ class Drill:
             # Read these now, because undoing the fault may break a connection that only hung.
             outcome.exit_code = program.exit_code
             output = program.recent_output(begin)
-            outcome.errors_go_on = has_recurring_errors(
+            outcome.errors_continue = has_recurring_errors(
                 program.timestamped_output(max(begin, probe.up_since)), baseline_output, time.time()
             )
             if outcome.exit_code is not None:  # the report should show the whole outage
@@ -297,7 +308,6 @@ class Drill:
                 if outcome.exit_code is not None
                 else self._find_tables_read_without_faults(outcome.unread, probe)
             )
-        record_mistakes(outcome, self._limits)
         return outcome
 
     def _wait_for_incident_end(self, probe: DrillProbe, write_timeout: float) -> None:
@@ -323,7 +333,7 @@ class Drill:
         # A worker that exited at its first refusal is gone by now, so later refusals come from a live worker.
         count_latest_refusals = None if outcome.hangs_connections else self._recorder.start_refusal_counter()
         outcome.silent = self._find_unwritten_tables(*times, allowed_delay)
-        outcome.refusals_go_on = count_latest_refusals is not None and count_latest_refusals()[0] > 0
+        outcome.refusals_continue = count_latest_refusals is not None and count_latest_refusals()[0] > 0
         if read_tables and self._read_monitor and not outcome.silent:
             outcome.unread = self._read_monitor.find_unread_tables(
                 read_tables, allowed_delay + write_interval
@@ -531,7 +541,7 @@ class Drill:
             outcome.sessions_after, rate = self._measure_throughput()
             if not outcome.has_fewer_sessions or timeout.expired():
                 break
-        outcome.refusals_go_on = outcome.has_fewer_sessions and count_refusals()[0] > 0
+        outcome.refusals_continue = outcome.has_fewer_sessions and count_refusals()[0] > 0
         if not outcome.has_fewer_sessions or not 0 < rate <= DEGRADED_THROUGHPUT_RATIO * baseline_rate:
             return
         self._is_program_healthy = False

@@ -1,8 +1,9 @@
-"""Groups recorded rows into transactions, and reduces each row to what a retry would do again."""
+"""Groups recorded rows into transactions, and reduces each transaction to its net effect."""
 
 from __future__ import annotations
 
 import json
+from collections import Counter
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from functools import cached_property
@@ -17,26 +18,27 @@ WHOLE_ROW = ""
 
 RowId = tuple[str, str]
 """A table, and the primary key of one of its rows as text."""
-Kind = tuple[str, tuple[str, ...]]
-"""A table, and the columns that an update changes. An insert has none."""
+Kind = tuple[str, str, tuple[str, ...]]
+"""A table, an operation and, for an update, the columns that it changes."""
 
 
 @dataclass(frozen=True, eq=False)
 class Effect:
-    """An inserted row, or an update that changes more than times."""
+    """What a transaction did to one row, all told: an insert, a delete, or an update of more than timestamps."""
 
     change: RowChange
     key: RowValues
     """The row's primary key. The rows of a table without a unique index can't be told apart."""
     values: RowValues
-    """What was inserted or, in an update, set or added."""
+    """What was inserted or deleted or, in an update, set or added."""
     added: RowValues
     generated: set[str]
     """The columns that any retry may fill anew: keys, times and computed defaults."""
 
     @cached_property
     def kind(self) -> Kind:
-        return self.change.table, tuple(self.values) if self.change.before else ()
+        operation = self.change.operation
+        return self.change.table, operation, tuple(self.values) if operation == "UPDATE" else ()
 
     @cached_property
     def row(self) -> RowId:
@@ -62,7 +64,7 @@ class Effect:
         )
 
     def __str__(self) -> str:
-        return self.change.describe(self.key, self.values)
+        return ("" if self.change.after else "a delete from ") + self.change.describe(self.key, self.values)
 
 
 @dataclass(frozen=True, eq=False)
@@ -81,7 +83,7 @@ class Transaction:
 def group_transactions(
     rows: Sequence[RowChange], volatile: Collection[TableColumn], unique_indexes: Sequence[UniqueIndex]
 ) -> list[Transaction]:
-    """Return the transactions that have effects or delete rows, in the order of their first rows."""
+    """Return the transactions that have a net effect, in the order of their first rows."""
     rows_by_transaction: dict[str, list[RowChange]] = {}
     for row in rows:
         rows_by_transaction.setdefault(row.transaction, []).append(row)
@@ -91,24 +93,18 @@ def group_transactions(
         (table, name) for table, names in unique_indexes if names[1:] for name in names
     }
     generated = {table: {name for owner, name in volatile if owner == table} for table, _ in volatile}
-    inserted_keys: set[str] = set()
     transactions = []
     for transaction, changes in rows_by_transaction.items():
-        effects = []
-        deleted = set()
-        for row in changes:
-            effect = _to_effect(row, primary_keys.get(row.table, []), generated.get(row.table, set()))
-            if row.operation == "DELETE":
-                deleted.add((row.table, effect.cells[WHOLE_ROW]))
-            elif row.operation == "INSERT":
-                # A row that replaces another, with the same key or the same values, doesn't add to it.
-                keys = _unique_keys(row, unique_indexes)
-                if inserted_keys.isdisjoint(keys) and (row.table, effect.cells[WHOLE_ROW]) not in deleted:
-                    effects.append(effect)
-                inserted_keys |= keys
-            elif effect.values:
-                effects.append(effect)
-        if effects or deleted:
+        net = [
+            _to_effect(row, primary_keys.get(row.table, []), generated.get(row.table, set()))
+            for row in _merge_changes(changes, primary_keys)
+        ]
+        # A delete and an insert cancel out if their rows differ only in generated values.
+        balance: Counter[tuple[str, str]] = Counter()
+        for effect in net:
+            balance[effect.change.table, effect.cells[WHOLE_ROW]] += 1 if effect.change.after else -1
+        effects = [it for it in net if it.values and balance[it.change.table, it.cells[WHOLE_ROW]]]
+        if effects:
             transactions.append(Transaction(transaction, changes[0].session, changes[0].at, changes, effects))
     return transactions
 
@@ -128,12 +124,21 @@ def _to_effect(row: RowChange, key_columns: Sequence[str], generated: set[str]) 
     return Effect(row, key, values, added, generated)
 
 
-def _unique_keys(row: RowChange, unique_indexes: Sequence[UniqueIndex]) -> set[str]:
-    return {
-        serialize([table, {column: row.after[column] for column in columns}])
-        for table, columns in unique_indexes
-        if table == row.table and all(row.after.get(column) is not None for column in columns)
-    }
+def _merge_changes(changes: Sequence[RowChange], primary_keys: dict[str, list[str]]) -> list[RowChange]:
+    """Return one change for each row, from its first state to its last. A row without a key is known by its values."""
+
+    def identify(table: str, values: RowValues) -> RowId:
+        return table, serialize([values.get(name) for name in primary_keys.get(table, values)])
+
+    merged: dict[RowId, RowChange] = {}
+    for row in changes:
+        before = merged.pop(identify(row.table, row.before or row.after), row).before
+        if before or row.after:
+            operation = ("UPDATE" if before else "INSERT") if row.after else "DELETE"
+            merged[identify(row.table, row.after or row.before)] = row._replace(
+                before=before, operation=operation
+            )
+    return list(merged.values())
 
 
 def _addition(old: Any, new: Any, now: float) -> Any:

@@ -94,7 +94,7 @@ class WriteAnalyzer:
         work = self._duplicate_detector.examine(
             baseline_start, context.started_at, context.unacknowledged, confirmed_writes
         )
-        outcome.twice = max(len(context.repeated_rows), len(work.duplicates))
+        outcome.duplicate_count = max(len(context.repeated_rows), len(work.duplicates))
         outcome.repeated = list(work.duplicates.values()) or context.repeated_rows
         outcome.repeated_tables = sorted({row.table for item in work.duplicates for row in item.rows})
         outcome.undecided = work.undecided

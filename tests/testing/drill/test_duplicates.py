@@ -65,8 +65,12 @@ def payments(*numbers):
     return [payment(number) for number in numbers]
 
 
-def counted(name):
-    return update({name: 0}, {name: 1})
+def uses_credit(number):
+    return [insert(number=number), ("credits", "DELETE", {"id": number}, {})]
+
+
+def queued(number):
+    return [insert(number=number), ("payments", "DELETE", {"id": number, "number": -number}, {})]
 
 
 def audit(**values):
@@ -87,6 +91,10 @@ def voucher(number):
         pytest.param(payment, [[insert(number=50), insert(number=51)]], "duplicates", id="larger batch"),
         pytest.param(credited, [], "clean", id="equal amounts, no retry"),
         pytest.param(credited, [[credit(250)]], "duplicates", id="only the update is repeated"),
+        pytest.param(credited, [[insert(), credit(500)]], "undecided", id="counted with the next batch"),
+        pytest.param(credited, [credited(51), [credit(9)]], "undecided", id="late remainder"),
+        pytest.param(uses_credit, [uses_credit(51)[1:]], "undecided", id="deletes another row"),
+        pytest.param(queued, [queued(50)], "undecided", id="queued twice"),
         pytest.param(with_lines, [with_lines(50)], "duplicates", id="new key that other rows refer to"),
         pytest.param(with_nonce, [with_nonce(50)], "duplicates", id="a value is computed anew"),
         pytest.param(appended, [appended(50)], "duplicates", id="append"),
@@ -108,23 +116,13 @@ def test_verdict_on_retry_of_unacknowledged_commit(work, retry, expected):
 def test_commit_is_not_called_harmless_if_the_program_confirms_nothing(work, number, expected):
     found = FakeRecorder().inject(map(work, range(50)), [work(50)], [work(number)], confirms=False)
     assert verdict(found) == expected
-    assert all("confirmed TABLE KEY" in doubt for doubt in found.undecided)
+    assert all("never confirmed" in doubt for doubt in found.undecided)
 
 
-@pytest.mark.parametrize(
-    ("name", "expected"),
-    [
-        ("conversions", "duplicates"),
-        ("entries", "duplicates"),
-        ("retry_count", "undecided"),
-        ("version", "undecided"),
-    ],
-)
-def test_counter_that_is_raised_twice_is_reported_whatever_its_name(name, expected):
-    sales = [[insert(), counted(name)] for _ in range(30)]
-    work = FakeRecorder().inject(sales[:20], sales[20:21], [[counted(name)], *sales[21:]])
-    assert verdict(work) == expected
-    assert f"wallets (id = 1, {name} from 0 to 1)" in " ".join([*work.duplicates.values(), *work.undecided])
+@pytest.mark.parametrize(("rows", "expected"), [(1, "duplicates"), (30, "undecided")])
+def test_increment_by_one_is_a_duplicate_only_in_a_total_that_other_work_shares(rows, expected):
+    jobs = [[insert(), update({"id": n % rows, "n": 0}, {"id": n % rows, "n": 1})] for n in range(30)]
+    assert verdict(FakeRecorder().inject(jobs[:20], jobs[20:21], [jobs[20][1:], *jobs[21:]])) == expected
 
 
 def test_upsert_that_adds_to_its_own_row_is_a_duplicate_with_its_values():

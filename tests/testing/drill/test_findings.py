@@ -47,7 +47,7 @@ def evaluated_outcome(**observations: object) -> Outcome:
         ({"waiting": 1, "reported_closed_connections": True}, ["waits in part"]),
         ({"lost": ["orders 7"]}, ["confirms too early"]),
         ({"partial": ["orders"]}, ["stores a part"]),
-        ({"twice": 1, "lost": ["orders 7"]}, ["confirms too early", "stores twice"]),
+        ({"duplicate_count": 1, "lost": ["orders 7"]}, ["confirms too early", "stores twice"]),
     ],
 )
 def test_observations_are_classified_as_expected_mistakes(
@@ -79,8 +79,9 @@ def test_default_gap_allows_a_backoff_as_long_as_the_outage(
 
 def test_every_mistake_has_description_and_advice() -> None:
     worst = evaluated_outcome(
-        exit_code=1, lost=["orders 7"], twice=2, refused_writes=1, refused_logins=1, last_line="Oh!"
+        exit_code=1, lost=["orders 7"], duplicate_count=2, refused_writes=1, refused_logins=1, last_line="Oh!"
     )
+    worst.violations = ["The --check failed after fault 1 of cut."]
     for mistake in MISTAKES.values():
         description, advice = mistake.describe(worst).split("\n")
         assert min(len(description), len(advice)) > 20
@@ -109,7 +110,7 @@ def test_writes_that_move_to_another_schema_get_no_clean_pass(after, silent, mis
         ({"has_other_writer": True}, "recovery", "Another client"),
         ({"confirmed": 0}, "lost rows", "confirmed TABLE KEY"),
         ({"unchecked": ["a", "b"]}, "lost rows", "a, b"),
-        ({"out_of_step": ["a", "b"]}, "duplicates", "a and b"),
+        ({"invariant_count": 2, "invariants_held": 1}, "invariants", "earlier incident"),
         ({"undecided": ["It never confirmed a.", "b"]}, "duplicates", "never confirmed a"),
         ({"is_retry_untested": True}, "duplicates", "none to retry"),
         ({"stuck": ["jobs 1", "jobs 2"]}, "unfinished work", "jobs 1"),
@@ -125,7 +126,9 @@ def test_each_doubt_leaves_one_subject_unchecked(observations, subject, evidence
 
 def test_subject_with_a_mistake_counts_as_checked() -> None:
     assert (
-        explain_unchecked(evaluated_outcome(lost=["a 1"], unchecked=["b"], twice=1, is_retry_untested=True))
+        explain_unchecked(
+            evaluated_outcome(lost=["a 1"], unchecked=["b"], duplicate_count=1, is_retry_untested=True)
+        )
         == {}
     )
 

@@ -64,7 +64,7 @@ def test_advice_for_exit_depends_on_exit_message(lines: list[str], advice: str) 
 def test_hang_is_blamed_on_a_duplicate_key_only_if_the_program_keeps_printing_that_error() -> None:
     assert "duplicate key" not in report_text(wrote_again=False, gap=25.0, unanswered=1)
     error = last_new_error(['duplicate key value violates unique constraint "orders_pkey"'], [])
-    text = report_text(wrote_again=False, errors_go_on=True, last_line=error)
+    text = report_text(wrote_again=False, errors_continue=True, last_line=error)
     assert ("earlier attempt has succeeded" in text, CLOSE_ADVICE in text) == (True, False)
 
 
@@ -133,7 +133,7 @@ def test_advice_for_hang_depends_on_printed_errors(
         has_recurring_errors(lines, BASELINE_ERRORS, now=8.0),
     )
     text = report_text(
-        gap=8.0, wrote_again=False, hangs_connections=mute, last_line=last_error, errors_go_on=is_recurring
+        gap=8.0, wrote_again=False, hangs_connections=mute, last_line=last_error, errors_continue=is_recurring
     )
     assert [each for each in (TIMEOUT_ADVICE, CLOSE_ADVICE, PAUSE_ADVICE) if each in text] == advice
     assert ("--gap" in text) == (advice == [PAUSE_ADVICE])
@@ -151,8 +151,8 @@ def test_advice_for_hang_depends_on_printed_errors(
 @pytest.mark.parametrize(
     "evidence",
     [
-        {"refused_writes": 40, "refusals_go_on": True},
-        {"errors_go_on": True, "last_line": last_new_error([READ_ONLY], [])},
+        {"refused_writes": 40, "refusals_continue": True},
+        {"errors_continue": True, "last_line": last_new_error([READ_ONLY], [])},
     ],
 )
 def test_workers_stuck_on_reader_get_advice_for_read_only_error(
@@ -201,7 +201,7 @@ def test_summary_rules_out_lost_and_duplicate_rows_only_if_checked(
     observations: dict[str, Any], mentions_lost: bool, mentions_duplicates: bool
 ) -> None:
     text = report_text(**observations, unanswered=1)
-    assert ("is missing" in text, "twice" in text) == (mentions_lost, mentions_duplicates)
+    assert ("is missing" in text, "No duplicate was found" in text) == (mentions_lost, mentions_duplicates)
 
 
 def test_summary_claims_no_impact_only_without_errors_or_lost_sessions() -> None:
@@ -249,14 +249,16 @@ def test_driver_is_named_only_if_files_or_output_show_exactly_one(
 
 
 def test_errors_that_end_by_themselves_point_to_backoff() -> None:
-    text = report_text(gap=10.0, errors_go_on=True, last_line=CONNECTION_CLOSED)
+    text = report_text(gap=10.0, errors_continue=True, last_line=CONNECTION_CLOSED)
     assert ("its driver or pool" in text, CLOSE_ADVICE in text) == (True, False)
     assert "With psycopg" not in text
 
 
 @pytest.mark.parametrize("engine", [POSTGRESQL, MYSQL])
 def test_advice_against_duplicates_covers_the_whole_transaction(engine: str) -> None:
-    text = report_text(twice=1, engine=engine, repeated=["It wrote cart (id = 7)."], repeated_tables=["cart"])
+    text = report_text(
+        duplicate_count=1, engine=engine, repeated=["It wrote cart (id = 7)."], repeated_tables=["cart"]
+    )
     assert "skip the rest of the transaction" in text
     assert ("cart (id = 7)" in text, "write to cart" in text) == (True, True)
 
@@ -269,7 +271,7 @@ def test_advice_for_hang_says_if_tcp_timeouts_could_not_work(drops_packets: bool
 
 def test_summary_omits_database_recovery_if_there_was_no_downtime() -> None:
     assert "recovered after" not in report_text(
-        downtime=0.1, gap=8.0, wrote_again=False, last_line=CONNECTION_CLOSED, errors_go_on=True
+        downtime=0.1, gap=8.0, wrote_again=False, last_line=CONNECTION_CLOSED, errors_continue=True
     )
 
 
@@ -280,11 +282,13 @@ def test_summary_omits_database_recovery_if_there_was_no_downtime() -> None:
         ({"gap": 1.5}, "0.5 s after", True),
         ({"gap": 1.2, "pace": 1.0}, "It kept writing.", True),
         ({"gap": 0.2, "sessions_before": 2, "sessions_after": 1}, "without a pause", True),
+        ({"sessions_before": 6, "sessions_after": 3, "transactions": [4] * 12}, "connections", False),
+        ({"sessions_before": 6, "sessions_after": 3, "strikes": 2}, "connections", False),
         ({"has_other_writer": True}, "resumed", False),
         ({"waiting": 2}, "2 connections", True),
         ({"reported_closed_connections": True}, "its first error", True),
         ({"reported_closed_connections": True, "last_line": "Error"}, "its first error", False),
-        ({"refusals_go_on": True}, "stayed on a reader", True),
+        ({"refusals_continue": True}, "stayed on a reader", True),
         ({"note": "It used no reader."}, "recovered. It used no reader.", True),
         ({"gap": 9.0, "downtime": 0.5}, "recovered after 0.5 s", True),
         ({"gap": 9.0, "downtime": 0.4}, "the whole time", True),
@@ -293,7 +297,7 @@ def test_summary_omits_database_recovery_if_there_was_no_downtime() -> None:
         ({"wrote_again": False, "transactions": [0] * 7 + [1]}, "only just resumed", True),
         ({"gap": 9.0, "transactions": [1]}, "only just resumed", False),
         ({"wrote_again": False, "refused_writes": 1}, "refused 1 write.", True),
-        ({"wrote_again": False, "refusals_go_on": True}, "refused its writes", True),
+        ({"wrote_again": False, "refusals_continue": True}, "refused its writes", True),
         ({"exit_code": 0}, "exit code 0", True),
         ({"exit_code": 1, "last_line": "x" * 240}, "x" * 240 + "\n", True),
         ({"exit_code": 1, "last_line": "x" * 241}, " " + "x" * 240 + "…", True),

@@ -146,7 +146,7 @@ def test_repeated_work_never_counts_as_zero_and_correct_program_never_fails(seed
         verdict = "failed" if work.duplicates or work.partial else "undecided" if work.undecided else "clean"
         verdicts.add(verdict)
         assert verdict != ("clean" if program.has_repeated_work else "failed"), (parts, work)
-        is_plain = parts.log != "audit" and parts.on_conflict != "count attempts"
+        is_plain = not parts.log and parts.on_conflict in ("nothing", "add")
         if is_plain and parts.confirms and parts.retries and not program.has_repeated_work:
             assert verdict == "clean", (parts, work)
     assert verdicts == {"failed", "undecided", "clean"}

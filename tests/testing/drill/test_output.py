@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from aurora_lab.testing.drill.output import find_exit_message, lines_before_exit
+from aurora_lab.testing.drill.output import find_exit_message, lines_before_exit, output_excerpt
 
 CAUGHT_ERROR = "error: connection refused, trying again"
 LOGS_CAUGHT_ERRORS = """
@@ -61,6 +61,19 @@ def test_python_exit_message_ignores_caught_errors(ending: str, cause: str) -> N
 )
 def test_exit_message_is_found_for_go_java_ruby_node_rust_and_php(output: str, cause: str) -> None:
     assert find_exit_message([CAUGHT_ERROR, *output.splitlines()]).startswith(cause)
+
+
+@pytest.mark.parametrize(
+    ("error", "cause", "end"),
+    [
+        ("DrizzleQueryError: Failed query", "  cause: Error: Connect over TLS", "Node.js v20.20.2"),
+        ('Exception in thread "main" PoolException', "Caused by: Access denied", "\t... 9 more"),
+    ],
+)
+def test_cause_of_a_wrapped_error_is_quoted(error: str, cause: str, end: str) -> None:
+    lines = [error, cause, *(f"    at frame{number}" for number in range(30)), end]
+    assert output_excerpt(lines)[:2] == [error, cause]
+    assert find_exit_message(lines) == cause.strip()
 
 
 def test_exit_message_ignores_traceback_printed_long_before_exit() -> None:

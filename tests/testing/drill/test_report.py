@@ -15,7 +15,7 @@ from aurora_lab.testing.drill.outcome import Limits, Outcome
 
 OUTCOMES = [
     Outcome("cut", "…", downtime=1.0, gap=1.25, strikes=3, confirmed=1),
-    Outcome("crash", "…", lost=["orders 7"], twice=1, strikes=2),
+    Outcome("crash", "…", lost=["orders 7"], duplicate_count=1, strikes=2),
     Outcome("lag", "…", skipped="no reader"),
     Outcome("az", "…", skipped="interrupted", went_wrong=True),
 ]
@@ -58,7 +58,7 @@ def test_verdict_counts_each_incident_once(
 
 def test_summary_wraps_at_spaces_and_keeps_code_whole() -> None:
     outcome = Outcome(
-        "a", "…", twice=1, repeated=["It wrote cart (id = :smile:)."], mistakes=["stores twice"]
+        "a", "…", duplicate_count=1, repeated=["It wrote cart (id = :smile:)."], mistakes=["stores twice"]
     )
     console = Console(file=io.StringIO(), width=40, soft_wrap=True)
     report.print_summary(outcome, console, "1 of 1")
@@ -113,19 +113,22 @@ def test_json_report_passes_only_if_every_incident_does() -> None:
 @pytest.mark.parametrize(
     ("fields", "row"),
     [
-        ({"downtime": 1.0, "gap": 2.0, "transactions": [1, 0]}, "✓ cut 1.0 s 2.0 s not checked 0 █·"),
-        ({"confirmed": 5, "unanswered": 1, "strikes": 2}, "✓ cut 2 of 2 0.0 s 0.0 s 0 0"),
+        (
+            {"downtime": 1.0, "gap": 2.0, "transactions": [1, 0]},
+            "✓ cut 1.0 s 2.0 s not checked none found █·",
+        ),
+        ({"confirmed": 5, "unanswered": 1, "strikes": 2}, "✓ cut 2 of 2 0.0 s 0.0 s 0 none found"),
         (
             {"confirmed": 5, "unchecked": ["orders"], "undecided": ["why"]},
             "✓ cut 0.0 s 0.0 s not checked not checked",
         ),
         (
-            {"lost": ["jobs 1"], "unchecked": ["orders"], "twice": 2, "undecided": ["why"]},
+            {"lost": ["jobs 1"], "unchecked": ["orders"], "duplicate_count": 2, "undecided": ["why"]},
             "✗ cut 0.0 s 0.0 s 1 2",
         ),
-        ({"wrote_again": False}, "✗ cut 0.0 s ongoing not checked 0"),
+        ({"wrote_again": False}, "✗ cut 0.0 s ongoing not checked none found"),
         ({"confirmed": 5, "is_retry_untested": True}, "✓ cut 0.0 s 0.0 s 0 not checked"),
-        ({"confirmed": 5, "out_of_step": ["a", "b"]}, "✓ cut 0.0 s 0.0 s 0 not checked"),
+        ({"confirmed": 5, "undecided": ["why"], "invariants_held": 1}, "✓ cut 0.0 s 0.0 s 0 none found"),
         ({"skipped": "no reader"}, "- cut skipped"),
         ({"skipped": "oh", "went_wrong": True}, "- cut not completed"),
         ({"skipped": "ended", "went_wrong": True, "was_reached": False}, "- cut not reached"),
@@ -141,7 +144,7 @@ def test_table_tells_zero_from_not_checked(fields: dict[str, Any], row: str) -> 
 def test_summary_json_and_junit_say_what_a_pass_leaves_unchecked() -> None:
     outcome = Outcome("cut", "…", undecided=["why"])
     assert "Not checked: duplicates." in summarize(outcome)
-    assert "nothing twice" not in summarize(outcome)
+    assert "No duplicate" not in summarize(outcome)
     assert list(report.build_json_report([outcome], 1)["incidents"][0]["not_checked"]) == [
         "lost rows",
         "duplicates",
@@ -162,13 +165,14 @@ def test_summary_json_and_junit_say_what_a_pass_leaves_unchecked() -> None:
         ),
         ({"refuses_connections": False, "driver": "psycopg"}, None, ["Not checked: an outage"]),
         ({"sees_lookups": False}, None, ["Not checked: an outage", "Not checked: DNS caching."]),
+        ({"invariant_count": 0}, None, ["Not checked: an outage", "Not checked: your data's own rules."]),
         ({"skipped": "no reader"}, 2, []),
     ],
 )
 def test_reports_say_which_outage_was_tried(
     fields: dict[str, Any], downtime: float | None, sentences: list[str]
 ) -> None:
-    outcomes = [Outcome("crash", "…", downtime=2.5, **fields)]
+    outcomes = [Outcome("crash", "…", downtime=2.5, **{"invariant_count": 1, **fields})]
     conditions = report.build_json_report(outcomes, 1, downtime)["conditions"]
     assert all(text.startswith(start) for text, start in zip(conditions, sentences, strict=True))
     suite = ElementTree.fromstring(report.build_junit_report(outcomes, 1, downtime))
@@ -210,13 +214,20 @@ def test_json_and_junit_have_the_fields_that_programs_read() -> None:
         "gap": 9,
         "delay": 8,
         "held": 2,
+        "twice": 0,
+        "errors_go_on": False,
+        "refusals_go_on": False,
         "passed": False,
         "examples": example_lines(failed),
     }
     assert incident.items() >= {**expected, "sentence": summarize(failed)}.items()
     document = report.build_junit_report(outcomes, 7, 1)
     suite = ElementTree.fromstring(document)
-    assert (document[:5], suite.tag, suite.findtext("system-out")) == (b"<?xml", "testsuite", conditions[0])
+    assert (document[:5], suite.tag, suite.findtext("system-out")) == (
+        b"<?xml",
+        "testsuite",
+        "\n".join(conditions),
+    )
     assert [
         (case.get("name"), float(case.get("time")), [(child.tag, child.get("message")) for child in case])
         for case in suite.findall("testcase[@classname='aurora-lab.drill']")

@@ -18,6 +18,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import shlex
 import sys
 from collections.abc import Iterator
 from contextlib import closing
@@ -40,6 +41,7 @@ DRILL = (sys.executable, "-m", "aurora_lab.cli", "drill")
 OPTIONS_LINE = re.compile(r"^# drill: (.*)$", re.MULTILINE)
 USER_SCHEMAS_SQL = "SELECT nspname::text FROM pg_namespace WHERE nspname = 'public' OR nspowner = %s::regrole"
 WALLET = Path(__file__).with_name("clients") / "wallet_variants.py"
+SHOP = WALLET.with_name("shop_variants.py")
 PARTS = WALLET.with_name("program_parts.py")
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
@@ -106,7 +108,9 @@ def drill(cluster: ProgramCluster, folder: Path, options: str, program: Path, *a
     }
     command = [*DRILL, "--json", "--cluster", cluster.name]
     result = run_command(
-        [*command, *options.split(), "--", sys.executable, program, *arguments], env=environment, timeout=1700
+        [*command, *shlex.split(options), "--", sys.executable, program, *arguments],
+        env=environment,
+        timeout=1700,
     )
     assert result.stdout, result.stderr
     incidents = json.loads(result.stdout)["incidents"]
@@ -200,7 +204,7 @@ def test_correct_wallet_gets_clean_pass(
         ("confirms counter", {"stores twice"}, "campaigns (id = 1, conversions from"),
         ("late-key audit", {"stores twice"}, "orders (id = "),
         ("confirms guarded audit logs", set(), "retrying"),
-        ("confirms guarded audit counter", set(), "It stored nothing twice"),
+        ("confirms guarded audit counter", set(), "No duplicate was found"),
     ],
 )
 def test_program_from_parts_gets_true_verdict_with_evidence(
@@ -209,6 +213,19 @@ def test_program_from_parts_gets_true_verdict_with_evidence(
     folder = request.getfixturevalue("tmp_path")
     result = drill(request.getfixturevalue(engine), folder, "--only cut --strikes 4", PARTS, *parts.split())
     assert (result.mistakes, evidence in repr(result)) == (mistakes, True), result
+
+
+@pytest.mark.parametrize(
+    ("variant", "is_wrong"),
+    [("batch", True), ("delete", True), ("late", True), ("undo", False), ("queue", False)],
+)
+def test_invariant_decides(cluster: ProgramCluster, tmp_path: Path, variant: str, is_wrong: bool) -> None:
+    used = "9000 - (select count(*) from credits)" if variant == "delete" else "(select cups from sales)"
+    options = f"--only crash --strikes 1 --check 'select {used} = (select count(*) from orders)'"
+    result = drill(cluster, tmp_path, options, SHOP, variant)
+    assert ("failed after fault 1 of crash" in repr(result), bool(result.mistakes)) == (is_wrong, is_wrong), (
+        result
+    )
 
 
 @pytest.mark.parametrize("engine", ["cluster", "mysql_cluster"])

@@ -8,9 +8,9 @@ import pytest
 from aurora_lab.testing.cluster import MYSQL, READY_TIMEOUT_SECONDS
 from aurora_lab.testing.drill.findings import explain_unchecked, summarize
 from aurora_lab.testing.drill.incidents import EVERY_INJECTION, Incident, UnsupportedIncidentError
-from aurora_lab.testing.drill.outcome import Limits, Outcome
+from aurora_lab.testing.drill.outcome import DrillError, Limits, Outcome
 from aurora_lab.testing.drill.repeats import merge_outcomes
-from aurora_lab.testing.drill.run import Drill, DrillError
+from aurora_lab.testing.drill.run import Drill
 from support.fakes.drill import CONNECTION_ERROR, TICK, Worker, World, reconnect
 
 LIMITS = Limits(gap=3)
@@ -127,8 +127,8 @@ def test_measurements_of_a_program_that_recovers(simulate):
             ["ended"],
             {"exit_code": 3, "last_line": "giving up", "downtime": seconds(1)},
         ),
-        ([Worker(exit_thread)], ["hangs"], {"errors_go_on": False, "gap": seconds(5.1), "last_line": ""}),
-        ([Worker(keep_connection)], ["hangs"], {"errors_go_on": True, "last_line": CONNECTION_ERROR}),
+        ([Worker(exit_thread)], ["hangs"], {"errors_continue": False, "gap": seconds(5.1), "last_line": ""}),
+        ([Worker(keep_connection)], ["hangs"], {"errors_continue": True, "last_line": CONNECTION_ERROR}),
         ([Worker(stay_on_reader)], ["writes to a reader"], {"still_refused": True, "refused_logins": 0}),
         (
             [Worker(once(stay_on_reader, exit_thread))],
@@ -138,13 +138,13 @@ def test_measurements_of_a_program_that_recovers(simulate):
         ([Worker(keep_password)], ["old password"], {"refused_writes": 0}),
         ([Worker(keep_address)], [], {"has_cached_address": True}),
         ([Worker(once(confirm_anyway))], ["confirms too early"], {"lost": ["orders 0"]}),
-        ([Worker(once(store_again))], ["stores twice"], {"twice": 1}),
+        ([Worker(once(store_again))], ["stores twice"], {"duplicate_count": 1}),
         (
             [Worker(), Worker(exit_thread, "jobs")],
             ["stopped in part"],
-            {"silent": ["jobs"], "refusals_go_on": False},
+            {"silent": ["jobs"], "refusals_continue": False},
         ),
-        ([Worker(), Worker(stay_on_reader, "jobs")], ["stopped in part"], {"refusals_go_on": True}),
+        ([Worker(), Worker(stay_on_reader, "jobs")], ["stopped in part"], {"refusals_continue": True}),
         ([Worker(), Worker(pause(3.5), "jobs")], [], {"silent": []}),
         ([Worker(), Worker(exit_thread)], [], {"sessions_before": 2, "sessions_after": 1}),
         ([Worker(), Worker(exit_thread, interval=1)], [], {"sessions_before": 1}),
@@ -166,11 +166,11 @@ def test_incident_is_not_charged_with_what_happened_in_an_earlier_one(simulate):
         world.program.print("FATAL: the server is a reader")
 
     world = simulate(Worker(once(blunder, keep_address)))
-    outcomes = Drill(world, world.program, Limits(lost=1, twice=1), 1).run(
+    outcomes = Drill(world, world.program, Limits(lost=1, duplicates=1), 1).run(
         [world.incident()] * 3, in_order=True
     )
     assert [
-        (each.refused_writes, each.refused_logins, len(each.lost), each.twice, bool(each.last_line))
+        (each.refused_writes, each.refused_logins, len(each.lost), each.duplicate_count, bool(each.last_line))
         for each in outcomes
     ] == [(1, 1, 1, 1, True), (0, 0, 0, 0, False), (0, 0, 0, 0, False)]
     assert sum(outcome.confirmed for outcome in outcomes) == len(world.program.confirmed_writes)
@@ -291,7 +291,7 @@ def shrink_pool(worker, world):
 
 
 @pytest.mark.parametrize(
-    ("on_error", "work_left", "sessions", "strikes", "refusals_go_on"),
+    ("on_error", "work_left", "sessions", "strikes", "refusals_continue"),
     [
         (reconnect, 1, 2, 2, False),
         (exit_thread, 0.5, 1, 3, False),
@@ -301,12 +301,12 @@ def shrink_pool(worker, world):
     ],
 )
 def test_lost_session_is_a_mistake_only_if_a_restart_brings_back_throughput(
-    simulate, *, on_error, work_left, sessions, strikes, refusals_go_on
+    simulate, *, on_error, work_left, sessions, strikes, refusals_continue
 ):
     outcome = drill(simulate(Worker(interval=2 * TICK), Worker(on_error, interval=2 * TICK)), repeats=2)
     assert outcome.mistakes == ["lost workers"] * (work_left < 1)
     assert (outcome.work_left, outcome.sessions_after) == (work_left, sessions)
-    assert (outcome.strikes, outcome.refusals_go_on) == (strikes, refusals_go_on)
+    assert (outcome.strikes, outcome.refusals_continue) == (strikes, refusals_continue)
 
 
 @pytest.mark.parametrize(
@@ -345,7 +345,7 @@ def test_results_of_the_incident_itself_reach_the_outcome(simulate):
     world.engine = MYSQL
     incident = Incident("cut", "…", inject, lost_ack_injections=EVERY_INJECTION)
     outcome = drill(world, incident, refuses_connections=False, history_table="writes")
-    assert (outcome.lost, outcome.twice, outcome.note) == (["orders 7"], 2, "It used a reader.")
+    assert (outcome.lost, outcome.duplicate_count, outcome.note) == (["orders 7"], 2, "It used a reader.")
     assert (outcome.is_retry_untested, outcome.unanswered, outcome.has_cached_address) == (True, 0, False)
     assert (outcome.engine, outcome.refuses_connections) == (MYSQL, False)
     assert (world.recorder.history_table, world.recorder.prune_count) == ("writes", 0)
@@ -493,7 +493,7 @@ def test_merged_outcome_is_the_worst_one_with_the_doubts_of_all():
         "stuck": ["d"],
         "has_cached_address": True,
         "confirmed": 9,
-        "twice": 1,
+        "duplicate_count": 1,
         "repeated": ["e"],
         "repeated_tables": ["f"],
         "undecided": ["g"],

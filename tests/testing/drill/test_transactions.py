@@ -61,21 +61,28 @@ def test_update_of_a_unix_time_has_no_effect(time):
     assert group([("orders", "UPDATE", {"id": 1, "seen": 0}, {"id": 1, "seen": time})]) == []
 
 
+def change(old, new, table="orders"):
+    return table, "UPDATE" if new else "DELETE", old, new
+
+
+ONE, TWO, FIVE = ({"id": 1, "n": n} for n in (1, 2, 5))
+
+
 @pytest.mark.parametrize(
-    ("second", "has_effects"),
+    ("rows", "effects"),
     [
-        ([insert(id=2, code="b")], True),
-        ([insert(id=1, code="b")], False),
-        ([insert(id=2, code="a")], False),
-        ([insert(id=2, code=None)], True),
-        ([insert("lines", id=1)], True),
-        ([("orders", "DELETE", {"id": 9, "code": "b"}, {}), insert(id=2, code="b")], False),
-        ([("orders", "DELETE", {"id": 9, "code": "c"}, {}), insert(id=2, code="b")], True),
+        ([change(ONE, TWO), change(TWO, FIVE)], ["orders (id = 1, n from 1 to 5)"]),
+        ([change(ONE, TWO), change(TWO, ONE)], []),
+        ([change(ONE, TWO, "keyless"), change(TWO, ONE, "keyless")], []),
+        ([insert(**ONE), change(ONE, TWO)], ["orders (id = 1, n = 2)"]),
+        ([insert(**ONE), change(ONE, {})], []),
+        ([change(ONE, {})], ["a delete from orders (id = 1, n = 1)"]),
+        ([change(ONE, {}), insert(**TWO)], ["orders (id = 1, n from 1 to 2)"]),
+        ([change(ONE, {}), insert(id=2, n=1)], []),
     ],
 )
-def test_row_that_replaces_another_has_no_effect(second, has_effects):
-    transactions = group([insert(id=1, code="a"), insert(id=3, code=None)], second)
-    assert sum(bool(item.effects) for item in transactions) == 1 + has_effects
+def test_transaction_is_reduced_to_its_net_effect(rows, effects):
+    assert [str(effect) for item in group(rows) for effect in item.effects] == effects
 
 
 def test_wide_row_is_quoted_in_part_with_its_key_first():

@@ -39,4 +39,4 @@ def test_commits_that_are_confirmed_during_the_analysis_are_new_work(monkeypatch
     analyzer = WriteAnalyzer(world.recorder, world.program, keeps_history=True)
     analyzer.analyze(outcome, context, baseline_start, context.started_at, world.now)
     assert outcome.confirmed < len(world.program.confirmed_writes)
-    assert (outcome.undecided, outcome.twice) == ([], 0)
+    assert (outcome.undecided, outcome.duplicate_count) == ([], 0)
