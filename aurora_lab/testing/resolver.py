@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import socket
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 from aurora_lab.common.home import Home, RegionInfo
@@ -33,10 +34,17 @@ class EndpointResolver:
         self._cached_addresses: dict[str, str] = {}
 
     def __call__(self, host: Any, port: Any, *args: Any, **kwargs: Any) -> Any:
-        address = self._find_address(host)
+        # anyio passes the name as bytes.
+        name = host.decode("latin-1") if isinstance(host, bytes) else host
+        address = self.find_address(name)
         if address == LOOPBACK:
-            port = self._redirect_port(normalize_host(host), port)
+            port = self._redirect_port(normalize_host(name), port)
         return self._fallback(address or host, port, *args, **kwargs)
+
+    def host_entry(self, fallback: Any, host: Any) -> Any:
+        """Answer for `gethostbyname_ex` or `gethostbyaddr`."""
+        address = self.find_address(host)
+        return (host, [], [address]) if address else fallback(host)
 
     def _redirect_port(self, name: str, port: Any) -> Any:
         """Return `port`, or the endpoint's dedicated port where all endpoints share one IP address, as on macOS.
@@ -49,7 +57,7 @@ class EndpointResolver:
                 return ports[1]
         return port
 
-    def _find_address(self, host: Any) -> str | None:
+    def find_address(self, host: Any) -> str | None:
         """Return the address of one of the region's endpoints, or None for any other name."""
         if not isinstance(host, str) or not (name := normalize_host(host)).endswith(ENDPOINT_SUFFIXES):
             return None
@@ -68,9 +76,13 @@ class EndpointResolver:
 
 
 def install_resolver(home: Home) -> None:
-    """Patch `socket.getaddrinfo` to resolve the endpoints of the region in `home`."""
+    """Patch the lookup functions of `socket` to resolve the endpoints of the region in `home`."""
     current: Any = socket.getaddrinfo
     if isinstance(current, EndpointResolver):
         current.home = home
     else:
-        socket.getaddrinfo = EndpointResolver(home, current)
+        socket.getaddrinfo = resolver = EndpointResolver(home, current)
+        original = socket.gethostbyname
+        socket.gethostbyname = lambda host: resolver.find_address(host) or original(host)
+        socket.gethostbyname_ex = partial(resolver.host_entry, socket.gethostbyname_ex)
+        socket.gethostbyaddr = partial(resolver.host_entry, socket.gethostbyaddr)

@@ -48,12 +48,21 @@ def test_resolver_falls_back_if_no_region_is_running(home: Home) -> None:
     assert EndpointResolver(home, lambda host, *_: host)(f"shop.{DOMAIN}", 5432) == f"shop.{DOMAIN}"
 
 
-def test_install_resolver_is_idempotent_and_wraps_existing_getaddrinfo(
-    resolver: EndpointResolver, home: Home, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.usefixtures("resolver")
+def test_installed_lookups_agree_on_endpoints_and_pass_other_names_on(
+    home: Home, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(socket, "getaddrinfo", resolver)
+    lookups = ("getaddrinfo", "gethostbyname", "gethostbyname_ex", "gethostbyaddr")
+    real = socket.getaddrinfo  # The resolver needs it to reach the region.
+    for name in lookups:
+        monkeypatch.setattr(
+            socket, name, lambda host, *args: real(host, *args) if host == "127.0.0.1" else host
+        )
     install_resolver(home)
-    assert socket.getaddrinfo is resolver
-    monkeypatch.setattr(socket, "getaddrinfo", lambda *_: "another's")
+    installed = [getattr(socket, name) for name in lookups]
     install_resolver(home)
-    assert socket.getaddrinfo(f"gone.{DOMAIN}", 5432) == "another's"  # type: ignore[comparison-overlap]
+    assert [getattr(socket, name) for name in lookups] == installed
+    host, address, other = f"shop.cluster-{DOMAIN}", "127.9.8.7", f"gone.{DOMAIN}"
+    assert installed[0](host.encode(), 5432) == socket.gethostbyname(host) == address
+    assert socket.gethostbyname_ex(host) == socket.gethostbyaddr(host) == (host, [], [address])
+    assert {installed[0](other, 5432), *(lookup(other) for lookup in installed[1:])} == {other}

@@ -68,8 +68,9 @@ def run_with_strategy(
 @pytest.mark.user
 def test_program_resolves_endpoints_and_localhost_without_lasting_hosts_change() -> None:
     with resolvable_endpoints({NAME: ADDRESS}, os.environ) as strategy:
-        # The per-driver strategy, which is the fallback, only affects `getaddrinfo`.
-        assert run_with_strategy(strategy, GETADDRINFO) == ADDRESS
+        assert (
+            run_with_strategy(strategy, GETADDRINFO) == run_with_strategy(strategy, GETHOSTBYNAME) == ADDRESS
+        )
         local = (sys.executable, "-c", "import socket; print(socket.gethostbyname('localhost'))")
         assert run_with_strategy(strategy, local) == "127.0.0.1"
     assert NAME not in Path("/etc/hosts").read_text(encoding="utf-8")
@@ -105,7 +106,7 @@ def test_per_driver_strategy_covers_python_node_and_java(tmp_path: Path) -> None
     file = tmp_path / "hosts"
     file.write_text(f"# ours\n{ADDRESS} {NAME} other\n", encoding="utf-8")
     strategy = per_driver_strategy(file, ADDRESS, os.environ)
-    assert run_with_strategy(strategy, GETADDRINFO) == ADDRESS
+    assert run_with_strategy(strategy, GETADDRINFO) == run_with_strategy(strategy, GETHOSTBYNAME) == ADDRESS
     if shutil.which("node"):
         assert run_with_strategy(strategy, NODE_LOOKUP) == ADDRESS
     assert f"-Djdk.net.hosts.file={file}" in strategy.variables["JAVA_TOOL_OPTIONS"]

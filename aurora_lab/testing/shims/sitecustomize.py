@@ -10,18 +10,29 @@ def _read_hosts_file() -> dict[str, str]:
     with open(os.environ["AURORA_LAB_HOSTS"], encoding="utf-8") as file:  # noqa: PTH123 - importing pathlib would slow down startup
         for line in file:
             address, *names = line.partition("#")[0].split() or [""]
-            addresses.update(dict.fromkeys(map(str.lower, names), address))
+            if (
+                ":" not in address
+            ):  # The file also has the system's "::1 localhost", and gethostbyname is for IPv4.
+                addresses.update(dict.fromkeys(map(str.lower, names), address))
     return addresses
 
 
 _ADDRESSES = _read_hosts_file()
-_original_getaddrinfo = socket.getaddrinfo
+_HOST_ENTRY_LOOKUPS = ("gethostbyname_ex", "gethostbyaddr")
 
 
-def _getaddrinfo(host: Any, *args: Any, **kwargs: Any) -> Any:
-    return _original_getaddrinfo(
-        _ADDRESSES.get(host.lower(), host) if isinstance(host, str) else host, *args, **kwargs
-    )
+def _patch_lookup(function: str) -> None:
+    original = getattr(socket, function)
+
+    def lookup(host: Any, *args: Any, **kwargs: Any) -> Any:
+        name = (host.decode("latin-1") if isinstance(host, bytes) else str(host)).lower().rstrip(".")
+        address = _ADDRESSES.get(name)
+        if address and function in _HOST_ENTRY_LOOKUPS:
+            return name, [], [address]
+        return original(address or host, *args, **kwargs)
+
+    setattr(socket, function, lookup)
 
 
-socket.getaddrinfo = _getaddrinfo
+for _function in ("getaddrinfo", "gethostbyname", *_HOST_ENTRY_LOOKUPS):
+    _patch_lookup(_function)
