@@ -57,7 +57,6 @@ _ALL_FOR_A_CLUSTER = (
 """Written out, so that a new operation needs a decision for these kinds, too."""
 _DRILL_NEEDS_AURORA = _lab_limit("Aurora clusters", "The drill's incidents are those of Aurora clusters.")
 _DRILL_NEEDS_WRITER = _lab_limit("has no writer", "The drill needs a writer.")
-_NO_MANAGED_PASSWORD = _lab_limit("not offered by this local region", "Only clusters have managed passwords.")
 _PROMOTE_FIRST = _lab_limit("Promote it first", "Promote it first.")
 _SECONDARY_HAS_NO_BACKUP = _lab_limit("secondary", "A secondary cluster has no backup of its own.")
 _ONLY_TOKENS = "It accepts only auth tokens."
@@ -113,15 +112,15 @@ KINDS = {
     "rds": DatabaseKind(
         "Multi-AZ RDS instance",
         "postgres",
-        "password token proxy failover reboot stop snapshot point_in_time key kill delete",
-        {"secret": _NO_MANAGED_PASSWORD, "drill": _DRILL_NEEDS_AURORA},
+        "password secret token proxy failover reboot stop snapshot point_in_time key kill delete",
+        {"drill": _DRILL_NEEDS_AURORA},
     ),
     "rds_replica": DatabaseKind(
         "RDS read replica",
         "postgres",
         "password token proxy reboot snapshot key kill",
         {
-            "secret": _NO_MANAGED_PASSWORD,
+            "secret": Refusal("source's password", "A replica has its source's password."),
             "failover": Refusal("not a Multi-AZ", "It has no standby."),
             "stop": Refusal("read replica", "A replica can't be stopped."),
             "point_in_time": _lab_limit("backup", "It has no automated backups."),

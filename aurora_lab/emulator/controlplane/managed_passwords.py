@@ -1,23 +1,31 @@
 """Master passwords that RDS manages and rotates in Secrets Manager (UG `rds-secrets-manager`).
 
-The API shows only the cluster's `MasterUserSecret`. The password itself is stored in the cluster's document like any
-other, and `secrets_manager.py` exposes its current value as a secret.
+The API shows only the `MasterUserSecret` of a cluster or an RDS instance. The password is stored in its document like
+any other, and `secrets_manager.py` exposes its current value as a secret.
 """
 
 from __future__ import annotations
 
 import string
 import uuid
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Any, ClassVar
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError, invalid_parameter_combination
-from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, Cluster
+from aurora_lab.emulator.controlplane.schema.documents import (
+    CLUSTER,
+    INSTANCE,
+    Cluster,
+    Instance,
+    is_instance,
+    resource_status,
+)
 from aurora_lab.emulator.controlplane.schema.shapes import MasterUserSecret
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.controlplane.state.component import ReconcilingComponent
+from aurora_lab.emulator.controlplane.state.databases import resource_name
 from aurora_lab.emulator.controlplane.state.global_databases import find_global_database
 from aurora_lab.emulator.controlplane.state.identity import random_id
 from aurora_lab.emulator.controlplane.state.kms_keys import (
@@ -42,11 +50,9 @@ POLL_SECONDS = 5.0
 
 @dataclass(frozen=True, slots=True)
 class ManagedSecret:
-    """A cluster's managed master password, with the details that Secrets Manager shows."""
+    """A database's managed master password, with the details that Secrets Manager shows."""
 
-    cluster: str
-    """The cluster's identifier."""
-    cluster_arn: str
+    database: Cluster | Instance
     arn: str
     username: str
     password: str
@@ -69,12 +75,12 @@ def generate_password() -> str:
     return random_id(GENERATED_PASSWORD_LENGTH, PASSWORD_CHARACTERS)
 
 
-def new_master_user_secret(region: RegionState, key: str | None) -> MasterUserSecret:
-    """Return the `MasterUserSecret` field for a new secret. Raises KMSKeyNotAccessibleFault."""
+def new_master_user_secret(region: RegionState, key: str | None, kind: str = "cluster") -> MasterUserSecret:
+    """Return a new `MasterUserSecret` for a `cluster` or a `db`. Raises KMSKeyNotAccessibleFault."""
     region_and_account = f"{region.name}:{region.account}"
     suffix = random_id(6, string.ascii_letters)
     return {
-        "SecretArn": f"arn:aws:secretsmanager:{region_and_account}:secret:rds!cluster-{uuid.uuid4()}-{suffix}",
+        "SecretArn": f"arn:aws:secretsmanager:{region_and_account}:secret:rds!{kind}-{uuid.uuid4()}-{suffix}",
         "KmsKeyId": _resolve_key_arn(region, key),
     }
 
@@ -84,53 +90,59 @@ def _resolve_key_arn(region: RegionState, key: str | None) -> str:
     return resolve_kms_key(region, key) if key else default_kms_key_arn(region, AWS_MANAGED_SECRETS_KEY)
 
 
-def _current_key_arn(region: RegionState, cluster: Cluster) -> str:
+def _current_key_arn(region: RegionState, database: Cluster | Instance) -> str:
     """Return the ARN of the secret's key. For an AWS managed key, older releases stored the ARN of its alias."""
-    stored = cluster["MasterUserSecret"]["KmsKeyId"]
+    stored = database["MasterUserSecret"]["KmsKeyId"]
     return key.arn if (key := find_kms_key(region, stored)) else stored
 
 
-def secret_status(cluster: Cluster) -> str:
-    """Return the API's status of a cluster's managed secret."""
-    if cluster["Status"] == "creating":
+def secret_status(database: Cluster | Instance) -> str:
+    """Return the API's status of a database's managed secret."""
+    if resource_status(database) == "creating":
         return "creating"
-    return "rotating" if cluster["_lab"].get("new_password") else "active"
+    return "rotating" if database["_lab"].get("new_password") else "active"
 
 
-def request_master_password(cluster: Cluster, password: str) -> None:
-    cluster["_lab"]["new_password"] = password
-    cluster["PendingModifiedValues"]["MasterUserPassword"] = "****"
-    cluster["Status"] = "modifying"
+def request_master_password(database: Cluster | Instance, password: str) -> None:
+    database["_lab"]["new_password"] = password
+    database["PendingModifiedValues"]["MasterUserPassword"] = "****"
+    if is_instance(database):
+        database["DBInstanceStatus"] = "modifying"
+    else:
+        database["Status"] = "modifying"
 
 
-def begin_password_rotation(cluster: Cluster) -> None:
-    """Put a new password in the cluster's document, for its controller to apply.
+def begin_password_rotation(database: Cluster | Instance) -> None:
+    """Put a new password in the database's document, for its controller to apply.
 
     Call this in a transaction, then store the document and wake the controller.
     """
-    request_master_password(cluster, generate_password())
-    cluster["_lab"]["rotated_at"] = iso_timestamp()
+    request_master_password(database, generate_password())
+    database["_lab"]["rotated_at"] = iso_timestamp()
 
 
 def list_managed_secrets(region: RegionState) -> list[ManagedSecret]:
-    return [_build_managed_secret(item) for item in region.store.all(CLUSTER) if "MasterUserSecret" in item]
+    databases: list[Cluster | Instance] = [
+        *region.store.view(CLUSTER).values(),
+        *region.store.view(INSTANCE).values(),
+    ]
+    return [_build_managed_secret(item) for item in databases if "MasterUserSecret" in item]
 
 
 def next_rotation_time(region: RegionState, secret: ManagedSecret) -> datetime:
     return secret.rotated_at + timedelta(days=secret.rotation_days) / region.clock.scale
 
 
-def _build_managed_secret(cluster: Cluster) -> ManagedSecret:
-    private = cluster["_lab"]
-    secret = cluster["MasterUserSecret"]
-    rotated_at = private.get("rotated_at") or cluster["ClusterCreateTime"]
+def _build_managed_secret(database: Cluster | Instance) -> ManagedSecret:
+    private = database["_lab"]
+    secret = database["MasterUserSecret"]
+    rotated_at = private.get("rotated_at") or str(database.get("ClusterCreateTime"))
     days = private.get("rotation_days", DEFAULT_ROTATION_DAYS)
     return ManagedSecret(
-        cluster["DBClusterIdentifier"],
-        cluster["DBClusterArn"],
+        database,
         secret["SecretArn"],
-        cluster["MasterUsername"],
-        private["master_password"],
+        database["MasterUsername"],
+        private["master_password"] or "",
         secret["KmsKeyId"],
         days,
         private.get("rotation_rules") or {"AutomaticallyAfterDays": days},
@@ -161,17 +173,19 @@ def global_database_error() -> AwsError:
     )
 
 
-def modify_password_management(region: RegionState, cluster: Cluster, params: dict[str, Any]) -> None:
-    """Apply ModifyDBCluster's parameters for managed passwords. Call this in a transaction.
+def modify_password_management(
+    region: RegionState, database: Cluster | Instance, params: dict[str, Any]
+) -> None:
+    """Apply a Modify request's parameters for managed passwords. Call this in a transaction.
 
     Raises InvalidParameterCombination or KMSKeyNotAccessibleFault.
     """
     manage = params.get("ManageMasterUserPassword")
     password = params.get("MasterUserPassword")
-    is_managed = "MasterUserSecret" in cluster
+    is_managed = "MasterUserSecret" in database
     if password and (manage or (is_managed and manage is None)):
         raise invalid_parameter_combination(
-            "You can't specify MasterUserPassword for a DB cluster whose password RDS manages. To manage it yourself "
+            "You can't specify MasterUserPassword for a database whose password RDS manages. To manage it yourself "
             "again, also specify ManageMasterUserPassword as false."
         )
     if is_managed and manage is False:
@@ -179,26 +193,28 @@ def modify_password_management(region: RegionState, cluster: Cluster, params: di
             raise invalid_parameter_combination(
                 "Specify MasterUserPassword when you set ManageMasterUserPassword to false."
             )
-        del cluster["MasterUserSecret"]
+        del database["MasterUserSecret"]
         return
     key = params.get("MasterUserSecretKmsKeyId")
-    if key and is_managed and manage and _resolve_key_arn(region, key) == _current_key_arn(region, cluster):
+    if key and is_managed and manage and _resolve_key_arn(region, key) == _current_key_arn(region, database):
         key = None  # CloudFormation sends the key with each change.
     if key and (is_managed or not manage):
         raise invalid_parameter_combination(
             "MasterUserSecretKmsKeyId can only be specified when you turn on ManageMasterUserPassword."
         )
     if manage and not is_managed:
-        if find_global_database(region, cluster) is not None:
+        if not is_instance(database) and find_global_database(region, database) is not None:
             raise global_database_error()
-        cluster["MasterUserSecret"] = new_master_user_secret(region, key)
-        begin_password_rotation(cluster)
+        database["MasterUserSecret"] = new_master_user_secret(
+            region, key, "db" if is_instance(database) else "cluster"
+        )
+        begin_password_rotation(database)
     elif params.get("RotateMasterUserPassword"):
         if not is_managed or not params.get("ApplyImmediately"):
             raise invalid_parameter_combination(
-                "RotateMasterUserPassword requires ApplyImmediately, and a DB cluster whose password RDS manages."
+                "RotateMasterUserPassword requires ApplyImmediately, and a database whose password RDS manages."
             )
-        begin_password_rotation(cluster)
+        begin_password_rotation(database)
 
 
 class PasswordRotator(ReconcilingComponent):
@@ -220,32 +236,44 @@ class PasswordRotator(ReconcilingComponent):
             if secret.rotation_enabled and (
                 next_rotation_time(self.region, secret) <= now or secret.rotated_at > now
             ):
-                self.rotate(secret.cluster)
+                self.rotate(secret)
         return POLL_SECONDS if managed_secrets else None
 
-    def rotate(self, cluster: str) -> bool:
-        """Start a rotation. Return False instead if the cluster is stopped or in transition."""
-        region = self.region
+    def rotate(self, secret: ManagedSecret) -> bool:
+        """Start a rotation. Return False instead if the database is stopped or in transition."""
         started = False
 
-        def begin(item: Cluster) -> None:
+        def begin(item: Cluster | Instance) -> None:
             nonlocal started
-            if item["Status"] == "available" and "MasterUserSecret" in item:
+            if (
+                resource_status(item) == "available"
+                and not item["_lab"].get("failover")
+                and "MasterUserSecret" in item
+            ):
                 begin_password_rotation(item)
                 started = True
 
-        region.update_document(CLUSTER, cluster, begin)
-        region.wake_cluster(cluster)
+        self._update(secret.database, begin)
         return started
 
     def set_schedule(self, secret: ManagedSecret, days: float | None, rules: Mapping[str, Any]) -> None:
         """Set the days between two rotations, and the `rules` that they come from. None disables scheduled rotation."""
 
-        def change(item: Cluster) -> None:
+        def change(item: Cluster | Instance) -> None:
             item["_lab"]["rotates"] = days is not None
             if days is not None:
                 item["_lab"]["rotation_days"] = days
                 item["_lab"]["rotation_rules"] = dict(rules)
 
-        self.region.update_document(CLUSTER, secret.cluster, change)
+        self._update(secret.database, change)
         self.wake()
+
+    def _update(self, database: Cluster | Instance, change: Callable[[Any], None]) -> None:
+        region = self.region
+        name = resource_name(database)
+        if is_instance(database):
+            region.update_document(INSTANCE, name, change)
+            region.wake_controller(database["_lab"]["plane"])
+        else:
+            region.update_document(CLUSTER, name, change)
+            region.wake_cluster(name)

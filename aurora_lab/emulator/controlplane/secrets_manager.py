@@ -1,6 +1,6 @@
 """Connects moto's Secrets Manager to the region, and reads database credentials from secrets.
 
-Users' own secrets are in the state file (`moto/persistence/`). Managed secrets are rebuilt from the clusters'
+Users' own secrets are in the state file (`moto/persistence/`). Managed secrets are rebuilt from the databases'
 documents before each request, and actions that only RDS may perform on them are refused (UG `rds-secrets-manager`).
 """
 
@@ -19,11 +19,13 @@ from aurora_lab.emulator.controlplane.managed_passwords import (
     list_managed_secrets,
     next_rotation_time,
 )
+from aurora_lab.emulator.controlplane.schema.documents import is_instance
+from aurora_lab.emulator.controlplane.state.databases import resource_name
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, Kind
 
 RDS_OWNING_SERVICE = "rds"
-"""The `owning_service` of managed secrets. They aren't persisted, because they derive from cluster documents."""
+"""The `owning_service` of managed secrets. They aren't persisted, because they derive from other documents."""
 SECRET: Final = Kind[Document]("Secret")
 
 RDS_ONLY_METHODS = (
@@ -39,7 +41,7 @@ ARN_SUFFIX_LENGTH = len("-a1B2c3")
 
 
 def sync_secrets_to_moto(region: RegionState, backend: Any) -> None:
-    """Update the managed secrets of this Region's clusters in moto."""
+    """Update the managed secrets of this Region's databases in moto."""
     if "rotate_secret" not in vars(backend):
         _intercept_managed_secrets(region, backend)
     managed_secrets = {secret.name: secret for secret in list_managed_secrets(region)}
@@ -54,8 +56,10 @@ def _sync_managed_secret(region: RegionState, backend: Any, secret: ManagedSecre
     value = json.dumps({"username": secret.username, "password": secret.password})
     moto_secret = backend.secrets.get(secret.name)
     if moto_secret is None:
-        tag = {"Key": "aws:rds:primaryDBClusterArn", "Value": secret.cluster_arn}
-        description = f"The secret associated with the primary RDS DB cluster: {secret.cluster_arn}"
+        kind = "Instance" if is_instance(secret.database) else "Cluster"
+        arn = secret.database.get(f"DB{kind}Arn")
+        tag = {"Key": f"aws:rds:primaryDB{kind}Arn", "Value": arn}
+        description = f"The secret associated with the primary RDS DB {kind.lower()}: {arn}"
         moto_secret = backend.create_managed_secret(
             RDS_OWNING_SERVICE,
             secret.name,
@@ -104,7 +108,8 @@ def _intercept_managed_secrets(region: RegionState, backend: Any) -> None:
 
     def refuse(_secret: ManagedSecret, _params: Document) -> None:
         raise errors.InvalidRequestException(
-            "This secret is managed by RDS. Change it with ModifyDBCluster, or rotate it with RotateSecret."
+            "This secret is managed by RDS. Change it with ModifyDBCluster or ModifyDBInstance, or rotate it with "
+            "RotateSecret."
         )
 
     def rotate(secret: ManagedSecret, params: Document) -> Any:
@@ -121,14 +126,14 @@ def _intercept_managed_secrets(region: RegionState, backend: Any) -> None:
             raise errors.InvalidParameterException(str(error)) from None
         moto_secret = backend.secrets.get(secret.name)
         is_immediate = params.get("rotate_immediately", True)
-        if is_immediate and not rotator.rotate(secret.cluster):
+        if is_immediate and not rotator.rotate(secret):
             raise errors.InvalidRequestException(
-                f"DB cluster {secret.cluster} isn't available. Wait until it is, then rotate the secret."
+                f"{resource_name(secret.database)} isn't available. Wait until it is, then rotate the secret."
             )
         rotator.set_schedule(secret, days, rules)  # Only now, because a refused call must change nothing.
         if not is_immediate:
             return moto_secret.to_short_dict()
-        # The version is added under this id once the cluster has the new password.
+        # The version is added under this id once the database has the new password.
         moto_secret.pending_version_id = version_id
         return moto_secret.to_short_dict(version_id=version_id)
 

@@ -89,6 +89,7 @@ def response_to_params(response: Mapping[str, Any]) -> Params:
             "StorageType": response.get("StorageType", "aurora"),
             "DBSubnetGroupName": response.get("DBSubnetGroup"),
         }
+    if "DBInstanceArn" in response or "DBClusterArn" in response:
         params |= {"MasterUserSecretKmsKeyId": response.get("MasterUserSecret", {}).get("KmsKeyId")}
     return params
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from contextlib import closing, contextmanager, suppress
+from functools import partial
 
 import psycopg
 import pymysql
@@ -109,10 +110,7 @@ class Cluster(Database):
         self.host = self.add_instances(self.name, 2)
 
     def add_instances(self, cluster, count):
-        """Wait for a new cluster, add instances, and return its endpoint."""
-        eventually(
-            lambda: self.region.describe_cluster(cluster)["Status"] != "creating", f"{cluster} is created"
-        )
+        """Add instances to a cluster that may still be being restored, and return its endpoint."""
         for _ in range(count):
             self.rds.create_db_instance(
                 DBInstanceIdentifier=unique_name("i"),
@@ -330,8 +328,15 @@ class RdsInstance(Database):
     def statuses(self):
         return {describe_rds_instance(self.region, self.name)["DBInstanceStatus"]}
 
+    @contextmanager
     def managed_password(self):
-        self.rds.modify_db_instance(DBInstanceIdentifier=self.name, ManageMasterUserPassword=True)
+        modify = partial(self.rds.modify_db_instance, DBInstanceIdentifier=self.name)
+        arn = modify(ManageMasterUserPassword=True)["DBInstance"]["MasterUserSecret"]["SecretArn"]
+        self.wait_for()
+        secret = self.region.boto_client("secretsmanager").get_secret_value(SecretId=arn)
+        yield json.loads(secret["SecretString"])["password"]
+        modify(ManageMasterUserPassword=False, MasterUserPassword=PASSWORD)
+        self.wait_for()
 
     def proxy_target(self):
         return {"DBInstanceIdentifiers": [self.name]}

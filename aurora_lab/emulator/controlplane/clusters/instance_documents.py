@@ -13,6 +13,7 @@ from aurora_lab.emulator.controlplane.clusters.monitoring import INHERITED_MONIT
 from aurora_lab.emulator.controlplane.clusters.validation import aurora_option_group_name
 from aurora_lab.emulator.controlplane.controllers.failures import displayed_status
 from aurora_lab.emulator.controlplane.engines.registry import get_engine
+from aurora_lab.emulator.controlplane.managed_passwords import secret_status
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER,
     INSTANCE,
@@ -179,6 +180,8 @@ def format_instance(region: RegionState, instance: Instance) -> Document:
                 "CAIdentifier": authority,
                 "ValidTill": certificate_expiry(region.certificate),
             }
+    if secret := instance.get("MasterUserSecret"):
+        response["MasterUserSecret"] = {**secret, "SecretStatus": secret_status(instance)}
     if is_rds_instance(instance):
         response |= replication_fields(region.store, instance)
     elif (cluster := region.store.get(CLUSTER, instance["DBClusterIdentifier"])) is not None:

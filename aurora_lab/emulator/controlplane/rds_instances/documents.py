@@ -15,6 +15,7 @@ from aurora_lab.emulator.controlplane.clusters.monitoring import (
     set_enhanced_monitoring,
     set_performance_insights,
 )
+from aurora_lab.emulator.controlplane.managed_passwords import new_master_user_secret
 from aurora_lab.emulator.controlplane.rds_instances.controller import instance_restore_window
 from aurora_lab.emulator.controlplane.rds_instances.storage import (
     OPTIMIZATION_DURATION,
@@ -133,6 +134,11 @@ def build_rds_instance(
     )
     if encrypted:
         document["KmsKeyId"] = params.get("KmsKeyId") or default_kms_key_arn(region)
+    if params.get("ManageMasterUserPassword"):
+        document["MasterUserSecret"] = new_master_user_secret(
+            region, params.get("MasterUserSecretKmsKeyId"), "db"
+        )
+        document["_lab"]["rotated_at"] = iso_timestamp()
     if multi_az:
         document["SecondaryAvailabilityZone"] = next_availability_zone(region, subnet_group, zone)
     if source is not None:

@@ -24,6 +24,10 @@ from aurora_lab.emulator.controlplane.clusters.monitoring import (
     set_enhanced_monitoring,
     set_performance_insights,
 )
+from aurora_lab.emulator.controlplane.managed_passwords import (
+    modify_password_management,
+    request_master_password,
+)
 from aurora_lab.emulator.controlplane.rds_instances import storage
 from aurora_lab.emulator.controlplane.rds_instances.documents import (
     find_replicas,
@@ -106,14 +110,14 @@ class RdsInstanceModifyActions(Actions):
             if ApplyImmediately and pending:
                 _apply_pending_values(region, instance)
             _change_port(region, instance, params.get("DBPortNumber"))
-            if (password := params.get("MasterUserPassword")) is not None:
-                if replica_source(instance) is not None:
-                    raise invalid_parameter_combination(
-                        "A read replica uses its source's password. Change the password on the source instance."
-                    )
-                instance["_lab"]["new_password"] = password
-                instance["PendingModifiedValues"]["MasterUserPassword"] = "****"
-                instance["DBInstanceStatus"] = "modifying"
+            password = params.get("MasterUserPassword")
+            if replica_source(instance) and (password or params.get("ManageMasterUserPassword")):
+                raise invalid_parameter_combination(
+                    "A read replica uses its source's password. Change the password on the source instance."
+                )
+            modify_password_management(region, instance, {**params, "ApplyImmediately": ApplyImmediately})
+            if password:
+                request_master_password(instance, password)
 
         return update_rds_instance(region, DBInstanceIdentifier, modify)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from aurora_lab.emulator.controlplane.api.errors import aws_error
+from aurora_lab.emulator.controlplane.api.errors import aws_error, invalid_parameter_value
 from aurora_lab.emulator.controlplane.clusters.actions import listen_on_port
 from aurora_lab.emulator.controlplane.clusters.documents import (
     get_instance,
@@ -13,6 +13,7 @@ from aurora_lab.emulator.controlplane.clusters.documents import (
     put_instance,
 )
 from aurora_lab.emulator.controlplane.clusters.instance_actions import validate_instance_name_and_quotas
+from aurora_lab.emulator.controlplane.managed_passwords import PasswordRotator
 from aurora_lab.emulator.controlplane.rds_instances.documents import (
     build_rds_instance,
     format_rds_instance,
@@ -57,6 +58,7 @@ def store_new_rds_instance(
     region.publish_changes()
     region.wake_controller(instance["_lab"]["plane"])
     region.component(RdsSnapshotController).wake()
+    region.component(PasswordRotator).wake()
     return {"DBInstance": format_rds_instance(region, instance)}
 
 
@@ -76,6 +78,7 @@ def update_rds_instance(region: RegionState, identifier: str, mutate: Callable[[
     region.publish_changes()
     if is_rds_instance(instance):
         region.wake_controller(instance["_lab"]["plane"])
+        region.component(PasswordRotator).wake()
     return {"DBInstance": format_rds_instance(region, instance)}
 
 
@@ -92,8 +95,13 @@ def require_instance_status(region: RegionState, instance: Instance, *statuses: 
 
 
 def require_replication_source(region: RegionState, source: Instance) -> None:
-    """Raise AwsError unless the instance is available and has automated backups, as a replica's source must."""
+    """Raise AwsError unless the instance can be a replica's source."""
     require_instance_status(region, source, "available")
+    if "MasterUserSecret" in source:  # FACTS 21.20
+        raise invalid_parameter_value(
+            "Creating read replicas for source instance with engine postgres where ManageMasterUserPassword is "
+            "enabled is not supported. Turn it off with ModifyDBInstance first."
+        )
     if not source["BackupRetentionPeriod"]:
         raise aws_error(
             "InvalidDBInstanceStateFault",

@@ -9,7 +9,6 @@ from aurora_lab.emulator.controlplane.api.request_rules import NotApplicable, Re
 PRODUCT = "RDS for PostgreSQL"
 
 NO_DIRECTORY_SERVICE = "its servers can't join a directory service domain"
-NO_SECRETS_MANAGER = "Secrets Manager manages only the passwords of clusters here"
 NOT_IN_POSTGRESQL = NotApplicable("it is for engines other than PostgreSQL")
 RDS_CUSTOM_ONLY = NotApplicable("it is for RDS Custom")
 NO_RESERVATION = "it has no capacity reservations"
@@ -34,10 +33,6 @@ _HARDWARE_PARAMS: Final = {
     "ProcessorFeatures": NOT_IN_POSTGRESQL,
     "TagSpecifications": NO_BACKUP_TAGS,
 }
-_SECRET_PARAMS: Final = {
-    "ManageMasterUserPassword": NO_SECRETS_MANAGER,
-    "MasterUserSecretKmsKeyId": NO_SECRETS_MANAGER,
-}
 _TDE_PARAMS: Final = dict.fromkeys(["TdeCredentialArn", "TdeCredentialPassword"], NOT_IN_POSTGRESQL)
 
 _COMMON_STORED_PARAMS: Final = """
@@ -55,6 +50,7 @@ CREATE_RULES: Final = RequestRules(
         OptionGroupName DBClusterIdentifier CopyTagsToSnapshot DeletionProtection BackupRetentionPeriod KmsKeyId
         EnableCloudwatchLogsExports EnableIAMDatabaseAuthentication EnablePerformanceInsights
         PreferredBackupWindow PreferredMaintenanceWindow Tags VpcSecurityGroupIds
+        ManageMasterUserPassword MasterUserSecretKmsKeyId
     """,
     recorded=f"""
         {_COMMON_STORED_PARAMS} BackupTarget EngineLifecycleSupport LicenseModel PromotionTier
@@ -63,7 +59,6 @@ CREATE_RULES: Final = RequestRules(
     refused={
         **_DIRECTORY_PARAMS,
         **_HARDWARE_PARAMS,
-        **_SECRET_PARAMS,
         **_TDE_PARAMS,
         "CharacterSetName": NotApplicable("set a database's encoding with CREATE DATABASE instead"),
         "CustomIamInstanceProfile": RDS_CUSTOM_ONLY,
@@ -85,6 +80,7 @@ MODIFY_RULES: Final = RequestRules(
         BackupRetentionPeriod CopyTagsToSnapshot DeletionProtection EnableIAMDatabaseAuthentication
         NewDBInstanceIdentifier PreferredBackupWindow PreferredMaintenanceWindow CloudwatchLogsExportConfiguration
         CertificateRotationRestart EnablePerformanceInsights VpcSecurityGroupIds
+        ManageMasterUserPassword MasterUserSecretKmsKeyId RotateMasterUserPassword
     """,
     recorded=f"""
         {_COMMON_STORED_PARAMS} AllowMajorVersionUpgrade
@@ -94,7 +90,6 @@ MODIFY_RULES: Final = RequestRules(
     refused={
         **_DIRECTORY_PARAMS,
         **_HARDWARE_PARAMS,
-        **_SECRET_PARAMS,
         **_TDE_PARAMS,
         "AutomationMode": RDS_CUSTOM_ONLY,
         "AwsBackupRecoveryPointArn": "it doesn't emulate AWS Backup",
@@ -107,7 +102,6 @@ MODIFY_RULES: Final = RequestRules(
         "MultiTenant": NOT_IN_POSTGRESQL,
         "ReplicaMode": NOT_IN_POSTGRESQL,
         "ResumeFullAutomationModeMinutes": RDS_CUSTOM_ONLY,
-        "RotateMasterUserPassword": NO_SECRETS_MANAGER,
     },
 )
 CREATE_REPLICA_RULES: Final = RequestRules(
@@ -178,7 +172,8 @@ _RESTORE_STORED_PARAMS: Final = """
 _RESTORE_REJECTED_PARAMS: Final = {
     **_DIRECTORY_PARAMS,
     **_HARDWARE_PARAMS,
-    **_SECRET_PARAMS,
+    "ManageMasterUserPassword": NOT_IN_POSTGRESQL,
+    "MasterUserSecretKmsKeyId": NOT_IN_POSTGRESQL,
     **_TDE_PARAMS,
     "CustomIamInstanceProfile": RDS_CUSTOM_ONLY,
 }

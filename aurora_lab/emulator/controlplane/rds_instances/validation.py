@@ -8,6 +8,7 @@ from typing import Any
 from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combination
 from aurora_lab.emulator.controlplane.clusters.validation import validate_certificate_authority
 from aurora_lab.emulator.controlplane.engines.registry import ENGINES
+from aurora_lab.emulator.controlplane.managed_passwords import generate_password_if_managed
 from aurora_lab.emulator.controlplane.parameters.groups import INSTANCE_GROUP, get_parameter_group
 from aurora_lab.emulator.controlplane.schema.documents import RDS_POSTGRES
 from aurora_lab.emulator.controlplane.simple_resources.instance_classes import (
@@ -44,6 +45,7 @@ def validate_create_params(region: RegionState, params: dict[str, Any]) -> None:
             "The engine name requested for your DB Instance (postgres) doesn't match the engine name of your "
             "DB Cluster (aurora-postgresql)."
         )
+    generate_password_if_managed(params)
     require_params(params, "MasterUsername", "MasterUserPassword", "AllocatedStorage")
     if params.get("KmsKeyId") and not params.get("StorageEncrypted"):
         raise invalid_parameter_combination(

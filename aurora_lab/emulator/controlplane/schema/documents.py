@@ -79,7 +79,17 @@ def is_branch_cluster(store: Store, cluster: str) -> bool:
     return any(branch["_lab"]["cluster"] == cluster for branch in store.all(BRANCH))
 
 
-class ClusterPrivate(_GlobalField, total=False):
+class _RotationFields(TypedDict, total=False):
+    rotated_at: str
+    """The time at which RDS generated the managed master password."""
+    rotation_days: float
+    rotation_rules: Document
+    """The schedule as RotateSecret got it."""
+    rotates: bool
+    """Whether the managed password is rotated on a schedule."""
+
+
+class ClusterPrivate(_GlobalField, _RotationFields, total=False):
     """The emulator's private fields of a cluster."""
 
     writer: str | None
@@ -115,13 +125,6 @@ class ClusterPrivate(_GlobalField, total=False):
     """An upgrade that waits for the maintenance window."""
     has_substitute: bool
     """Whether it asked for an older minor version, which the servers of a later one run."""
-    rotated_at: str
-    """The time at which RDS generated the managed master password."""
-    rotation_days: float
-    rotation_rules: Document
-    """The schedule as RotateSecret got it."""
-    rotates: bool
-    """Whether the managed password is rotated on a schedule."""
     renamed: bool
     """Whether the cluster was renamed after its HTTP endpoint was enabled. That endpoint accepts only the old name."""
     subscriptions: int
@@ -169,7 +172,7 @@ class ServerRef(TypedDict):
     port: int
 
 
-class InstancePrivate(TypedDict, total=False):
+class InstancePrivate(_RotationFields, total=False):
     """The emulator's private fields of an instance."""
 
     port: int

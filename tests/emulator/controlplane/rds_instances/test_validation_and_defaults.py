@@ -101,7 +101,7 @@ def test_document_of_older_release_gets_defaults_for_missing_fields(region: Fake
         ({"KmsKeyId": "nope"}, "InvalidParameterCombination", "StorageEncrypted"),
         ({"DBInstanceClass": "db.serverless"}, INVALID_COMBINATION, "db.serverless"),
         ({"Domain": "d-1234"}, INVALID_COMBINATION, "Domain is not offered"),
-        ({"ManageMasterUserPassword": True}, INVALID_COMBINATION, "Secrets Manager"),
+        ({"ManageMasterUserPassword": True}, INVALID_COMBINATION, "can't specify MasterUserPassword"),
         ({"StorageType": "aurora"}, INVALID_VALUE, ""),
         ({"AvailabilityZone": "us-west-2x"}, INVALID_VALUE, ""),
         ({"BackupRetentionPeriod": 36}, INVALID_VALUE, ""),

@@ -329,6 +329,10 @@ READ_BACKS = [
         NOW,
     ),
     modify_rds(RDS_ALTERNATIVES, NOW),
+    create_rds(
+        SECRET_VALUES, {key: value for key, value in NEW_RDS_INSTANCE.items() if key != "MasterUserPassword"}
+    ),
+    modify_rds(SECRET_VALUES, NOW),
     replicate_rds(
         {
             **RDS_VALUES,

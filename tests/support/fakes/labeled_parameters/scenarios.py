@@ -168,6 +168,18 @@ def password_rotation(lab: ReadBackRegion) -> None:
     assert len(passwords) == 3
 
 
+@covers("RDS for PostgreSQL", ModifyDBInstance="RotateMasterUserPassword")
+def rds_password_rotation(lab: ReadBackRegion) -> None:
+    create_pg(lab)
+    pg, passwords = {"DBInstanceIdentifier": "pg"}, {MASTER_LOGIN["MasterUserPassword"]}
+    for param in ("ManageMasterUserPassword", "RotateMasterUserPassword"):
+        lab.rds("ModifyDBInstance", **pg, **NOW, **{param: True})
+        passwords.add(server_password(lab, dict(lab.wait_available("DBInstance", pg))))
+    assert len(passwords) == 3
+    replica = {"DBInstanceIdentifier": "copy", "SourceDBInstanceIdentifier": "pg"}
+    assert "ManageMasterUserPassword" in lab.rds.expect_error("CreateDBInstanceReadReplica", **replica)[1]
+
+
 @covers("Aurora", ModifyDBCluster="AllowMajorVersionUpgrade DBInstanceParameterGroupName EngineVersion")
 def major_upgrade(lab: ReadBackRegion) -> None:
     create_groups_of_next_major(lab)
