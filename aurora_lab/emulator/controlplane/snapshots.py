@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from operator import itemgetter
 from typing import Any, Final, Generic, TypeVar
@@ -26,6 +26,7 @@ from aurora_lab.emulator.controlplane.simple_resources.tags import list_tags, st
 from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
 from aurora_lab.emulator.controlplane.state.common import (
     QUOTAS,
+    FilterGetters,
     Filters,
     apply_filters,
     public_fields,
@@ -182,7 +183,7 @@ def describe_snapshots(
     owner_resource_id: str | None,
     snapshot_type: str | None,
     filters: Filters | None,
-    extra_filters: Mapping[str, Callable[[S], Any]],
+    extra_filters: FilterGetters[S],
 ) -> list[S]:
     """Return one snapshot, those of a cluster or an instance, or all.
 
@@ -216,7 +217,7 @@ def describe_snapshots(
     return hold_waiter(region, find_matches, lambda item: item["Status"] not in IN_PROGRESS_STATUSES)
 
 
-def _common_filters(kind: SnapshotKind[S]) -> dict[str, Callable[[S], Any]]:
+def _common_filters(kind: SnapshotKind[S]) -> FilterGetters[S]:
     def owner(item: S) -> list[str]:
         name = str(item.get(f"{kind.owner_api_prefix}Identifier"))
         return [name, f"{kind.arn(item).split(f':{kind.arn_kind}:')[0]}:{kind.owner_arn_kind}:{name}"]

@@ -207,7 +207,7 @@ class Connector:
         except UnknownNameError as error:
             raise _RefusedError(refusal.unknown_name_error(error)) from None
         except NoTargetError as error:
-            raise _RefusedError(refusal.no_target_error(name, str(error))) from None
+            raise _RefusedError(refusal.no_target_error(error)) from None
         if self.resolver.drops_packets(name, target):
             with _cancel_on_disconnect(client):
                 await asyncio.sleep(SYN_TIMEOUT_SECONDS)
@@ -229,9 +229,6 @@ class Connector:
             if isinstance(error, OSError):  # includes TimeoutError
                 if self.outages.blackhole_if_vanished(client, name, target):
                     raise _BlackholedError from None
-                # The target came from the cache, and its cluster may have been stopped since.
-                if (record := self.resolver.zone.find_record(name)) and not record.targets:
-                    raise _RefusedError(refusal.no_target_error(name, record.no_target_reason)) from None
                 cause = os.strerror(error.errno).lower() if error.errno else "no answer"
                 raise _RefusedError(refusal.backend_unavailable_error(name, target, cause)) from None
             raise

@@ -12,7 +12,7 @@ from enum import StrEnum
 from pathlib import Path
 
 from aurora_lab.emulator.endpoints.client_hello import MAX_BUFFERED_BYTES
-from aurora_lab.emulator.endpoints.dns import Target, UnknownNameError
+from aurora_lab.emulator.endpoints.dns import NoTargetError, Target, UnknownNameError
 from aurora_lab.emulator.endpoints.handshake import (
     ClientDisconnected,
     HandshakeParser,
@@ -120,8 +120,8 @@ def unknown_name_error(error: UnknownNameError) -> Refusal:
     return Refusal(RefusalReason.UNKNOWN_NAME, "08001", message, hint)
 
 
-def no_target_error(name: str, reason: str) -> Refusal:
-    return Refusal(RefusalReason.NO_TARGET, "57P03", f"no instance is behind {name} now: {reason}")
+def no_target_error(error: NoTargetError) -> Refusal:
+    return Refusal(RefusalReason.NO_TARGET, "57P03", f"no instance is behind {error.name} now: {error}")
 
 
 def wrong_port_error(name: str, port: int, requested_port: int) -> Refusal:

@@ -18,21 +18,15 @@ def _read_hosts_file() -> dict[str, str]:
 
 
 _ADDRESSES = _read_hosts_file()
-_HOST_ENTRY_LOOKUPS = ("gethostbyname_ex", "gethostbyaddr")
 
 
-def _patch_lookup(function: str) -> None:
-    original = getattr(socket, function)
-
+def _wrap(original: Any) -> Any:
     def lookup(host: Any, *args: Any, **kwargs: Any) -> Any:
-        name = (host.decode("latin-1") if isinstance(host, bytes) else str(host)).lower().rstrip(".")
-        address = _ADDRESSES.get(name)
-        if address and function in _HOST_ENTRY_LOOKUPS:
-            return name, [], [address]
-        return original(address or host, *args, **kwargs)
+        name = host.decode("latin-1") if isinstance(host, bytes) else str(host)
+        return original(_ADDRESSES.get(name.lower(), host), *args, **kwargs)
 
-    setattr(socket, function, lookup)
+    return lookup
 
 
-for _function in ("getaddrinfo", "gethostbyname", *_HOST_ENTRY_LOOKUPS):
-    _patch_lookup(_function)
+for _name in ("getaddrinfo", "gethostbyname", "gethostbyname_ex"):
+    setattr(socket, _name, _wrap(getattr(socket, _name)))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from operator import itemgetter
 from typing import Any
 
@@ -74,7 +73,7 @@ from aurora_lab.emulator.controlplane.simple_resources.engines import resolve_en
 from aurora_lab.emulator.controlplane.simple_resources.placement import resolve_placement
 from aurora_lab.emulator.controlplane.simple_resources.subnets import DEFAULT_SUBNET_GROUP, subnet_group_name
 from aurora_lab.emulator.controlplane.simple_resources.tags import store_initial_tags
-from aurora_lab.emulator.controlplane.state.common import QUOTAS, Filters
+from aurora_lab.emulator.controlplane.state.common import QUOTAS, FilterGetters, Filters
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.databases import find_writer
 from aurora_lab.emulator.controlplane.state.deployments import require_no_deployment
@@ -99,7 +98,7 @@ from aurora_lab.emulator.controlplane.state.validation import (
 )
 from aurora_lab.emulator.controlplane.store import Document
 
-CLUSTER_FILTERS: dict[str, Callable[[Cluster], Any]] = {
+CLUSTER_FILTERS: FilterGetters[Cluster] = {
     "clone-group-id": lambda item: item.get("CloneGroupId"),
     "db-cluster-id": itemgetter("DBClusterIdentifier", "DBClusterArn"),
     "db-cluster-resource-id": itemgetter("DbClusterResourceId"),

@@ -6,11 +6,10 @@ Points in time are on the real clock, as everywhere in the API, so clients can u
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from datetime import UTC, datetime
 from operator import itemgetter
 from pathlib import Path
-from typing import Any
 
 from aurora_lab.emulator.controlplane.clusters.snapshot_documents import (
     copy_cluster_fields,
@@ -30,7 +29,7 @@ from aurora_lab.emulator.controlplane.simple_resources.tags import list_tags
 from aurora_lab.emulator.controlplane.snapshot_controller import FIRST_SNAPSHOT_LAB_SECONDS
 from aurora_lab.emulator.controlplane.snapshots import CLUSTER_SNAPSHOT_KIND, delete_snapshot_document
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
-from aurora_lab.emulator.controlplane.state.common import public_fields
+from aurora_lab.emulator.controlplane.state.common import FilterGetters, public_fields
 from aurora_lab.emulator.controlplane.state.databases import find_restores
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.validation import MINUTES_PER_DAY, parse_backup_window
@@ -41,7 +40,7 @@ DAY_SECONDS = 86_400.0
 TIMESTAMP_RESOLUTION_SECONDS = 0.001
 """API timestamps are truncated to milliseconds."""
 
-BACKUP_FILTERS: dict[str, Callable[[Document], Any]] = {
+BACKUP_FILTERS: FilterGetters[Document] = {
     "status": itemgetter("Status"),
     "db-cluster-id": itemgetter("DBClusterIdentifier", "DBClusterArn"),
     "db-cluster-resource-id": itemgetter(

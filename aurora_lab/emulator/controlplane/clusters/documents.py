@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import timedelta
 from typing import Any
@@ -34,6 +34,7 @@ from aurora_lab.emulator.controlplane.simple_resources.engines import DEFAULT_PL
 from aurora_lab.emulator.controlplane.simple_resources.subnets import DEFAULT_SECURITY_GROUP
 from aurora_lab.emulator.controlplane.state.common import (
     IDENTIFIER_FILTERS,
+    FilterGetters,
     Filters,
     add_filter_value,
     apply_filters,
@@ -268,7 +269,7 @@ def describe_databases(
     kind: Kind[D],
     identifier: str | None,
     filters: Filters | None,
-    getters: Mapping[str, Callable[[D], Any]],
+    getters: FilterGetters[D],
 ) -> list[D]:
     """Return the clusters or instances that a Describe request selects, by identifier or ARN and by filters."""
     id_filter = "db-cluster-id" if kind == CLUSTER else "db-instance-id"

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from operator import itemgetter
-from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import (
     aws_error,
@@ -29,6 +28,7 @@ from aurora_lab.emulator.controlplane.simple_resources.tags import store_initial
 from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
 from aurora_lab.emulator.controlplane.state.common import (
     QUOTAS,
+    FilterGetters,
     Filters,
     apply_filters,
     public_fields,
@@ -45,7 +45,7 @@ from aurora_lab.emulator.endpoints import names
 CUSTOM_ENDPOINT_TYPES = ("READER", "WRITER", "ANY")
 
 
-ENDPOINT_FILTERS: dict[str, Callable[[DBClusterEndpoint], Any]] = {
+ENDPOINT_FILTERS: FilterGetters[DBClusterEndpoint] = {
     "db-cluster-endpoint-type": lambda item: item["EndpointType"].lower(),
     "db-cluster-endpoint-custom-type": lambda item: item.get("CustomEndpointType", "").lower(),
     "db-cluster-endpoint-id": lambda item: item.get("DBClusterEndpointIdentifier", ""),

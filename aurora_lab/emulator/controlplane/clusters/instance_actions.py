@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from operator import itemgetter
 from typing import Any
@@ -53,7 +53,7 @@ from aurora_lab.emulator.controlplane.simple_resources.engines import (
     require_same_version,
 )
 from aurora_lab.emulator.controlplane.simple_resources.tags import store_initial_tags
-from aurora_lab.emulator.controlplane.state.common import MAX_READERS, QUOTAS, Filters
+from aurora_lab.emulator.controlplane.state.common import MAX_READERS, QUOTAS, FilterGetters, Filters
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.controlplane.state.global_databases import (
@@ -92,7 +92,7 @@ def _cluster_filter_values(instance: Instance) -> list[str]:
     )
 
 
-INSTANCE_FILTERS: dict[str, Callable[[Instance], Any]] = {
+INSTANCE_FILTERS: FilterGetters[Instance] = {
     "db-cluster-id": _cluster_filter_values,
     "db-instance-id": itemgetter("DBInstanceIdentifier", "DBInstanceArn"),
     "dbi-resource-id": itemgetter("DbiResourceId"),

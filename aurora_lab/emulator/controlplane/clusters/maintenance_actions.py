@@ -5,10 +5,8 @@ The emulator never patches servers unless the user opts in.
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 from operator import itemgetter
-from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error, invalid_parameter_value
 from aurora_lab.emulator.controlplane.clusters import upgrades
@@ -20,7 +18,7 @@ from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, Cluster, 
 from aurora_lab.emulator.controlplane.simple_resources.tags import resource_exists
 from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
-from aurora_lab.emulator.controlplane.state.common import Filters, apply_filters, major_version
+from aurora_lab.emulator.controlplane.state.common import FilterGetters, Filters, apply_filters, major_version
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.global_databases import find_global_database
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
@@ -42,7 +40,7 @@ IMMEDIATE = "immediate"
 NEXT_MAINTENANCE = "next-maintenance"
 UNDO_OPT_IN = "undo-opt-in"
 OPT_IN_TYPES = (IMMEDIATE, NEXT_MAINTENANCE, UNDO_OPT_IN)
-MAINTENANCE_FILTERS: dict[str, Callable[[Cluster], Any]] = {
+MAINTENANCE_FILTERS: FilterGetters[Cluster] = {
     "db-cluster-id": itemgetter("DBClusterIdentifier", "DBClusterArn"),
     "db-instance-id": lambda _item: [],
 }

@@ -23,10 +23,10 @@ from aurora_lab.emulator.controlplane.clusters.request_rules import (
 from aurora_lab.emulator.controlplane.controllers.failures import failure_cause
 from aurora_lab.emulator.controlplane.engines.registry import ENGINES, get_engine
 from aurora_lab.emulator.controlplane.managed_passwords import generate_password, generate_password_if_managed
+from aurora_lab.emulator.controlplane.parameters.groups import INSTANCE_GROUP, get_parameter_group
 from aurora_lab.emulator.controlplane.schema.documents import (
     CLUSTER_PARAMETER_GROUP,
     IAM_DB_AUTH,
-    INSTANCE_PARAMETER_GROUP,
     Cluster,
     Instance,
 )
@@ -288,22 +288,23 @@ def validate_instance_class(class_name: str) -> None:
         raise unknown_class_error(class_name)
 
 
-def resolve_instance_parameter_group(region: RegionState, version: str, name: str | None) -> str:
-    """Return the group's stored name, or the version's default for None.
+def resolve_instance_parameter_group(
+    region: RegionState, version: str, name: str | None, engine: str | None = None
+) -> str:
+    """Return the group's stored name, or the version's default for None. The engine is Aurora unless given.
 
     Raise DBParameterGroupNotFound or InvalidParameterCombination.
     """
-    group_family = parameter_group_family(version)
-    if name is None or name == f"default.{group_family}":
-        return f"default.{group_family}"
-    group = region.store.get(INSTANCE_PARAMETER_GROUP, name.lower())
-    if group is None:
-        raise aws_error("DBParameterGroupNotFoundFault", f"DBParameterGroup not found: {name}")
-    if group["DBParameterGroupFamily"] != group_family:
+    family = parameter_group_family(version, engine)
+    if not name or name == f"default.{family}":
+        return f"default.{family}"
+    group = get_parameter_group(region, INSTANCE_GROUP, name)
+    if group["DBParameterGroupFamily"] != family:
         raise invalid_parameter_combination(
-            f"The parameter group {name} doesn't belong to the family {group_family}."
+            f"The Parameter Group {name} with DBParameterGroupFamily {group['DBParameterGroupFamily']} cannot be "
+            f"used for this instance. Please use a Parameter Group with DBParameterGroupFamily {family}"
         )
-    return str(group["DBParameterGroupName"])
+    return group["DBParameterGroupName"]
 
 
 def _validate_instance_values(params: dict[str, Any]) -> None:

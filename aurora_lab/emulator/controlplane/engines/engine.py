@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 SupportDates = tuple[str, str, str | None]
 """The dates of release, end of standard support, and end of Extended Support (None if not announced)."""
 
+WaitEventNames = Mapping[tuple[str, str], tuple[str, str]]
+
 
 class Engine(ABC):
     """One database engine. It is stateless: `VersionManager` tracks the versions installed on this machine."""
@@ -80,7 +82,7 @@ class Engine(ABC):
 
     Its columns are: wait event, wait event type, statement, user, host, database, application, session type.
     """
-    wait_event_names: ClassVar[Mapping[tuple[str, str], tuple[str, str]]] = {}
+    wait_event_names: ClassVar[WaitEventNames] = {}
     """Maps the wait events that a local server reports to AWS's names for them."""
 
     # Versions.

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
-from aurora_lab.emulator.controlplane.engines.engine import Engine, SupportDates
+from aurora_lab.emulator.controlplane.engines.engine import Engine, SupportDates, WaitEventNames
 from aurora_lab.emulator.dataplane.layout import volume_major_version
 from aurora_lab.emulator.runtime.versions import UNLISTED_VERSIONS, parse_version
 
@@ -64,9 +64,7 @@ from pg_stat_activity
 where state = 'active' and backend_type in ('client backend', 'parallel worker') and usename <> current_user
 """
     # A commit that waits for the storage nodes shows as SyncRep here, and as XactSync on Aurora.
-    wait_event_names: ClassVar[Mapping[tuple[str, str], tuple[str, str]]] = {
-        ("SyncRep", "IPC"): ("XactSync", "IO")
-    }
+    wait_event_names: ClassVar[WaitEventNames] = {("SyncRep", "IPC"): ("XactSync", "IO")}
 
     def owns_version(self, version: str) -> bool:
         """Return whether the version is not 8.x. Those versions are MySQL's, since PostgreSQL 8 predates Aurora."""
@@ -159,7 +157,7 @@ class RdsPostgreSql(AuroraPostgreSql):
         "18": ("2025-11-14", "2031-02-28", "2034-02-28"),
     }
     log_types = ("postgresql", "upgrade", "iam-db-auth-error")
-    wait_event_names: ClassVar[Mapping[tuple[str, str], tuple[str, str]]] = {}
+    wait_event_names: ClassVar[WaitEventNames] = {}
 
     def version_description(self, version: str) -> str:
         return f"PostgreSQL {version}"

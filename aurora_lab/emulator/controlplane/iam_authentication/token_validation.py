@@ -67,16 +67,15 @@ def _is_endpoint_port(region: RegionState, host: str, port: int) -> bool:
     """Accept the port that the API shows, and those that the lab gives clients in its place."""
     if region.frontend.published is not None:
         return True  # A container can't know which ports its host maps to it.
-    if (record := region.dns_zone.find_record(host)) is None:
-        return False
+    api_port = region.frontend.resolver.endpoint_port(host)
     # If the router doesn't have the endpoint's port, each of its ports reaches the endpoint.
     router_ports = region.router.ports()
-    ports = [record.port] if record.port in router_ports else [record.port, *router_ports]
+    ports = [api_port] if api_port in router_ports else [api_port, *router_ports]
     # The default port stands in for 5432 if another program has taken that.
     if port in ports or (port == POSTGRESQL_PORT and region.default_port in ports):
         return True
     # Where endpoints share one IP address, as on macOS, each also has a dedicated port.
-    return region.router.socket_addresses().get(record.name) == (LOOPBACK, port)
+    return region.router.socket_addresses().get(host) == (LOOPBACK, port)
 
 
 def active_access_keys(region: RegionState) -> dict[str, str]:

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from operator import itemgetter
-from typing import Any, Final
+from typing import Final
 
 from aurora_lab.emulator.controlplane.api.errors import aws_error
 from aurora_lab.emulator.controlplane.clusters.backups import format_restore_window
@@ -14,7 +13,12 @@ from aurora_lab.emulator.controlplane.rds_instances.snapshots import SNAPSHOT_IN
 from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, Instance, is_rds_instance
 from aurora_lab.emulator.controlplane.simple_resources.subnets import resource_vpc_id
 from aurora_lab.emulator.controlplane.state.arns import resolve_resource_name
-from aurora_lab.emulator.controlplane.state.common import Filters, apply_filters, select_by_fields
+from aurora_lab.emulator.controlplane.state.common import (
+    FilterGetters,
+    Filters,
+    apply_filters,
+    select_by_fields,
+)
 from aurora_lab.emulator.controlplane.state.component import Actions
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.store import Document, pick_fields
@@ -26,7 +30,7 @@ BACKUP_FIELDS = (
     "DBInstanceArn",
     "DedicatedLogVolume",
 )
-BACKUP_FILTERS: Final[dict[str, Callable[[Document], Any]]] = {
+BACKUP_FILTERS: Final[FilterGetters[Document]] = {
     "status": itemgetter("Status"),
     "db-instance-id": itemgetter("DBInstanceIdentifier", "DBInstanceArn"),
     "dbi-resource-id": itemgetter("DbiResourceId", "DBInstanceAutomatedBackupsArn"),

@@ -13,13 +13,11 @@ from aurora_lab.emulator.controlplane.clusters.documents import (
     put_instance,
 )
 from aurora_lab.emulator.controlplane.clusters.instance_actions import validate_instance_name_and_quotas
-from aurora_lab.emulator.controlplane.managed_passwords import PasswordRotator
 from aurora_lab.emulator.controlplane.rds_instances.documents import (
     build_rds_instance,
     format_rds_instance,
     is_backing_up,
 )
-from aurora_lab.emulator.controlplane.rds_instances.snapshots import RdsSnapshotController
 from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, Instance, is_rds_instance
 from aurora_lab.emulator.controlplane.simple_resources.placement import resolve_placement
 from aurora_lab.emulator.controlplane.simple_resources.subnets import subnet_group_name
@@ -57,8 +55,7 @@ def store_new_rds_instance(
         store_initial_tags(region, instance["DBInstanceArn"], params.get("Tags"))
     region.publish_changes()
     region.wake_controller(instance["_lab"]["plane"])
-    region.component(RdsSnapshotController).wake()
-    region.component(PasswordRotator).wake()
+    region.wake_components()
     return {"DBInstance": format_rds_instance(region, instance)}
 
 
@@ -78,7 +75,7 @@ def update_rds_instance(region: RegionState, identifier: str, mutate: Callable[[
     region.publish_changes()
     if is_rds_instance(instance):
         region.wake_controller(instance["_lab"]["plane"])
-        region.component(PasswordRotator).wake()
+        region.wake_components()
     return {"DBInstance": format_rds_instance(region, instance)}
 
 

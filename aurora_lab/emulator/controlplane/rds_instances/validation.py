@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import partial
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import invalid_parameter_combination
-from aurora_lab.emulator.controlplane.clusters.validation import validate_certificate_authority
+from aurora_lab.emulator.controlplane.clusters.validation import (
+    resolve_instance_parameter_group,
+    validate_certificate_authority,
+)
 from aurora_lab.emulator.controlplane.engines.registry import ENGINES
 from aurora_lab.emulator.controlplane.managed_passwords import generate_password_if_managed
-from aurora_lab.emulator.controlplane.parameters.groups import INSTANCE_GROUP, get_parameter_group
 from aurora_lab.emulator.controlplane.schema.documents import RDS_POSTGRES
 from aurora_lab.emulator.controlplane.simple_resources.instance_classes import (
     RDS_CLASSES,
@@ -18,7 +21,7 @@ from aurora_lab.emulator.controlplane.simple_resources.instance_classes import (
     unsupported_class_error,
 )
 from aurora_lab.emulator.controlplane.simple_resources.subnets import get_subnet_group
-from aurora_lab.emulator.controlplane.state.common import availability_zones, parameter_group_family
+from aurora_lab.emulator.controlplane.state.common import availability_zones
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.controlplane.state.validation import (
     PROMOTION_TIERS,
@@ -100,17 +103,4 @@ def _validate_placement(region: RegionState, params: Mapping[str, Any]) -> None:
         raise unsupported_error(f"BackupTarget {params['BackupTarget']}")
 
 
-def resolve_parameter_group(region: RegionState, version: str, name: str | None = None) -> str:
-    """Return the stored name of a DB parameter group, or of the default group if `name` is None.
-
-    Raises DBParameterGroupNotFoundFault, or InvalidParameterCombination for a group of another family.
-    """
-    family_name = parameter_group_family(version, RDS_POSTGRES)
-    group = get_parameter_group(region, INSTANCE_GROUP, name or f"default.{family_name}")
-    if group["DBParameterGroupFamily"] != family_name:
-        raise invalid_parameter_combination(
-            f"The Parameter Group {group['DBParameterGroupName']} with DBParameterGroupFamily "
-            f"{group['DBParameterGroupFamily']} cannot be used for this instance. Please use a Parameter Group with "
-            f"DBParameterGroupFamily {family_name}"
-        )
-    return str(group["DBParameterGroupName"])
+resolve_parameter_group = partial(resolve_instance_parameter_group, engine=RDS_POSTGRES)

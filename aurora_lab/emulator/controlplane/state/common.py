@@ -25,6 +25,8 @@ ZONE_LETTERS = ("a", "b", "c")
 """Suffixes of a Region's Availability Zones. A volume's six copies span three zones (FACTS 1.2, 1.4)."""
 
 Filters = Sequence[Mapping[str, Any]]
+FilterGetters = Mapping[str, Callable[[T], Any]]
+"""Maps each supported filter's name to a function that returns a document's value for it."""
 IDENTIFIER_FILTERS: Final = {"db-cluster-id": "cluster", "db-instance-id": "db"}
 """The filters that accept an identifier or an ARN, and the resource type that such an ARN must have."""
 FILTER_TITLES: Final = {
@@ -99,14 +101,11 @@ def availability_zones(region_name: str) -> list[str]:
     return [f"{region_name}{letter}" for letter in ZONE_LETTERS]
 
 
-def apply_filters(
-    documents: Sequence[T], filters: Filters | None, getters: Mapping[str, Callable[[T], Any]]
-) -> list[T]:
+def apply_filters(documents: Sequence[T], filters: Filters | None, getters: FilterGetters[T]) -> list[T]:
     """Return the documents that match every filter.
 
-    `getters` maps each supported filter name to a function that returns the value to compare. Raises
-    InvalidParameterValue for an unsupported filter or a malformed identifier, and InvalidParameterCombination for a
-    filter without values.
+    Raises InvalidParameterValue for an unsupported filter or a malformed identifier, and InvalidParameterCombination
+    for a filter without values.
     """
     result = list(documents)
     for request_filter in filters or ():

@@ -337,7 +337,7 @@ def test_parameter_groups_must_be_of_the_engines_family(frozen):
     cause = "other with DBParameterGroupFamily aurora-mysql8.4 can't be used"
     assert_refused(frozen, "CreateDBCluster", {"DBClusterParameterGroupName": "other"}, COMBINATION, cause)
     params = {"DBInstanceIdentifier": "shop-1", "DBParameterGroupName": "other"}
-    assert_refused(frozen, "ModifyDBInstance", params, COMBINATION, "to the family aurora-postgresql17")
+    assert_refused(frozen, "ModifyDBInstance", params, COMBINATION, "Family aurora-postgresql17")
 
 
 def test_snapshot_is_not_deleted_while_it_is_used_or_if_it_is_automated(frozen):
