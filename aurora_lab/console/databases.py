@@ -29,7 +29,7 @@ SERVERLESS_CLASS = "db.serverless"
 
 
 class Role(StrEnum):
-    """A database's place in its tree. The values are the labels of the column Role."""
+    """A database's place in its tree. The values are the labels in the Role column."""
 
     GLOBAL = "Global database"
     PRIMARY_CLUSTER = "Primary cluster"
@@ -45,7 +45,7 @@ class Role(StrEnum):
 
 @dataclass(slots=True, eq=False)
 class Database:
-    """A row of the page Databases."""
+    """A row on the Databases page."""
 
     kind: Kind
     region: str
@@ -90,7 +90,7 @@ class Database:
 
     @property
     def owner_document(self) -> Document:
-        """Where the settings are that an Aurora instance shares with its cluster."""
+        """The document with the instance's cluster-level settings."""
         return (self.cluster or self).document
 
     @property
@@ -101,7 +101,7 @@ class Database:
 
     @property
     def has_gateway(self) -> bool:
-        """Whether it is reached through an internet access gateway, as with express configuration."""
+        """Whether the database is reached through an internet access gateway, as with express configuration."""
         return bool(self.owner_document.get("InternetAccessGatewayEnabled"))
 
     @property
@@ -140,7 +140,7 @@ def walk(roots: Iterable[Database]) -> Iterator[Database]:
 
 
 def load_databases(aws: Aws) -> list[Database]:
-    """Return the roots of the Region's tree. A global database brings its clusters in other Regions."""
+    """Return the roots of the Region's tree. A global database includes its clusters in other Regions."""
     global_documents = aws.read_all("rds", "describe_global_clusters")
     regional = {aws.region: _load_region(aws)}
     roots = []
@@ -164,7 +164,7 @@ def load_databases(aws: Aws) -> list[Database]:
 
 
 def find_database(aws: Aws, kind: Kind, identifier: str) -> Database:
-    """Return a database of this Region, with its relatives. Raise NotFoundError."""
+    """Return a database of this Region, linked to its parent and children. Raise NotFoundError."""
     for database in walk(load_databases(aws)):
         if (database.kind, database.region, database.identifier) == (kind, aws.region, identifier.lower()):
             return database
