@@ -25,6 +25,7 @@ RELEASES = {
     "115121be": ("services", "mysql", "progress", "migration"),
     "ca812e08": ("services", "mysql", "progress", "migration", "monitoring"),
     "06f3f631": ("services", "mysql", "progress", "migration", "monitoring"),
+    "7dd55e15": ("services", "mysql", "progress", "migration", "monitoring"),
 }
 """The released commits, each with the arguments of `releases/fill_home.py` for its home."""
 NEWEST_RELEASE = list(RELEASES)[-1]
