@@ -1,4 +1,4 @@
-"""Tests of `uv run pytest` in a fresh clone, where the dev group isn't installed."""
+"""Tests of a fresh clone: its pins, its line endings, and `uv run pytest` before the dev group is installed."""
 
 from __future__ import annotations
 
@@ -6,12 +6,19 @@ import os
 import shutil
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
 
 import pytest
+import yaml
+from packaging.requirements import Requirement
+from packaging.specifiers import SpecifierSet
 
 from support import ROOT
 
+pytestmark = pytest.mark.extended
+
+SETTINGS = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
 PROJECT = """
 [dependency-groups]
 more = ["not-installed-anywhere>=2"]
@@ -77,3 +84,27 @@ def test_uninstallable_dev_packages_print_one_line_error(clone: Path, environmen
     assert result.stdout == ""
     last_line = result.stderr.strip().splitlines()[-1]
     assert "(not-installed-anywhere). Install them with `uv sync --group dev`" in last_line
+
+
+def test_every_direct_dependency_is_pinned() -> None:
+    lines = SETTINGS["project"]["dependencies"] + SETTINGS["dependency-groups"]["dev"]
+    direct = [Requirement(line) for line in lines if isinstance(line, str)]
+    pinned = {Requirement(line).name for line in SETTINGS["tool"]["uv"]["constraint-dependencies"]}
+    assert {each.name for each in direct if not each.marker} - pinned == set()
+
+
+def test_clone_accepts_exactly_the_pythons_that_the_workflow_tests() -> None:
+    workflow = yaml.safe_load((ROOT / ".github/workflows/tests.yml").read_text(encoding="utf-8"))
+    accepted = SpecifierSet(SETTINGS["project"]["requires-python"]).filter(
+        f"3.{minor}" for minor in range(99)
+    )
+    assert list(accepted) == workflow["jobs"]["tests"]["strategy"]["matrix"]["python"]
+
+
+@pytest.mark.skipif(shutil.which("git") is None, reason="git is not installed")
+def test_git_for_windows_checks_out_scripts_with_lf(tmp_path: Path) -> None:
+    shutil.copy(ROOT / ".gitattributes", tmp_path)
+    (tmp_path / "run").write_bytes(b"#!/bin/sh\n")
+    for command in ("init", "add run", "checkout-index --prefix=copy/ run"):
+        subprocess.run(["git", "-c", "core.autocrlf=true", *command.split()], cwd=tmp_path, check=True)
+    assert (tmp_path / "copy/run").read_bytes() == b"#!/bin/sh\n"
