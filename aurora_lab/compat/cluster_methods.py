@@ -110,4 +110,8 @@ def add_old_methods(cls: Any) -> None:
     """Make the old names work on the instances of `LabCluster`."""
     cls.__getattr__ = resolve_old_name
     # Tab completion asks the instance. `help()` looks at the class, so it doesn't list the old names.
-    cls.__dir__ = lambda cluster: [*object.__dir__(cluster), *OLD_NAMES]
+    cls.__dir__ = _list_names
+
+
+def _list_names(cluster: object) -> list[str]:
+    return [*object.__dir__(cluster), *OLD_NAMES]

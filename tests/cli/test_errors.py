@@ -31,8 +31,10 @@ def error_line(stderr: str) -> str:
 
 @pytest.mark.parametrize("command", [["start"], ["open", "--no-browser"]])
 def test_home_that_cannot_be_created_suggests_home_option(
-    run_cli: RunCli, tmp_path: Path, command: list[str]
+    run_cli: RunCli, tmp_path: Path, command: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    # `open` would go on importing JupyterLab in the background.
+    monkeypatch.setattr("aurora_lab.cli.learning.jupyter.import_lab_app", lambda: None)
     (tmp_path / "file").touch()
     result = run_cli(*command, "--home", str(tmp_path / "file" / "home"))
     assert result.exit_code == 1

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import ast
-import importlib
 import json
 import os
 import re
+import runpy
 import sys
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -300,4 +300,4 @@ def test_old_python_prints_version_error(monkeypatch: pytest.MonkeyPatch) -> Non
     assert cli.python_version_error((3, 11)) == cli.python_version_error((3, 15)) == ""
     monkeypatch.setattr(sys, "version_info", (3, 9, 2, "final", 0))
     with pytest.raises(SystemExit, match=r"needs Python 3.11 or newer, and this is Python 3.9\. Run `uv"):
-        importlib.reload(cli)
+        runpy.run_path(cli.__file__)

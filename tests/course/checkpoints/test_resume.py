@@ -11,13 +11,18 @@ from typing import Any
 
 import pytest
 from IPython.core.inputtransformer2 import TransformerManager
+from psycopg_pool import ConnectionPool
 
 from aurora_lab.common.home import Home
+from aurora_lab.course import lab as lab_module
+from aurora_lab.course.checking.checker import CheckerClient
 from aurora_lab.course.checkpoints import resume
 from aurora_lab.course.kernel import definitions
 from aurora_lab.course.places import CourseError, find_places
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.emulator.client.client import RegionError
+
+pytestmark = pytest.mark.extended
 
 TRANSFORM = TransformerManager().transform_cell
 CLUSTER = {"Endpoint": "writer.example", "ReaderEndpoint": "reader.example", "DBClusterArn": "arn"}
@@ -41,10 +46,17 @@ def shell(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Any:
     monkeypatch.setattr("boto3.client", lambda *_, **__: ReadOnlyClient())
     # Some cells call the lab, which would start the developer's own region.
     monkeypatch.setattr("aurora_lab.emulator.client.client.start_region", start)
+    monkeypatch.setattr(CheckerClient, "warm_up", lambda _checker: None)
+    # The lab that `connect` caches would keep this test's home.
+    monkeypatch.setattr(lab_module, "connect", lab_module.connect.__wrapped__)
     monkeypatch.setattr("os.environ", {"AURORA_LAB_HOME": str(tmp_path)})
     # Lesson 08 replaces this function. Patching it with itself makes monkeypatch restore it after the test.
     monkeypatch.setattr("socket.gethostbyname", socket.gethostbyname)
-    return SimpleNamespace(user_ns={}, transform_cell=TRANSFORM)
+    variables = {}
+    yield SimpleNamespace(user_ns=variables, transform_cell=TRANSFORM)
+    for value in variables.values():
+        if isinstance(value, ConnectionPool):
+            value.close()
 
 
 @pytest.mark.parametrize("lesson", find_places().lesson_numbers())

@@ -126,12 +126,13 @@ def test_interrupted_cell_warns_of_billing_and_names_teardown_command() -> None:
         magic.run_cell(PLAN, "spend()")
 
 
-def test_error_in_ipython_is_shown_without_traceback(capsys: pytest.CaptureFixture[str]) -> None:
-    shell = InteractiveShell()
-    magic = RealAwsMagic(lambda source: shell.run_cell(source).raise_error(), print)
+def test_error_in_ipython_is_shown_without_traceback(
+    capsys: pytest.CaptureFixture[str], ipython: InteractiveShell
+) -> None:
+    magic = RealAwsMagic(lambda source: ipython.run_cell(source).raise_error(), print)
     magic.enable_account(offline_account(budget=0.1))
-    shell.register_magic_function(magic.run_cell, magic_kind="cell", magic_name="real_aws")
-    result = shell.run_cell(f"%%real_aws {PLAN}\nspend()")
+    ipython.register_magic_function(magic.run_cell, magic_kind="cell", magic_name="real_aws")
+    result = ipython.run_cell(f"%%real_aws {PLAN}\nspend()")
     captured = capsys.readouterr()
     assert isinstance(result.error_in_exec, RealAwsError)
     assert "more than the budget of $0.10, so nothing was created" in captured.out + captured.err

@@ -27,14 +27,15 @@ def figure() -> Figure:
     return new_figure
 
 
-def test_plot_is_html_image_with_alt_text_and_dark_theme_filter(figure: Figure) -> None:
+def test_plot_is_html_image_with_alt_text_and_dark_theme_filter(
+    figure: Figure, ipython: InteractiveShell
+) -> None:
     axes = figure.subplots()
     axes.plot([1, 2], label="a < b")
     axes.set(title="Readers", xlabel="minutes")
-    shell = InteractiveShell()
-    register_plot_formatter(shell)
-    select_figure_formats(shell, {"png"})  # as matplotlib's backend does, later
-    bundle, _ = shell.display_formatter.format(figure)
+    register_plot_formatter(ipython)
+    select_figure_formats(ipython, {"png"})  # as matplotlib's backend does, later
+    bundle, _ = ipython.display_formatter.format(figure)
     assert "image/png" in bundle
     html = bundle["text/html"]
     assert 'alt="Plot: Readers, minutes, a &lt; b"' in html
@@ -44,7 +45,6 @@ def test_plot_is_html_image_with_alt_text_and_dark_theme_filter(figure: Figure) 
     assert f'width="{width // PIXEL_RATIO}"' in html
 
 
-def test_empty_figure_has_no_html_output(figure: Figure) -> None:
-    shell = InteractiveShell()
-    register_plot_formatter(shell)
-    assert "text/html" not in shell.display_formatter.format(figure)[0]
+def test_empty_figure_has_no_html_output(figure: Figure, ipython: InteractiveShell) -> None:
+    register_plot_formatter(ipython)
+    assert "text/html" not in ipython.display_formatter.format(figure)[0]

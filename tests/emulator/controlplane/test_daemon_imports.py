@@ -36,7 +36,7 @@ from aurora_lab.emulator.controlplane import daemon
 
 def report(**message):
     if message.get("ready"):
-        files = {name: vars(module).get("__file__") for name, module in list(sys.modules.items())}
+        files = {name: vars(module).get("__file__") for name, module in sys.modules.copy().items()}
         print(json.dumps(files))
         os.kill(os.getpid(), signal.SIGTERM)
 

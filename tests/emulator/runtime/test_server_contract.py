@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import socket
 import subprocess
 import sys
@@ -31,7 +30,7 @@ from support.live.servers import (
     query_value,
 )
 
-pytestmark = pytest.mark.user
+pytestmark = [pytest.mark.extended, pytest.mark.user]
 
 FIND_AND_STOP_SCRIPT = """
 import json, sys
@@ -127,10 +126,10 @@ def test_kill_leaves_no_process_or_shared_memory_and_keeps_commits(
     server_factory: ServerFactory, frozen: bool
 ) -> None:
     spec = server_factory.prepare_primary()
-    earlier_zombies = zombie_children()  # left by other tests
     server = server_factory.runtime.start(spec)
     query_value(server, "CREATE TABLE kept AS SELECT 42 AS answer")
-    segment = int((spec.data / "postmaster.pid").read_text().splitlines()[6].split()[1])
+    pid_file = (spec.data / "postmaster.pid").read_text().splitlines()
+    segment = int(pid_file[6].split()[1])
     if server_factory.runtime.name == "embedded":
         assert segment in shared_memory_ids()
     if frozen:
@@ -141,9 +140,7 @@ def test_kill_leaves_no_process_or_shared_memory_and_keeps_commits(
     assert server_factory.runtime.find(spec) is None
     assert list(processes.find_postmasters(spec.data)) == []
     if server_factory.runtime.name == "embedded":
-        eventually(
-            lambda: set(zombie_children()) <= set(earlier_zombies), "the killed server has been reaped", 5
-        )
+        eventually(lambda: not psutil.pid_exists(int(pid_file[0])), "the killed server has been reaped", 5)
         assert segment not in shared_memory_ids()
     server.kill()  # idempotent
     assert query_value(server_factory.runtime.start(spec), "SELECT answer FROM kept") == 42
@@ -310,8 +307,3 @@ def shared_memory_ids() -> list[int]:
     """Parse `ipcs`, whose lines begin with the key on Linux, and with `m` on macOS."""
     lines = run_command(["ipcs", "-m"], timeout=20, check=True).stdout.splitlines()
     return [int(line.split()[1]) for line in lines if line.startswith(("0x", "m "))]
-
-
-def zombie_children() -> list[psutil.Process]:
-    children = psutil.Process(os.getpid()).children()
-    return [child for child in children if child.is_running() and child.status() == psutil.STATUS_ZOMBIE]

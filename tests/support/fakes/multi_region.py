@@ -35,7 +35,4 @@ def open_other_region(first: FakeRegion) -> FakeRegion:
 @contextmanager
 def start_two_fake_regions(folder: Path) -> Iterator[tuple[FakeRegion, FakeRegion]]:
     with start_fake_region(folder) as first:
-        try:
-            yield first, open_other_region(first)
-        finally:
-            first.regions.close()
+        yield first, open_other_region(first)

@@ -71,7 +71,8 @@ class FakeServer:
         return not self._ended.is_set()
 
     def wait(self, seconds: float) -> bool:
-        return self._ended.wait(seconds)
+        """Return early, so that the thread that watches a running server notices when its region has closed."""
+        return self._ended.wait(min(seconds, 0.05))
 
     def kill(self) -> None:
         self._ended.set()
@@ -325,8 +326,9 @@ class FakeRegion(Region):
         return self.planes.setdefault(resource_id, self.cluster_plane_class())
 
     def close(self, stop_servers: bool = True) -> None:
-        """Stop reconciling first, as the daemon does. Otherwise one controller may start another that never ends."""
-        self.stop_reconciling()
+        """Stop all controllers and close the other Regions first, as the daemon does."""
+        if self.regions.first is self:
+            self.regions.close()
         super().close(stop_servers)
 
     def stop_controllers(self) -> None:

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import sys
-import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import Executor, Future
 from datetime import UTC, datetime, timedelta, tzinfo
-from threading import Event, current_thread
+from threading import Event
 from types import SimpleNamespace
 from typing import Any
 
@@ -34,7 +33,6 @@ class ScenarioClock:
     def __init__(self, patch: pytest.MonkeyPatch) -> None:
         self.now = 0.0
         self._scheduled: list[tuple[float, Callable[[], object]]] = []
-        self._other_tests_threads = set(threading.enumerate()) - {current_thread()}
         clock = self
 
         class SimulatedDatetime(datetime):
@@ -50,7 +48,7 @@ class ScenarioClock:
             "load_factor": (timeouts.load_factor, lambda: 1.0),
         }
         for module in [
-            module for name, module in list(sys.modules.items()) if name.startswith(PATCHED_MODULES)
+            module for name, module in sys.modules.copy().items() if name.startswith(PATCHED_MODULES)
         ]:
             for name, (real, fake) in replacements.items():
                 if vars(module).get(name) is real:
@@ -61,9 +59,6 @@ class ScenarioClock:
         self._scheduled.append((seconds, action))
 
     def sleep(self, seconds: float) -> None:
-        if current_thread() in self._other_tests_threads:
-            time.sleep(seconds)
-            return
         # A wait for a rounding error must still advance the clock, or a loop with a deadline would never end.
         self.now = round(self.now + (seconds and max(seconds, 1e-6)), 6)
         assert self.now < MAX_SECONDS, "the wait never ends"
@@ -72,9 +67,7 @@ class ScenarioClock:
             item[1]()
 
     def monotonic(self) -> float:
-        return (
-            time.monotonic() if current_thread() in self._other_tests_threads else MONOTONIC_START + self.now
-        )
+        return MONOTONIC_START + self.now
 
     def time(self) -> float:
         return START.timestamp() + self.now

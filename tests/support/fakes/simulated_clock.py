@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 import time
 from collections.abc import Callable
 from heapq import heappop, heappush
@@ -25,7 +24,6 @@ class SimulatedClock:
         self.now = 1000.0
         self._events: list[tuple[float, int, Callable[[], object]]] = []
         self._order = count()
-        self._owner = threading.current_thread()
         for module in (timeouts, *modules):
             for name, value in (("time", self), ("monotonic", self.time), ("sleep", self.sleep)):
                 if hasattr(module, name):
@@ -51,9 +49,4 @@ class SimulatedClock:
         self.now, _, action = heappop(self._events)
         action()
 
-    def sleep(self, seconds: float) -> None:
-        """Advance the clock, unless the caller is a thread that some other test's fixture still runs."""
-        if threading.current_thread() is self._owner:
-            self.advance(seconds)
-        else:
-            time.sleep(seconds)
+    sleep = advance

@@ -11,6 +11,7 @@ import tempfile
 from collections.abc import Generator
 from pathlib import Path
 
+import boto3
 import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
@@ -89,6 +90,11 @@ def pytest_collection(session: pytest.Session) -> Generator[None, object, object
     finally:
         gc.freeze()
         gc.enable()
+
+
+def pytest_runtest_logfinish() -> None:
+    """Drop boto3's default session, which keeps the credentials and the Region of the first test that used it."""
+    boto3.DEFAULT_SESSION = None
 
 
 def pytest_unconfigure() -> None:

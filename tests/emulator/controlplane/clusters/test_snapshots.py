@@ -15,6 +15,8 @@ from support.fakes.multi_region import OTHER_REGION, open_other_region, start_tw
 from support.fakes.region import FakeRegion, start_fake_region
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 
 def describe_snapshots(region: FakeRegion, **params: Any) -> list[dict[str, Any]]:
     snapshots: list[dict[str, Any]] = region.rds("DescribeDBClusterSnapshots", **params)["DBClusterSnapshots"]
@@ -176,7 +178,6 @@ def test_interrupted_cross_region_copy_resumes_when_source_region_opens(
         assert status() == "copying"
         open_other_region(restarted)
         eventually(lambda: status() == "available", "the copy resumes")
-        restarted.regions.close()
 
 
 def test_cross_region_copy_of_encrypted_snapshot_requires_kms_key(tmp_path: Path) -> None:

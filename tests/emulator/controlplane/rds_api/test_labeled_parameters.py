@@ -46,6 +46,8 @@ from support.fakes.read_back import (
 )
 from support.fakes.region import FakePlane
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.fixture
 def lab(read_back_region: ReadBackRegion, monkeypatch: pytest.MonkeyPatch) -> ReadBackRegion:
@@ -89,7 +91,7 @@ def find_uncovered(table: str) -> list[str]:
 
 
 def test_every_table_is_found() -> None:
-    modules = [module for name, module in list(sys.modules.items()) if name.startswith("aurora_lab.")]
+    modules = [module for name, module in sys.modules.copy().items() if name.startswith("aurora_lab.")]
     defined = {rules for module in modules for rules in _find_request_rules(vars(module))}
     missing = sorted(rules.operation for rules in defined - set(TABLES.values()))
     assert not missing, f"Give the module with the rules of {missing} a PRODUCT."

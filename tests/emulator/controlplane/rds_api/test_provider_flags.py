@@ -134,7 +134,6 @@ def regions(tmp_path_factory):
         other.add_instance("far", "far-1")
         other.update_document("DBInstance", "far-1", lambda item: item.update(DBInstanceStatus="available"))
         yield first, other
-        first.regions.close()
 
 
 def try_request(regions, operation, params):

@@ -1,0 +1,158 @@
+"""Fails a test that leaves a thread, a process, a patched module or a changed environment behind.
+
+What a test starts may belong to a fixture that it shares with others, such as a server. It then has to be gone once
+that fixture has been torn down, and the error names the test that started it.
+"""
+
+from __future__ import annotations
+
+import inspect
+import os
+import sys
+import threading
+import time
+from collections.abc import Callable, Generator, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from typing import Any
+from uuid import uuid4
+
+import psutil
+import pytest
+
+from aurora_lab.common.timeouts import load_factor
+
+WATCHED_LIBRARIES = frozenset(
+    {"boto3", "builtins", "os", "psutil", "psycopg", "pymysql", "shutil", "socket", "subprocess", "time"}
+)
+OWNER_VARIABLE = "PYTEST_OWNER"
+"""Differs for each test, and identifies its processes after they have detached from their parent."""
+PER_TEST_VARIABLES = {OWNER_VARIABLE, "PYTEST_CURRENT_TEST"}
+MISSING = object()
+
+Change = tuple[str, Callable[[], bool]]
+"""A description, and a function that says whether the change is still there."""
+
+
+@dataclass(frozen=True)
+class Leftover:
+    description: str
+    remains: Callable[[], bool]
+    shared_fixtures: list[pytest.FixtureDef]
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addini("exit_seconds", "how long a stopped thread or process may take to exit", "float", 15.0)
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.pluginmanager.register(LeakDetector())
+
+
+class LeakDetector:
+    def __init__(self) -> None:
+        self.owner = ""
+        self.threads: set[threading.Thread] = set()
+        self.pids: set[int] = set()
+        self.modules: set[str] = set()
+        self.module_count = 0
+        self.namespaces: list[tuple[str, Mapping[str, Any], dict[str, Any]]] = []
+        self.environment: dict[str, str] = {}
+        self.originals: dict[tuple[str, str], object] = {}
+        self.leftovers: list[Leftover] = []
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_protocol(self) -> None:
+        self.owner = os.environ[OWNER_VARIABLE] = uuid4().hex
+        if not self.threads:
+            self.threads = set(threading.enumerate())
+            self.pids = set(psutil.pids())
+            self.environment = dict(os.environ)
+        if len(sys.modules) != self.module_count:
+            self._watch_new_modules()
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_teardown(self, item: pytest.Item) -> Generator[None, None, None]:
+        try:
+            yield
+        finally:
+            for what, remains in (*self._threads(), *self._processes(), *self._patches(), *self._variables()):
+                description = f"{item.nodeid} left {what} behind"
+                self.leftovers.append(Leftover(description, remains, _shared_fixtures(item)))
+            due = [each for each in self.leftovers if not any(map(_is_active, each.shared_fixtures))]
+            self.leftovers = [each for each in self.leftovers if each not in due]
+        started = time.monotonic()
+        while due := [each for each in due if each.remains()]:
+            if time.monotonic() - started >= item.config.getini("exit_seconds") * load_factor():
+                pytest.fail("\n".join(each.description for each in due), pytrace=False)
+            time.sleep(0.01)
+
+    def _threads(self) -> Iterator[Change]:
+        before, self.threads = self.threads, set(threading.enumerate())
+        for thread in self.threads - before:
+            # A dummy stands for a thread of a C library, and stays listed after that has exited.
+            if not isinstance(thread, threading._DummyThread):
+                yield f"the thread {thread.name}", thread.is_alive
+
+    def _processes(self) -> Iterator[Change]:
+        before, self.pids = self.pids, set(psutil.pids())
+        for pid in self.pids - before:
+            with suppress(psutil.Error):
+                process = psutil.Process(pid)
+                if process.ppid() == os.getpid() or process.environ().get(OWNER_VARIABLE) == self.owner:
+                    command = process.as_dict(["cmdline"])["cmdline"] or [process.name()]
+                    yield f"the process {pid} ({' '.join(command)[:200]})", partial(_is_running, process)
+
+    def _patches(self) -> Iterator[Change]:
+        for owner, namespace, before in self.namespaces:
+            if namespace != before:
+                for name, value in before.items():
+                    if _is_constant(owner, name, value) and _differs(namespace, name, value):
+                        original = self.originals.setdefault((owner, name), value)
+                        yield f"a patch of {owner}.{name}", partial(_differs, namespace, name, original)
+                before.clear()
+                before.update(namespace)
+
+    def _variables(self) -> Iterator[Change]:
+        before, self.environment = self.environment, dict(os.environ)
+        for name in dict(before.items() ^ self.environment.items()).keys() - PER_TEST_VARIABLES:
+            original = self.originals.setdefault(("os.environ", name), before.get(name, MISSING))
+            yield f"a change of ${name}", partial(_differs, os.environ, name, original)
+
+    def _watch_new_modules(self) -> None:
+        modules = sys.modules.copy()
+        self.module_count = len(modules)
+        for name in modules.keys() - self.modules:
+            if name in WATCHED_LIBRARIES or name.startswith("aurora_lab."):
+                namespace = vars(modules[name])
+                self.namespaces.append((name, namespace, namespace.copy()))
+                for value in list(namespace.values()):
+                    if isinstance(value, type) and value.__module__ == name:
+                        self.namespaces.append((f"{name}.{value.__name__}", vars(value), vars(value).copy()))
+        self.modules.update(modules)
+
+
+def _shared_fixtures(item: pytest.Item) -> list[pytest.FixtureDef]:
+    """Return the test's fixtures that outlive it and have a teardown, including those requested dynamically."""
+    used = item._request._fixture_defs.values() if isinstance(item, pytest.Function) else ()
+    return [each for each in used if _is_active(each) and inspect.isgeneratorfunction(each.func)]
+
+
+def _is_active(fixture: pytest.FixtureDef) -> bool:
+    return fixture.cached_result is not None
+
+
+def _is_constant(owner: str, name: str, value: object) -> bool:
+    """A module may assign its variables itself, and libraries also give those upper-case names."""
+    return callable(value) or inspect.ismodule(value) or (name.isupper() and owner.startswith("aurora_lab."))
+
+
+def _differs(namespace: Mapping[str, Any], name: str, original: object) -> bool:
+    return namespace.get(name, MISSING) != original
+
+
+def _is_running(process: psutil.Process) -> bool:
+    with suppress(psutil.NoSuchProcess):
+        return process.is_running() and process.status() != psutil.STATUS_ZOMBIE
+    return False
