@@ -25,7 +25,7 @@ from support.course.jupyterlab import learner_environment as jupyter_environment
 from support.course.jupyterlab import start_jupyterlab
 from support.live.region import PASSWORD, LocalRegion, eventually, make_short_temp_folder, start_local_region
 
-pytestmark = [marks.isolated_cli, pytest.mark.user]
+pytestmark = [pytest.mark.extended, marks.isolated_cli, pytest.mark.user]
 
 TIMEOUT_SECONDS = 120.0
 PAGE_TIMEOUT_SECONDS = 600.0
@@ -147,6 +147,7 @@ def test_env_activates_and_unset_restores_bash(live_region: LocalRegion) -> None
     assert lines[3:] == ["work eu-west-1 none none", "same"]
 
 
+@pytest.mark.essential
 def test_psql_connects_through_each_endpoint_and_rejects_wrong_password(live_region: LocalRegion) -> None:
     name = live_region.name  # type: ignore[attr-defined]
     psql_arguments = (

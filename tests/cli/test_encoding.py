@@ -13,7 +13,7 @@ from aurora_lab.cli import encoding
 from support import marks
 from support.commands import run_command
 
-pytestmark = marks.isolated_cli
+pytestmark = [pytest.mark.extended, marks.isolated_cli]
 
 
 @pytest.mark.parametrize("command", [["progress"], ["facts", "3.11"], ["drill", "--help"]], ids=" ".join)

@@ -15,7 +15,7 @@ from aurora_lab.cli.main import main
 from support import marks
 from support.fakes.lab_api import RunCli
 
-pytestmark = marks.isolated_cli
+pytestmark = [pytest.mark.extended, marks.isolated_cli]
 
 SCRIPTS = sysconfig.get_path("scripts")
 

@@ -28,7 +28,7 @@ from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.testing import mysql_client
 from support.fakes.lab_api import cluster_status
 
-pytestmark = pytest.mark.usefixtures("home", "workspace")
+pytestmark = [pytest.mark.extended, pytest.mark.usefixtures("home", "workspace")]
 
 
 class Reached(BaseException):

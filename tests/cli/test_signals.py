@@ -19,7 +19,7 @@ from support import marks
 from support.commands import run_command
 from support.waiting import eventually
 
-pytestmark = marks.isolated_cli
+pytestmark = [pytest.mark.extended, marks.isolated_cli]
 
 SEND_SIGNAL = "import os, signal\nos.kill(os.getpid(), signal.{0})\n"
 MOMENTS = {

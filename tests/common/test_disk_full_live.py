@@ -19,6 +19,8 @@ from support.api.stub_server import boto_client, serve_providers
 from support.live.region import MASTER_USERNAME, PASSWORD, LocalRegion, eventually, template_folder
 from support.temp_folders import fill_disk, mount_small_disk
 
+pytestmark = pytest.mark.extended
+
 
 def cluster_status(region: LocalRegion) -> dict[str, Any]:
     """Return the only cluster, as `aurora-lab status` reports it."""

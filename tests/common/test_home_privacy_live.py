@@ -21,6 +21,8 @@ from support.live.region import (
 )
 from support.other_user import run_as_user
 
+pytestmark = pytest.mark.extended
+
 IS_ROOT = os.geteuid() == 0
 OTHER_UID = 4711
 

@@ -12,6 +12,8 @@ from aurora_lab.console.host import NavEntry
 from support.console_client import ConsoleClient, open_app
 from support.fakes.rds_instances import FakeRdsRegion
 
+pytestmark = pytest.mark.extended
+
 
 def test_every_link_is_below_the_mount_point(console_client: ConsoleClient, fake_lab: FakeRdsRegion) -> None:
     fake_lab.create_cluster("shop")

@@ -6,6 +6,8 @@ import pytest
 
 from support.console_client import ConsoleClient, text_of
 
+pytestmark = pytest.mark.extended
+
 MINIMUM, MAXIMUM = "Minimum capacity (ACUs)", "Maximum capacity (ACUs)"
 PAUSED_TO_TWO_ACUS = [
     ["Item", "At 0 ACUs", "At 2 ACUs"],

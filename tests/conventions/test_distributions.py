@@ -24,6 +24,8 @@ from aurora_lab.emulator.controlplane.release import CLONE_ONLY_PATHS, REGION_PA
 from support import ROOT
 from support.commands import run_command
 
+pytestmark = pytest.mark.extended
+
 Wheel = dict[str, bytes]
 """The files of a wheel's package `aurora_lab`, by their path in a clone."""
 

@@ -20,6 +20,8 @@ from support import ROOT
 from support.course.lesson_sources import load_source
 from support.shells import PROMPTS, SCRIPT, paste, write_stubs
 
+pytestmark = pytest.mark.extended
+
 OUR_PROGRAMS = (
     "aurora-lab",
     "aws",

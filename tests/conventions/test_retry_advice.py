@@ -13,6 +13,8 @@ import pytest
 from aurora_lab.course.places import find_places
 from support.course.lesson_sources import load_source
 
+pytestmark = pytest.mark.extended
+
 PLACES = find_places()
 LESSONS = PLACES.lesson_numbers()
 RERUN = (

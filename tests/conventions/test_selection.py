@@ -14,21 +14,30 @@ from support import ROOT, TESTS_FOLDER
 from support.commands import run_command
 from support.plugins.git_changes import changed_files
 from support.plugins.proximity import Subject, distance
-from support.plugins.selection import QUICK_BUDGET_SECONDS
+from support.plugins.selection import CI_BUDGET_SECONDS
 
 MODULE, OTHER_MODULE = "aurora_lab/emulator/dataplane/wal_archive.py", "aurora_lab/console/app.py"
 LAST_WEEK, TODAY = "2026-01-01T12:00:00Z", "2026-01-08T12:00:00Z"
 TEST_FILES = {
-    "emulator/dataplane/test_wal_archive.py": {"quick": "", "own": "slow"},
+    "emulator/dataplane/test_wal_archive.py": {"quick": "", "own": "slow", "details": "extended"},
     "emulator/dataplane/test_readers.py": {"neighbor": "slow", "long_neighbor": "slow"},
     "console/test_app.py": {"other": "slow", "guarantee": "slow(ci=True)"},
+    "lessons/test_lesson_21.py": {
+        "solution": "slow(on_edit=True)",
+        "wrong": "slow(first=True)",
+        "slips": "slow",
+    },
 }
 DURATIONS = {
-    "tests/emulator/dataplane/test_wal_archive.py::test_own": 200,
+    "tests/emulator/dataplane/test_wal_archive.py::test_own": CI_BUDGET_SECONDS - 30,
     "tests/emulator/dataplane/test_readers.py::test_neighbor": 30,
     "tests/emulator/dataplane/test_readers.py::test_long_neighbor": 50,
+    "tests/lessons/test_lesson_21.py::test_solution": 3 * CI_BUDGET_SECONDS,
+    "tests/lessons/test_lesson_21.py::test_wrong": CI_BUDGET_SECONDS + 1,
 }
-"""The three together exceed the budget of a local run."""
+IN_CI = {"quick", "details", "guarantee"}
+
+pytestmark = pytest.mark.extended
 
 
 def git(folder: Path, *arguments: str | Path, date: str = TODAY) -> None:
@@ -51,7 +60,7 @@ def commit(folder: Path, path: str, date: str = TODAY) -> None:
 
 @pytest.fixture
 def origin(tmp_path: Path) -> Path:
-    """A repository with our selection plugins and six tests. Its history is a week old."""
+    """A repository with our selection plugins and a few tests. Its history is a week old."""
     folder = tmp_path / "origin"
     for file, tests in TEST_FILES.items():
         functions = (
@@ -61,7 +70,7 @@ def origin(tmp_path: Path) -> Path:
     shutil.copytree(TESTS_FOLDER / "support/plugins", folder / "tests/support/plugins")
     shutil.copy(TESTS_FOLDER / "support/__init__.py", folder / "tests/support")
     write(folder, "tests/durations.json", json.dumps(DURATIONS))
-    write(folder, "pytest.ini", "[pytest]\npythonpath = tests\nmarkers =\n slow\n essential\n")
+    write(folder, "pytest.ini", "[pytest]\npythonpath = tests\nmarkers =\n slow\n extended\n essential\n")
     write(folder, ".gitignore", "__pycache__\n")
     write(folder, MODULE, "")
     git(folder, "init", "--initial-branch=main")
@@ -95,7 +104,7 @@ def selected(folder: Path, *options: str) -> set[str]:
 def test_uncommitted_change_is_found(clone: Path) -> None:
     write(clone, MODULE)
     write(clone, "aurora_lab/new.py")
-    assert changed_files(clone)[0] == {MODULE, "aurora_lab/new.py"}
+    assert changed_files(clone) == {MODULE, "aurora_lab/new.py"}
 
 
 @pytest.mark.parametrize("pushed", [False, True])
@@ -105,7 +114,7 @@ def test_all_commits_of_a_branch_are_found(clone: Path, pushed: bool) -> None:
     commit(clone, "notes.md")
     if pushed:
         git(clone, "push", "--set-upstream", "origin", "topic")
-    assert changed_files(clone) == [set(), {"notes.md"}, {MODULE, "notes.md"}]
+    assert changed_files(clone) == {MODULE, "notes.md"}
 
 
 def test_pull_request_checked_out_as_a_detached_merge_is_found(clone: Path) -> None:
@@ -116,7 +125,7 @@ def test_pull_request_checked_out_as_a_detached_merge_is_found(clone: Path) -> N
     git(clone, "merge", "--no-ff", "--message=Merge", "topic")
     git(clone, "branch", "-D", "topic", "main")
     git(clone, "remote", "set-head", "origin", "--delete")
-    assert changed_files(clone)[1] == {MODULE, "notes.md"}
+    assert changed_files(clone) == {MODULE, "notes.md"}
 
 
 def test_fresh_clone_of_main_uses_the_last_day_of_history(origin: Path, tmp_path: Path) -> None:
@@ -124,60 +133,45 @@ def test_fresh_clone_of_main_uses_the_last_day_of_history(origin: Path, tmp_path
     commit(origin, "notes.md")
     git(tmp_path, "clone", "--single-branch", origin, "fresh")
     git(tmp_path / "fresh", "remote", "remove", "origin")
-    assert changed_files(tmp_path / "fresh") == [set(), {"notes.md"}, {MODULE, "notes.md"}]
-
-
-@pytest.mark.slow(covers="tests/support/plugins/")
-def test_commit_is_ones_own_only_until_it_is_on_main(origin: Path, clone: Path) -> None:
-    commit(origin, MODULE)
-    git(clone, "pull")
-    assert selected(clone) == {"quick"}
-    assert "own" in selected(clone, "--ci")
-    commit(clone, "notes.md")
-    assert changed_files(clone, only_own=True) == [set(), {"notes.md"}, {"notes.md"}]
+    assert changed_files(tmp_path / "fresh", recent=True) == {MODULE, "notes.md"}
 
 
 def test_folder_without_git_has_no_changes(tmp_path: Path) -> None:
-    assert changed_files(tmp_path) == [set(), set(), set()]
+    assert changed_files(tmp_path, recent=True) == set()
 
 
-@pytest.mark.slow(covers="tests/support/plugins/")
-def test_unchanged_code_gets_only_quick_tests_and_in_ci_the_guarantees(clone: Path) -> None:
+def test_clean_clone_of_main_runs_only_the_default_set(origin: Path, clone: Path) -> None:
+    assert selected(clone, "--ci") == IN_CI
+    commit(origin, MODULE)
+    git(clone, "pull")
     assert selected(clone) == {"quick"}
-    assert selected(clone, "--ci") == {"quick", "guarantee"}
 
 
-@pytest.mark.slow(covers="tests/support/plugins/")
-def test_change_adds_the_nearest_slow_tests_that_fit_the_budget(clone: Path) -> None:
+def test_edited_module_adds_its_quick_tests_and_in_ci_the_nearest_slow_ones(clone: Path) -> None:
     commit(clone, MODULE)
-    assert selected(clone) == {"quick", "own", "neighbor"}
-    assert selected(clone, "--ci") == {"quick", "guarantee", "own", "neighbor", "long_neighbor"}
+    assert selected(clone) == {"quick", "details"}
+    assert selected(clone, "--ci") == IN_CI | {"own", "neighbor"}
+    assert "\nLeft out: 1 slow tests of changed code that exceed" in run_pytest(clone, "--ci", "-n", "1")
 
 
-@pytest.mark.slow(covers="tests/support/plugins/")
-def test_last_lines_say_what_workers_left_out(clone: Path) -> None:
-    commit(clone, MODULE)
-    assert (
-        "\nLeft out: 1 tests of changed code that exceed the time budget; 2 tests of unchanged code.\n"
-        in run_pytest(clone, "-n", "1")
-    )
+def test_edited_lesson_adds_its_solution_however_long_that_takes(clone: Path) -> None:
+    write(clone, "solutions/21_terraform.py")
+    assert selected(clone) == {"quick", "solution"}
+    assert selected(clone, "--ci") == IN_CI | {"solution", "wrong"}
 
 
-@pytest.mark.slow(covers="tests/support/plugins/")
-def test_quick_tests_over_the_budget_run_in_ci_by_name_and_when_their_code_changes(clone: Path) -> None:
-    source = "import pytest\ndef test_long(): pass\n@pytest.mark.essential\ndef test_essential(): pass\n"
-    write(clone, "tests/models/test_quorum.py", source)
-    write(clone, "tests/grader/test_grade.py", "def test_shorter(): pass\n")
-    durations = {"tests/models/test_quorum.py": 200, "tests/grader/test_grade.py": 199}
-    durations["tests/emulator/dataplane/test_wal_archive.py"] = QUICK_BUDGET_SECONDS - 300
-    write(clone, "tests/durations.json", json.dumps(DURATIONS | durations))
-    commit(clone, "notes.md")
-    git(clone, "update-ref", "refs/remotes/origin/main", "HEAD")
-    assert selected(clone) == {"quick", "shorter", "essential"}
-    assert "long" in selected(clone, "--ci")
-    assert "long" in selected(clone, "tests")
-    write(clone, "aurora_lab/models/quorum.py")
-    assert "long" in selected(clone)
+def test_lesson_option_runs_everything_about_that_lesson(clone: Path) -> None:
+    cases = '@pytest.mark.parametrize("exercise", ["20.1", "21.1"])'
+    write(clone, "tests/course/test_replay.py", f"import pytest\n{cases}\ndef test_case(exercise): pass\n")
+    assert selected(clone, "--lesson", "21") == {"solution", "wrong", "slips", "case[21.1]"}
+
+
+def test_essential_test_runs_without_the_rest_of_its_file(clone: Path) -> None:
+    tests = "def test_rest(): pass\n@pytest.mark.essential\ndef test_main(): pass\n"
+    write(clone, "tests/models/test_quorum.py", f"import pytest\npytestmark = pytest.mark.extended\n{tests}")
+    shutil.rmtree(clone / ".git")
+    assert selected(clone) == {"quick", "main"}
+    assert selected(clone, "tests/models") == {"main", "rest"}
 
 
 def test_mark_of_a_parameter_overrides_that_of_its_function(clone: Path) -> None:
@@ -192,10 +186,9 @@ def test_named_file_runs_with_its_slow_tests(clone: Path) -> None:
     assert selected(clone, "tests/console/test_app.py") == {"other", "guarantee"}
 
 
-@pytest.mark.slow(covers="tests/support/plugins/")
 def test_shards_together_have_every_test_once_and_balance_durations(clone: Path) -> None:
     shards = [selected(clone, "--all", f"--shard={number}/2") for number in (1, 2)]
-    assert shards == [{"own"}, {"quick", "neighbor", "long_neighbor", "other", "guarantee"}]
+    assert shards == [{"solution"}, selected(clone, "--all") - {"solution"}]
 
 
 def test_invalid_shard_is_refused_with_an_example(clone: Path) -> None:
@@ -215,13 +208,25 @@ def test_store_durations_updates_only_the_tests_that_ran(clone: Path) -> None:
         (Subject("tests/emulator/dataplane/test_wal_archive_live.py"), MODULE, 0),
         (Subject("tests/emulator/dataplane/test_wal_archiver.py"), MODULE, 2),
         (Subject("tests/cli/test_a.py", frozenset({"aurora_lab.emulator.dataplane.wal_archive"})), MODULE, 1),
-        (Subject("tests/emulator/controlplane/test_a.py"), MODULE, 4),
+        (Subject("tests/emulator/controlplane/test_a.py"), MODULE, None),
         (Subject("tests/grader/test_a.py"), MODULE, None),
-        (Subject("tests/console/browser/test_a.py"), "aurora_lab/console/static/form.js", 4),
-        (Subject("tests/lessons/test_lessons.py", lesson="14"), "checks/lesson_14/e02_pool.py", 0),
-        (Subject("tests/lessons/test_lessons.py", lesson="14"), "solutions/14_connections.py", 0),
-        (Subject("tests/lessons/test_lessons.py", lesson="14"), "checks/lesson_15/common.py", None),
-        (Subject("tests/lessons/test_lessons.py", lesson="14"), "checks/common.py", 2),
+        (Subject("tests/console/browser/test_a.py"), "aurora_lab/console/static/form.js", 2),
+        (
+            Subject("tests/lessons/test_lessons.py", lessons=frozenset({"14"})),
+            "checks/lesson_14/e02_pool.py",
+            0,
+        ),
+        (
+            Subject("tests/lessons/test_lessons.py", lessons=frozenset({"14"})),
+            "solutions/14_connections.py",
+            0,
+        ),
+        (
+            Subject("tests/lessons/test_lessons.py", lessons=frozenset({"14"})),
+            "checks/lesson_15/common.py",
+            None,
+        ),
+        (Subject("tests/lessons/test_lessons.py", lessons=frozenset({"14"})), "checks/common.py", 2),
         (Subject("tests/cli/test_a.py", covers=("docs/learners/",)), "docs/learners/terminal.md", 0),
         (Subject("tests/cli/test_a.py", frozenset({"support.commands"})), "tests/support/commands.py", 1),
         (Subject("tests/cli/test_a.py"), "tests/cli/test_b.py", None),

@@ -36,14 +36,13 @@ def read_text(path: Path) -> str:
     return (lzma.decompress(content) if path.suffix == ".xz" else content).decode()
 
 
-@pytest.mark.essential
 @pytest.mark.timeout(1200)  # mypy reports no progress, and gets little processor time beside the regions
 @pytest.mark.parametrize(
     "command",
     [
         ["ruff", "check", "."],
         ["ruff", "format", "--check", "."],
-        pytest.param(["mypy"], marks=pytest.mark.slow(ci=True, covers="aurora_lab/")),
+        pytest.param(["mypy"], marks=pytest.mark.slow(ci=True, on_edit=True, covers="aurora_lab/")),
         ["importlinter.cli", "lint_imports"],
     ],
     ids=["lint", "format", "types", "layers"],

@@ -11,6 +11,8 @@ from aurora_lab.cli.authoring.generated_blocks import update_generated_blocks
 from aurora_lab.course.learning_paths import LEARNING_PATHS
 from aurora_lab.course.places import find_places
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.mark.parametrize(("path", "hours", "pauses"), [("half-day", 4, 2), ("day", 8, 4)])
 def test_agenda_fits_its_hours_with_breaks_and_time_to_talk(path, hours, pauses):

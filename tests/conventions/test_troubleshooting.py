@@ -6,7 +6,11 @@ import ast
 import re
 from collections.abc import Iterator
 
+import pytest
+
 from support import ROOT
+
+pytestmark = pytest.mark.extended
 
 PACKAGE = ROOT / "aurora_lab"
 PAGE = ROOT / "docs" / "learners" / "troubleshooting.md"

@@ -22,6 +22,8 @@ from aurora_lab.course.places import CourseError
 from aurora_lab.course.region_view import RegionGoneError, SqlError
 from support.fakes.clock import FakeClock
 
+pytestmark = pytest.mark.extended
+
 CHECKS = """
 from aurora_lab.course.exercises import Mistake, Passed, exercise
 from .helper import WORD

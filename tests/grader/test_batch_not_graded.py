@@ -25,6 +25,8 @@ from aurora_lab.grader.submissions.grade_store import GradeStore, content_hash, 
 from support.commands import run_command
 from support.grader.graded_class import GradedClass, make_results, write_answered_notebook
 
+pytestmark = pytest.mark.extended
+
 CRASH = "This check itself failed (KeyError: 'Status')."
 SOLVED = make_results("00", 6)
 CRASHED = [*SOLVED[:5], replace(make_results("00", 5)[5], name=CHECK_CRASHED, seen=CRASH, error=CRASH)]

@@ -39,6 +39,7 @@ CI_ONLY = pytest.mark.slow
 REAL_AWS_CLI = Path(sysconfig.get_path("scripts")) / "aws"
 
 pytestmark = [
+    pytest.mark.extended,
     pytest.mark.user,
     pytest.mark.skipif(sys.platform != "linux", reason="the fork server is for Linux"),
 ]

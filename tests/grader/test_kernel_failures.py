@@ -21,7 +21,7 @@ from aurora_lab.grader.kernel import (
 )
 from aurora_lab.grader.sandbox.process import ProcessSandbox, SandboxJob
 
-pytestmark = pytest.mark.user
+pytestmark = [pytest.mark.extended, pytest.mark.user]
 
 
 @pytest.fixture

@@ -14,6 +14,8 @@ from aurora_lab.grader import notebook as notebook_module
 from aurora_lab.grader.forked import SharedResources
 from support.grader.graded_class import GradedClass, scored_notebook, stub_grading
 
+pytestmark = pytest.mark.extended
+
 pytest_plugins = ["pytester"]
 
 

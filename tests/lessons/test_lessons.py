@@ -54,7 +54,7 @@ def assert_full_points(lesson: str, results: list[Result]) -> None:
 @pytest.mark.parametrize(
     "lesson",
     [
-        pytest.param(number, marks=pytest.mark.slow(ci=not lesson.needs_terraform))
+        pytest.param(number, marks=pytest.mark.slow(ci=not lesson.needs_terraform, on_edit=True))
         if number != "00"
         else pytest.param(number, marks=pytest.mark.essential)
         for number, lesson in LESSONS.items()
@@ -65,7 +65,8 @@ def test_solution_passes_with_full_points(lesson: str, shared: SharedResources) 
 
 
 @pytest.mark.parametrize(
-    "lesson", [pytest.param(number, marks=pytest.mark.slow(ci=number == "00")) for number in LESSONS]
+    "lesson",
+    [pytest.param(number, marks=pytest.mark.slow(ci=number == "00", first=True)) for number in LESSONS],
 )
 def test_wrong_answers_fail_with_their_own_mistakes(
     lesson: str,

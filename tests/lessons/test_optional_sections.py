@@ -15,6 +15,8 @@ from aurora_lab.course.places import find_places
 from support.course.learner_kernel import start_learner_kernel
 from support.course.lesson_sources import GRADING_TEST_TIMEOUT_SECONDS, load_source
 
+pytestmark = pytest.mark.extended
+
 
 @dataclass
 class Section:

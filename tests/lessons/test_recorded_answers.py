@@ -11,7 +11,6 @@ from aurora_lab.grader.items import UNTOUCHED
 from support.course import recordings
 from support.course.replay import assert_card_is_complete, replay
 
-pytestmark = pytest.mark.essential
 PLACES = find_places()
 EXERCISES = [
     exercise

@@ -30,6 +30,8 @@ from aurora_lab.course.views.cluster_map import ClusterMap
 from aurora_lab.course.views.live_map import LiveMap
 from support.course.lesson_sources import copy_course
 
+pytestmark = pytest.mark.extended
+
 PLACES = find_places()
 REPOSITORY_URL = "https://github.com/example/learn-aurora"
 WIDGET_VIEW = "application/vnd.jupyter.widget-view+json"

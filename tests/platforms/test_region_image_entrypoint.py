@@ -23,6 +23,8 @@ from aurora_lab.testing.cluster import ProgramCluster
 from support import ROOT
 from support.live.region import make_short_temp_folder, template_folder
 
+pytestmark = pytest.mark.extended
+
 LOGIN = {"POSTGRES_USER": "shop", "POSTGRES_PASSWORD": "test", "DB_CLUSTER_IDENTIFIER": "till"}
 
 

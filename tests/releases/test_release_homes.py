@@ -12,6 +12,8 @@ from support.commands import run_command
 from support.releases import release_homes
 from support.releases.release_homes import FILL_SCRIPT, cache_path, ensure_home_archive, missing_commit_reason
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.mark.skipif(shutil.which("git") is None, reason="git is not installed")
 def test_missing_commit_reason_distinguishes_archive_shallow_and_other_repo(tmp_path: Path) -> None:

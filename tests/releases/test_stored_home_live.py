@@ -16,7 +16,7 @@ from aurora_lab.emulator.runtime.binaries import BIN_VARIABLE
 from aurora_lab.emulator.runtime.versions import ensure_binaries
 from support.commands import run_command
 from support.live.region import LocalRegion, eventually
-from support.releases.commits import RELEASES, STORAGE_CODE, home_marks, open_release_home
+from support.releases.commits import NEWEST_RELEASE, RELEASES, STORAGE_CODE, home_marks, open_release_home
 
 pytestmark = home_marks()
 
@@ -51,6 +51,14 @@ def _standalone_bin_folder(version: str) -> Path:
     if result.returncode:
         pytest.skip(f"PostgreSQL {version} does not run by itself here: {result.stderr.strip()}")
     return binaries.folder
+
+
+@pytest.mark.essential
+def test_home_of_the_newest_release_opens_with_its_rows() -> None:
+    with open_release_home(NEWEST_RELEASE) as region:
+        endpoint = region.describe_cluster("full")["Endpoint"]
+        eventually(lambda: not region.connection_error(endpoint), "the cluster accepts connections", 60.0)
+        assert region.query(endpoint, "SELECT count(*) FROM item", dbname="shop") == [(900,)]
 
 
 def test_old_cluster_keeps_data_settings_and_custom_endpoint(region: LocalRegion) -> None:

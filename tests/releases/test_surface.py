@@ -144,7 +144,6 @@ def surface() -> dict[str, Any]:
     )
 
 
-@pytest.mark.essential
 @pytest.mark.parametrize("release", RELEASES)
 def test_current_surface_has_no_breaking_changes_since_any_release(
     release: str, surface: dict[str, Any]

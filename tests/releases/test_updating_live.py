@@ -20,6 +20,8 @@ from aurora_lab.emulator.controlplane.store import Store
 from support.commands import run_command
 from support.live.region import LocalRegion, eventually, start_local_region
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.fixture(scope="module")
 def region() -> Iterator[LocalRegion]:

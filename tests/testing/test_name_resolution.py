@@ -26,6 +26,8 @@ from aurora_lab.testing.name_resolution import (
     resolvable_endpoints,
 )
 
+pytestmark = pytest.mark.extended
+
 NAME, ADDRESS = "shop.cluster-abc.us-west-2.rds.amazonaws.com", "127.83.1.2"
 GETHOSTBYNAME = (sys.executable, "-c", f"import socket; print(socket.gethostbyname('{NAME}'))")
 GETADDRINFO = (sys.executable, "-c", f"import socket; print(socket.getaddrinfo('{NAME}', 5432)[0][4][0])")

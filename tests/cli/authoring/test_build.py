@@ -32,6 +32,8 @@ from aurora_lab.course.places import COURSE_ENV_VAR, CourseError, CoursePaths, f
 from support.course.lesson_sources import copy_course, load_source
 from support.course.tea_lesson import create_tea_lesson
 
+pytestmark = pytest.mark.extended
+
 LESSON_NUMBERS = find_places().lesson_numbers()
 
 
@@ -46,6 +48,7 @@ def source_and_lesson(request: pytest.FixtureRequest, places: CoursePaths) -> tu
 
 
 @pytest.mark.parametrize("number", LESSON_NUMBERS)
+@pytest.mark.essential
 def test_committed_notebooks_match_their_source(places: CoursePaths, number: str) -> None:
     assert build_lesson_files(places, number, check=True) == []
 

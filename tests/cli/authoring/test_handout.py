@@ -16,6 +16,8 @@ from aurora_lab.course.places import COURSE_ENV_VAR, CourseError, CoursePaths, f
 from support.commands import run_command
 from support.course.lesson_sources import load_source
 
+pytestmark = pytest.mark.extended
+
 PLACES = find_places()
 
 

@@ -26,6 +26,8 @@ from support.course.browser import CHROMIUM_ARGUMENTS, require_chromium
 from support.course.lesson_sources import load_source
 from support.course.tea_lesson import create_tea_lesson, prose
 
+pytestmark = pytest.mark.extended
+
 PLACES = find_places()
 
 

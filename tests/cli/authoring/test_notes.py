@@ -21,6 +21,8 @@ from aurora_lab.course.places import find_places
 from support.course.lesson_sources import load_source
 from support.course.tea_lesson import create_tea_lesson
 
+pytestmark = pytest.mark.extended
+
 PLACES = find_places()
 
 

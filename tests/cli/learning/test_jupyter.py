@@ -41,7 +41,7 @@ from support.course.jupyterlab import (
 from support.fakes.lab_api import StubLabApi, serve_stub_lab_api
 from support.other_user import skip_unless_world_accessible
 
-pytestmark = [marks.isolated_cli, pytest.mark.user]
+pytestmark = [pytest.mark.extended, marks.isolated_cli, pytest.mark.user]
 
 
 @pytest.fixture(scope="module")

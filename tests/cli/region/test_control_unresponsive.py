@@ -18,7 +18,7 @@ from aurora_lab.emulator.client import client
 from support import marks
 from support.fakes.lab_api import RunCli
 
-pytestmark = marks.isolated_cli
+pytestmark = [pytest.mark.extended, marks.isolated_cli]
 
 UNRESPONSIVE_PROGRAM = """
 import signal, socket, sys, time

@@ -15,7 +15,7 @@ from aurora_lab.common.home import Home
 from support import marks
 from support.fakes.lab_api import RunCli
 
-pytestmark = [marks.isolated_cli, pytest.mark.user]
+pytestmark = [pytest.mark.extended, marks.isolated_cli, pytest.mark.user]
 
 
 def test_doctor_passes_on_this_machine_without_creating_home(run_cli: RunCli, home: Home) -> None:

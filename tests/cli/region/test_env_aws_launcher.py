@@ -17,7 +17,7 @@ from support import marks
 from support.aws_cli import write_fake_aws_cli
 from support.commands import run_command
 
-pytestmark = marks.isolated_cli
+pytestmark = [pytest.mark.extended, marks.isolated_cli]
 
 INFO = RegionInfo(1, 4566, "127.0.0.1", 5499, "token", "us-west-2", "embedded")
 BUNDLED_AWS = Path(launchers.lab_bin_folders()[0]) / "aws"

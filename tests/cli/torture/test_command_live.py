@@ -17,6 +17,8 @@ from aurora_lab.cli.torture.command import TortureReport, TortureRun, read_rows_
 from aurora_lab.cli.torture.target import TortureTarget, running_target
 from support.scripts.mutants import MUTANTS, mutant_target_factory
 
+pytestmark = pytest.mark.extended
+
 FAULTS = int(os.environ.get("AURORA_LAB_FAULTS", "8"))
 """The number of faults. For a long run, set AURORA_LAB_FAULTS=1000. To repeat a run, set AURORA_LAB_SEED."""
 ROUNDS = int(os.environ.get("AURORA_LAB_ROUNDS", "2"))

@@ -21,6 +21,8 @@ from support.commands import run_command
 from support.live.database_kinds import CLIENT_ERRORS, DATABASE_CLASSES
 from support.live.region import PASSWORD, eventually, start_local_region, unique_name
 
+pytestmark = pytest.mark.extended
+
 READ_SQL = "SELECT n FROM ledger"
 DRILLED_PROGRAM = """
 import os, time, uuid, boto3, psycopg, pymysql

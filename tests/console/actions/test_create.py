@@ -12,6 +12,8 @@ from support.fakes.rds_instances import FakeRdsRegion
 from support.fakes.served_region import ServedRegion
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 EASY, EXPRESS, FULL = (f"create-database?method={method}" for method in ("easy", "express", "full"))
 uses_ec2 = pytest.mark.slow(ci=True)
 

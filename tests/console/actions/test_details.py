@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import pytest
+
 from support.console_client import ConsoleClient
 from support.fakes.rds_instances import FakeRdsRegion
 from support.fakes.served_region import ServedRegion
 from support.waiting import eventually
+
+pytestmark = pytest.mark.extended
 
 
 def test_custom_endpoint_has_the_type_any(console_client: ConsoleClient, fake_lab: FakeRdsRegion) -> None:

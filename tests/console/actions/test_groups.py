@@ -6,6 +6,8 @@ import pytest
 
 from support.console_client import ConsoleClient, Page, text_of
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.fixture
 def group(console_client: ConsoleClient) -> Page:

@@ -10,6 +10,8 @@ from support.console.account import CAPACITY, EARLIEST, GATEWAY, LATEST, MANAGED
 from support.console_client import ConsoleClient
 from support.fakes.rds_instances import FakeRdsRegion
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.mark.slow(ci=True)
 def test_every_tab_opens_for_every_kind_of_database(

@@ -13,7 +13,7 @@ from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.course.checking.checker import CheckerClient, CheckerUnavailableError
 from aurora_lab.course.places import COURSE_ENV_VAR, CourseError
 
-pytestmark = pytest.mark.user
+pytestmark = [pytest.mark.extended, pytest.mark.user]
 
 CHECKS = """
 import os, sys, time
@@ -63,6 +63,7 @@ def checker(home: Home) -> Iterator[CheckerClient]:
     checker.close()
 
 
+@pytest.mark.essential
 def test_check_that_prints_to_stdout_still_returns_verdict(checker: CheckerClient) -> None:
     verdict = checker.request(op="check", exercise="99.1", evidence={"x": 4})
     assert (verdict["passed"], verdict["name"], verdict["seen"]) == (False, "not-three", "x is 4")

@@ -12,6 +12,8 @@ from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.editions import read_solution
 from aurora_lab.course.places import CourseError, find_places, read_catalog
 
+pytestmark = pytest.mark.extended
+
 PLACES = find_places()
 
 

@@ -9,6 +9,8 @@ import pytest
 
 from support.commands import run_command
 
+pytestmark = pytest.mark.extended
+
 SETUP_CELL = """
 from botocore.exceptions import ClientError, ParamValidationError
 import psycopg

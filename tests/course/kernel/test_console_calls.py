@@ -22,6 +22,8 @@ from aurora_lab.emulator.client.client import RegionError
 from support.fakes.served_region import ServedRegion
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 CREATE = """rds.create_db_cluster(
     DBClusterIdentifier="shop", Engine="aurora-postgresql", MasterUsername="me", MasterUserPassword="first-steps-1"
 )"""

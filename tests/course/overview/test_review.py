@@ -32,6 +32,8 @@ from aurora_lab.course.places import HOME_PAGE, WORKSPACE_ENV_VAR, find_places, 
 from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.course.shift.record import Outcome, ShiftRecord, save_shift
 
+pytestmark = pytest.mark.extended
+
 PLACES = find_places()
 LESSONS = read_catalog(PLACES.lessons)
 PREDICTION_EXERCISES = [exercise for lesson in LESSONS for exercise in lesson.prediction_exercises]

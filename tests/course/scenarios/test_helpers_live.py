@@ -16,6 +16,8 @@ from aurora_lab.course.scenarios import helpers, waiting
 from aurora_lab.course.scenarios.waiting import StillWaitingError
 from support.live.region import LocalRegion, eventually, start_local_region
 
+pytestmark = pytest.mark.extended
+
 CREATE_ORDERS = "CREATE TABLE IF NOT EXISTS orders (id integer PRIMARY KEY)"
 COUNT_ORDERS = "SELECT count(*) FROM orders WHERE id BETWEEN %s AND %s"
 

@@ -20,6 +20,8 @@ from aurora_lab.course.scenarios.lesson_11 import ConflictTrials, EndlessRetryEr
 from support.course.lesson_sources import load_source
 from support.live.region import LocalRegion, start_local_region
 
+pytestmark = pytest.mark.extended
+
 RETRY_COMMIT_ONLY = """
 def sell(session, sale, customer):
     sale(session, customer)

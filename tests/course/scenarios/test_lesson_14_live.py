@@ -18,6 +18,8 @@ from aurora_lab.course.scenarios.lesson_14 import FlowerShopScenario
 from support.live.experiments import make_experiment_cluster
 from support.live.region import LocalRegion
 
+pytestmark = pytest.mark.extended
+
 Sell = Callable[[int], None]
 INSERT_ORDER = "insert into orders (number) values (%s)"
 

@@ -16,6 +16,8 @@ from aurora_lab.course.scenarios.pizzeria_schema import LOOKUP_COLUMNS
 from support.live.experiments import make_experiment_cluster
 from support.live.region import LocalRegion, eventually
 
+pytestmark = pytest.mark.extended
+
 SEED = 7
 TERMINATE_SQL = "select pg_terminate_backend(pid) from pg_stat_activity where application_name = %s"
 WAITING_TILLS_SQL = (

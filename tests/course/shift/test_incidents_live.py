@@ -24,6 +24,8 @@ from aurora_lab.emulator.client.client import RegionError
 from support.course.shift_shop import SHORT_SALES_WINDOW_SECONDS, open_shop
 from support.live.region import eventually
 
+pytestmark = pytest.mark.extended
+
 TIMEOUT_SECONDS = 40.0
 TERMINATE_SQL = "select pg_terminate_backend(pid) from pg_stat_activity where application_name = %s and "
 

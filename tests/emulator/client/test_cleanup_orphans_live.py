@@ -16,6 +16,8 @@ from aurora_lab.emulator.client.cleanup import clean_up_orphans
 from aurora_lab.emulator.runtime import ownership
 from aurora_lab.grader.fresh_region import fresh_region
 
+pytestmark = pytest.mark.extended
+
 MAKE_TEMP_FOLDER = (
     "import tempfile; from aurora_lab.emulator.runtime import ownership; "
     "print(tempfile.mkdtemp(prefix=ownership.temp_prefix('grade')))"

@@ -15,7 +15,7 @@ from aurora_lab.emulator.controlplane import home_lock
 from aurora_lab.emulator.runtime.processes import is_alive
 from support.live.region import LocalRegion, eventually, make_short_temp_folder, template_folder
 
-pytestmark = pytest.mark.user
+pytestmark = [pytest.mark.extended, pytest.mark.user]
 
 
 @pytest.fixture

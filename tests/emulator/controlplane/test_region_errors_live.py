@@ -25,7 +25,7 @@ from support.live.dsql import DsqlCluster
 from support.live.region import LocalRegion, eventually, make_short_temp_folder, start_local_region
 from support.temp_folders import mount_small_disk
 
-pytestmark = pytest.mark.user
+pytestmark = [pytest.mark.extended, pytest.mark.user]
 
 
 def user_message(error: BaseException) -> str:

@@ -10,6 +10,8 @@ from botocore.exceptions import ClientError
 from aurora_lab.emulator.controlplane.dsql.documents import DSQL_CLUSTER
 from support.fakes.served_region import ServedRegion
 
+pytestmark = pytest.mark.extended
+
 LOGIN = {"MasterUsername": "teacher", "MasterUserPassword": "correct-horse-9"}
 
 

@@ -16,6 +16,8 @@ from aurora_lab.emulator.runtime import rdsutils
 from support.fakes.bare_region import PG_SETTINGS
 from support.live.cluster import DataPlaneCluster, on_each_runtime, wait_until
 
+pytestmark = pytest.mark.extended
+
 METADATA: Any = SimpleNamespace(settings=PG_SETTINGS, preload=rdsutils.NAME, libraries={"auto_explain"})
 
 

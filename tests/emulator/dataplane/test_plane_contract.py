@@ -17,6 +17,8 @@ from aurora_lab.emulator.dataplane.types import (
 from support.fakes.region import FakePlane
 from support.live.cluster import DATABASE, MASTER
 
+pytestmark = pytest.mark.extended
+
 ONE, TWO = InstanceSpec("one", "db-ONE", 1), InstanceSpec("two", "db-TWO", 2)
 PlaneWithInstances = tuple[PostgreSqlPlane | FakePlane, InstanceSpec, InstanceSpec]
 

@@ -117,7 +117,7 @@ def test_killed_writer_keeps_its_data_dir_without_power_cut(cluster: DataPlaneCl
     assert cluster.plane.layout.data_dir(cluster.one.name).stat().st_ino == inode
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.essential
 def test_recovery_resumes_after_region_is_killed_at_each_step(
     cluster: DataPlaneCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -21,9 +21,13 @@ from support.live.cluster_actions import (
     start_with_table,
 )
 
-pytestmark = pytest.mark.skipif(
-    rdsutils.find_compiled_library(rdsutils.MAJORS[0]) is None, reason="there is no rdsutils for this system"
-)
+pytestmark = [
+    pytest.mark.extended,
+    pytest.mark.skipif(
+        rdsutils.find_compiled_library(rdsutils.MAJORS[0]) is None,
+        reason="there is no rdsutils for this system",
+    ),
+]
 FAILED_NODES = ("a1", "a2", "b1")
 WAITING_PIDS_SQL = "SELECT pid FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
 

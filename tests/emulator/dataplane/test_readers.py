@@ -11,6 +11,8 @@ from aurora_lab.emulator.runtime.base import ServerStartError
 from support.live.cluster import DATABASE, MASTER, DataPlaneCluster, on_each_runtime, wait_until
 from support.live.cluster_actions import discard_old_wal
 
+pytestmark = pytest.mark.extended
+
 
 def wait_for_replay(cluster: DataPlaneCluster, *readers: object) -> None:
     """Wait until each reader has replayed all that the writer has written."""

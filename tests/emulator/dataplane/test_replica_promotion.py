@@ -16,6 +16,8 @@ from aurora_lab.emulator.dataplane.types import ClusterError, InstanceSpec, NotT
 from support.live.cluster import DataPlaneCluster, on_each_runtime, wait_until
 from support.live.cluster_actions import commit_rows, cut_off_reader, discard_old_wal, interrupt_promotion
 
+pytestmark = pytest.mark.extended
+
 
 def freeze_receiver(cluster: DataPlaneCluster, reader: InstanceSpec) -> None:
     """Freeze a reader's WAL receiver. In a container, where it can't be signaled, disconnect the reader instead."""
@@ -33,8 +35,8 @@ def waits_for_quorum(cluster: DataPlaneCluster, writer: InstanceSpec) -> bool:
         return bool(admin.execute(waiting_sql).fetchall())
 
 
-@pytest.mark.slow(ci=True)
 @on_each_runtime
+@pytest.mark.essential
 def test_replica_promotion_of_lagging_reader_loses_no_commit(cluster: DataPlaneCluster) -> None:
     cluster.start(readers=2)
     commit_rows(cluster, cluster.one, 1)

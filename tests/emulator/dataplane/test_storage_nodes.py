@@ -22,6 +22,8 @@ from support.live.cluster_actions import (
     wait_for_storage_nodes,
 )
 
+pytestmark = pytest.mark.extended
+
 FIRST_AZ, OTHER_AZS = NODE_NAMES[:2], NODE_NAMES[2:]
 
 
@@ -86,8 +88,8 @@ def test_reader_shows_row_whose_quorum_commit_still_waits(cluster: DataPlaneClus
     assert cluster.query_value(cluster.one, COUNT_SQL) == 1
 
 
-@pytest.mark.slow(ci=True)
 @on_each_runtime
+@pytest.mark.essential
 def test_failover_recovers_all_commits_from_three_storage_nodes_alone(cluster: DataPlaneCluster) -> None:
     start_with_table(cluster, readers=1)
     cluster.plane.kill(cluster.two.resource_id)

@@ -6,6 +6,8 @@ import pytest
 
 from support.live.cluster import DATABASE, DataPlaneCluster, shared_on_each_runtime, wait_until
 
+pytestmark = pytest.mark.extended
+
 COMPRESSION_SQL = "SELECT DISTINCT pg_column_compression(x) FROM long"
 INDEXES = ("person_pkey", "plain", "expression", "libc")
 COLLATIONS_CURRENT_SQL = """

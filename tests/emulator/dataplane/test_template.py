@@ -10,7 +10,7 @@ import pytest
 from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 from support.live.cluster import ClusterFactory
 
-pytestmark = pytest.mark.user
+pytestmark = [pytest.mark.extended, pytest.mark.user]
 
 
 def template_names(folder: Path) -> list[str]:

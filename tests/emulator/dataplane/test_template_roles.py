@@ -11,6 +11,8 @@ import pytest
 
 from support.live.cluster import DATABASE, MASTER, DataPlaneCluster, shared_on_each_runtime
 
+pytestmark = pytest.mark.extended
+
 INSUFFICIENT_PRIVILEGE = "42501"
 
 

@@ -7,7 +7,7 @@ import pytest
 from aurora_lab.emulator.dataplane.types import ClusterError, MasterUser
 from support.live.cluster import DATABASE, MASTER, DataPlaneCluster, on_each_runtime
 
-pytestmark = pytest.mark.user
+pytestmark = [pytest.mark.extended, pytest.mark.user]
 
 
 @on_each_runtime

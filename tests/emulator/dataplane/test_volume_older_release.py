@@ -15,6 +15,8 @@ from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError,
 from aurora_lab.emulator.dataplane.volume import reset_bootstrap_record
 from support.live.cluster import DATABASE, MASTER, ClusterFactory, DataPlaneCluster, wait_until
 
+pytestmark = pytest.mark.extended
+
 FUNCTIONS_SQL = "SELECT proname FROM pg_proc WHERE proname LIKE 'aurora\\_%' ORDER BY 1"
 
 

@@ -27,6 +27,8 @@ from aurora_lab.emulator.runtime.base import ServerStartError
 from support.live.cluster import DATABASE, MASTER, ClusterFactory, DataPlaneCluster, wait_until
 from support.live.cluster_actions import discard_old_wal, wait_for_storage_nodes
 
+pytestmark = pytest.mark.extended
+
 PAD_TO_END_OF_SEGMENT = """DO $$ BEGIN
     WHILE 1048576 - (pg_current_wal_insert_lsn() - '0/0') % 1048576 > 100 LOOP
         PERFORM pg_logical_emit_message(false, 'p', '');

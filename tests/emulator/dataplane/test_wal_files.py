@@ -11,6 +11,8 @@ from aurora_lab.emulator.runtime.base import Runtime
 from support.live.cluster import DataPlaneCluster
 from support.live.cluster_actions import wait_for_storage_nodes
 
+pytestmark = pytest.mark.extended
+
 
 def copy_node_wal(cluster: DataPlaneCluster, runtime: Runtime, folder: Path, *names: str) -> dict[str, Path]:
     copies = {}

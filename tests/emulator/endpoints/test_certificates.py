@@ -19,6 +19,8 @@ from aurora_lab.emulator.endpoints.certificates import (
     create_shared_ca,
 )
 
+pytestmark = pytest.mark.extended
+
 DNS_ID, REGION = "c7tj4example", "us-west-2"
 DOMAIN = f"{DNS_ID}.{REGION}.rds.amazonaws.com"
 

@@ -25,6 +25,8 @@ from aurora_lab.emulator.endpoints.router import increase_open_files_limit
 from aurora_lab.emulator.runtime import relay
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 SOCKET_BUFFER_BYTES = 64 * 1024
 """Small, so that a test can fill a socket's buffers quickly."""
 

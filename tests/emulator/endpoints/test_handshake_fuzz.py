@@ -27,6 +27,8 @@ from support.handshakes import (
 )
 from support.random_seed import seeded_random
 
+pytestmark = pytest.mark.extended
+
 HANDSHAKE_COUNT = 100_000
 FINAL_EVENTS = (TlsHello, PlainStartup, CancelRequest, ProtocolViolation, ClientDisconnected)
 

@@ -39,6 +39,8 @@ from support.live.router import (
 )
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 OTHER_REGION_HOST = "shop.cluster-c7tj4example.eu-north-1.rds.amazonaws.com"
 PSQL_PROGRAMS = {"bundled": None, "debian": Path("/usr/lib/postgresql/15/bin/psql")}
 
@@ -53,6 +55,7 @@ def psql(request: pytest.FixtureRequest, backend_servers: Backends) -> Path:
 
 
 @pytest.mark.parametrize("host", [WRITER_HOST, READER_HOST, ONE_HOST, TWO_HOST, WRITER_HOST.upper()])
+@pytest.mark.essential
 def test_endpoint_name_routes_to_its_instance(endpoint_router: RouterHarness, host: str) -> None:
     assert endpoint_router.connected_instance(host) == ("two" if host in (READER_HOST, TWO_HOST) else "one")
 

@@ -33,6 +33,8 @@ from support.live.router import EMPTY_HOST, ONE_HOST, RouterHarness, free_port, 
 from support.random_seed import seeded_random
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 FUZZED_HANDSHAKES = 500
 
 

@@ -10,6 +10,8 @@ from support.commands import run_command
 from support.live.dsql import DsqlCluster
 from support.live.region import MASTER_USERNAME, PASSWORD, LocalRegion
 
+pytestmark = pytest.mark.extended
+
 ASYNCPG_PROGRAM = """
 import asyncio, sys
 from aurora_lab import lab

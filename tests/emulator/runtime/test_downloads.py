@@ -10,6 +10,8 @@ from aurora_lab.emulator.runtime import downloads, progress_bar
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.downloads import DownloadInterruptedError, NoBuildError
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.fixture(autouse=True)
 def fast_polls(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -11,6 +11,8 @@ from aurora_lab.emulator.runtime.extensions import TRUSTED_EXTENSIONS
 from support import marks
 from support.live.cluster import MASTER, DataPlaneCluster, shared_on_each_runtime
 
+pytestmark = pytest.mark.extended
+
 ALWAYS_OFFERED = ("btree_gin", "citext", "cube", "fuzzystrmatch", "hstore", "intarray", "ltree", "pg_trgm")
 ALWAYS_OFFERED += ("pgcrypto", "tablefunc", "unaccent")
 

@@ -17,6 +17,7 @@ from support.live.cluster import MASTER, DataPlaneCluster, wait_until
 from support.temp_folders import temporary_server_folder
 
 pytestmark = [
+    pytest.mark.extended,
     pytest.mark.user,
     pytest.mark.skipif(
         rdsutils.find_compiled_library(rdsutils.MAJORS[0]) is None,

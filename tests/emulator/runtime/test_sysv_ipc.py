@@ -20,7 +20,7 @@ from support import SCRIPTS_FOLDER
 from support.fixtures.runtime import make_server_factory
 from support.waiting import eventually
 
-pytestmark = pytest.mark.user
+pytestmark = [pytest.mark.extended, pytest.mark.user]
 
 ALL_OBJECTS = 6
 

@@ -17,7 +17,7 @@ from aurora_lab.emulator.runtime.files import ServerFiles
 from support.live.region import eventually
 from support.live.servers import USER, ServerFactory, SharedServer, query_value
 
-pytestmark = pytest.mark.user
+pytestmark = [pytest.mark.extended, pytest.mark.user]
 
 RUN_TOOL_SCRIPT = """
 import sys

@@ -22,6 +22,8 @@ from aurora_lab.emulator.runtime.transfer import (
 )
 from support.fakes.package_mirror import CONTENT, PackageMirror, serve_mirror
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.fixture
 def mirror(monkeypatch: pytest.MonkeyPatch) -> Iterator[PackageMirror]:

@@ -26,7 +26,7 @@ from aurora_lab.grader.sandbox.factory import create_sandbox
 from aurora_lab.grader.submission_environment import read_untrusted_file
 from support.live.region import eventually
 
-pytestmark = pytest.mark.user
+pytestmark = [pytest.mark.extended, pytest.mark.user]
 
 SECRET = "do-not-tell"
 PROBE_SCRIPT = """
@@ -124,6 +124,7 @@ def make_job(sandbox: Sandbox, folder: Path, *command: str, **options: Any) -> S
     return SandboxJob(command, environment, share, (share,), private, **options)
 
 
+@pytest.mark.essential
 def test_sandbox_reaches_region_and_isolates_user_files_and_ports_by_level(
     sandbox: Sandbox, folder: Path
 ) -> None:

@@ -22,6 +22,8 @@ from aurora_lab.grader.submissions.discovery import SubmittedFile, collect_submi
 from aurora_lab.grader.submissions.roster import Submitter
 from aurora_lab.grader.submissions.run import _read_notebook
 
+pytestmark = pytest.mark.extended
+
 PLACES = find_places()
 LESSON_NUMBERS = PLACES.lesson_numbers()
 Notebook = Any

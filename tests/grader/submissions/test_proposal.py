@@ -10,6 +10,8 @@ import pytest
 
 from support.grader.graded_class import GradedClass, scored_notebook, stub_grading
 
+pytestmark = pytest.mark.extended
+
 NAMES = ("ann", "bo", "cy", "di")
 ROSTER = "Name,Lesson 00,Lesson 01\n" + "".join(f"{name},,\n" for name in NAMES)
 QUESTION = "Which lesson is the assignment?"

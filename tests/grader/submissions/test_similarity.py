@@ -22,6 +22,8 @@ from aurora_lab.grader.submissions import similarity
 from aurora_lab.grader.submissions.similarity import find_similar_submissions
 from support.grader.graded_class import GradedClass, make_results
 
+pytestmark = pytest.mark.extended
+
 PLACES = find_places()
 WORDS = ["".join(letters) for letters in product(ascii_lowercase, repeat=3)]
 Answers = Mapping[str, str]

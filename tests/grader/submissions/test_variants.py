@@ -24,6 +24,8 @@ from aurora_lab.grader.grade import Result
 from aurora_lab.grader.submissions.roster import Roster, Submitter
 from aurora_lab.grader.submissions.variants import ClassVariants
 
+pytestmark = pytest.mark.extended
+
 PLACES = find_places()
 SEED = "autumn"
 STRANGER = Submitter("Somebody Else")

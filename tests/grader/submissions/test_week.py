@@ -38,6 +38,8 @@ from support.grader.platforms import (
     Table,
 )
 
+pytestmark = pytest.mark.extended
+
 WEEK = ("--lesson", "00,01", "--column", "Homework A")
 PERFECT = {"00": 6, "01": 5}
 

@@ -11,7 +11,7 @@ import pytest
 
 from support.mutation.tracing import read_trace
 from support.plugins import selection
-from support.plugins.proximity import IMPORTED, SAME_FOLDER, distance
+from support.plugins.proximity import IMPORTED, SAME_FOLDER, distance, slow_options, subject_of
 from support.plugins.scheduling import expected_seconds
 
 QUICK_SECONDS = 90
@@ -28,12 +28,11 @@ def pytest_collection_finish(session: pytest.Session) -> None:
     folder = session.config.option.plan_for
     mutants = json.loads((folder / "mutants.json").read_text(encoding="utf-8"))
     trace = read_trace(folder / "trace.log")
-    optional = selection.optional_tests(session.config, session.items)
-    subjects = {item: selection.subject_of(item) for item in session.items}
+    subjects = {item: subject_of(item) for item in session.items}
     plans = []
     for number, mutant in enumerate(mutants):
         changed = frozenset([mutant["path"]])
-        left_out = selection.leave_out(optional, [changed], selection.CI_BUDGET_SECONDS)
+        left_out = selection.leave_out(session.config, session.items, changed)
         selected = {item: subject for item, subject in subjects.items() if item not in left_out}
         plans.append(_plan(selected, mutant["path"], trace[number]))
     (folder / "plan.json").write_text(json.dumps(plans), encoding="utf-8")
@@ -52,11 +51,11 @@ def _plan(subjects: dict, path: str, traced: set[str]) -> list[list[str]]:
     items = [item for item, subject in subjects.items() if item.nodeid in traced or steps(subject) <= near]
     items.sort(key=lambda item: (item.nodeid not in traced, steps(subjects[item]), expected_seconds(item)))
     return [
-        _within([item for item in items if not selection.is_slow(item)], QUICK_SECONDS),
-        _within([item for item in items if selection.is_slow(item)], SLOW_SECONDS),
+        _within([item for item in items if slow_options(item) is None], QUICK_SECONDS),
+        _within([item for item in items if slow_options(item) is not None], SLOW_SECONDS),
     ]
 
 
 def _within(items: Sequence[pytest.Item], seconds: float) -> list[str]:
-    rest = set(selection.over_budget([[item] for item in items], seconds))
+    rest = set(selection.over_budget(items, seconds))
     return [item.nodeid for item in items if item not in rest]

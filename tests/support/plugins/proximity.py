@@ -7,15 +7,17 @@ region's process.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from functools import cache
-from itertools import takewhile
 from pathlib import Path, PurePosixPath
+from typing import Any
+
+import pytest
 
 DIRECT, IMPORTED, SAME_FOLDER = 0, 1, 2
-"""Distances. Each step from the changed file's folder to the test's adds one to the last."""
-LESSON_PATTERN = re.compile(r"^(?:solutions|lessons)/(?:.*/)?(\d\d)_|lesson_(\d\d)")
+LESSON_PATTERN = re.compile(r"^(?:solutions|lessons)/(?:.*/)?(\d\d)_|lesson((?:_\d\d)+)")
+LESSON_PARAMETERS = ("lesson", "number", "exercise", "exercise_id")
 IMPORT_PATTERN = re.compile(r"^ *from ([\w.]+) import (\([^)]*\)|.*)", re.MULTILINE)
 TEST_FOLDERS = {"checks": "lessons", "docker": "platforms", "pyproject.toml": "platforms"}
 """The folders of `tests/` for what is outside the package."""
@@ -28,18 +30,29 @@ class Subject:
     file: str
     """The test's file, relative to the repository."""
     imports: frozenset[str] = frozenset()
-    lesson: str = ""
-    covers: tuple[str, ...] = ()
+    lessons: frozenset[str] = frozenset()
+    covers: str | tuple[str, ...] = ()
     """Prefixes of other paths."""
 
 
-def lesson_of(path: str) -> str:
-    """Return the number of the lesson that a file belongs to, or an empty string."""
-    match = LESSON_PATTERN.search(path)
-    return (match[1] or match[2]) if match else ""
+def slow_options(item: pytest.Item) -> Mapping[str, Any] | None:
+    """Return the arguments of the mark `slow`. A parameter's mark overrides the function's, unlike in pytest."""
+    marks = item.callspec.marks if hasattr(item, "callspec") else []
+    mark = next((mark for mark in marks if mark.name == "slow"), item.get_closest_marker("slow"))
+    return mark.kwargs if mark else None
 
 
-def imported_modules(file: Path) -> frozenset[str]:
+def subject_of(item: pytest.Item) -> Subject:
+    file = item.nodeid.partition("::")[0]
+    params = item.callspec.params if hasattr(item, "callspec") else {}
+    values = [getattr(params[name], "id", params[name]) for name in LESSON_PARAMETERS if name in params]
+    lessons = frozenset(value[:2] for value in values if isinstance(value, str)) or _parse(file)[0]
+    covers = (slow_options(item) or {}).get("covers", ())
+    return Subject(file, _imported_modules(item.path), lessons, covers)
+
+
+@cache
+def _imported_modules(file: Path) -> frozenset[str]:
     """Return the dotted names that a file imports with `from`, and their modules."""
     names = set()
     for module, members in IMPORT_PATTERN.findall(file.read_text(encoding="utf-8")):
@@ -54,27 +67,30 @@ def distance(subject: Subject, changed_files: Iterable[str]) -> int | None:
 
 
 def _distance(subject: Subject, path: str) -> int | None:
-    lesson, module, folders, stem = _parse(path)
+    lessons, module, folders, stem = _parse(path)
     _, _, test_folders, test_stem = _parse(subject.file)
     is_mirror = folders == test_folders and f"{test_stem}_".startswith(f"test_{stem}_")
     if path == subject.file or is_mirror or path.startswith(subject.covers):
         return DIRECT
-    if lesson and lesson == subject.lesson and not path.startswith("tests/"):
+    if lessons & subject.lessons and not path.startswith("tests/"):
         return DIRECT
     if module in subject.imports:
         return IMPORTED
-    shared = len(list(takewhile(lambda pair: pair[0] == pair[1], zip(folders, test_folders, strict=False))))
-    if lesson or not shared or path.startswith("tests/"):
+    if lessons or not folders or path.startswith("tests/"):
         return None
-    return SAME_FOLDER + len(folders) + len(test_folders) - 2 * shared
+    # No test mirrors or imports a template or a script, so all tests of its package count.
+    depth = None if path.endswith(".py") else 1
+    return SAME_FOLDER if folders[:depth] == test_folders[:depth] else None
 
 
 @cache
-def _parse(path: str) -> tuple[str, str, tuple[str, ...], str]:
-    """Return a file's lesson, its module, the folders below `tests/` that mirror its own, and its stem."""
+def _parse(path: str) -> tuple[frozenset[str], str, tuple[str, ...], str]:
+    """Return a file's lessons, its module, the folders below `tests/` that mirror its own, and its stem."""
     file = PurePosixPath(path)
     top, folders = file.parts[0], file.parts[1:-1]
     if top not in ("aurora_lab", "tests"):
         folders = (TEST_FOLDERS[top],) if top in TEST_FOLDERS else ()
     module = ".".join((*file.parts[:-1], file.stem)).removeprefix("tests.").removesuffix(".__init__")
-    return lesson_of(path), module, folders, file.stem
+    match = LESSON_PATTERN.search(path)
+    lessons = frozenset(re.findall(r"\d\d", match[1] or match[2]) if match else ())
+    return lessons, module, folders, file.stem

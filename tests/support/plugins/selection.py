@@ -1,42 +1,33 @@
-"""Decides which tests run, within two time budgets: one for the quickest, and one for those that cover a change.
-
-A budget is spent by recorded durations and not by the clock, so the same tree selects the same tests everywhere.
-"""
+"""Selects tests by their marks and by the files that have changed. See docs/contributing/tests.md."""
 
 from __future__ import annotations
 
-import math
 import os
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Generator, Sequence
-from functools import cache
-from pathlib import Path
+from functools import cache, partial
 from typing import Any
 
 import pytest
 
 from support.plugins import scheduling
 from support.plugins.git_changes import changed_files
-from support.plugins.proximity import Subject, distance, imported_modules, lesson_of
+from support.plugins.proximity import distance, slow_options, subject_of
 
-WORKERS = 4
-"""As on the two processors on which the durations are recorded."""
-QUICK_BUDGET_SECONDS = 85 * WORKERS
-LOCAL_BUDGET_SECONDS = 60 * WORKERS
-CI_BUDGET_SECONDS = 3 * 60 * WORKERS
+CI_BUDGET_SECONDS = 6 * 60 * 4
+"""Six minutes of four workers, which keeps CI within an hour on two slow processors."""
 
-UNCHANGED = "tests of unchanged code"
-OVER_BUDGET = "tests of changed code that exceed the time budget"
+NOT_DEFAULT = "tests marked slow or extended"
+OVER_BUDGET = "slow tests of changed code that exceed CI's time budget"
 OTHER_USER = "tests for another kind of user"
 LEFT_OUT = pytest.StashKey[dict[str, int]]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup("general")
-    group.addoption(
-        "--ci", action="store_true", help="run all quick tests, and the slow ones of every `.ci/run`"
-    )
+    group.addoption("--ci", action="store_true", help="run the tests of `.ci/run`")
     group.addoption("--all", action="store_true", help="run all slow tests, which takes hours")
+    group.addoption("--lesson", metavar="NN", help="run all tests of one lesson, and no others")
 
 
 @pytest.hookimpl(wrapper=True)
@@ -48,102 +39,53 @@ def pytest_collection_modifyitems(
         if item.get_closest_marker("containers"):
             item.add_marker(pytest.mark.slow, append=False)
     yield
+    lesson = config.option.lesson
+    wanted = [item for item in items if not lesson or lesson.zfill(2) in subject_of(item).lessons]
     other_users_mark = "not_root" if os.geteuid() == 0 else "root"
-    left_out = {item: OTHER_USER for item in items if item.get_closest_marker(other_users_mark)}
-    if not config.option.all:
-        optional = optional_tests(config, [item for item in items if item not in left_out])
-        changes = changed_files(config.rootpath, only_own=not config.option.ci) if optional else []
-        left_out |= leave_out(
-            optional, changes, CI_BUDGET_SECONDS if config.option.ci else LOCAL_BUDGET_SECONDS
+    left_out = {item: OTHER_USER for item in wanted if item.get_closest_marker(other_users_mark)}
+    if not (config.option.all or lesson):
+        left_out = (
+            leave_out(config, items, changed_files(config.rootpath, recent=config.option.ci)) | left_out
         )
     config.stash[LEFT_OUT] = dict(Counter(left_out.values()))
-    kept = [item for item in items if item not in left_out]
-    kept = scheduling.select_shard(kept, *config.option.shard)
+    kept = scheduling.select_shard([item for item in wanted if item not in left_out], *config.option.shard)
     config.hook.pytest_deselected(items=list(set(items).difference(kept)))
     items[:] = scheduling.longest_first(kept)
 
 
 def leave_out(
-    optional: Sequence[pytest.Item], changes: Sequence[frozenset[str]], budget: float
+    config: pytest.Config, items: Sequence[pytest.Item], changes: frozenset[str]
 ) -> dict[pytest.Item, str]:
-    """Return the optional tests that don't run, each with the reason."""
-
-    @cache
-    def priority(subject: Subject) -> tuple[int, int] | None:
-        distances = enumerate(distance(subject, files) for files in changes)
-        return next(((age, steps) for age, steps in distances if steps is not None), None)
-
-    left_out = {}
-    # A file's tests are taken together, because the first of them pays for the servers that they share.
-    units = defaultdict(list)
-    for item in optional:
-        if (rank := priority(subject_of(item))) is None:
-            left_out[item] = UNCHANGED
-        else:
-            units[rank, is_slow(item), scheduling.work_unit(item.nodeid)].append(item)
-    nearest_first = sorted(units, key=lambda key: (key[:2], _seconds(units[key]), key))
-    return left_out | dict.fromkeys(over_budget([units[key] for key in nearest_first], budget), OVER_BUDGET)
-
-
-def optional_tests(config: pytest.Config, items: Sequence[pytest.Item]) -> list[pytest.Item]:
-    """Return the tests that run only if they cover a change."""
+    """Return the tests that don't run, each with the reason."""
+    in_ci = config.option.ci
+    has_paths = config.args_source is pytest.Config.ArgsSource.ARGS
     named_files = {(config.invocation_params.dir / name.partition("::")[0]).resolve() for name in config.args}
-    slow = [
-        item
-        for item in items
-        if (mark := _slow_mark(item))
-        and not (config.option.ci and mark.kwargs.get("ci"))
-        and item.path not in named_files
-    ]
-    if config.option.ci or config.args_source is pytest.Config.ArgsSource.ARGS:
-        return slow
-    units = defaultdict(list)
+    distance_to_change = cache(partial(distance, changed_files=changes))
+    left_out, ranks = {}, {}
     for item in items:
-        if not is_slow(item) and not item.get_closest_marker("essential"):
-            units[scheduling.expected_seconds(item), item.path].append(item)
-    return slow + over_budget([units[key] for key in sorted(units)], QUICK_BUDGET_SECONDS)
-
-
-def over_budget(units: Sequence[list[pytest.Item]], budget: float) -> list[pytest.Item]:
-    """Spend the budget on the units in their order, and return the tests of those that don't fit."""
-    rest = []
-    for unit in units:
-        if _seconds(unit) <= budget:
-            budget -= _seconds(unit)
+        options = slow_options(item)
+        if options is None and item.get_closest_marker("extended") and not has_paths:
+            options = {"ci": True, "on_edit": True}
+        is_essential = item.get_closest_marker("essential") and not item.get_closest_marker("containers")
+        if options is None or is_essential or item.path in named_files:
+            continue
+        steps = distance_to_change(subject_of(item))
+        if (in_ci and options.get("ci")) or (steps is not None and options.get("on_edit")):
+            continue
+        if in_ci and steps is not None:
+            ranks[item] = (steps, not options.get("first"), scheduling.expected_seconds(item), item.nodeid)
         else:
-            rest += unit
-    return rest
+            left_out[item] = NOT_DEFAULT
+    return left_out | dict.fromkeys(over_budget(sorted(ranks, key=ranks.get), CI_BUDGET_SECONDS), OVER_BUDGET)
 
 
-def _seconds(items: Sequence[pytest.Item]) -> float:
-    # Unlike `sum`, this doesn't depend on the shuffled order.
-    return math.fsum(map(scheduling.expected_seconds, items))
-
-
-def is_slow(item: pytest.Item) -> bool:
-    return _slow_mark(item) is not None
-
-
-def _slow_mark(item: pytest.Item) -> pytest.Mark | None:
-    """Prefer a parameter's mark. For pytest, the function's is closer."""
-    marks = item.callspec.marks if hasattr(item, "callspec") else []
-    return next((mark for mark in marks if mark.name == "slow"), item.get_closest_marker("slow"))
-
-
-def subject_of(item: pytest.Item) -> Subject:
-    file = item.nodeid.partition("::")[0]
-    params = item.callspec.params if hasattr(item, "callspec") else {}
-    exercise = params.get("exercise")
-    named = params.get("lesson") or getattr(exercise, "id", exercise)
-    lesson = str(named or lesson_of(file)).partition(".")[0]
-    mark = _slow_mark(item)
-    covers = mark.kwargs.get("covers", ()) if mark else ()
-    return Subject(file, _imports(item.path), lesson, (covers,) if isinstance(covers, str) else tuple(covers))
-
-
-@cache
-def _imports(file: Path) -> frozenset[str]:
-    return imported_modules(file)
+def over_budget(items: Sequence[pytest.Item], budget: float) -> Sequence[pytest.Item]:
+    """Return the tests that remain once the budget is spent. Recorded durations make that the same everywhere."""
+    for position, item in enumerate(items):
+        if budget <= 0:
+            return items[position:]
+        budget -= scheduling.expected_seconds(item)
+    return []
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -163,4 +105,6 @@ def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> Non
         counts = "; ".join(f"{count} {reason}" for reason, count in sorted(left_out.items()))
         terminalreporter.write_line(f"Left out: {counts}.")
         if set(left_out) != {OTHER_USER}:
-            terminalreporter.write_line("To run more, name a file, or a folder. --all adds its slow tests.")
+            terminalreporter.write_line(
+                "To run more, name a file or a folder, or use --lesson NN, --ci or --all."
+            )

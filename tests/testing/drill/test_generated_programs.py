@@ -12,6 +12,8 @@ import pytest
 
 from support.fakes.recorded_rows import FakeRecorder
 
+pytestmark = pytest.mark.extended
+
 PROGRAMS_PER_SEED = 100
 
 

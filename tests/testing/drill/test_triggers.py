@@ -27,6 +27,8 @@ from aurora_lab.testing.drill.program import ConfirmedWrite
 from aurora_lab.testing.drill.triggers import TriggerRecorder
 from aurora_lab.testing.temporary_region import require_region_info
 
+pytestmark = pytest.mark.extended
+
 Session = psycopg.Connection[Any]
 ORDINARY_SQL_FILE = Path(__file__).with_name("ordinary.sql")
 DATABASE_NUMBERS = count()
@@ -245,6 +247,7 @@ def test_table_without_matching_primary_key_is_reported_unchecked(
     assert find_lost_rows(cluster, table, *KEYS) == ([], [table])
 
 
+@pytest.mark.essential
 def test_row_confirmed_after_records_were_pruned_is_not_reported_lost(
     cluster: ProgramCluster, program: Session
 ) -> None:

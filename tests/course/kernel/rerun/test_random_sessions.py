@@ -15,7 +15,7 @@ import pytest
 
 from support.fakes.lesson_region import Kernel, start_lesson_region, write_lesson
 
-pytestmark = pytest.mark.usefixtures("in_process_kernels")
+pytestmark = [pytest.mark.extended, pytest.mark.usefixtures("in_process_kernels")]
 LESSONS = ("91", "92")
 STEPS = 45
 

@@ -16,6 +16,8 @@ from aurora_lab.emulator.controlplane.savepoints import storage
 from support.fakes.lesson_region import Kernel, start_lesson_region, write_lesson
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 CREATE = "lab.create_cluster('shop')"
 
 
@@ -32,6 +34,7 @@ def shop(kernel):
     return kernel
 
 
+@pytest.mark.essential
 def test_correction_asks_nothing_and_says_what_the_lab_did(lab, kernel):
     kernel.run("1", "lab.create_cluster('shpo')")
     assert kernel.run("1", CREATE).endswith("Back at the start of 91.1: removed the cluster `shpo`.")
@@ -253,6 +256,7 @@ def test_interrupted_rollback_can_be_repeated(lab, shop, monkeypatch):
     assert lab.rows("shop") == ["a", "c"]
 
 
+@pytest.mark.essential
 def test_journal_of_release_ca812e08_still_restores_variables(lab, tmp_path, kernel):
     kernel.run("1", f"kept = 7; {CREATE}")
     path = journal_path(lab.home, "91")

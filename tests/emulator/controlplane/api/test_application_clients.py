@@ -24,6 +24,8 @@ from aurora_lab.emulator.controlplane.api.server import HttpServer
 from support.api.stub_server import boto_client, serve_providers
 from support.commands import run_command
 
+pytestmark = pytest.mark.extended
+
 AWS_CLI = Path(sys.executable).with_name("aws")
 
 

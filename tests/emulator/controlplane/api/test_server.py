@@ -20,6 +20,8 @@ from support.api.raw_http import RawRequest, find_response_problem, parse_respon
 from support.api.stub_server import StubProvider, boto_client, post_rds, serve_providers, stub_application
 from support.commands import run_command
 
+pytestmark = pytest.mark.extended
+
 DESCRIBE_CLUSTERS = b"Action=DescribeDBClusters&Version=2014-10-31"
 
 

@@ -9,6 +9,8 @@ from support.api.fuzzing import fuzz, generate_requests
 from support.live.region import start_local_region
 from support.random_seed import seeded_random
 
+pytestmark = pytest.mark.extended
+
 REQUESTS = 2_000
 MAX_GROWTH_BYTES = 120_000_000
 """Allows for requests of a megabyte, which are buffered while they are read."""

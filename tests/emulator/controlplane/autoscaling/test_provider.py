@@ -23,6 +23,8 @@ from support.fakes.autoscaling import (
 )
 from support.random_seed import seeded_random
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.fixture
 def region(tmp_path: Path) -> Iterator[FakeScalingRegion]:
@@ -98,6 +100,7 @@ def test_invalid_or_unsupported_target_request_is_rejected(client: Any) -> None:
     )
 
 
+@pytest.mark.essential
 def test_policy_is_created_with_two_alarms_updated_and_deleted(
     client: Any, region: FakeScalingRegion
 ) -> None:

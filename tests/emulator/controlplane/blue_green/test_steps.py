@@ -17,6 +17,8 @@ from support.fakes.read_back import PROXY, ROLE_ARN, TAGS
 from support.fakes.region import FakeRegion, start_fake_region
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 ARN = "arn:aws:rds:us-west-2:123456789012"
 EVENTS = "blue-green-deployment"
 INVALID_STATE = "InvalidBlueGreenDeploymentStateFault"
@@ -158,6 +160,7 @@ def test_green_cluster_is_a_read_only_copy_with_all_instances_and_settings(
     region.wait_for_event(deployment.id, "Blue/green deployment tasks completed.", EVENTS)
 
 
+@pytest.mark.essential
 def test_switchover_gives_the_green_cluster_the_names_endpoints_and_proxy(
     region: FakeRegion, databases: FakeLogicalReplication
 ) -> None:

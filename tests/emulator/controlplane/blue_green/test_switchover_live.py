@@ -28,7 +28,7 @@ from support.live.upgrades import NEWEST_VERSION, UPGRADE_SECONDS
 from support.live.write_checker import WriteChecker
 from support.random_seed import seeded_random
 
-pytestmark = pytest.mark.user
+pytestmark = [pytest.mark.extended, pytest.mark.user]
 
 KILL_COUNT = 4
 

@@ -14,6 +14,8 @@ from support.fakes.autoscaling import scalable_target, tracking_policy
 from support.fakes.served_region import ServedRegion, start_served_region
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 ALARM: dict[str, Any] = {
     "AlarmName": "orders",
     "Namespace": "Shop",
@@ -194,7 +196,7 @@ def test_custom_metric_alarm_notifies_on_alarm_and_on_ok(served_region: ServedRe
     assert put_data_and_receive({"Value": 3})["NewStateValue"] == "OK"
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.essential
 def test_rds_metric_alarm_notifies_and_auto_scaling_adds_reader(served_region: ServedRegion) -> None:
     region, name = served_region.region, served_region.region.create_cluster("shop")
     topic, queue = served_region.create_subscribed_topic("crowded")

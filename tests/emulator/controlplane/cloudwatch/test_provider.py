@@ -10,6 +10,8 @@ from botocore.exceptions import ClientError
 
 from aurora_lab.emulator.controlplane.cloudwatch.alarm_documents import ALARM
 
+pytestmark = pytest.mark.extended
+
 METRIC = {"Namespace": "Shop", "MetricName": "Load"}
 SETTINGS = {
     **METRIC,

@@ -18,7 +18,7 @@ from support.live.region import (
     unique_name,
 )
 
-pytestmark = pytest.mark.user
+pytestmark = [pytest.mark.extended, pytest.mark.user]
 
 REQUIRED_PARAMS = {
     "Engine": "aurora-postgresql",

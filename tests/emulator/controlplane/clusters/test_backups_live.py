@@ -20,6 +20,8 @@ from support.live.region import (
     unique_name,
 )
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.fixture(scope="module")
 def _fast_region() -> Iterator[LocalRegion]:

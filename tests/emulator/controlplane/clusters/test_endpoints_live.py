@@ -12,6 +12,8 @@ from aurora_lab.emulator.client import client
 from support.commands import run_command
 from support.live.region import LocalRegion, eventually, on_each_runtime, unique_name
 
+pytestmark = pytest.mark.extended
+
 INSTANCE_ID_SQL = "SELECT aurora_db_instance_identifier()"
 
 

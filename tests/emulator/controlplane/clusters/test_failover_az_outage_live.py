@@ -9,6 +9,8 @@ from aurora_lab.emulator.client import client
 from support.live.rds_instances import az_outage, can_write, count_rows
 from support.live.region import LocalRegion, eventually
 
+pytestmark = pytest.mark.extended
+
 
 def inject_az_fault(region: LocalRegion, letter: str, action: str) -> None:
     client.call_lab_api(region.home, "fault", {"kind": "az", "name": letter, "action": action})

@@ -20,6 +20,8 @@ from support.live.region import (
 )
 from support.live.write_checker import WriteChecker
 
+pytestmark = pytest.mark.extended
+
 AWS = str(Path(sys.executable).with_name("aws"))
 
 

@@ -7,6 +7,8 @@ import pytest
 
 from support.live.region import LocalRegion, eventually, on_each_runtime
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.mark.essential
 @on_each_runtime

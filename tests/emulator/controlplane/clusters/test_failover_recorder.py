@@ -16,6 +16,8 @@ from aurora_lab.emulator.dataplane.types import ClusterError
 from support.fakes.region import start_fake_region
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 
 def read_steps(region):
     cluster = region.store.get(CLUSTER, "shop")

@@ -10,6 +10,8 @@ from aurora_lab.emulator.dataplane.types import InstanceSpec
 from support.fakes.region import FakeRegion, start_fake_region
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 
 def test_dead_writer_triggers_promotion_of_replica_with_lowest_tier(fake_region: FakeRegion) -> None:
     fake_region.create_cluster("shop")

@@ -17,6 +17,8 @@ from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.select import select_runtime
 from support.live.region import LocalRegion, eventually, start_local_region
 
+pytestmark = pytest.mark.extended
+
 LONG_SECONDS = 3600
 """Longer than any test. A test ends such a fault by injecting a short one."""
 THREE_NODES = "FROM generate_series(0, 2) AS i"

@@ -17,6 +17,8 @@ from support.fakes.rds_instances import start_fake_rds_region
 from support.fakes.region import FakeRegion
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 ROLE = "arn:aws:iam::123456789012:role/monitor"
 COMBINATION, VALUE = "InvalidParameterCombination: ", "InvalidParameterValue: "
 MEMBER_ERROR = f"{COMBINATION}The specified DB Instance is a member of a cluster. Modify "

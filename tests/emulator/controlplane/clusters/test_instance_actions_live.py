@@ -7,6 +7,8 @@ import pytest
 
 from support.live.region import LocalRegion, eventually, on_each_runtime
 
+pytestmark = pytest.mark.extended
+
 
 @on_each_runtime
 def test_first_instance_is_writer_and_others_are_readers_in_other_zones(region: LocalRegion) -> None:

@@ -16,8 +16,8 @@ from aurora_lab.emulator.runtime import processes
 from support.live.region import MASTER_USERNAME, LocalRegion, eventually, on_each_runtime, unique_name
 
 
-@pytest.mark.slow(ci=True)
 @on_each_runtime
+@pytest.mark.essential
 def test_point_in_time_restore_recovers_dropped_table(region: LocalRegion) -> None:
     name = region.create_cluster(instances=2)
     endpoint = region.describe_cluster(name)["Endpoint"]
@@ -48,7 +48,7 @@ def test_point_in_time_restore_recovers_dropped_table(region: LocalRegion) -> No
     )
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.essential
 def test_copied_and_final_snapshots_restore_after_cluster_is_deleted(region: LocalRegion) -> None:
     rds = region.rds
     name = region.create_cluster(instances=1, DatabaseName="shop", StorageEncrypted=True)

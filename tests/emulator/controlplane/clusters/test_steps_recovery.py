@@ -19,6 +19,8 @@ from support.fakes.health_checks import (
 from support.fakes.region import FakeRegion, start_fake_region
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 RESTARTED = "DB instance restarted."
 
 

@@ -22,7 +22,7 @@ from support.live.upgrades import NEWEST_VERSION, UPGRADE_SECONDS, start_upgrade
 from support.live.write_checker import WriteChecker
 from support.random_seed import seeded_random
 
-pytestmark = pytest.mark.user
+pytestmark = [pytest.mark.extended, pytest.mark.user]
 
 KILLS = 4
 
@@ -159,8 +159,8 @@ def test_failover_and_point_in_time_restore_work_after_major_upgrade(region: Loc
     ]
 
 
-@pytest.mark.slow(ci=True)
 @on_each_runtime
+@pytest.mark.essential
 def test_minor_upgrade_updates_all_instances_without_losing_writes(region: LocalRegion) -> None:
     name = region.create_cluster(2, EngineVersion="17")
     host, before = region.describe_cluster(name)["Endpoint"], region.describe_cluster(name)["EngineVersion"]

@@ -20,6 +20,8 @@ from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
 from support.fakes.region import FakePlane, FakeRegion
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 REFERENCE_PASSES = 5
 """The number of passes of the reference cluster in one observation period."""
 

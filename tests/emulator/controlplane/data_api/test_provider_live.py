@@ -19,6 +19,8 @@ from support.live.region import (
     expect_aws_error,
 )
 
+pytestmark = pytest.mark.extended
+
 Execute = Callable[..., dict[str, Any]]
 Login = dict[str, str]
 
@@ -43,6 +45,7 @@ def execute(fast_clock_region: LocalRegion, login: dict[str, str]) -> Execute:
     return lambda sql, **params: dict(data_api.execute_statement(**login, sql=sql, **params))
 
 
+@pytest.mark.essential
 def test_typed_parameters_round_trip_as_records_and_json(execute: Execute) -> None:
     execute(
         "create table thing (id uuid, n int, price numeric(6,2), at timestamp, raw bytea, tags text[], yes bool)"

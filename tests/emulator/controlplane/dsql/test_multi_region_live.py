@@ -16,6 +16,8 @@ from aurora_lab.course.kernel.lesson_names import LessonNames
 from aurora_lab.emulator.client import client
 from support.live.region import LocalRegion, eventually, start_local_region
 
+pytestmark = pytest.mark.extended
+
 HOME_REGION, PEER_REGION, WITNESS_REGION = "us-west-2", "us-east-1", "us-east-2"
 WITNESS_PROPERTIES = {"witnessRegion": WITNESS_REGION}
 

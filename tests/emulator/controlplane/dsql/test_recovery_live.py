@@ -12,6 +12,8 @@ from botocore.exceptions import ClientError
 from support.live.dsql import DsqlCluster, delete_dsql_clusters
 from support.live.region import LocalRegion
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.fixture
 def cluster(region: LocalRegion) -> Iterator[DsqlCluster]:

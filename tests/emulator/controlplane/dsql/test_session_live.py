@@ -18,6 +18,8 @@ from support.commands import run_command
 from support.live.dsql import DsqlCluster, delete_dsql_clusters
 from support.live.region import LocalRegion, eventually
 
+pytestmark = pytest.mark.extended
+
 ACCOUNTS_SQL = (
     "CREATE TABLE account (id int PRIMARY KEY, name text UNIQUE, balance int NOT NULL CHECK (balance >= 0))",
     "INSERT INTO account VALUES (1, 'ann', 100), (2, 'bob', 100)",
@@ -412,7 +414,7 @@ def test_region_view_reports_transaction_outcomes_and_queries_cluster(cluster: D
         view.query_dsql(cluster.identifier, "SELECT nothing")
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.essential
 def test_killed_region_keeps_commits_and_discards_open_transaction(cluster: DsqlCluster) -> None:
     region = cluster.region
     cluster.query("UPDATE account SET balance = 42 WHERE id = 1")

@@ -14,6 +14,8 @@ from support.live.dsql import DsqlCluster
 from support.live.region import LocalRegion
 from support.snapshot_isolation import ModelTable, ModelTransaction
 
+pytestmark = pytest.mark.extended
+
 SESSIONS, STEPS, KEYS = 4, 250, 5
 
 

@@ -12,6 +12,8 @@ from support.fakes.mysql_clusters import MYSQL, create_mysql_cluster, create_mys
 from support.fakes.region import FakeRegion
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 COMBINATION, VALUE = "InvalidParameterCombination", "InvalidParameterValue"
 VERSION_8_0 = "8.0.mysql_aurora.3.05.2"
 

@@ -11,6 +11,8 @@ import pytest
 from support.fakes.multi_region import start_two_fake_regions
 from support.fakes.region import MASTER_LOGIN, FakeRegion
 
+pytestmark = pytest.mark.extended
+
 POSTGRESQL = "aurora-postgresql"
 
 

@@ -15,6 +15,8 @@ from support.fakes.physical_replication import END_OF_WAL, FakeGlobalPlane
 from support.fakes.region import FakeRegion
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 WORLD = {"GlobalClusterIdentifier": "world"}
 SHOP = "arn:aws:rds:us-west-2:123456789012:cluster:shop"
 FAR = f"arn:aws:rds:{OTHER_REGION}:123456789012:cluster:far"
@@ -64,6 +66,7 @@ def test_secondary_has_the_primarys_database_and_only_readers(regions: Regions) 
     far.wait_for_event("far", "DB cluster created.", "db-cluster")
 
 
+@pytest.mark.essential
 def test_switchover_swaps_the_roles_and_can_be_reversed(regions: Regions) -> None:
     home, far = regions
     for (old_region, old, old_arn), (new_region, new, new_arn) in [

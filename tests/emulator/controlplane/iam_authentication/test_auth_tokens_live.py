@@ -24,6 +24,8 @@ from support.live.aws_wrapper import AwsWrapperClient
 from support.live.proxies import PROXY_NETWORK_PARAMS
 from support.live.region import LocalRegion, eventually, unique_name
 
+pytestmark = pytest.mark.extended
+
 if TYPE_CHECKING:
     from support.fixtures.live_regions import SharedRegion
 
@@ -66,6 +68,7 @@ def iam(_embedded_region: SharedRegion) -> Iterator[IamCluster]:
         yield iam_cluster
 
 
+@pytest.mark.essential
 def test_token_login_has_only_its_users_identity(iam: IamCluster) -> None:
     assert iam.region.describe_cluster(iam.cluster)["IAMDatabaseAuthenticationEnabled"]
     identity_sql = "SELECT current_user::text, session_user::text, current_setting('is_superuser')"

@@ -18,6 +18,8 @@ from aurora_lab.emulator.controlplane.insights.db_load import (
 )
 from support.live.region import LocalRegion, eventually
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.mark.parametrize(
     ("sql", "digest"),

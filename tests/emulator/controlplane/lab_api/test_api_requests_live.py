@@ -12,7 +12,7 @@ from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
 from support.live.region import LocalRegion, eventually, start_local_region
 
-pytestmark = pytest.mark.user
+pytestmark = [pytest.mark.extended, pytest.mark.user]
 
 
 def test_invalid_clock_scale_is_rejected(region: LocalRegion) -> None:

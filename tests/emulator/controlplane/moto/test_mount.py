@@ -19,6 +19,8 @@ from aurora_lab.emulator.controlplane.api.server import HttpServer
 from aurora_lab.emulator.controlplane.moto import mount as moto_mount
 from support.api.stub_server import boto_client, call_wsgi, serve_providers, stub_application
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.fixture(scope="module")
 def server() -> Iterator[HttpServer]:

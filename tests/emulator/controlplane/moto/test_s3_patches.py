@@ -14,6 +14,8 @@ from aurora_lab.emulator.controlplane.moto.persistence.s3 import OBJECT_VERSION
 from aurora_lab.emulator.controlplane.moto.s3_content import LazyContent
 from support.fakes.restartable_region import RestartableRegion
 
+pytestmark = pytest.mark.extended
+
 DUMP, COPY = {"Bucket": "shop", "Key": "dump"}, {"Bucket": "shop", "Key": "copy"}
 PARTS = (random.Random(1).randbytes(5 << 20), b"the end")
 BODY = b"".join(PARTS)

@@ -16,6 +16,8 @@ from support.fakes.served_region import ServedRegion, start_served_region
 from support.live.proxies import PROXY_NETWORK_PARAMS
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 
 def event_messages(notifications: list[dict[str, Any]]) -> list[str]:
     """Return the event message of each SNS notification."""
@@ -168,6 +170,7 @@ def test_subscription_receives_only_matching_events_while_enabled(served_region:
     assert event_messages(served_region.receive_messages(cluster_events)) == ["DB cluster created."]
 
 
+@pytest.mark.essential
 def test_failover_subscription_receives_started_and_completed_events(served_region: ServedRegion) -> None:
     served_region.region.create_cluster("shop", instances=2)
     topic, queue = served_region.create_subscribed_topic("failovers")

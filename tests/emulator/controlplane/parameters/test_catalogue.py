@@ -15,6 +15,8 @@ from support.fakes.bare_region import (
     expect_error,
 )
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.mark.parametrize(
     ("name", "value", "message"),

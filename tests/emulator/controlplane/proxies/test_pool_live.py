@@ -19,6 +19,8 @@ from support.live.region import (
     unique_name,
 )
 
+pytestmark = pytest.mark.extended
+
 
 def test_proxy_rejects_bad_logins_and_shares_connections_until_pinned(
     region: LocalRegion, proxied: tuple[str, str]
@@ -83,7 +85,7 @@ def test_proxy_forwards_copy_and_errors_but_ignores_cancel_requests(
         assert client.execute("select 1").fetchall() == [(1,)]
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.essential
 def test_idle_client_connection_survives_failover(region: LocalRegion, proxied: tuple[str, str]) -> None:
     (cluster, host) = proxied
     client = region.connect(host)

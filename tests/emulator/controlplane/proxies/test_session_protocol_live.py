@@ -16,6 +16,8 @@ from aurora_lab.emulator.endpoints.handshake import SSL_REQUEST
 from support.live.proxies import backend_pid
 from support.live.region import MASTER_USERNAME, PASSWORD, LocalRegion, eventually
 
+pytestmark = pytest.mark.extended
+
 LARGE_RESULT_MB = 60
 """More than all buffers between server and client can hold."""
 

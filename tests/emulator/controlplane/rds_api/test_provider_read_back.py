@@ -29,6 +29,8 @@ from support.fakes.read_back import (
 from support.live.ports import reserve_port
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 OTHER_GROUP = ["sg-0a0b0c0d0e0f0a0b0"]
 ADVANCED_INSIGHTS = {"EnablePerformanceInsights": True, "PerformanceInsightsRetentionPeriod": 465}
 KEY = f"arn:aws:kms:us-west-2:123456789012:key/{AWS_MANAGED_KEY_IDS[AWS_MANAGED_KEY]}"

@@ -15,6 +15,8 @@ from support.live.rds_instances import (
 )
 from support.live.region import LocalRegion, eventually, expect_aws_error, on_each_runtime
 
+pytestmark = pytest.mark.extended
+
 
 @on_each_runtime
 def test_new_instance_has_storage_and_endpoint_but_no_cluster(region: LocalRegion) -> None:

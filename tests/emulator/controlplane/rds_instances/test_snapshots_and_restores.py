@@ -12,6 +12,8 @@ from support.fakes.rds_instances import FakeRdsPlane, FakeRdsRegion, start_fake_
 from support.fakes.region import FakePlane
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.fixture
 def region(tmp_path: Path) -> Iterator[FakeRdsRegion]:

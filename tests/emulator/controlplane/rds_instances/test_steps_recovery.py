@@ -17,6 +17,8 @@ from support.fakes.health_checks import (
 from support.fakes.rds_instances import FakeRdsPlane, FakeRdsRegion, start_fake_rds_region
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 FAILOVER = ["Multi-AZ instance failover started.", "Multi-AZ instance failover completed."]
 RESTARTED = "DB instance restarted."
 

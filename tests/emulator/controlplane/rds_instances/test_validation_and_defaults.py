@@ -13,6 +13,8 @@ from aurora_lab.emulator.controlplane.state.validation import windows_overlap
 from support.fakes.rds_instances import FakeRdsRegion, start_fake_rds_region
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 ROLE_ARN = "arn:aws:iam::123456789012:role/monitoring"
 INVALID_VALUE, INVALID_COMBINATION = "InvalidParameterValue", "InvalidParameterCombination"
 

@@ -7,7 +7,11 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from aurora_lab.emulator.controlplane.schema.documents import server_zone
+
+pytestmark = pytest.mark.extended
 
 
 def test_standby_has_no_zone_once_multi_az_is_turned_off() -> None:

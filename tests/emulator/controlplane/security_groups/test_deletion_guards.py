@@ -15,6 +15,8 @@ from support.fakes.network import Vpc
 from support.fakes.served_region import ServedRegion, start_served_region
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 LOGIN = {"MasterUsername": "teacher", "MasterUserPassword": "correct-horse-9"}
 
 

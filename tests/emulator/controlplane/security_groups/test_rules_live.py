@@ -13,6 +13,8 @@ from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.security_groups.rules import USER_PROGRAMS, port_blocked_reason
 from support.live.region import LocalRegion, eventually, unique_name
 
+pytestmark = pytest.mark.extended
+
 TCP = {"ip_protocol": "tcp", "from_port": 5432, "to_port": 5432}
 
 

@@ -9,6 +9,8 @@ import pytest
 
 from support.live.region import LocalRegion, eventually, expect_aws_error
 
+pytestmark = pytest.mark.extended
+
 
 def test_sql_errors_appear_in_log_files_and_once_in_cloudwatch(region: LocalRegion) -> None:
     rds = region.rds

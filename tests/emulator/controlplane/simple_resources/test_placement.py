@@ -21,6 +21,8 @@ from support.fakes.network import Vpc, start_region_with_empty_ec2
 from support.fakes.served_region import ServedRegion
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 LOGIN = {"MasterUsername": "teacher", "MasterUserPassword": "correct-horse-9"}
 AURORA = {"Engine": "aurora-postgresql"}
 NETWORK_FAULT = "InvalidVPCNetworkStateFault"

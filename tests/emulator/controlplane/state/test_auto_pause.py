@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
+
 from aurora_lab.emulator.controlplane.state.auto_pause import PausedInstances
+
+pytestmark = pytest.mark.extended
 
 
 def test_connections_to_paused_instance_wait_and_wake_cluster_once() -> None:

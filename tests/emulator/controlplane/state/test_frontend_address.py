@@ -9,6 +9,8 @@ import pytest
 from aurora_lab.emulator.controlplane.state import frontend
 from aurora_lab.emulator.endpoints.router import PortTakenError
 
+pytestmark = pytest.mark.extended
+
 
 def test_start_router_tries_next_address_if_port_was_just_taken(monkeypatch: pytest.MonkeyPatch) -> None:
     addresses = iter([("127.0.0.1", 5432), ("127.0.0.2", 5432)])

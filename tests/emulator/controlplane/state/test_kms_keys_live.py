@@ -16,6 +16,8 @@ from aurora_lab.emulator.controlplane.state.kms_keys import (
 )
 from support.live.region import LocalRegion, eventually, expect_aws_error, start_local_region, unique_name
 
+pytestmark = pytest.mark.extended
+
 RECOVERABLE = "inaccessible-encryption-credentials-recoverable"
 FINAL = "inaccessible-encryption-credentials"
 NOT_ACCESSIBLE = "KMSKeyNotAccessibleFault"

@@ -23,6 +23,8 @@ from support.fakes.rds_instances import start_fake_rds_region
 from support.fakes.region import FakePlane, FakeRegion, start_fake_region
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 ERROR_MESSAGE = "initdb failed: it may not be run"
 
 

@@ -26,10 +26,13 @@ from support.live.cluster import ClusterFactory
 from support.live.mysql_cluster import DATABASE, MASTER, MySqlCluster
 from support.waiting import eventually
 
+pytestmark = pytest.mark.extended
+
 COUNT_SQL = "SELECT COUNT(*) FROM acknowledged"
 INSERT_SQL = "INSERT INTO acknowledged VALUES (1)"
 
 
+@pytest.mark.essential
 def test_reader_replicates_commits_and_rejects_writes(shared_mysql_cluster: MySqlCluster) -> None:
     before = shared_mysql_cluster.query_value(shared_mysql_cluster.one, COUNT_SQL)
     shared_mysql_cluster.query(shared_mysql_cluster.one, INSERT_SQL)
@@ -108,7 +111,7 @@ def test_interrupted_replica_promotion_is_completed_by_new_plane(
     )
 
 
-@pytest.mark.slow(ci=True)
+@pytest.mark.essential
 def test_removing_last_instance_keeps_data_for_next_writer(mysql_cluster: MySqlCluster) -> None:
     mysql_cluster.start()
     mysql_cluster.query(mysql_cluster.one, INSERT_SQL)

@@ -9,6 +9,8 @@ from aurora_lab.emulator.runtime.mysql.build import TARGETS, source_digest
 from aurora_lab.emulator.runtime.mysql.libraries import COMPILED_FOLDER, LIBRARY_NAMES
 from support.live.mysql_cluster import MySqlCluster
 
+pytestmark = pytest.mark.extended
+
 WRITER_ROWS = [("one",)]
 
 

@@ -15,9 +15,13 @@ from aurora_lab.emulator.runtime.binaries import client_bin_folder
 from support.commands import run_command
 from support.live.cluster import MASTER, ClusterFactory, DataPlaneCluster, wait_until
 
-pytestmark = pytest.mark.skipif(
-    rdsutils.find_compiled_library(rdsutils.MAJORS[0]) is None, reason="there is no rdsutils for this system"
-)
+pytestmark = [
+    pytest.mark.extended,
+    pytest.mark.skipif(
+        rdsutils.find_compiled_library(rdsutils.MAJORS[0]) is None,
+        reason="there is no rdsutils for this system",
+    ),
+]
 APPLICATION_SCHEMA_SQL = """
     CREATE EXTENSION "uuid-ossp";
     CREATE EXTENSION pgcrypto;

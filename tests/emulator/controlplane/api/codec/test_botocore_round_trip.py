@@ -23,6 +23,8 @@ from aurora_lab.emulator.controlplane.api.models import error_code, service_mode
 from support.api.random_values import random_value
 from support.random_seed import seeded_random
 
+pytestmark = pytest.mark.extended
+
 SERVICES = ("rds", "application-autoscaling", "dsql", "rds-data")
 ROUNDS = 3
 

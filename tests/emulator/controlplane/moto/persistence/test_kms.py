@@ -11,6 +11,8 @@ from botocore.exceptions import ClientError
 from aurora_lab.emulator.controlplane.state.kms_keys import has_inaccessible_key
 from support.fakes.restartable_region import RestartableRegion
 
+pytestmark = pytest.mark.extended
+
 
 def test_key_keeps_its_material_and_settings(restartable: RestartableRegion) -> None:
     kms = restartable.client("kms")

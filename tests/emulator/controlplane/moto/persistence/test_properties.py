@@ -18,6 +18,8 @@ from aurora_lab.emulator.controlplane.store import Document, Kind
 from support.fakes.restartable_region import RestartableRegion
 from support.fakes.supporting_resources import MAKERS, Workload
 
+pytestmark = pytest.mark.extended
+
 SEED = 1
 
 
@@ -30,6 +32,7 @@ def test_every_service_with_resources_is_stored_and_tested() -> None:
 
 
 @pytest.mark.parametrize("service", MAKERS)
+@pytest.mark.essential
 def test_restart_changes_no_read(restartable: RestartableRegion, service: str) -> None:
     work = Workload(restartable, service, SEED)
     for index in range(3):
@@ -91,6 +94,7 @@ def test_call_that_moto_refuses_halfway_changes_nothing(restartable: Restartable
     assert restartable.served.receive_messages(queue) == [1]
 
 
+@pytest.mark.essential
 def test_records_of_earlier_releases_are_restored(restartable: RestartableRegion) -> None:
     store, prefix = restartable.region.store, "arn:aws:events:us-west-2:123456789012"
     topic = "arn:aws:sns:us-west-2:123456789012:orders.fifo"

@@ -15,6 +15,8 @@ from aurora_lab.emulator.controlplane.moto.persistence.kinds import BUCKET as BU
 from aurora_lab.emulator.controlplane.moto.persistence.s3 import OBJECT_VERSION
 from support.fakes.restartable_region import RestartableRegion
 
+pytestmark = pytest.mark.extended
+
 BUCKET = {"Bucket": "shop"}
 
 
