@@ -34,6 +34,7 @@ def test_child(): subprocess.Popen(["cat"], stdin=read_end, env={})
 def test_daemon(): subprocess.run(["sh", "-c", "exec 3<&0; (read line <&3) &"], stdin=read_end)
 def test_function(): shutil.which = print
 def test_method(): timeouts.StallTimeout.expired = print
+def test_distant(): __import__("sys").modules["aurora_lab.compat.hook"].install = print
 def test_variable(): os.environ["LEFT"] = "1"
 def test_thread_of_the_fixture(stop): start_thread(stop)
 def test_thread_beside_the_fixture(stop): start_thread(threading.Event())
@@ -64,4 +65,5 @@ def test_only_the_tests_that_leave_something_behind_are_named(tmp_path):
         "variable",
         "thread_beside_the_fixture",
     }
+    assert "in its file left a patch of aurora_lab.compat.hook.install" in result.stdout
     assert result.returncode == 1

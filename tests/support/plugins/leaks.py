@@ -11,10 +11,11 @@ import os
 import sys
 import threading
 import time
-from collections.abc import Callable, Generator, Iterator, Mapping
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import partial
+from functools import cache, partial
+from types import ModuleType
 from typing import Any
 from uuid import uuid4
 
@@ -26,6 +27,8 @@ from aurora_lab.common.timeouts import load_factor
 WATCHED_LIBRARIES = frozenset(
     {"boto3", "builtins", "os", "psutil", "psycopg", "pymysql", "shutil", "socket", "subprocess", "time"}
 )
+SINGLETON_THREADS = {"postgis"}
+"""One such thread serves all servers of a process, so it belongs to no test."""
 OWNER_VARIABLE = "PYTEST_OWNER"
 """Differs for each test, and identifies its processes after they have detached from their parent."""
 PER_TEST_VARIABLES = {OWNER_VARIABLE, "PYTEST_CURRENT_TEST"}
@@ -55,9 +58,8 @@ class LeakDetector:
         self.owner = ""
         self.threads: set[threading.Thread] = set()
         self.pids: set[int] = set()
-        self.modules: set[str] = set()
         self.module_count = 0
-        self.namespaces: list[tuple[str, Mapping[str, Any], dict[str, Any]]] = []
+        self.namespaces: dict[str, list[tuple[str, Mapping[str, Any], dict[str, Any]]]] = {}
         self.environment: dict[str, str] = {}
         self.originals: dict[tuple[str, str], object] = {}
         self.leftovers: list[Leftover] = []
@@ -73,13 +75,21 @@ class LeakDetector:
             self._watch_new_modules()
 
     @pytest.hookimpl(wrapper=True)
-    def pytest_runtest_teardown(self, item: pytest.Item) -> Generator[None, None, None]:
+    def pytest_runtest_teardown(
+        self, item: pytest.Item, nextitem: pytest.Item | None
+    ) -> Generator[None, None, None]:
         try:
             yield
         finally:
-            for what, remains in (*self._threads(), *self._processes(), *self._patches(), *self._variables()):
-                description = f"{item.nodeid} left {what} behind"
-                self.leftovers.append(Leftover(description, remains, _shared_fixtures(item)))
+            patches = self._patches(_imported_by(getattr(item, "module", None)))
+            self._record(
+                item, item.nodeid, *self._threads(), *self._processes(), *self._variables(), *patches
+            )
+            # Comparing all modules takes longer than most tests.
+            if nextitem is None or nextitem.path != item.path:
+                self._record(
+                    item, f"{item.nodeid} or a test before it in its file", *self._patches(self.namespaces)
+                )
             due = [each for each in self.leftovers if not any(map(_is_active, each.shared_fixtures))]
             self.leftovers = [each for each in self.leftovers if each not in due]
         started = time.monotonic()
@@ -88,11 +98,15 @@ class LeakDetector:
                 pytest.fail("\n".join(each.description for each in due), pytrace=False)
             time.sleep(0.01)
 
+    def _record(self, item: pytest.Item, culprit: str, *changes: Change) -> None:
+        for what, remains in changes:
+            self.leftovers.append(Leftover(f"{culprit} left {what} behind", remains, _shared_fixtures(item)))
+
     def _threads(self) -> Iterator[Change]:
         before, self.threads = self.threads, set(threading.enumerate())
         for thread in self.threads - before:
             # A dummy stands for a thread of a C library, and stays listed after that has exited.
-            if not isinstance(thread, threading._DummyThread):
+            if not isinstance(thread, threading._DummyThread) and thread.name not in SINGLETON_THREADS:
                 yield f"the thread {thread.name}", thread.is_alive
 
     def _processes(self) -> Iterator[Change]:
@@ -104,8 +118,8 @@ class LeakDetector:
                     command = process.as_dict(["cmdline"])["cmdline"] or [process.name()]
                     yield f"the process {pid} ({' '.join(command)[:200]})", partial(_is_running, process)
 
-    def _patches(self) -> Iterator[Change]:
-        for owner, namespace, before in self.namespaces:
+    def _patches(self, modules: Iterable[str]) -> Iterator[Change]:
+        for owner, namespace, before in (each for name in modules for each in self.namespaces.get(name, ())):
             if namespace != before:
                 for name, value in before.items():
                     if _is_constant(owner, name, value) and _differs(namespace, name, value):
@@ -123,14 +137,20 @@ class LeakDetector:
     def _watch_new_modules(self) -> None:
         modules = sys.modules.copy()
         self.module_count = len(modules)
-        for name in modules.keys() - self.modules:
+        for name in modules.keys() - self.namespaces.keys():
             if name in WATCHED_LIBRARIES or name.startswith("aurora_lab."):
                 namespace = vars(modules[name])
-                self.namespaces.append((name, namespace, namespace.copy()))
+                watched = self.namespaces[name] = [(name, namespace, namespace.copy())]
                 for value in list(namespace.values()):
                     if isinstance(value, type) and value.__module__ == name:
-                        self.namespaces.append((f"{name}.{value.__name__}", vars(value), vars(value).copy()))
-        self.modules.update(modules)
+                        watched.append((f"{name}.{value.__name__}", vars(value), vars(value).copy()))
+
+
+@cache
+def _imported_by(module: ModuleType | None) -> frozenset[str]:
+    values = vars(module).values() if module else ()
+    sources = (inspect.getmodule(value) for value in values if callable(value) or inspect.ismodule(value))
+    return WATCHED_LIBRARIES | {source.__name__ for source in sources if source}
 
 
 def _shared_fixtures(item: pytest.Item) -> list[pytest.FixtureDef]:
