@@ -45,7 +45,9 @@ def test_io_count_is_rounded_to_a_word(count: int, text: str) -> None:
 
 def test_notebook_shows_both_storage_types_as_bars_and_as_a_table() -> None:
     bundle = StorageTypeBills(compare(f"{SMALL}\npage_reads = 1e8"), ("a < b",))._repr_mimebundle_()
-    assert bundle["text/plain"].splitlines() == [
+    *lines, not_included = bundle["text/plain"].splitlines()
+    assert not_included.startswith("note: Not included")
+    assert lines == [
         "              Standard  I/O-Optimized",
         "compute         $87.60        $116.80",
         "storage          $1.00          $2.25",
