@@ -153,7 +153,7 @@ class NbvalLessonCell(IPyNbCell):  # type: ignore[misc]
         return None
 
     def repr_failure(self, excinfo: pytest.ExceptionInfo[BaseException], style: Any = None) -> Any:  # noqa: ARG002
-        """For a failed check, report only its card. pytest repeats the card's first line in its summary."""
+        """Name the exercise in the first line, which pytest repeats in its summary."""
         errors = [
             output for output in self.test_outputs or () if output.get("ename") == CheckFailedError.__name__
         ]
@@ -161,4 +161,8 @@ class NbvalLessonCell(IPyNbCell):  # type: ignore[misc]
             return str(errors[0]["evalue"]).strip()
         if isinstance(excinfo.value, pytest.fail.Exception):
             return str(excinfo.value)
-        return super().repr_failure(excinfo)
+        report = super().repr_failure(excinfo)
+        for item in self.parent.cells[self.cell_num :]:
+            if check := CHECK_CELL_PATTERN.search(item.cell.source):
+                return f"{check[1]}: a cell above its check failed\n{report}"
+        return report

@@ -68,8 +68,9 @@ def test_selected_cell_runs_after_preceding_cells(tmp_path: Path) -> None:
     (answer,) = (cell for cell in notebook.cells if cell.id == "answer-00-1")
     answer.source = 'version = response["DBEngineVersions"][0]["EngineVersion"]'
     check = f"{save(notebook, tmp_path / 'ann.ipynb')}::Cell 4"
-    outcomes, output = run_pytest(tmp_path, "--nbval", check)
-    assert outcomes == {check: "PASSED"}, output
+    outcomes, output = run_pytest(tmp_path, "--nbval", check, "ann.ipynb::Cell 6")
+    assert outcomes == {check: "PASSED", "ann.ipynb::Cell 6": "FAILED"}, output
+    assert "Cell 6 - 00.2: a cell above its check failed" in output
 
 
 @pytest.mark.slow
