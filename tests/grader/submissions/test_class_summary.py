@@ -48,3 +48,10 @@ def test_class_without_mistakes_has_no_list_of_missed_exercises(graded_class: Gr
         graded_class.submit(f"{name}/work.ipynb", 6)
     assert "Most missed" not in graded_class.grade().output
     assert not read_rows(graded_class, "What most learners missed")
+
+
+def test_file_in_two_downloads_counts_once(graded_class: GradedClass) -> None:
+    for download in ("monday", "friday"):
+        graded_class.submit(f"{download}/ann_11_901_work.ipynb", 5, content="the same")
+    graded_class.submit("friday/bo_12_902_work.ipynb", 6)
+    assert "Most missed: 00.6 A title (1 of 2)." in graded_class.grade().output
