@@ -11,36 +11,54 @@
 
 Points replace those earned, and are scaled to the gradebook's column like them. If rows conflict, a row for one learner
 beats a row for everybody. Next, a row for one lesson beats a row for all lessons. Otherwise the later row wins.
+A learner's `earned` changes no points: it enters what the other rows give, such as a curve or a penalty.
 """
 
 from __future__ import annotations
 
 import csv
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from difflib import get_close_matches
 from io import StringIO
+from itertools import chain, zip_longest
+from operator import attrgetter
 from pathlib import Path
+from textwrap import indent
 
+from aurora_lab.course.shift.record import SHIFT_LESSON_NUMBER
 from aurora_lab.grader.counting import format_points, sum_counted
 from aurora_lab.grader.lesson_info import max_points_by_exercise
 from aurora_lab.grader.submissions.assignments import Assignment, Assignments
 from aurora_lab.grader.submissions.column_roles import KEYWORDS, detect_column_roles, normalize_text
-from aurora_lab.grader.submissions.csv_tables import CsvTable, TableError, read_csv_table
+from aurora_lab.grader.submissions.csv_tables import (
+    EXTRA_CELLS_MESSAGE,
+    CsvTable,
+    TableError,
+    escape_formula,
+    read_csv_table,
+)
 from aurora_lab.grader.submissions.gradebook_columns import visible_name
 from aurora_lab.grader.submissions.learners import Learner, LearnerIndex
 from aurora_lab.grader.submissions.roster import Roster, Submitter
 
 ADJUSTMENTS_FILE = "adjustments.csv"
+DEFAULT_HEADER = ("learner", "exercise", "points", "reason")
 EVERYBODY_WORDS = frozenset({"everybody", "everyone", "all"})
 LATE_WORD = "late"
 LATE_WITHOUT_POLICY = "late without policy"
-"""Like LATE_WORD, and says that Canvas deducts nothing itself."""
+"""Like LATE_WORD, but confirms that Canvas's own Late policy is off."""
 EARNED_WORD = "earned"
 NUMBER_PATTERN = re.compile(
-    rf"(?P<value>\d+(?:[.,]\d+)?)\s?(?:(?P<percent>%)(?P<earned>\s*of {EARNED_WORD})?)?", re.IGNORECASE
+    rf"(?!00)(?P<value>\d+(?:[.,]\d+)?)\s?(?:(?P<percent>%)(?P<earned>\s*of {EARNED_WORD})?)?", re.IGNORECASE
 )
+"""`00` is no number of points: it is a lesson that a stray comma has moved to the wrong column."""
+SPLIT_NUMBER_PATTERN = re.compile(
+    r"(?i).*\d,(?:[\d.]*\d|earned) ?(?:%(?: of earned)?|(?:/|of|out of|von|sur|de) ?\d+|points?|punkte?)?"
+)
+"""Matches the points and the next cell, if the comma between them may be a decimal comma, or follows one."""
 ON_TIME_WORDS = frozenset({"ontime", "intime", "extension"})
 MONTHS = (
     *("jan", "feb", "mar mrz mär", "apr", "may mai", "jun"),
@@ -74,6 +92,8 @@ class Adjustment:
     """The scale of `points`, if it isn't the lesson's."""
     fraction: float | None = None
     """The fraction of the earned points to award. If this and `points` are None, late work counts as on time."""
+    keeps_points: bool = False
+    """Whether the row only replaces the gradebook's mark, and leaves the points to the other rows."""
 
     @property
     def is_extension(self) -> bool:
@@ -85,6 +105,10 @@ class Adjustments:
     entries: Sequence[Adjustment] = ()
     errors: Sequence[str] = ()
     """A message for each invalid row of the file."""
+    path: Path = Path(ADJUSTMENTS_FILE)
+    header: Sequence[str] = ()
+    """Empty if the file doesn't exist yet."""
+    separator: str = ","
 
     def applying_to(self, learner: Learner, lesson: str) -> list[Adjustment]:
         """Return the adjustments for a learner and lesson, with the highest priority last."""
@@ -95,18 +119,37 @@ class Adjustments:
         ]
         return sorted(matches, key=lambda entry: (entry.learner is not None, entry.lesson, entry.line_number))
 
+    def format_rows(
+        self, learners: Iterable[Learner], roster: Roster, assignment: Assignment, points: str
+    ) -> str:
+        """Return the file's path and a line to paste for each learner, in the file's own columns and separator."""
+        columns = _name_columns(self.header or DEFAULT_HEADER)
+        remark = "" if self.header else ", a new file that starts with this header"
+        if "exercise" not in columns:
+            columns.append("exercise")
+            remark = f", and `{self.separator}exercise` to the end of its header"
+        text = StringIO()
+        writer = csv.writer(text, delimiter=self.separator, lineterminator="\n")
+        if not self.header:
+            writer.writerow(columns)
+        for learner in learners:
+            name = learner.name
+            if learner.row is not None and roster.find_row(Submitter(name, name)) != learner.row:
+                name = roster.lasting_id(learner.row)
+            cells = {"learner": name, "exercise": _name_assignment(assignment, roster), "points": points}
+            writer.writerow(escape_formula(cells.pop(column, "")) for column in columns)
+        return f"{self.path}{remark}:\n{indent(text.getvalue(), '  ')}".rstrip()
 
-def format_row(roster: Roster, row: int, assignment: Assignment, points: str) -> str:
-    """Return a line of the file that concerns only this learner and this assignment."""
-    name = roster.display_name(row)
-    learner = name if roster.find_row(Submitter(name, name)) == row else roster.lasting_id(row)
-    line = StringIO()
-    csv.writer(line).writerow([learner, _name_assignment(assignment, roster), points, ""])
-    return line.getvalue().strip()
+    def describe_unused_columns(self) -> list[str]:
+        return [
+            f"{self.path}: the column “{name}” is ignored. Only learner, exercise, points and reason are read."
+            for name, column in zip(self.header, _name_columns(self.header), strict=True)
+            if name and not column
+        ]
 
 
 def _name_assignment(assignment: Assignment, roster: Roster) -> str:
-    """Return the column's name if that is sure to tell the assignment from all others, or else its lessons."""
+    """Return the name of the assignment's column if it is unique, or else the assignment's lessons."""
     name = visible_name(assignment.column)
     if roster.assignment_column is None and name != assignment.column:
         is_unique = [*map(visible_name, roster.header)].count(name) == 1
@@ -117,40 +160,73 @@ def _name_assignment(assignment: Assignment, roster: Roster) -> str:
 
 def read_adjustments(path: Path, learners: LearnerIndex, assignments: Assignments) -> Adjustments:
     """Parse an adjustments file, collecting an error for each invalid row. Raise TableError if it is unreadable."""
-    table = read_csv_table(path, lambda lines: len(_find_columns(lines[0])))
-    if table is None or not {"learner", "points"} <= set(_find_columns(table.header)):
+    if not path.exists():
+        return Adjustments(path=path)
+    table = read_csv_table(path, lambda lines: len(set(_name_columns(lines[0])) - {""}))
+    if table is None or not {"learner", "points"} <= set(_name_columns(table.header)):
         raise TableError(
             f"{path} has no header line. Add this one at the top: learner,exercise,points,reason"
         )
-    parser = _RowParser(learners, assignments)
-    lines = []
+    parser = _RowParser(learners, assignments, table)
+    by_subject = {}
     errors = []
+    for number, cells in enumerate(table.head, 1 + table.dialect.has_separator_line):
+        with suppress(ValueError):  # a title, or the header itself
+            parser.parse(number, cells)
+            errors.append(f"{path}, line {number}: the row is above the header. Move it below.")
     for number, cells in table.rows:
+        if [*map(str.strip, cells)] == table.header:  # pasted again with more rows
+            continue
         try:
-            lines += parser.parse(number, _cells_by_column(table, cells))
+            entries = parser.parse(number, cells)
         except ValueError as error:
             errors.append(f"{path}, line {number}: {error}")
-    return Adjustments(lines, errors)
+        else:
+            # Of two rows for the same learner and lessons, the later one wins, even if it is `earned`.
+            subject = tuple(
+                map(attrgetter("learner", "lesson", "exercise", "is_for_late", "is_extension"), entries)
+            )
+            by_subject[subject] = entries
+    return Adjustments([*chain(*by_subject.values())], errors, path, table.header, table.dialect.separator)
 
 
-def _find_columns(header: Sequence[str]) -> dict[str, list[int]]:
-    """Return the indexes of the learner, exercise, points and reason columns."""
-    columns: dict[str, list[int]] = {}
-    for number, role in enumerate(detect_column_roles(header)):
-        name = normalize_text(header[number])
-        for column, words in KEYWORDS["adjustments"].items():
-            if name in words.split():
-                columns.setdefault(column, []).append(number)
-        if role is not None:
-            columns.setdefault("learner", []).append(number)
-    return columns
+def _name_columns(header: Sequence[str]) -> list[str]:
+    """Return each column's name in DEFAULT_HEADER, or "" for an unknown column."""
+    names = {word: column for column, words in KEYWORDS["adjustments"].items() for word in words.split()}
+    return [
+        "learner" if role else names.get(normalize_text(name), "")
+        for name, role in zip(header, detect_column_roles(header), strict=True)
+    ]
 
 
-def _cells_by_column(table: CsvTable, cells: Sequence[str]) -> dict[str, str]:
-    return {
-        column: " ".join(cells[number].strip() for number in numbers if number < len(cells)).strip()
-        for column, numbers in _find_columns(table.header).items()
-    }
+def _cells_by_column(table: CsvTable, row: Sequence[str]) -> dict[str, str]:
+    """Raise ValueError if a cell would be lost, or if a decimal comma may have split the points."""
+    separator = table.dialect.separator
+    columns = _name_columns(table.header)
+    start = columns.index("points")
+    number = separator.join(map(str.strip, row[start : start + 2]))
+    may_be_split = len(row) > len(columns) or columns[start + 1 : start + 2] in (["reason"], [""])
+    if may_be_split and SPLIT_NUMBER_PATTERN.fullmatch(number) and "," not in row[start]:
+        raise ValueError(
+            f"“{number}” may be one number or two cells. Write decimals and exercises with a point, as in 0.5 and "
+            "05.4, and the reason in words."
+        )
+    cells = dict.fromkeys(DEFAULT_HEADER, "")
+    previous = ""
+    for name, column, cell in zip_longest(table.header, columns, row, fillvalue=""):
+        if name:
+            previous = column
+        if not cell.strip():
+            continue
+        if column:
+            cells[column] = f"{cells[column]} {cell}".strip()
+        elif previous == "reason":  # the rest of a reason that has no quotes
+            cells[previous] += separator + cell
+        elif not name:
+            raise ValueError(EXTRA_CELLS_MESSAGE.format(separator))
+        elif "exercise" not in columns:  # the row would apply to the whole term
+            raise ValueError(f"the column “{name}” is unknown. Call it `exercise` or `reason`.")
+    return cells
 
 
 @dataclass(frozen=True, slots=True)
@@ -159,18 +235,24 @@ class _RowParser:
 
     learners: LearnerIndex
     assignments: Assignments
+    table: CsvTable
 
-    def parse(self, line_number: int, cells: Mapping[str, str]) -> list[Adjustment]:
+    def parse(self, line_number: int, row: Sequence[str]) -> list[Adjustment]:
         """Return an adjustment for each lesson that the row concerns."""
+        name = ",".join(row[:2])
+        is_one_column = _name_columns(self.table.header)[1] != "learner"
+        if is_one_column and re.match(r"[^,@]+, ?[^\W\d][^,]*$", name) and self.learners.find(name):
+            raise ValueError(f'a comma has split the name. Put it in quotes: "{name}".')
+        cells = _cells_by_column(self.table, row)
         learner = normalize_text(cells["learner"])
         points = cells["points"]
-        lessons, exercise = self._parse_target(cells.get("exercise", ""))
+        lessons, exercise = self._parse_target(cells["exercise"])
         is_for_late = learner in (LATE_WORD, normalize_text(LATE_WITHOUT_POLICY))
-        adjustment = Adjustment(
-            line_number, lessons[0], exercise, cells.get("reason", ""), is_for_late=is_for_late
-        )
+        adjustment = Adjustment(line_number, lessons[0], exercise, cells["reason"], is_for_late=is_for_late)
         if not is_for_late and learner not in EVERYBODY_WORDS:
-            adjustment = replace(adjustment, learner=_resolve_learner(cells["learner"], self.learners))
+            adjustment = replace(
+                adjustment, learner=_resolve_learner(cells["learner"], self.learners, self.table)
+            )
         adjustment = _with_points(adjustment, points)
         if is_for_late and adjustment.exercise:
             raise ValueError(f"only a whole lesson can be late. Write {lessons[0]} instead of {exercise}.")
@@ -229,7 +311,11 @@ class _RowParser:
             )
         number = NUMBER_PATTERN.fullmatch(points)
         if number and adjustment.fraction and not (number["earned"] or adjustment.is_for_late):
-            share = "the points" if adjustment.exercise else f"`{number['value']} of 100`"
+            share = (
+                "the points"
+                if adjustment.exercise or adjustment.fraction > 1
+                else f"`{number['value']} of 100`"
+            )
             raise ValueError(
                 f"“{points}” may be a share of the maximum, or of what was earned. Write {share}, or "
                 f"`{points} of {EARNED_WORD}`."
@@ -253,7 +339,7 @@ class _RowParser:
             )
 
     def _find_maxima(self, lesson: str) -> set[float]:
-        """Return the points that count in each edition of a lesson that was handed in, and in today's."""
+        """Return the points that count in each edition of a lesson that was handed in, and in the current edition."""
         cores = {tuple(item.core) for item in self.learners.submissions if item.lesson == lesson}
         assignment = self.assignments.get(lesson)
         return {
@@ -273,7 +359,7 @@ def _reject_unknown_assignment(text: str, names: Sequence[str]) -> None:
 
 
 def _with_points(adjustment: Adjustment, text: str) -> Adjustment:
-    """Return the adjustment with what its cell for points says. Raise ValueError."""
+    """Parse the points cell into a copy of the adjustment. Raise ValueError."""
     if match := NUMBER_PATTERN.fullmatch(text):
         value = float(match["value"].replace(",", "."))
         # 0 without a lesson means 0% of every lesson.
@@ -286,7 +372,9 @@ def _with_points(adjustment: Adjustment, text: str) -> Adjustment:
             raise ValueError(f"“{text}” must be for a whole lesson, and have a maximum above 0.")
         return replace(adjustment, points=value, out_of=out_of)
     if normalize_text(text) == EARNED_WORD:
-        return replace(adjustment, fraction=1)
+        return replace(
+            adjustment, fraction=1, keeps_points=bool(adjustment.learner) and not adjustment.exercise
+        )
     if normalize_text(text) in ON_TIME_WORDS:
         return replace(adjustment, exercise="")  # lateness applies to a whole lesson
     raise ValueError(
@@ -295,7 +383,7 @@ def _with_points(adjustment: Adjustment, text: str) -> Adjustment:
     )
 
 
-def _resolve_learner(text: str, learners: LearnerIndex) -> Learner:
+def _resolve_learner(text: str, learners: LearnerIndex, table: CsvTable) -> Learner:
     if not text:
         raise ValueError("the row names no learner. For the whole class, write `everybody`.")
     matches = learners.find(text)
@@ -308,6 +396,7 @@ def _resolve_learner(text: str, learners: LearnerIndex) -> Learner:
     suggestions = get_close_matches(text, learners.all_names(), 1)
     raise ValueError(
         f"no learner is named {text}.{f' Did you mean {suggestions[0]}?' if suggestions else ''}"
+        f"{table.dialect.describe_encoding('this file')}{learners.roster.encoding_hint}"
     )
 
 
@@ -334,7 +423,7 @@ def _parse_exercise_id(text: str) -> tuple[str, str]:
             f"“{text}” may be a date, or several exercises. Write a single exercise, such as `exercise 05.4`."
         )
     exercises = max_points_by_exercise(lesson)
-    if not exercises:
+    if not exercises and lesson != SHIFT_LESSON_NUMBER:
         raise ValueError(f"there is no lesson {lesson}.")
     if exercise is None:
         return lesson, ""

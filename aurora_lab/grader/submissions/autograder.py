@@ -114,7 +114,9 @@ def write_autograder_results(
     """Write the platform's results file and return its path. Raise OSError."""
     path = autograder_results_path(platform)
     build_report = AUTOGRADER_FORMATS[platform][1]
-    submissions = submissions or [Submission("notebook", trouble="No lesson notebook was found.")]
+    submissions = submissions or [
+        Submission("notebook", trouble="No lesson notebook was found. Hand in the .ipynb file.")
+    ]
     if graded := {submission.lesson for submission in submissions} - {""}:
         submissions = [*submissions, *(_as_missing(item) for item in assigned if item.lesson not in graded)]
     path.write_text(

@@ -17,7 +17,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from io import StringIO
-from itertools import islice, product
+from itertools import islice, pairwise, product
 from pathlib import Path
 
 from aurora_lab.common.atomic_write import write_atomically
@@ -34,6 +34,11 @@ WORKBOOK_SIGNATURES = (b"PK", b"\xd0\xcf\x11\xe0")
 BOM = "\ufeff"
 CP1252_ERROR_HANDLER = "aurora-lab-windows"
 """The name under which `_fall_back_to_cp1252` is registered with `codecs`."""
+
+EXTRA_CELLS_MESSAGE = (
+    "the row has more cells than the header. Put quotes around a name, number or text that contains “{}”, or remove "
+    "the extra cells."
+)
 
 Row = tuple[int, list[str]]
 """A row's line number in the file, and its cells."""
@@ -52,6 +57,15 @@ class CsvDialect:
     has_bom: bool = True
     has_separator_line: bool = False
     """Whether the file begins with Excel's `sep=;` line."""
+
+    def describe_encoding(self, file: str) -> str:
+        """Return a sentence to append to a message about an unknown name, or "" if the encoding is certain."""
+        return (
+            f" The encoding of {file} isn't UTF-8, so it was read as Windows-1252. That garbles accents in Mac Roman "
+            "and other encodings: save it as CSV UTF-8."
+            if self.encoding == "cp1252"
+            else ""
+        )
 
     def encode(self, rows: Iterable[Sequence[str]]) -> bytes:
         """Return the rows as CSV. Fall back to UTF-8 if the dialect's encoding lacks one of their characters."""
@@ -86,11 +100,9 @@ def read_csv_table(path: Path, count_known_columns: Callable[[Sequence[list[str]
     """
     (text, dialect) = _read_and_decode(path)
     separators = SEPARATORS
-    line_offset = 0
     if separator_line := SEPARATOR_LINE_PATTERN.match(text):
         separators = separator_line[1]
-        text = text[separator_line.end() :]
-        line_offset = 1
+        text = "\n" + text[separator_line.end() :]  # keeps the line numbers
     best_score = (0, 0, 0)
     best_reading = None
     try:
@@ -98,12 +110,12 @@ def read_csv_table(path: Path, count_known_columns: Callable[[Sequence[list[str]
             sample = [
                 cells
                 for _, cells in islice(
-                    filter(_has_text, _parse_rows(candidate, separator, line_offset)), HEADER_SEARCH_ROWS
+                    filter(_has_text, _parse_rows(candidate, separator)), HEADER_SEARCH_ROWS
                 )
             ]
             for header_index, cells in enumerate(sample):
                 # A wrong separator splits names, which makes rows wider than the header.
-                wider_row_count = sum(len(row) > len(cells) for row in sample[header_index:])
+                wider_row_count = sum(len(row) > len(cells) for row in sample)
                 score = (count_known_columns(sample[header_index:]), sum(map(bool, cells)), -wider_row_count)
                 if score[0] and score > best_score:
                     best_score = score
@@ -111,12 +123,13 @@ def read_csv_table(path: Path, count_known_columns: Callable[[Sequence[list[str]
         if best_reading is None:
             return None
         candidate, separator, header_index = best_reading
-        all_rows = list(_parse_rows(candidate, separator, line_offset))
+        all_rows = list(_parse_rows(candidate, separator))
+        _validate_quotes(candidate, separator, all_rows)
     except csv.Error as error:
         raise TableError(f"{path} is not a CSV file: {error}.") from error
     dialect = replace(dialect, separator=separator, has_separator_line=bool(separator_line))
     header, *rows = list(filter(_has_text, all_rows))[header_index:]
-    head = [cells for _, cells in all_rows[: all_rows.index(header) + 1]]
+    head = [cells for _, cells in all_rows[dialect.has_separator_line : all_rows.index(header) + 1]]
     return CsvTable([name.strip() for name in header[1]], rows, dialect, head)
 
 
@@ -131,7 +144,7 @@ def escape_formula(value: str) -> str:
 
 
 def _candidate_texts(text: str, separators: str) -> list[str]:
-    """Return the text and, if each line is one quoted cell, also the unquoted text. The likelier one is first."""
+    """Return the text and, if each line is one quoted cell, also the unquoted text. The likelier reading is first."""
     if '"' not in text:
         return [text]
     for separator in separators:
@@ -146,9 +159,9 @@ def _candidate_texts(text: str, separators: str) -> list[str]:
     return [text]
 
 
-def _parse_rows(text: str, separator: str, line_offset: int) -> Iterator[Row]:
-    # Hand-typed files often have a space before an opening quote. In an export, that occurs only inside of quotes.
-    # So has a pasted line that was indented.
+def _parse_rows(text: str, separator: str) -> Iterator[Row]:
+    # Hand-typed and indented lines often have a space before an opening quote. Exports never do, and their leading
+    # spaces must be kept.
     spaced_quote = re.compile(rf'(?:^|{re.escape(separator)}) +"', re.MULTILINE)
     has_space_before_quote = bool(
         spaced_quote.search(text) and spaced_quote.search(QUOTED_PATTERN.sub('"', text))
@@ -156,7 +169,18 @@ def _parse_rows(text: str, separator: str, line_offset: int) -> Iterator[Row]:
     reader = csv.reader(
         StringIO(text, newline=""), delimiter=separator, skipinitialspace=has_space_before_quote
     )
-    return ((reader.line_num + line_offset, row) for row in reader)
+    return ((reader.line_num, row) for row in reader)
+
+
+def _validate_quotes(text: str, separator: str, rows: Sequence[Row]) -> None:
+    """Raise csv.Error if an unclosed quote has merged several lines into one cell."""
+    lines = list(StringIO(text, newline=""))
+    for (start, _), (end, _) in pairwise(rows):
+        try:
+            if end > start + 1:
+                next(csv.reader(lines[start:end], delimiter=separator, skipinitialspace=True, strict=True))
+        except csv.Error as error:
+            raise csv.Error(f"a quote in line {start + 1} isn't closed. Close or remove it") from error
 
 
 def _has_text(row: Row) -> bool:

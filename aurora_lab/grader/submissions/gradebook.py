@@ -20,7 +20,7 @@ from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.grader.counting import format_points, is_counted
 from aurora_lab.grader.lesson_info import extra_exercise_ids
 from aurora_lab.grader.report import join_names
-from aurora_lab.grader.submissions.adjustments import ADJUSTMENTS_FILE, EARNED_WORD, format_row
+from aurora_lab.grader.submissions.adjustments import ADJUSTMENTS_FILE, EARNED_WORD, Adjustments
 from aurora_lab.grader.submissions.assignments import INHERITED, Assignment, Assignments, Mark
 from aurora_lab.grader.submissions.column_maxima import parse_points
 from aurora_lab.grader.submissions.column_roles import is_keyword
@@ -96,6 +96,7 @@ def write_gradebook(
     assignments: Assignments,
     lessons: Collection[str],
     *,
+    adjustments: Adjustments,
     overwrite: bool = False,
 ) -> list[str]:
     """Write the roster with the marks for `lessons`, update each assignment's `marks`, and return notes.
@@ -111,7 +112,7 @@ def write_gradebook(
             row: grade for grade in sum_grades(grades, assignment) if (row := grade.learner.row) is not None
         }
         if assignment.lesson in lessons:
-            notes += book.enter_marks(assignment, own_grades, column)
+            notes += book.enter_marks(assignment, own_grades, column, adjustments)
         elif assignment.marks:
             # If there is a roster for each assignment, the same header holds another one's marks.
             is_shared = column == roster.assignment_column or columns.count(column) > 1
@@ -134,14 +135,18 @@ class _Gradebook:
         self._decimal_mark = _detect_decimal_mark(roster)
 
     def enter_marks(
-        self, assignment: Assignment, grades: Mapping[int, AssignmentGrade], column: int | None
+        self,
+        assignment: Assignment,
+        grades: Mapping[int, AssignmentGrade],
+        column: int | None,
+        adjustments: Adjustments,
     ) -> Iterator[str]:
         """Fill in an assignment's column, or a new one, and yield notes. `grades` are by row."""
         target = self._add_column(assignment.column) if column is None else column
         for row in self._roster.maxima_rows:
             if not self._roster.cell(row, column) and grades:
                 self._set_cell(row, target, assignment.maximum or max(grade.of for grade in grades.values()))
-        # e6aeac2 didn't record its marks, so any that an attempt has earned may be its own.
+        # e6aeac2 didn't record its marks, so it may have entered the mark of any attempt.
         is_unrecorded = assignment.count == INHERITED and assignment.lesson not in self.entered
         assignment.marks = {}
         notes: Notes = defaultdict(dict)
@@ -157,10 +162,9 @@ class _Gradebook:
         for note, items in notes.items():
             yield f"{note}: {'; '.join(items.values())}."
             if note in (Note.ZERO, Note.KEPT):
-                lines = "".join(
-                    f"\n  {format_row(self._roster, row, assignment, EARNED_WORD)}" for row in items
-                )
-                yield f"To enter what a learner earned instead, add their line to {ADJUSTMENTS_FILE}:{lines}"
+                learners = [grades[row].learner for row in items]
+                lines = adjustments.format_rows(learners, self._roster, assignment, EARNED_WORD)
+                yield f"To enter what a learner earned instead, add their line to {lines}"
         if unfounded := self._find_marks_without_grades(assignment, grades, column):
             yield (
                 f"These learners have a mark from an earlier run, but nothing that counts for "
@@ -230,7 +234,8 @@ class _Gradebook:
         if outdated:
             yield (
                 f"The marks for {assignment.label} are missing or out of date for: {join_names(outdated)}. "
-                f"This run doesn't write them. To do that, grade with --lesson {','.join(assignment.lessons)}."
+                f"This run doesn't write them. To do that, grade with --lesson {','.join(assignment.lessons)}, "
+                "that assignment's roster, and neither a download nor --column."
             )
 
     def _kept_mark(self, grade: AssignmentGrade, row: int, cell: str, history: Sequence[str]) -> Mark:
@@ -253,7 +258,7 @@ class _Gradebook:
     def _history(self, assignment: Assignment, row: int, column: int | None) -> list[str]:
         """Return the marks that the grader has entered for a learner, as a list to modify.
 
-        Once the platform has the newest, an older value can only come back by hand, so those are forgotten.
+        Older marks are forgotten once the platform has the newest one. If one reappears, a person has entered it.
         """
         learner = self._roster.stable_id(row)
         history = self.entered.setdefault(assignment.lesson, {}).setdefault(learner, [])

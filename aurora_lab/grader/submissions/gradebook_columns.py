@@ -207,12 +207,6 @@ def _set_maximum(roster: Roster, parts: Sequence[Assignment]) -> str:
     place = "gets a new column," if column is None else "goes into the column"
     subject = f"The sum of {first.label}" if first.joint_lessons else f"Lesson {first.lesson}"
     note = f"{subject} {place} “{first.column}”."
-    if column is None and _is_blackboard(roster):
-        return (
-            f"{note} Blackboard imports a new column as text, worth 0 points, and leaves it out of totals. After the "
-            f"upload, edit the column: set its display to Score, and its points possible to "
-            f"{format_points(maximum) if maximum else 'the maximum'}."
-        )
     note += f" {_describe_scale(points, maximum)}"
     if stated and stated != maximum:
         note += f" That maximum is from --out-of. The roster says {format_points(stated)}."
@@ -220,6 +214,11 @@ def _set_maximum(roster: Roster, parts: Sequence[Assignment]) -> str:
         note += " When Brightspace offers to create the grade item, give it that maximum."
     if column is None and roster.is_canvas_gradebook:
         note += " When Canvas asks what the column is, choose a new assignment with that maximum."
+    if column is None and _is_blackboard(roster):
+        note += (
+            " Blackboard may not import a new column as points. To be sure, first add an item with that name and "
+            "maximum to its Gradebook, and use Download Gradebook again."
+        )
     return note
 
 

@@ -93,7 +93,7 @@ def _validate_roster(learners: LearnerIndex, current: Sequence[Submission]) -> N
     sentences = [
         f"None of the submitters is in the roster: {join_names(item.name for item in people)}.",
         *_describe_near_matches(people, learners.roster),
-        f"Nothing was graded. Check that {advice}.",
+        f"Nothing was graded. Check that {advice}.{learners.roster.encoding_hint}",
     ]
     raise RosterError(" ".join(sentences))
 
@@ -106,7 +106,7 @@ def describe_unmatched_learners(learners: LearnerIndex) -> Iterator[str]:
         if (learner := learners.learner_for(item)).row is None
     }
     if unknown := [learner.name for learner, has_candidates in unmatched.items() if not has_candidates]:
-        yield f"Not in the roster: {join_names(unknown)}."
+        yield f"Not in the roster: {join_names(unknown)}.{learners.roster.encoding_hint}"
     if ambiguous := [learner.name for learner, has_candidates in unmatched.items() if has_candidates]:
         yield (
             "These learners have namesakes that the roster can't tell apart, so their points aren't in the "

@@ -63,8 +63,8 @@ def choose_lessons(
         source = "worksheet" if roster.is_moodle_worksheet else "download"
         raise AssignmentError(
             f"This {source} is from the assignment for lesson {min(owners)}, not lesson {min(misplaced)}. To give "
-            f"a mark for a notebook that went to the wrong assignment, add a row to {ADJUSTMENTS_FILE}. Nothing "
-            "was graded."
+            f"a mark for a notebook that went to the wrong assignment, add a row to {ADJUSTMENTS_FILE} in the "
+            "report folder, under the header `learner,exercise,points,reason`. Nothing was graded."
         )
     return lessons
 
@@ -133,7 +133,7 @@ def _propose_lessons(
     A folder that grows over a term also yields the earlier assignments whose files are still in it.
 
     `named` are the lessons that options such as `--column` mention, and `assigned` those that the files may
-    be further attempts at. Only most of `class_size` can start another one, since a lone file may be the wrong one.
+    be further attempts at. A new assignment needs files from most of `class_size`, since a lone file may be a mistake.
     """
     counts = _count_learners(files)
     learner_count = len({file.learner for file in files})

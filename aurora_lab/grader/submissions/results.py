@@ -8,8 +8,13 @@ from pathlib import Path
 
 from aurora_lab.grader.counting import format_points, is_counted
 from aurora_lab.grader.report import Submission, escape_markdown, format_markdown, join_names, path_shortener
-from aurora_lab.grader.submissions.adjustments import ADJUSTMENTS_FILE, Adjustments, read_adjustments
-from aurora_lab.grader.submissions.assignments import Assignments
+from aurora_lab.grader.submissions.adjustments import (
+    ADJUSTMENTS_FILE,
+    LATE_WORD,
+    Adjustments,
+    read_adjustments,
+)
+from aurora_lab.grader.submissions.assignments import Assignment, Assignments
 from aurora_lab.grader.submissions.class_summary import (
     find_missed_exercises,
     format_learners,
@@ -18,7 +23,7 @@ from aurora_lab.grader.submissions.class_summary import (
 )
 from aurora_lab.grader.submissions.feedback import write_feedback_pages
 from aurora_lab.grader.submissions.gradebook import write_gradebook, write_grades_csv
-from aurora_lab.grader.submissions.learners import LearnerIndex, with_lasting_ids
+from aurora_lab.grader.submissions.learners import Learner, LearnerIndex, with_lasting_ids
 from aurora_lab.grader.submissions.matching import describe_unmatched_learners
 from aurora_lab.grader.submissions.report_folder import FEEDBACK_FOLDER, GRADEBOOK_FILE
 from aurora_lab.grader.submissions.roster import Roster
@@ -52,21 +57,22 @@ def write_class_results(
 
     The gradebook and the platforms' zips are for `lessons`, and the other reports for the whole folder.
     `adjustments_file` defaults to `adjustments.csv` in `folder`, if that exists. `left_out` has the reason for each
-    file that came with a notebook and isn't one. `announcements` describe the assignments.
+    file that isn't among `submissions`. `announcements` describe the assignments.
     """
     matchable = with_lasting_ids(submissions, lessons) if roster else submissions
     learners = LearnerIndex((copy for item in matchable for copy in teams.copies_for_members(item)), roster)
-    adjustments_file = adjustments_file or folder / ADJUSTMENTS_FILE
-    adjustments = (
-        read_adjustments(adjustments_file, learners, assignments)
-        if adjustments_file.exists()
-        else Adjustments()
-    )
+    adjustments = read_adjustments(adjustments_file or folder / ADJUSTMENTS_FILE, learners, assignments)
     grades = compute_final_grades(learners, assignments, adjustments)
     gradebook_notes = []
     if roster is not None:
         gradebook_notes += write_gradebook(
-            folder / GRADEBOOK_FILE, roster, grades, assignments, lessons, overwrite=overwrite
+            folder / GRADEBOOK_FILE,
+            roster,
+            grades,
+            assignments,
+            lessons,
+            adjustments=adjustments,
+            overwrite=overwrite,
         )
         assignments.save()
         current = [item for item in learners.submissions if item.expected_lesson in (*lessons, "")]
@@ -101,6 +107,7 @@ def write_class_results(
         *format_most_missed(find_missed_exercises(learners, grades)),
         *_describe_lateness(grades, adjustments, learners.roster, assignments),
         *_describe_adjustments(grades, adjustments, assignments),
+        *adjustments.describe_unused_columns(),
         *gradebook_notes,
     ]
     is_adjusted = any(change.points for grade in grades for change in grade.changes)
@@ -116,10 +123,11 @@ def _describe_lateness(
         item.learner.name for item in grades if (item.has_late_attempt if is_canvas else item.attempt.late)
     }
     if late and not has_penalty:
+        line = adjustments.format_rows([Learner(LATE_WORD, ())], roster, Assignment(""), "50%")
         advice = (
             "If Canvas's Late policy is on, Canvas deducts it from the imported marks, adjusted ones too."
             if is_canvas
-            else f"Unless your platform deducts one, you can add a `late` line to {ADJUSTMENTS_FILE}."
+            else f"Unless your platform deducts one, you can halve the points of all late work: add this line to {line}"
         )
         yield f"Handed in late: {join_names(late)}. No late penalty was applied. {advice}"
     elif late and is_canvas and assignments.accepts_unclear_rows:
@@ -142,7 +150,7 @@ def _describe_adjustments(
         if not (of := max_points.get(entry.lesson)):
             continue
         assignment = assignments.get(entry.lesson)
-        place = f"{ADJUSTMENTS_FILE}, line {entry.line_number}"
+        place = f"{adjustments.path.name}, line {entry.line_number}"
         if entry.exercise and not is_counted(entry.exercise, assignment.counted):
             yield f"{place} changes no mark, because {entry.exercise} doesn't count."
         elif entry.exercise or entry.out_of or not entry.points:

@@ -19,7 +19,12 @@ from aurora_lab.grader.submissions.column_roles import (
     is_keyword,
     normalize_text,
 )
-from aurora_lab.grader.submissions.csv_tables import DEFAULT_DIALECT, CsvDialect, TableError, read_csv_table
+from aurora_lab.grader.submissions.csv_tables import (
+    DEFAULT_DIALECT,
+    CsvDialect,
+    TableError,
+    read_csv_table,
+)
 
 KEY_ID_COLUMNS = frozenset(
     {
@@ -118,6 +123,7 @@ class Roster:
         self.header = header
         self.rows = rows
         self.dialect = dialect
+        self.encoding_hint = dialect.describe_encoding("the roster")
         self.normalized_header = [normalize_text(name) for name in header]
         self.roles = detect_column_roles(header)
         if not any(self.roles):
@@ -143,7 +149,7 @@ class Roster:
         """The columns with a platform's ids, for the platforms whose ids this roster has."""
 
     def detect_platform_ids(self, submitters: Iterable[Submitter]) -> None:
-        """Find out whether this roster has a platform's ids, as it does if both name and id of somebody match."""
+        """Record that this roster has a platform's ids if one submitter matches by both name and id."""
         columns = [number for number, role in enumerate(self.roles) if role is ColumnRole.ID]
         for submitter in submitters:
             if submitter.platform and not self.has_ids_of(submitter.platform):
@@ -263,7 +269,7 @@ class Roster:
 
     @cached_property
     def _participant_column(self) -> int | None:
-        # User names such as `asmith12` look alike, but don't share one word. Those like `student12` have their header.
+        # Logins match the pattern, too. `asmith12` has no common prefix, and `student12` is ruled out by its header.
         words = Counter(
             (column, cell[: match.start(1)])
             for column, role in enumerate(self.roles)

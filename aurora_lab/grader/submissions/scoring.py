@@ -18,7 +18,7 @@ from aurora_lab.grader.submissions.learners import Learner, LearnerIndex, Learne
 
 
 class Override(IntEnum):
-    """Which marks of somebody else's the adjustments for one learner replace."""
+    """When a learner's adjustments replace a mark that somebody else entered in the gradebook."""
 
     NONE = 0
     ZERO = 1
@@ -256,13 +256,14 @@ def _compute_changes(
     for_late_work = [
         adjustment for adjustment in for_lesson if adjustment.is_for_late or adjustment.is_extension
     ]
-    unconditional = [adjustment for adjustment in for_lesson if adjustment not in for_late_work]
-    for group in (for_late_work if attempt.late else [], unconditional):
-        if group:
-            adjusted = _adjusted_points(group[-1], total, attempt.of)
-            changes.append(
-                PointsChange(attempt.lesson, adjusted - total, group[-1].reason, group[-1].is_extension)
-            )
+    confirmations = [adjustment for adjustment in for_lesson if adjustment.keeps_points]
+    unconditional = [
+        adjustment for adjustment in for_lesson if adjustment not in for_late_work + confirmations
+    ]
+    for group in (for_late_work if attempt.late else [], unconditional, confirmations):
+        for winner in group[-1:]:
+            adjusted = _adjusted_points(winner, total, attempt.of)
+            changes.append(PointsChange(attempt.lesson, adjusted - total, winner.reason, winner.is_extension))
             total = adjusted
     return changes
 

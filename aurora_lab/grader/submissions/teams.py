@@ -39,6 +39,7 @@ def read_teams(path: Path, roster: Roster) -> TeamMembers:
         if row is None:
             raise RosterError(
                 f"{path} has {name} in {team}, but that name doesn't match exactly one roster entry."
+                f"{team_list.dialect.describe_encoding('this file')}{roster.encoding_hint}"
             )
         if normalize_text(team_by_row.setdefault(row, team)) != normalize_text(team):
             raise RosterError(

@@ -41,7 +41,7 @@ def grade_with_adjustments(graded_class: GradedClass, lines: str) -> tuple[list[
     [
         ("", ["3", "5", ""]),
         ("Ann Smith,00.5,1,right too", ["4", "5", ""]),
-        ("ann@x.org,00.1,0,copied", ["2", "5", ""]),
+        ("ann@x.org,exercise 00.1,0,copied", ["2", "5", ""]),
         ("4711,00,5.5,explained it", ["5.5", "5", ""]),
         ("Fox Cy,00,4,on paper", ["3", "5", "4"]),
         ("Cy Fox,00.1,1,on paper", ["3", "5", "1"]),
@@ -58,6 +58,8 @@ def grade_with_adjustments(graded_class: GradedClass, lines: str) -> tuple[list[
         ("everybody,00,50% of earned,too easy\neverybody,,100% of earned,as usual", ["1.5", "2.5", ""]),
         ("Ann Smith,00,50% of earned,with Bo\nAnn Smith,00.6,1,yes", ["2", "5", ""]),
         ("Ann Smith,00.5,1,a\nAnn Smith,00.5,0,b", ["3", "5", ""]),
+        ("Ann Smith,00,5,a\nAnn Smith,00,earned,b", ["3", "5", ""]),
+        (f"Ann Smith,00,5,a, b\n  {HEADER}Bo Lee,00,1,", ["5", "1", ""]),
         ("Ann Smith,0.5,1,as Excel has it", ["4", "5", ""]),
         ("Ann Smith,00. Mai,1,as Excel has it in German", ["4", "5", ""]),
         ("Ann Smith,00.05.2026,1,with a year", ["4", "5", ""]),
@@ -205,20 +207,20 @@ def parse(tmp_path: Path, text: str) -> Adjustments:
         ('all,05,"8,5 OF 10"', {"lesson": "05", "points": 8.5, "out_of": 10}),
         ("all,05.1,on time", {"lesson": "05"}),
         ("Late,05,80 %", {"lesson": "05", "is_for_late": True, "fraction": 0.8}),
-        ("all,5.1,1", "05.10"),
-        ("all,05.2,1", "has no exercise 05.2"),
-        ("all,06,1", "no lesson 06"),
-        ("all,first,1", "names no exercise"),
+        ("all,05,1,2 steps, both right,", {"lesson": "05", "points": 1, "reason": "2 steps, both right"}),
+        ("all,99,earned", {"lesson": "99", "fraction": 1}),
+        ("all,05.1,0,5,half right", "“0,5” may be one number or two cells"),
+        ("all,05.1,0,5", "“0,5” may be"),
+        ("all,05,8,5 of 10", "“8,5 of 10” may be"),
+        ("all,05,3,0.5", "“3,0.5” may be"),
+        ("late,,0,5%", "“0,5%” may be"),
+        ("all,,00,on time", "“00” is not a number"),
+        ("Smith, Ann,05,1", 'Put it in quotes: "Smith, Ann".'),
         ("all,5. mei,1", "may be a date"),
         ("all,1 and 05,1", "may be a date"),
         ("all,05 and 1,1", "may be a date"),
         ("all,,1", "names no exercise or lesson"),
         ("all,05", "is not a number"),
-        ("all,05.1,1 of 2", "whole lesson"),
-        ("all,05,1 of 0", "above 0"),
-        ("late,05.1,50%", "only a whole lesson"),
-        (",05,1", "names no learner"),
-        ("Anne Smith,05,1", "Did you mean Ann Smith?"),
         ("Zed,05,1", "no learner is named Zed."),
     ],
 )
@@ -228,7 +230,7 @@ def test_row_is_read_or_refused(tmp_path: Path, row: str, fields: dict | str) ->
         (error,) = adjustments.errors
         assert fields in error.partition("line 2: ")[2]
     else:
-        assert adjustments == Adjustments([Adjustment(2, **fields)], [])
+        assert (adjustments.entries, adjustments.errors) == ([Adjustment(2, **fields)], [])
 
 
 def test_columns_are_found_by_their_headers_and_two_are_required(tmp_path: Path) -> None:
@@ -244,5 +246,27 @@ def test_row_for_a_learner_beats_one_for_a_lesson_which_beats_a_later_one(tmp_pa
     rows = ["Ann Smith,,1%", "all,05,2%", "all,,3%", "all,,4%", "Anne Smyth,,5%"]
     adjustments = parse(tmp_path, HEADER + "\n".join(f"{row} of earned" for row in rows))
     ann = adjustments.entries[0].learner
-    assert [entry.fraction for entry in adjustments.applying_to(ann, "05")] == [0.03, 0.04, 0.02, 0.01]
-    assert [entry.fraction for entry in adjustments.applying_to(ann, "06")] == [0.03, 0.04, 0.01]
+    assert [entry.fraction for entry in adjustments.applying_to(ann, "05")] == [0.04, 0.02, 0.01]
+    assert [entry.fraction for entry in adjustments.applying_to(ann, "06")] == [0.04, 0.01]
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        (f"Bo Lee,00,1,x\n{HEADER}", "line 1: the row is above the header"),
+        (f'sep=,\n{HEADER}Bo Lee,00,1,"x\nAnn Smith,00,1,y', "a quote in line 3 isn't closed"),
+        ("learner,exercise,points\nBo Lee,00,1,x", "line 2: the row has more cells"),
+        ("learner,task,points\nBo Lee,00.1,0", "line 2: the column “task” is unknown"),
+        ("learner,exercise,points,bonus\nBo Lee,00,1,+1", "the column “bonus” is ignored"),
+        (f"{HEADER}Dörte Müller,00,1,x", "the roster isn't UTF-8, so it was read as Windows-1252"),
+    ],
+)
+def test_cell_that_cannot_be_used_is_reported(graded_class: GradedClass, text: str, message: str) -> None:
+    (graded_class.folder / "grades" / "adjustments.csv").write_text(text, encoding="utf-8")
+    (graded_class.folder / "roster.csv").write_text(f"{ROSTER}Dörte Müller,4714,\n", encoding="mac_roman")
+    assert message in graded_class.grade("--roster", "roster.csv").output
+
+
+def test_printed_line_for_late_work_halves_its_points(graded_class: GradedClass) -> None:
+    graded_class.paste(graded_class.grade_with_roster(ROSTER)[1])
+    assert [row[-1] for row in graded_class.grade_with_roster(ROSTER)[0][1:]] == ["3", "2.5", ""]

@@ -67,7 +67,7 @@ def test_canvas_gradebook_gets_best_or_last_attempt_and_keeps_other_cells(tmp_pa
     assignments = Assignments()
     assign_columns(roster, assignments, ["05"], AssignmentOptions())
     grades = compute_final_grades(LearnerIndex(submissions, roster), assignments, Adjustments())
-    write_gradebook(tmp_path / "back.csv", roster, grades, assignments, ["05"])
+    write_gradebook(tmp_path / "back.csv", roster, grades, assignments, ["05"], adjustments=Adjustments())
     lines = list(csv.reader((tmp_path / "back.csv").read_text(encoding="utf-8-sig").splitlines()))
     assert lines[0] == CANVAS.splitlines()[0].split(",")
     assert [line[5] for line in lines[1:]] == ["10", "6.67", "3", ""]
@@ -98,7 +98,7 @@ def test_moodle_roster_gets_new_lesson_column_in_original_encoding(tmp_path: Pat
     grades = compute_final_grades(
         LearnerIndex([make_submission("1", "ann", 2)], roster), assignments, Adjustments()
     )
-    write_gradebook(tmp_path / "back.csv", roster, grades, assignments, ["05"])
+    write_gradebook(tmp_path / "back.csv", roster, grades, assignments, ["05"], adjustments=Adjustments())
     lines = (tmp_path / "back.csv").read_text(encoding=encoding).splitlines()
     assert [line.rpartition(";")[2] for line in lines] == ["05 Hands-on with psql", "4,67", ""]
 

@@ -5,6 +5,7 @@ import pytest
 from aurora_lab.grader import counting
 from aurora_lab.grader.report import Attempt
 from aurora_lab.grader.submissions import gradebook
+from aurora_lab.grader.submissions.adjustments import Adjustments
 from aurora_lab.grader.submissions.assignments import INHERITED, Assignments, Mark
 from aurora_lab.grader.submissions.learners import Learner
 from aurora_lab.grader.submissions.roster import read_roster
@@ -41,7 +42,9 @@ class Book:
         path = self.folder / "gradebook.csv"
         grades *= points is not None
         self.notes = " ".join(
-            gradebook.write_gradebook(path, roster, grades, self.assignments, lessons, **options)
+            gradebook.write_gradebook(
+                path, roster, grades, self.assignments, lessons, adjustments=Adjustments(), **options
+            )
         )
         return path.read_text(encoding="utf-8-sig")
 
@@ -98,7 +101,7 @@ def test_in_a_folder_without_records_any_attempts_mark_may_be_the_graders(book, 
 @pytest.mark.parametrize(
     ("roster", "written"),
     [
-        ("Name,ID\nAnn,7\nBo,8,x\n", "Name,ID,,HW\nAnn,7,,2.5\nBo,8,x,\n"),
+        ("Name,ID\nAnn,7,\nBo,8,\n", "Name,ID,,HW\nAnn,7,,2.5\nBo,8,,\n"),
         ("Name,ID,End-of-Line Indicator\nAnn,7,#\n", "Name,ID,HW,End-of-Line Indicator\nAnn,7,2.5,#\n"),
         ("Name,ID,Quiz,HW\nAnn,7\n", "Name,ID,Quiz,HW\nAnn,7,,2.5\n"),
         ("Name;ID;HW\nAnn;7;\n", "Name;ID;HW\nAnn;7;2,5\n"),

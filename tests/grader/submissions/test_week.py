@@ -196,6 +196,28 @@ def test_row_that_could_give_a_wrong_mark_is_refused(week: Week, row: str, messa
     assert week.upload()[ANN] == "20.00"
 
 
+@pytest.mark.parametrize(
+    ("text", "mark"),
+    [
+        ("", "13.33"),
+        ("learner,exercise,points,reason\neverybody,Homework A,110% of earned,Curve.\n", "14.67"),
+        ("points;last name;first name;lesson\n50% of earned;Young;Cy;\n", "6.67"),
+        ("learner\texercise\tpoints\nlate without policy\t\t50%\nCy Young\t01\t3\n", "11.11"),
+    ],
+)
+def test_pasted_line_enters_the_announced_mark(week: Week, text: str, mark: str) -> None:
+    week.platform.pass_deadline(0)
+    week.platform.marks[0, CY] = "19.00"
+    week.submit(CY, {"00": 4, "01": 4})
+    (week.graded.folder / "mine.csv").write_text(text)
+    options = [*WEEK, "--adjustments", "mine.csv"] if text else WEEK
+    output = week.grade(*options)
+    assert f"but earned {mark}." in output
+    week.graded.paste(output)
+    week.grade(*options)
+    assert week.upload()[CY] == mark
+
+
 def test_late_row_applies_if_canvas_has_no_policy(week: Week) -> None:
     week.platform.deadlines[0] = 0
     week.submit(ANN, PERFECT)
@@ -320,12 +342,11 @@ def test_learners_text_stays_text_in_a_notebooks_markdown() -> None:
     assert answer in html.unescape(page)
 
 
-def test_new_column_for_blackboard_is_announced_as_text(week: Week) -> None:
+def test_new_column_for_blackboard_comes_with_a_warning(week: Week) -> None:
     week.platform = Blackboard()
     week.submit(ANN, {"00": 6})
     output = week.grade("--column", "00 Start here")
-    assert "Blackboard imports a new column as text, worth 0 points" in output
-    assert "points possible to 6." in output
+    assert "Its maximum is 6, like the lesson's. Blackboard may not import a new column as points." in output
 
 
 def test_first_run_counts_the_core_of_the_notebooks_edition(

@@ -151,6 +151,12 @@ class GradedClass:
         (self.folder / "roster.csv").write_bytes(roster.encode())
         return self.grade("--roster", "roster.csv", *options, paths=[self.download(files)] if files else [])
 
+    def paste(self, output: str) -> None:
+        """Append the lines that `grade` has printed for pasting to the file that it names."""
+        ((path, lines),) = re.findall(r"line to (.+?\.csv).*:\n((?:  .*\n)+)", output)
+        with (self.folder / path).open("a", encoding="utf-8") as file:
+            file.write(lines)
+
     def read_marks(self, column: str) -> list[str]:
         """Return a column of the gradebook, without Canvas's row of maxima."""
         header, *rows = self.read_csv("gradebook.csv")
