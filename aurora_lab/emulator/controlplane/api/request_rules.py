@@ -52,6 +52,9 @@ class RequestRules:
         for name, reason in self.refused.items():
             if params.get(name) not in (*UNSET_VALUES, (no_op_values or {}).get(name)):
                 code = "InvalidParameterCombination" if self.service == "rds" else "ValidationException"
-                if isinstance(reason, NotApplicable):
-                    raise AwsError(code, f"{name} doesn't apply to this request: {reason}.")
-                raise AwsError(code, f"{name} is not offered by this local region: {reason}.")
+                problem = (
+                    "doesn't apply to this request"
+                    if isinstance(reason, NotApplicable)
+                    else "is not offered by this local region"
+                )
+                raise AwsError(code, f"{name} {problem}: {reason}.")

@@ -158,7 +158,7 @@ REFUSED_FOR_INSTANCES = {
     "DomainOu": NO_KERBEROS,
     "EnableCustomerOwnedIp": NO_OUTPOSTS,
     "MasterUserAuthenticationType": BELONGS_TO_CLUSTER,
-    "MultiAZ": NotApplicable("an Aurora cluster has readers in other zones instead"),
+    "MultiAZ": NotApplicable("for Aurora, add a reader in another zone instead"),
     "MultiTenant": OTHER_ENGINES_ONLY,
     "ProcessorFeatures": RDS_INSTANCES_ONLY,
     "TagSpecifications": "the automated backup belongs to the DB cluster; tag it when you create the cluster",

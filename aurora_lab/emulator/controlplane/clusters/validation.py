@@ -215,10 +215,6 @@ def validate_create_instance(engine: str, class_name: str, params: dict[str, Any
             raise invalid_parameter_combination(
                 f"The requested DB Instance will be a member of a DB Cluster. Set {setting} for the DB Cluster."
             )
-    if params.get("MultiAZ"):
-        raise invalid_parameter_combination(
-            "MultiAZ is not supported for Aurora: add a reader in another zone instead."
-        )
     CREATE_INSTANCE.reject_unsupported(params, NO_OP_VALUES)
     validate_instance_class(class_name)
     _validate_instance_values(params)
