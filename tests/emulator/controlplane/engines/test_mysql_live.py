@@ -295,9 +295,8 @@ def test_data_survives_region_kill_and_cluster_stop(region: LocalRegion, shop: s
     assert query(region, shop, COUNT_SQL) == before
     region.rds.stop_db_cluster(DBClusterIdentifier=shop)
     eventually(lambda: region.describe_cluster(shop)["Status"] == "stopped", "the cluster is stopped")
-    # A stopped cluster gives the same error as a lost machine. That error makes AWS's drivers search for another
-    # writer.
-    with pytest.raises(pymysql.err.OperationalError, match="Start it with|start it with"):
+    # An error packet keeps AWS's drivers from searching for another writer, but a stopped cluster has none.
+    with pytest.raises(pymysql.err.OperationalError, match="start-db-cluster"):
         query(region, shop, COUNT_SQL)
     region.rds.start_db_cluster(DBClusterIdentifier=shop)
     region.wait_available(shop, 120)
