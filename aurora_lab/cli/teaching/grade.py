@@ -274,8 +274,8 @@ def grade_command(
             announcements = _set_up_assignments(run, grades, assignments, class_roster, wanted)
             if members is not None:
                 teams.set_teams(run.lessons, members)
-            announced = _announce_matches(run, grades, class_roster, teams, assignments)
-            _print_notes(*announcements)
+            _announce_left_out(run, has_report=bool(report))
+            _print_notes(*_describe_matches(run, grades, class_roster, teams, assignments), *announcements)
             if dry_run:
                 return
             assignments.save()
@@ -292,7 +292,9 @@ def grade_command(
                 )
             finally:
                 grades.save()
-    is_complete = not run.skipped and not any(item.trouble for item in graded.submissions)
+    errors: Sequence[str] = sorted(
+        {f"Not graded yet: {item.student or item.name}." for item in graded.ungraded}
+    )
     _report_suspicious_files(run, graded, grades, class_roster, teams, report=report)
     if report is not None:
         try:
@@ -305,23 +307,24 @@ def grade_command(
                 teams=teams,
                 overwrite=overwrite,
                 adjustments_file=adjustments,
-                left_out=run.left_out,
+                left_out={item.file.name: item.file.skip_reason for item in run.left_out},
+                ungraded=graded.ungraded,
                 announcements=announcements,
             )
         except TableError as error:
             raise CommandError(
                 f"{error} The grades are saved. Run the same command again to resume."
             ) from error
-        notes = [note for note in result.notes if note not in announced]
         if result.is_adjusted and (platform or need.value):
-            notes.append("--need and --results-for use the points before adjustments.")
-        _print_notes(*notes, *result.errors, f"The grades are in {report}.")
-        is_complete &= not result.errors
+            _print_notes("--need and --results-for use the points before adjustments.")
+        _print_notes(*result.notes, f"The grades are in {report}.")
+        errors = result.errors
     if platform:
         _write_platform_results(platform, graded, [*map(assignments.get, sorted(wanted.lessons))])
     has_passed = _check_pass_mark(need, graded, assignments)
+    _print_notes(*errors)
     # A platform's results file lists what is missing, and is read only after exit code 0.
-    if not has_passed or not (is_complete or platform):
+    if not has_passed or (errors and not platform):
         sys.exit(1)
 
 
@@ -392,10 +395,20 @@ def _set_up_assignments(
     return notes
 
 
-def _announce_matches(
+def _announce_left_out(run: PreparedRun, *, has_report: bool) -> None:
+    # Each learner's repository may have hundreds of companions, so those are left to grades.md.
+    notable = [
+        item for item in run.left_out if not (has_report and item.file.is_companion and item.submitter.name)
+    ]
+    for item in (*run.files, *notable):
+        if item.file.skip_reason:
+            _print_notes(f"Left out: {item.file.name}: {item.file.skip_reason}.")
+
+
+def _describe_matches(
     run: PreparedRun, grades: GradeStore, roster: Roster | None, teams: Teams, assignments: Assignments
-) -> Sequence[str]:
-    """Print how files and learners match, and return the messages. Raise RosterError."""
+) -> Iterator[str]:
+    """Say how files and learners match. Raise RosterError."""
     current = [item.submission for item in run.files]
     replaced = {stored.place for item in current if (stored := grades.find_previous(item.name))}
     earlier = [
@@ -405,11 +418,8 @@ def _announce_matches(
         and item.expected_lesson in run.lessons
         and (item.student or item.results)
     ]
-    _print_notes(*(f"Left out: {name}: {reason}." for name, reason in run.skipped.items()))
     assigned = [assignments.get(lesson) for lesson in sorted(run.lessons)]
-    messages = list(describe_matches(current, earlier, roster, teams=teams, assignments=assigned))
-    _print_notes(*messages)
-    return messages
+    return describe_matches(current, earlier, roster, teams=teams, assignments=assigned)
 
 
 def _report_suspicious_files(

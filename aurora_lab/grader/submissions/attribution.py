@@ -34,7 +34,7 @@ from aurora_lab.grader.submissions.discovery import (
     CollectedFiles,
     SubmittedFile,
 )
-from aurora_lab.grader.submissions.folder_layout import assign_learner_folders
+from aurora_lab.grader.submissions.folder_layout import assign_learner_folders, could_be_learner
 from aurora_lab.grader.submissions.github_classroom import identify_repository_owners, split_at_each
 from aurora_lab.grader.submissions.gradescope import GradescopeSubmission
 from aurora_lab.grader.submissions.roster import (
@@ -88,14 +88,14 @@ def identify_submitters(files: Sequence[SubmittedFile], roster: Roster = EMPTY_R
 def identify_other_files(
     collected: CollectedFiles, submitters: Sequence[Submitter], roster: Roster
 ) -> list[tuple[SubmittedFile, Submitter]]:
-    """Return each skipped file with its owner, and one companion file of each learner who has nothing else.
+    """Return each skipped file with its owner, and then each companion. A platform's own index is omitted.
 
     `submitters` are those of the notebooks. They are identified first, so that a stray file can't change them.
     """
     notebooks = collected.files
     skipped = collected.skipped_files
-    companions = collected.companions
-    if not skipped and not companions:
+    others = [*skipped, *collected.companions]
+    if not others:
         return []
     by_folder = {
         folder: submitter
@@ -106,26 +106,25 @@ def identify_other_files(
     folders = dict(
         zip((file.name for file in skipped), _find_learner_folders([*skipped, *notebooks]), strict=False)
     )
-    others = [*skipped, *companions]
+    # A companion's folder is a learner's only if it is next to the folder of a learner who has a notebook.
+    class_folders = {folder.parent for folder in by_folder}
+    folders |= {
+        file.name: _strip_zip_suffix(folder.name)
+        for file in collected.companions
+        for folder in Path(file.name).parents
+        if folder.parent in class_folders and folder not in class_folders and could_be_learner(folder.name)
+    }
     owners = [
         known
         or next((by_folder[folder] for folder in Path(file.name).parents if folder in by_folder), None)
-        # Only a platform or the roster can tell `bo/screenshot.png` from `pictures/map.png`.
         or _submitter_from_folder(folders.get(file.name, ""))
         for file, known in zip(others, _identify_by_name([*others, *notebooks], roster), strict=False)
     ]
     owners = _strip_prefixes([*owners, *submitters], roster)
-    pairs = list(zip(others, owners, strict=False))
-    seen = {identity(person, roster) for person in (*submitters, *owners[: len(skipped)])}
-    lone = {
-        key: (file, owner)
-        for file, owner in pairs[len(skipped) :]
-        if owner.name and (key := identity(owner, roster)) not in seen
-    }
     is_download = any(submitter.platform for submitter in submitters)
     return [
         (file, owner)
-        for file, owner in (*pairs[: len(skipped)], *lone.values())
+        for file, owner in zip(others, owners, strict=False)
         if owner.platform or not (is_download and INDEX_FILE_PATTERN.fullmatch(file.path.name))
     ]
 

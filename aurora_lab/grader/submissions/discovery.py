@@ -4,6 +4,7 @@
     *.ipynb, also *.IPYNB and *.ipynb.txt     a notebook
     any other that holds a notebook           a notebook, since browsers and mail programs change suffixes
     *.py with cells and checks                a lesson as text, as `aurora-lab watch --text` writes it
+    *.py with checks but no cells             an exported notebook, which is skipped
     *.zip                                     opened, as is one level of nested zips
     submission_metadata.yml                   Gradescope's list of submitters
     README.md, data.csv, a picture …          companions, which matter only if their owner submitted nothing else
@@ -49,6 +50,7 @@ SNIFF_BYTES = 4096
 IPYNB = "ipynb"
 TEXT = "py"
 ZIP = "zip"
+EXPORT = "export"
 JUNK_NAMES = frozenset({"__macosx", "thumbs.db", "desktop.ini", "node_modules", "__pycache__"})
 # The folders in a learner's home directory on a workshop's hub.
 WORKSPACE_FOLDER = "aurora-lab"
@@ -72,6 +74,7 @@ class SubmittedFile:
     gradescope: GradescopeSubmission | None = None
     skip_reason: str = ""
     """Why it isn't a submission that can be graded. If set, `path` may not exist."""
+    is_companion: bool = False
 
 
 @dataclass(slots=True)
@@ -146,7 +149,8 @@ class _Collector:
         return next(filter(None, entries), None)
 
     def _walk(self, top: Path) -> Iterator[Path]:
-        for folder, subfolders, names in os.walk(top):
+        unreadable: list[OSError] = []
+        for folder, subfolders, names in os.walk(top, onerror=unreadable.append):
             current = Path(folder)
             for name in sorted(subfolders):
                 if (link := current / name).is_symlink() and not _is_junk(name):
@@ -156,6 +160,7 @@ class _Collector:
                 subfolders[:] = [WORKSPACE_FOLDER]
             subfolders[:] = self._without_ignored(current, subfolders)
             yield from (current / name for name in self._without_ignored(current, names))
+        yield from (Path(error.filename) for error in unreadable)
 
     def _without_ignored(self, folder: Path, names: Iterable[str]) -> list[str]:
         folder = folder.resolve()
@@ -171,30 +176,30 @@ class _Collector:
     def _skip(self, file: SubmittedFile, reason: str) -> None:
         self._collected.skipped_files.append(replace(file, skip_reason=reason))
 
-    def _skip_other_file(self, file: SubmittedFile) -> None:
-        suffix = _suffix(file.path)
+    def _skip_other_file(self, file: SubmittedFile, kind: str = "", reason: str = "") -> None:
+        suffix = kind or _suffix(file.path)
+        reason = reason or _skip_reason(suffix)
         if suffix in IGNORED_SUFFIXES or file.path.name == "LICENSE":
-            self._collected.companions.append(replace(file, skip_reason="no notebook came with it"))
+            self._collected.companions.append(replace(file, skip_reason=reason, is_companion=True))
         else:
-            self._skip(file, _skip_reason(suffix))
+            self._skip(file, reason)
 
     def _collect_file(self, file: SubmittedFile) -> None:
         """Collect a file, or record why it is skipped."""
         self._count_file()
         path = file.path
         if path.is_symlink():
-            if _suffix(path) not in IGNORED_SUFFIXES:
-                self._skip(file, LINK_REASON)
+            self._skip_other_file(file, reason=LINK_REASON)
         elif not path.is_file():
-            self._skip(file, "it is not a regular file")
+            self._skip(file, "it is neither a regular file nor a readable folder")
         elif path.name == METADATA_FILE:
             self._read_metadata(file)
         elif (kind := _detect_file_kind(path)) == ZIP:
             self._collect_zip(file)
-        elif kind:
+        elif kind in (IPYNB, TEXT):
             self._add(file, kind)
         else:
-            self._skip_other_file(file)
+            self._skip_other_file(file, kind)
 
     def _add(self, file: SubmittedFile, kind: str) -> None:
         if kind == TEXT and _suffix(file.path) != TEXT:  # the reader chooses the format by the suffix
@@ -223,7 +228,15 @@ class _Collector:
                         self._root,
                     )
                     self._collect_zip_member(archive, member, file, nested=content is not None)
-        except (BadZipFile, OSError, EOFError, NotImplementedError, RuntimeError, ValueError) as error:
+        except (
+            BadZipFile,
+            OSError,
+            EOFError,
+            NotImplementedError,
+            RuntimeError,
+            ValueError,
+            zlib.error,
+        ) as error:
             self._skip(as_file, f"the zip cannot be read ({error})")
         else:
             if self._file_count == count_before:
@@ -232,21 +245,15 @@ class _Collector:
     def _collect_zip_member(
         self, archive: ZipFile, member: ZipInfo, file: SubmittedFile, *, nested: bool
     ) -> None:
-        suffix = _suffix(file.path)
         if member.flag_bits & 1:
-            if (
-                NOTEBOOK_NAME_PATTERN.search(file.name)
-                or suffix in ("json", "py")
-                or suffix not in IGNORED_SUFFIXES
-            ):
-                self._skip(file, "it is password-protected")
+            self._skip(file, "it is password-protected")
             return
         if file.path.name == METADATA_FILE and member.file_size <= MAX_UNZIPPED_BYTES - self._unzipped_bytes:
             self._unzipped_bytes += member.file_size
             self._read_metadata(file, partial(archive.open, member))
             return
-        if not (kind := _detect_kind(file.path, partial(archive.open, member))):
-            self._skip_other_file(file)
+        if (kind := _detect_kind(file.path, partial(archive.open, member))) in ("", EXPORT):
+            self._skip_other_file(file, kind)
             return
         limit = MAX_NOTEBOOK_BYTES if kind != ZIP else MAX_UNZIPPED_BYTES - self._unzipped_bytes
         with archive.open(member) as opened:
@@ -282,7 +289,7 @@ def _detect_file_kind(path: Path) -> str:
 
 
 def _detect_kind(name: Path, open_file: Callable[[], IO[bytes]]) -> str:
-    """Return IPYNB, TEXT or ZIP, based on the file's name or else its content, or "" for any other file."""
+    """Return IPYNB, TEXT, EXPORT or ZIP, based on the file's name or else its content, or "" for any other file."""
     suffix = _suffix(name)
     if suffix == ZIP or NOTEBOOK_NAME_PATTERN.search(name.name):
         return ZIP if suffix == ZIP else IPYNB
@@ -302,11 +309,12 @@ def _detect_kind(name: Path, open_file: Callable[[], IO[bytes]]) -> str:
         return (
             IPYNB if b'"cells"' in content and (b'"nbformat"' in content or b'"cell_type"' in content) else ""
         )
-    return TEXT if b"# %%" in content and b"lab.check(" in content else ""
+    kind = TEXT if b"# %%" in content else EXPORT
+    return kind if b"lab.check(" in content else ""
 
 
 def _skip_reason(suffix: str) -> str:
-    if suffix in ("html", "htm", "pdf"):
+    if suffix in ("html", "htm", "pdf", EXPORT):
         return "it can't be run; the .ipynb file is needed"
     if suffix in ("rar", "7z", "gz", "tgz", "tar", "xz", "bz2"):
         return "only zip archives are supported; unpack it first"

@@ -9,6 +9,7 @@ import html
 import re
 from collections import defaultdict
 from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from aurora_lab.course.display.cards import Card, Status
@@ -30,6 +31,8 @@ from aurora_lab.grader.submissions.grade_store import is_same_file
 from aurora_lab.grader.submissions.learners import LearnerIndex, LearnerKey
 from aurora_lab.grader.submissions.roster import CANVAS
 from aurora_lab.grader.submissions.scoring import AssignmentGrade, FinalGrade, sum_grades
+
+HAND_IN_ADVICE = "<p>Hand in the lesson's .ipynb file as JupyterLab saves it, not an export.</p>"
 
 
 def write_feedback_pages(
@@ -120,11 +123,16 @@ def _build_feedback(
             sections.append(_render_lesson_summary(grade, mark))
             attempts = [item for item in submissions if item.lesson == grade.attempt.lesson]
             sections += _render_attempts(attempts, grade, assignments.get(grade.attempt.lesson))
+    with_points = {grade.attempt.lesson for grade in grades}
     for submission in submissions:
         if submission.trouble:
             name = html.escape(Path(submission.name).name)
             heading = f"<p><b>{name}</b></p>" if submission.is_stray else f"<h2>{name}</h2>"
-            sections.append(f"{heading}\n<p>Not graded: {html.escape(submission.trouble)}</p>")
+            has_points = submission.expected_lesson in with_points
+            label = "Not checked automatically" if has_points else "Not graded"
+            # A file with a digest was readable, so the learner has nothing to correct.
+            advice = "" if has_points or submission.digest else HAND_IN_ADVICE
+            sections.append(f"{heading}\n<p>{label}: {html.escape(submission.trouble)}</p>\n{advice}")
     return Feedback(student, sections)
 
 
@@ -149,7 +157,7 @@ def _describe_mark(total: AssignmentGrade, *, is_canvas: bool) -> str:
 def _render_total(total: AssignmentGrade, mark: str) -> str:
     label = total.assignment.label.capitalize()
     if not total.is_complete:
-        return f"<h2>{label}</h2>\n<p>You have no mark yet, because a file could not be graded.</p>"
+        return f"<h2>{label}</h2>\n<p>A file could not be graded, so your teacher decides on your mark.</p>"
     heading = f"<h2>{label} together: {format_points(total.points)} of {total.of} points</h2>"
     return f"{heading}\n{_render_mark(mark)}"
 
@@ -170,12 +178,12 @@ def _render_overview(totals: Sequence[AssignmentGrade], marks: Mapping[str, str]
             missed = [
                 exercise
                 for exercise, points in _max_points(grade).items()
-                if is_counted(exercise, grade.counted) and earned.get(exercise, 0) < points
+                if is_counted(exercise, grade.counted) and earned.get(exercise, points) < points
             ]
             cells = (
                 _lesson_title(lesson),
                 f"{format_points(grade.points)} / {grade.attempt.of}",
-                ", ".join(missed),
+                "" if grade.is_marked_by_hand else ", ".join(missed),
                 f"{mark} (for {total.assignment.label})" if mark and total.assignment.joint_lessons else mark,
             )
             rows.append("".join(f"<td>{html.escape(cell)}</td>" for cell in cells[:width]))
@@ -203,8 +211,8 @@ def _render_lesson_summary(grade: FinalGrade, mark: str) -> str:
     lines = [f"<h2>{text}: {format_points(grade.points)} of {grade.attempt.of} points{suffix}</h2>"]
     if mark:
         lines.append(_render_mark(mark))
-    if not grade.attempt_count:
-        lines.append("<p>No notebook of this lesson was graded.</p>")
+    if not (grade.attempt_count or grade.is_marked_by_hand):
+        lines.append(f"<p>No notebook of this lesson was graded.</p>\n{HAND_IN_ADVICE}")
     if suffix:
         counted = [name for name in max_points if is_counted(name, grade.counted)]
         lines.append(f"<p>These exercises count: {', '.join(counted)}.</p>")
@@ -213,6 +221,8 @@ def _render_lesson_summary(grade: FinalGrade, mark: str) -> str:
         text = f"{change.target}: {format_points(before + change.points)} instead of {before}."
         if change.is_extension:
             text = "It counts as handed in on time."
+        elif change.is_hand_mark:
+            text = "This lesson was marked by hand, so the checks don't decide its points."
         elif change.target == lesson:
             text = (
                 f"{round(change.points, 2):+g} points." if change.points else "Your points count as earned."
@@ -237,33 +247,50 @@ def _render_attempts(
         )
         yield f"<p>An earlier file counts, of which only the points are kept. {points}.</p>"
     for submission in counted:
-        yield _render_attempt(submission, "This one counts." if grade.attempt_count > 1 else "")
+        yield _render_attempt(submission, "This one counts." if grade.attempt_count > 1 else "", grade)
     for submission in submissions:
         if submission not in counted:
             yield f"<h3>An attempt that doesn't count</h3>\n{_render_attempt(submission, 'Another one counts.')}"
 
 
-def _render_attempt(submission: Submission, remark: str) -> str:
-    """Render one submitted file with the results of its exercises."""
+def _render_attempt(submission: Submission, remark: str, grade: FinalGrade | None = None) -> str:
+    """Render one submitted file with the results of its exercises. `grade` is given if this attempt counts."""
     details = [html.escape(Path(submission.name).name), *(["handed in late"] if submission.late else [])]
     if remark:
-        details.append(f"{submission.format_score()}. {remark}")
+        details.append(f"{submission.format_score()} from the checks. {remark}")
     lines = [f"<p>{', '.join(details)}</p>"]
     if submission.mismatch_warning:
         lines.append(f"<p><b>Is this the right file? {html.escape(submission.mismatch_warning)}</b></p>")
     if submission.newer:
         lines.append(f"<p>A newer file could not be graded: {html.escape(submission.newer)}</p>")
-    return "\n".join([*lines, *(_render_exercise(result) for result in submission.results)])
+    return "\n".join([*lines, *(_render_exercise(result, grade) for result in submission.results)])
 
 
-def _render_exercise(result: Result) -> str:
+def _render_exercise(result: Result, grade: FinalGrade | None) -> str:
     """Render the check's card, followed by the answer and its output as escaped text."""
-    card = _result_card(result)._repr_html_()
+    card = (_adjusted_card(result, grade) if grade else _result_card(result))._repr_html_()
     if not result.answer:
         return card
     printed = f"<div>It printed:</div><pre>{html.escape(result.printed)}</pre>" if result.printed else ""
     answer = f"<summary>Your answer</summary><pre>{html.escape(result.answer)}</pre>{printed}"
     return f"{card}\n<details{'' if result.passed else ' open'}>{answer}</details>"
+
+
+def _adjusted_card(result: Result, grade: FinalGrade) -> Card:
+    """Return the check's card, with the teacher's decision in place of its verdict if there is one."""
+    card = _result_card(result)
+    if grade.is_marked_by_hand:
+        return replace(card, status=Status.INFO, title=exercise_title(result))
+    for change in grade.changes:
+        if change.target == result.exercise and change.points:
+            points = grade.exercise_points[change.target]
+            title = (
+                f"{exercise_title(result)}: {format_points(points)} of {result.of}, changed by your teacher"
+            )
+            if points >= result.of:
+                return Card(Status.PASS, title)
+            return replace(card, status=Status.INFO, title=title)
+    return card
 
 
 def _result_card(result: Result) -> Card:

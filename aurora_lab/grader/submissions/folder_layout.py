@@ -41,6 +41,15 @@ BATCH_FOLDER_PATTERN = re.compile(
     re.IGNORECASE,
 )
 """Matches a folder that is named after one collection of submissions."""
+ASSET_FOLDER_PATTERN = re.compile(
+    r"(?:picture|image|img|figure|screenshot|asset|data|doc|script|test|check|log|output|grade|report)s?|sql|v?env"
+    r"|.+_files",
+    re.IGNORECASE,
+)
+
+
+def could_be_learner(folder: str) -> bool:
+    return not (_is_generic(folder) or ASSET_FOLDER_PATTERN.fullmatch(folder))
 
 
 def assign_learner_folders(

@@ -158,12 +158,14 @@ class GradeStore:
             return stored
 
     def forget_removed_files(self, paths: Sequence[Path], names: Collection[str]) -> None:
-        """Forget the files below `paths` that aren't in `names`, if they have neither an owner nor any grades."""
+        """Forget the files below `paths` that aren't in `names`, unless they have grades or a confirmed owner."""
         with self._lock:
             roots = {Path(self._relative_path(str(path))) for path in paths}
             current = set(map(self._relative_path, names))
             for path, item in list(self._by_path.items()):
-                is_orphan = not (item.student or item.results or item.earlier or item.partial)
+                is_orphan = not (
+                    item.platform or item.roster_id or item.results or item.earlier or item.partial
+                )
                 if is_orphan and path not in current and not roots.isdisjoint(Path(path).parents):
                     del self._by_path[path]
                     self._is_saved = False

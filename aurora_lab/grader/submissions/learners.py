@@ -41,7 +41,8 @@ class LearnerIndex:
         self._by_location = {_submission_location(submission): self.by_key[key] for submission, key in keyed}
 
     def learner_for(self, submission: Submission) -> Learner:
-        return self._by_location[_submission_location(submission)]
+        indexed = self._by_location.get(_submission_location(submission))
+        return indexed or self._build_learner(submission, self._learner_key(submission))
 
     def without_submission(self, lesson: str) -> list[Learner]:
         """Return the people in the roster who have no file for a lesson. A file of an unknown lesson may be it."""

@@ -25,6 +25,7 @@ from aurora_lab.grader.submissions.feedback import write_feedback_pages
 from aurora_lab.grader.submissions.gradebook import write_gradebook, write_grades_csv
 from aurora_lab.grader.submissions.learners import Learner, LearnerIndex, with_lasting_ids
 from aurora_lab.grader.submissions.matching import describe_unmatched_learners
+from aurora_lab.grader.submissions.pending import describe_pending_learners
 from aurora_lab.grader.submissions.report_folder import FEEDBACK_FOLDER, GRADEBOOK_FILE
 from aurora_lab.grader.submissions.roster import Roster
 from aurora_lab.grader.submissions.scoring import FinalGrade, compute_final_grades
@@ -51,6 +52,7 @@ def write_class_results(
     overwrite: bool,
     adjustments_file: Path | None,
     left_out: Mapping[str, str],
+    ungraded: Sequence[Submission],
     announcements: Sequence[str],
 ) -> TeacherMessages:
     """Write all outputs to the reports folder. Raise OSError or TableError.
@@ -111,7 +113,11 @@ def write_class_results(
         *gradebook_notes,
     ]
     is_adjusted = any(change.points for grade in grades for change in grade.changes)
-    return TeacherMessages(notes, adjustments.errors, is_adjusted)
+    ungraded = [copy for item in ungraded for copy in teams.copies_for_members(item)]
+    pending = describe_pending_learners(
+        ungraded, learners, grades, assignments=assignments, lessons=lessons, adjustments=adjustments
+    )
+    return TeacherMessages(notes, [*adjustments.errors, *pending], is_adjusted)
 
 
 def _describe_lateness(

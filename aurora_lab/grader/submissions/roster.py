@@ -21,6 +21,7 @@ from aurora_lab.grader.submissions.column_roles import (
 )
 from aurora_lab.grader.submissions.csv_tables import (
     DEFAULT_DIALECT,
+    EXTRA_CELLS_MESSAGE,
     CsvDialect,
     TableError,
     read_csv_table,
@@ -361,6 +362,12 @@ def read_roster(path: Path) -> Roster:
         raise RosterError(
             f"{path} lists no learners. It needs a header line, followed by a line for each learner."
         )
+    width = len(table.header)
+    shortest = min(len(cells) for _, cells in table.rows)
+    for number, cells in table.rows:
+        # Even an empty extra cell may mean that the others have shifted, unless every row ends with a separator.
+        if len(cells) > max(width, shortest) or "".join(cells[width:]).strip():
+            raise RosterError(f"{path}, line {number}: {EXTRA_CELLS_MESSAGE.format(table.dialect.separator)}")
     return Roster(table.header, [cells for _, cells in table.rows], table.dialect, table.head)
 
 

@@ -8,6 +8,7 @@ from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from datetime import datetime
+from itertools import product
 from pathlib import Path
 
 from aurora_lab.course.formats import notebooks
@@ -54,6 +55,8 @@ class GradingSummary:
     submissions: list[Submission]
     failed: list[str]
     """The names of the submissions on which the grader itself failed, through no fault of the learner."""
+    ungraded: list[Submission]
+    """This run's files that may hold work for the assignment, but have no grades."""
 
 
 @dataclass(slots=True)
@@ -80,18 +83,12 @@ class PreparedRun:
     variants: ClassVariants | None
     files: list[PreparedFile] = field(default_factory=list)
     """The notebooks, and the other files of those who submitted no notebook."""
-    left_out: dict[str, str] = field(default_factory=dict)
-    """The reason for each file that came with a notebook and isn't one, by name."""
+    left_out: list[PreparedFile] = field(default_factory=list)
+    """All remaining files. They are reported, but not stored."""
     lessons: set[str] = field(default_factory=set)
     """The lessons of this run's assignments."""
     fingerprints: dict[str, set[bytes]] = field(default_factory=dict)
     """Each file's fingerprints for `similarity.py`, by content hash."""
-
-    @property
-    def skipped(self) -> dict[str, str]:
-        """The reason for each file that isn't a notebook, by name."""
-        alone = {item.file.name: item.file.skip_reason for item in self.files if item.file.skip_reason}
-        return alone | self.left_out
 
 
 @contextmanager
@@ -135,15 +132,18 @@ def prepare_run(
             )
             run.files.append(PreparedFile(file, person, identity(person, roster), submission, copy))
         have_notebook = {item.learner for item in run.files if item.submitter.name}
+        have_file = set(have_notebook)
+        stems = {Path(file.name).with_suffix("") for file in collected.files}
         for file, owner in identify_other_files(collected, submitters, roster):
             learner = identity(owner, roster)
-            if learner in have_notebook:
-                run.left_out[file.name] = file.skip_reason
+            trouble = f"{file.skip_reason[0].upper()}{file.skip_reason[1:]}."
+            item = PreparedFile(file, owner, learner, replace(_new_submission(file, owner), trouble=trouble))
+            if owner.name:
+                is_left_out = learner in (have_file if file.is_companion else have_notebook)
             else:
-                trouble = f"{file.skip_reason[0].upper()}{file.skip_reason[1:]}."
-                run.files.append(
-                    PreparedFile(file, owner, learner, replace(_new_submission(file, owner), trouble=trouble))
-                )
+                is_left_out = file.is_companion or Path(file.name).with_suffix("") in stems
+            (run.left_out if is_left_out else run.files).append(item)
+            have_file.add(learner)
         yield run
 
 
@@ -183,7 +183,7 @@ def apply_assignments(
 ) -> dict[str, bool]:
     """Set what counts in each submission, its time, and whether it is late.
 
-    Return whether the deadline decides that, for each of the run's notebooks, or else for the stored ones.
+    Return whether `--due` applies to each notebook, by name. A run without files reports on the stored notebooks.
     """
     lessons = {item.expected_lesson for item in store.all_submissions()}
     lessons |= {item.submission.assignment for item in run.files}
@@ -290,7 +290,16 @@ def grade_submissions(
 
         grade_notebooks(list(to_grade), options, jobs, on_graded, on_retry)
     failed = [item.file.name for item in to_grade.values() if submissions[item.file.name].trouble]
-    return GradingSummary(list(submissions.values()), failed)
+    ungraded = [item for item in submissions.values() if item.trouble]
+    ungraded += [item.submission for item in run.files if item.file.skip_reason]
+    handed_in = {(item.learner, item.submission.assignment) for item in run.files}
+    # A PDF next to one lesson's notebook may be the learner's work on another lesson.
+    ungraded += [
+        replace(item.submission, assignment=lesson)
+        for item, lesson in product(run.left_out, run.lessons)
+        if not item.file.is_companion and (item.learner, lesson) not in handed_in
+    ]
+    return GradingSummary(list(submissions.values()), failed, ungraded)
 
 
 def _new_submission(file: SubmittedFile, submitter: Submitter) -> Submission:

@@ -38,6 +38,8 @@ class PointsChange:
     """The difference from the earned points."""
     reason: str
     is_extension: bool = False
+    is_hand_mark: bool = False
+    """Whether it sets a whole lesson's points, whatever the checks gave."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,6 +61,10 @@ class FinalGrade:
         """The points that count. They aren't rounded, since they are yet to be scaled."""
         for_lesson = sum(change.points for change in self.changes if change.target == self.attempt.lesson)
         return round(sum_counted(self.exercise_points, self.counted) + for_lesson, 9)
+
+    @property
+    def is_marked_by_hand(self) -> bool:
+        return any(change.is_hand_mark for change in self.changes)
 
     @property
     def exercise_points(self) -> dict[str, float]:
@@ -263,7 +269,12 @@ def _compute_changes(
     for group in (for_late_work if attempt.late else [], unconditional, confirmations):
         for winner in group[-1:]:
             adjusted = _adjusted_points(winner, total, attempt.of)
-            changes.append(PointsChange(attempt.lesson, adjusted - total, winner.reason, winner.is_extension))
+            is_hand_mark = winner.points is not None and not winner.is_for_late
+            changes.append(
+                PointsChange(
+                    attempt.lesson, adjusted - total, winner.reason, winner.is_extension, is_hand_mark
+                )
+            )
             total = adjusted
     return changes
 

@@ -14,7 +14,7 @@ from aurora_lab.grader.submissions.discovery import TooManyFilesError, collect_s
 
 NOTEBOOK = b'{"cells": [], "nbformat": 4}'
 TEXT_LESSON = b"# %%\nlab.check('00.1')"
-COMPANION = "no notebook came with it"
+COMPANION = "companion"
 OTHER = "it is not a notebook"
 METADATA = b"ann:\n  :submitters:\n  - :name: Ann\n  :created_at: never\n"
 
@@ -37,13 +37,15 @@ def collect(tmp_path):
             (tmp_path / "class" / name).parent.mkdir(parents=True, exist_ok=True)
             (tmp_path / "class" / name).write_bytes(data)
         collected = collect_submissions([tmp_path / "class" / argument], tmp_path)
-        assert all(file.skip_reason == COMPANION for file in collected.companions)
         everything = (*collected.files, *collected.skipped_files, *collected.companions)
         assert {file.root for file in everything} <= {tmp_path / "class" / argument}
         assert all(
             file.path.suffix == ".py" for file in collected.files if file.path.read_bytes() == TEXT_LESSON
         )
-        return {file.relative_path: file.skip_reason or file.path.read_bytes() for file in everything}
+        return {
+            file.relative_path: COMPANION if file.is_companion else file.skip_reason or file.path.read_bytes()
+            for file in everything
+        }
 
     return run
 
@@ -66,7 +68,8 @@ KINDS = {
     | {"LICENSE": (b"x", COMPANION)},
     "text lessons": each(" .py .bin .dat .txt .download", TEXT_LESSON, TEXT_LESSON)
     | each(".md", TEXT_LESSON, COMPANION)
-    | {"no-check.py": (b"# %%\n1", COMPANION), "no-cell.py": (b"lab.check(1)", COMPANION)},
+    | {"no-check.py": (b"# %%\n1", COMPANION)}
+    | each("-export.py", b"lab.check(1)", "it can't be run; the .ipynb file is needed"),
     "notebooks": each(".ipynb.json .ipynb(2) .IPYNB.TXT", b"x", b"x")
     | {
         f"{number}.pdf": (content, content)
@@ -111,9 +114,9 @@ def test_unusable_zip_is_reported_under_its_own_name(collect, content, reason):
     assert collect({"all.zip": content}, "all.zip") == {"all.zip": reason}
 
 
-def test_encrypted_members_are_reported_unless_they_cannot_be_a_submission(collect):
-    reported = ["a.ipynb.txt", "a.json", "a.py", "a.pdf"]
-    content = pack(dict.fromkeys([*reported, "README.md"], NOTEBOOK), encrypted=True)
+def test_encrypted_members_are_reported(collect):
+    reported = ["a.ipynb.txt", "a.json", "README.md"]
+    content = pack(dict.fromkeys(reported, NOTEBOOK), encrypted=True)
     assert collect({"all.zip": content}, "all.zip") == dict.fromkeys(reported, "it is password-protected")
 
 
@@ -146,7 +149,8 @@ def test_links_and_pipes_are_never_read(collect, tmp_path):
         (tmp_path / "class" / name).symlink_to(target)
     assert collect({}) == {
         "a.ipynb": NOTEBOOK,
-        "pipe.ipynb": "it is not a regular file",
+        "pipe.ipynb": "it is neither a regular file nor a readable folder",
+        "README.md": COMPANION,
         **dict.fromkeys(["link.ipynb", "loop"], "it is a link, which may point anywhere"),
     }
 

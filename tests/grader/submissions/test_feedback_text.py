@@ -57,16 +57,17 @@ def test_page_has_the_attempt_that_counts_then_the_others_then_unreadable_files(
         "Lesson 01: 1 of 2 points (optional: 0 of 1)",
         "These exercises count: 01.1, 01.4.",
         "Your teacher has graded 2 of your attempts. The best one counts.",
-        "best.ipynb, 1 of 2 points (optional: 0 of 1). This one counts.",
+        "best.ipynb, 1 of 2 points (optional: 0 of 1) from the checks. This one counts.",
         "A newer file could not be graded: It is empty.",
         *("✓ 01.1 A title: 1 of 1", "Seen: seen", "Your answer", "crash()"),
         *("○ 01.2 A title (optional): 0 of 1", "Not answered."),
         *("✗ 01.4 A title: 0 of 1", "Error: In the answer cell: OSError"),
         *("Seen: seen", "Expected: this", "Why: why", "Your answer", "add()", "It printed:", "no room"),
         "An attempt that doesn't count",
-        "worse.ipynb, handed in late, 0 of 1 points. Another one counts.",
+        "worse.ipynb, handed in late, 0 of 1 points from the checks. Another one counts.",
         *("✗ 01.4 A title: 0 of 1", "Seen: seen", "Why: why"),
         *("cut.ipynb", "Not graded: It is cut off."),
+        "Hand in the lesson's .ipynb file as JupyterLab saves it, not an export.",
     ]
 
 

@@ -28,7 +28,7 @@ def read_report(graded_class: GradedClass, name: str = "grades.md") -> str:
     ("name", "reason"),
     [
         ("bo/work.pdf", "the .ipynb file is needed"),
-        ("bo/screenshot.png", "No notebook came with it"),
+        ("bo/screenshot.png", "Hand in the lesson's .ipynb file"),
         ("bo/work.rar", "Only zip archives"),
         ("bo.zip", "The zip is empty"),
         ("bo.docx", "It is not a notebook"),
@@ -50,7 +50,9 @@ def test_other_files_are_attributed_by_their_folders_without_a_roster(graded_cla
     assert "No learner's name is in the path of: class/notes.pdf." in graded_class.grade().output
     report = read_report(graded_class)
     assert "| ann | 00 | 3 of 6 |\n| bo | 00 | not graded |\n| class/notes.pdf | 00 | not graded |" in report
-    assert "## Left out\n\n- ann/work.html: it can't be run" in report
+    assert (
+        "## Left out\n\n- class/README.md: it is not a notebook.\n- ann/work.html: it can't be run" in report
+    )
     (graded_class.folder / "class" / "notes.pdf").unlink()
     graded_class.grade()
     assert "notes.pdf" not in read_report(graded_class)

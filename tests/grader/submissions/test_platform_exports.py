@@ -267,10 +267,11 @@ def test_every_mark_and_report_line_of_an_export_is_right(
         scale,
     ]
     assert output[7].startswith("Each notebook is graded ")
-    assert sorted(line for line in output[8:-2] if not line.startswith("  00.")) == sorted(
+    assert sorted(line for line in output[8:-4] if not line.startswith("  00.")) == sorted(
         f"{paths[n]}: {points} of 6 points" for n, points in POINTS.items()
     )
-    assert output[-2:] == [
+    assert output[-2].startswith(f"Not graded yet: {names[FLO]}.")
+    assert output[-4:-2] == [
         "Most missed: 00.6 A title (3 of 4); 00.5 A title (2 of 4); 00.4 A title (1 of 4). grades.md has the common "
         "mistakes.",
         f"The grades are in {tmp_path / 'grades'}.",
@@ -370,7 +371,7 @@ def test_classroom_roster_matches_whole_user_names_only(
     download(tmp_path, export)
     _, output = grade(tmp_path, export, "--sandbox", "limits")
     assert [row[4] for row in read_gradebook(tmp_path, export)[1:]] == ["6", "", "3", "", "5", ""]
-    assert output.count("Not in the roster: b-lee.") == 1
+    assert output.count("Not in the roster: b-lee.") == 2  # before grading, and in the last lines
     assert "| b-lee | 00 | 4 of 6 | not in the roster |" in read_section(tmp_path, "Learners")
 
 

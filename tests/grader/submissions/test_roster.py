@@ -183,3 +183,9 @@ def test_learner_variant_keys_are_stable_across_releases() -> None:
     people = [("Ann Smith", "4711"), ("Müller, Jörg", "")]
     roster = Roster(["Name", "ID"], [list(person) for person in people])
     assert [roster.variant_key(number, "autumn")[:8] for number in (0, 1)] == ["f05cbf94", "e4c73a56"]
+
+
+@pytest.mark.parametrize("row", ["Lee, Bo,8,", "Bo Lee,8,7,5"])
+def test_row_that_a_comma_has_shifted_is_refused(tmp_path: Path, row: str) -> None:
+    with pytest.raises(RosterError, match="line 3: the row has more cells"):
+        parse_roster(tmp_path, f"Name,ID,Homework\nAnn Smith,7,\n{row}\n")

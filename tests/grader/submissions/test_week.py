@@ -245,7 +245,7 @@ def test_notebook_that_cannot_be_graded_is_not_a_lesson_with_no_points(week: Wee
     assert "get no mark until" in week.grade(*WEEK, exit_code=1)
     assert week.upload()[:2] == ["", "20.00"]
     week.adjust("Ann Smith,01,0")
-    week.grade(*WEEK, exit_code=1)
+    week.grade(*WEEK)
     assert week.upload()[ANN] == "13.33"
 
 
