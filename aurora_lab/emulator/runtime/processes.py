@@ -289,12 +289,14 @@ def wait_for_exit(process: psutil.Process, seconds: float) -> bool:
                 return bool(poll.poll(max(0.0, seconds) * 1000))
             finally:
                 os.close(descriptor)
+    # psutil's `wait` would reap a child, and its Popen would then report the exit code 0.
+    delay = 0.001
     while is_alive(process):
         remaining = deadline - time.monotonic()
         if remaining <= 0:
             return False
-        with contextlib.suppress(psutil.TimeoutExpired):
-            process.wait(min(remaining, 0.1))
+        time.sleep(min(remaining, delay))
+        delay = min(2 * delay, 0.1)
     return True
 
 

@@ -109,6 +109,13 @@ def test_other_server_on_a_data_directory_is_killed_if_it_cannot_stop(tmp_path: 
         assert server.wait(60) == -signal.SIGKILL
 
 
+def test_wait_without_pidfd_leaves_the_exit_code_to_the_parent(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delattr("os.pidfd_open", raising=False)
+    with idle_process("postgres", setup="echo; read -t 0.2; exit 3") as server:
+        assert processes.wait_for_exit(psutil.Process(server.pid), 60.0)
+        assert server.wait(60) == 3
+
+
 def test_only_backends_left_in_the_data_directory_are_killed(tmp_path: Path) -> None:
     (data := tmp_path / "data").mkdir()
     with (
