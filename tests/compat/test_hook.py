@@ -127,7 +127,8 @@ def test_old_path_of_the_hook_keeps_its_names() -> None:
 
 def test_hook_imports_only_its_tables() -> None:
     program = (
-        "import importlib.machinery, sys, __future__; before = set(sys.modules); import aurora_lab\n"
+        "import importlib.machinery, sys, warnings, __future__; "
+        "before = set(sys.modules); import aurora_lab\n"
         "print(*sorted(name.removeprefix('aurora_lab.') for name in sys.modules.keys() - before))"
     )
     result = run_command([sys.executable, "-S", "-c", program], cwd=ROOT, check=True)

@@ -56,4 +56,4 @@ def test_notebook_shows_both_storage_types_as_bars_and_as_a_table() -> None:
         "note: a < b",
     ]
     assert bundle["text/html"].startswith('<img alt="bill of Standard, I/O-Optimized" width="760"')
-    assert bundle["text/html"].endswith("note: a &lt; b</pre>")
+    assert bundle["text/html"].endswith(f"note: a &lt; b\n{not_included}</pre>")

@@ -35,7 +35,7 @@ settings.load_profile("busy machine")
 providers.is_local_module_file = lambda _path: False
 
 
-def pytest_configure() -> None:
+def pytest_configure(config: pytest.Config) -> None:
     """Set up this process so that its subprocesses behave as they do for a learner."""
     # Without cached bytecode, each of thousands of subprocesses would compile its modules again.
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
@@ -51,6 +51,8 @@ def pytest_configure() -> None:
     temporary = Path(tempfile.gettempdir()).resolve()
     if os.geteuid() == 0 and not all(path.stat().st_mode & 0o001 for path in (temporary, *temporary.parents)):
         os.environ["TMPDIR"] = tempfile.tempdir = "/tmp"
+    # On newer Pythons, `gc.freeze` below hides the owner of Hypothesis's own generator from it.
+    config.addinivalue_line("filterwarnings", "ignore:It looks like `register_random` was passed")
     caching.cache_service_models()
     caching.reuse_rsa_keys()
     caching.cache_compiled_checks()
