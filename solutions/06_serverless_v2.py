@@ -173,27 +173,22 @@ choice = "a"
 ### END SOLUTION
 lab.predict("06.2", choice)
 
+# %%
+began = app.run_load()  # a burst of queries to the writer; this cell takes half a minute
+app.wait_for_min_capacity()
+app.plot_capacity(began)
+lab.reveal("06.2")
+
 # %% [markdown]
 # ### 06.2 Measure the peak
 #
-# 1. Run this code. It sends a burst of queries to the writer, and plots the capacity. That takes half a minute.
-#
-#    ```python
-#    began = app.run_load()
-#    app.wait_for_min_capacity()
-#    app.plot_capacity(began)
-#    ```
-#
-# 2. `peak`: the highest value in `metric_values("ferry-1", "ServerlessDatabaseCapacity", began)`.
-# 3. `share`: the highest value of the `ACUUtilization` metric. What is it a percentage of?
+# 1. `peak`: the highest value in `metric_values("ferry-1", "ServerlessDatabaseCapacity", began)`.
+# 2. `share`: the highest value of the `ACUUtilization` metric. What is it a percentage of?
 
 # %% exercise="06.2"
 peak = ...
 share = ...
 ### BEGIN SOLUTION
-began = app.run_load()
-app.wait_for_min_capacity()
-app.plot_capacity(began)
 peak = max(metric_values("ferry-1", "ServerlessDatabaseCapacity", began))
 share = max(metric_values("ferry-1", "ACUUtilization", began))
 ### END SOLUTION
@@ -309,31 +304,28 @@ app.wait_for_min_capacity()
 # %% [markdown]
 # ### 06.4 Compare two tiers
 #
-# 1. Both readers are in tier 1 now. Move `ferry-3` to tier 15:
+# Both readers are in tier 1 now. `ferry-3` is only for reports, so it should be the last to take over. Start the
+# answer cell with this call. The rest of the cell repeats the load, and reads each instance's peak.
 #
-#    ```python
-#    rds.modify_db_instance(DBInstanceIdentifier=..., PromotionTier=..., ApplyImmediately=True)
-#    ferry.wait_until_available()
-#    ```
-#
-# 2. Run the three lines from step 1 of 06.2 again.
-# 3. Store each instance's highest capacity in the dictionary `peaks`, as in `peaks["ferry-1"] = max(...)`.
+# ```python
+# rds.modify_db_instance(DBInstanceIdentifier=..., PromotionTier=..., ApplyImmediately=True)
+# ```
 
 # %% exercise="06.4"
-peaks = {}
 ### BEGIN SOLUTION
 rds.modify_db_instance(
     DBInstanceIdentifier="ferry-3",
     PromotionTier=15,
     ApplyImmediately=True,
 )
+### END SOLUTION
 ferry.wait_until_available()
 began = app.run_load()
 app.wait_for_min_capacity()
 app.plot_capacity(began)
+peaks = {}
 for name in ["ferry-1", "ferry-2", "ferry-3"]:
     peaks[name] = max(metric_values(name, "ServerlessDatabaseCapacity", began))
-### END SOLUTION
 print(peaks)
 
 # %% check="06.4"
@@ -471,21 +463,19 @@ lab.predict("06.6", choice)
 print("Waiting for 8 lab minutes ...")
 time.sleep(8 * MINUTE)
 app.print_pause_events("ferry-1")
+connections = ferry.query("""
+    select application_name, state from pg_stat_activity
+    where usename = 'purser' and pid <> pg_backend_pid()""")
+print("Open connections:", connections)
 lab.reveal("06.6")
 
 # %% [markdown]
 # ### 06.6 Let it pause
 #
-# 1. Run the answer cell. It lists the open connections from PostgreSQL's `pg_stat_activity` view.
-# 2. `culprit`: the name of the program that prevents the pause.
-# 3. Call `close()` on its connection, and run `app.wait_until_paused("ferry-1")`.
+# 1. `culprit`: the name of the program that prevents the pause.
+# 2. Call `close()` on its connection, and run `app.wait_until_paused("ferry-1")`.
 
 # %% exercise="06.6"
-connections = ferry.query("""
-    select application_name, state from pg_stat_activity
-    where usename = 'purser' and pid <> pg_backend_pid()""")
-print(connections)
-
 culprit = ...
 ### BEGIN SOLUTION
 culprit = "kiosk"
@@ -526,28 +516,22 @@ disconnected = ferry.query("""
     select pg_terminate_backend(pid) from pg_stat_activity
     where application_name = 'kiosk'""")
 
-# %% [markdown]
-# ### 06.7 Choose a timeout
-#
-# 1. Run this code. It simulates a client that gives up before the instance has resumed.
-#
-#    ```python
-#    app.wait_until_paused("ferry-1")
-#    moment = app.connect_and_give_up()
-#    time.sleep(2 * MINUTE)
-#    app.print_pause_events("ferry-1")
-#    ```
-#
-# 2. `timeout`: which of 5, 10, 20 and 60 seconds is the shortest timeout that lets the **first** attempt succeed on
-#    AWS, after an idle weekend?
-
-# %% exercise="06.7"
-timeout = ...
-### BEGIN SOLUTION
+# %%
 app.wait_until_paused("ferry-1")
 moment = app.connect_and_give_up()
 time.sleep(2 * MINUTE)
 app.print_pause_events("ferry-1")
+lab.reveal("06.7")
+
+# %% [markdown]
+# ### 06.7 Choose a timeout
+#
+# `timeout`: which of 5, 10, 20 and 60 seconds is the shortest timeout that lets the **first** attempt succeed on AWS,
+# after an idle weekend?
+
+# %% exercise="06.7"
+timeout = ...
+### BEGIN SOLUTION
 timeout = 60
 ### END SOLUTION
 
@@ -582,18 +566,14 @@ DAYS = {  # each pair is the hour at which the capacity changes, and the new ACU
     "office": [(0, 0.5), (8, 8), (17, 0.5)],
     "night batch": [(0, 0.5), (2, 8), (4, 0.5)],
     "always 2": [(0, 2)],
-    "always 2.5": [(0, 2.5)],
-    "sleeps": [(0, 0), (10, 8), (16, 0)],
-    "ferry": [(0, 0.5), (6, 2), (7, 6), (7.5, 1), (12, 6), (13, 1), (18, 0.5)],
 }
 hours = app.plot_days(DAYS)  # the ACU-hours of each workload
-hours
 
 # %% [markdown]
 # ### 06.8 Find out when serverless is cheaper
 #
 # `cheaper`: a list of the names of the workloads that cost less per day on serverless than on a `db.r6g.large`. Guess
-# from the plots first, and then calculate.
+# from the plots first, and then calculate. `hours["office"]` is the office's ACU-hours per day.
 
 # %% exercise="06.8"
 cheaper = ...
@@ -613,10 +593,10 @@ lab.check("06.8")
 # %% [markdown]
 # ## 6 · Choose the range for production
 #
-# The `ferry` curve above was a guess. To choose a range, you need a day's load in ACUs, and the working set.
+# To choose a range, you need a day's load in ACUs, and the working set.
 #
 # **The load.** In a load test, divide the requests per second by the capacity, measured as in 06.2. That's what one ACU
-# can serve. If it already runs on a `db.r` class, our estimate is 4 ACUs per busy vCPU. AWS gives no figure [5.27].
+# can serve. If your database already runs on a `db.r` class, AWS estimates 4 ACUs per busy vCPU [5.27].
 #
 # In the ferry company's load test, one ACU served 50 requests per second.
 
@@ -629,12 +609,20 @@ needed = [requests / REQUESTS_PER_ACU for requests in REQUESTS]  # in ACUs
 app.plot_range(needed)
 
 # %% [markdown]
-# **The working set** is the data that queries read all the time. Estimate it from the size of your busy tables and
-# indexes, or of their recent part. It's usually much smaller than the database.
+# **The working set** is the data that queries read all the time. It should fit into the **buffer cache**, which shrinks
+# when an instance scales down [5.13]. The next peak then has to read the evicted pages from storage, which is slow, and
+# is billed as I/O [8.30]. (The lab's cache has a fixed size.)
+
+# %% [markdown]
+# To estimate yours, run this at a busy time. It adds up the cached pages that were used repeatedly [5.29]:
 #
-# It should fit into the **buffer cache**. When an instance scales down, its cache shrinks [5.13]. The next peak then has
-# to read the evicted pages from storage, which is slow, and is billed as I/O [8.30]. (The lab can't show this, because
-# its cache has a fixed size. On AWS, watch for a drop in `BufferCacheHitRatio`.)
+# ```sql
+# create extension if not exists pg_buffercache;
+# select pg_size_pretty(count(*) * 8192) from pg_buffercache where usagecount >= 3;
+# ```
+#
+# If the `VolumeReadIOPs` metric stays high, the working set doesn't fit, so measure on a larger instance. For a new
+# app, add up the busy tables and their indexes.
 
 # %% [markdown]
 # Size the memory and the load **separately**, and round each up to a step of 0.5:
@@ -643,12 +631,12 @@ app.plot_range(needed)
 # |---|---|---|
 # | **memory** | the working set in GiB ÷ 1.35 | PostgreSQL, from 8 ACUs up. For MySQL, divide by 1.08 [5.26] |
 # | | below 8 ACUs, add 0.5 | our estimate, so check `shared_buffers`: 0.5 ACUs have only 128 MiB of cache [5.26] |
-# | **load** | the peak, plus 30% of headroom | our rule of thumb [5.27]. Don't add it to the memory |
+# | **load** | the peak, plus 30% of headroom | AWS's rule of thumb [5.27] |
 
 # %% [markdown]
 # The **minimum** is the memory figure [5.10], or 0 if clients can wait for a resume and a cold cache. The **maximum** is
-# the larger of the two figures. The budget must cover all instances at the maximum for a month,
-# which is 730 hours [5.27].
+# the load figure, but we keep it at least 30% above the memory figure: with minimum = maximum, an instance can't scale.
+# The budget must cover all instances at the maximum for a month, which is 730 hours [5.27].
 
 # %% [markdown]
 # The maximum also limits PostgreSQL's connections, to about 200 per ACU and at most 5,000. With a minimum below 1, it's
@@ -721,7 +709,7 @@ lab.predict("06.10", choice)
 # `needed`.
 #
 # 1. `serverless`: with your range from 06.9.
-# 2. `provisioned`: with the smallest class that fits the working set and the load.
+# 2. `provisioned`: with the smallest class in the table that fits the working set and the load.
 
 # %% exercise="06.10"
 serverless = ...
@@ -736,23 +724,11 @@ provisioned = 1.038 * 730 * 2
 lab.check("06.10")
 
 # %% [markdown]
-# By its load alone, this app looked ideal for serverless. Its working set decided otherwise: the minimum is billed all
-# day, for both instances. So choose provisioned instances here. Serverless wins if the working set is small and the
-# peaks are short, or if the database can pause.
+# The load is uneven, which suits serverless. But the working set needs a high minimum, and you pay for that all day. So
+# choose provisioned instances here. At work, consider the newer `db.r8g`, which costs about 6% more (2026-03) [8.18].
 #
-# For your own app, replace `REQUESTS` and the figures. Count a reader in tiers 2 to 15 by its own load, with the same
-# minimum. Add a margin, because capacity falls gradually after each peak.
-
-# %% [markdown]
-# **A large working set with little load:** 40 GiB, and a peak of 4 ACUs. The memory needs 30 ACUs, and the load 5.5. So
-# the memory decides, and a `db.r6g.2xlarge` holds it. Two cost \$1,515 a month, against \$5,256 for two serverless
-# instances at 30 ACUs (2026-07) [8.3] [8.16].
-
-# %% [markdown]
-# **A small tool that pauses:** 2 GiB, a peak of 0.3 ACUs, and one instance, which is awake for 9 hours on weekdays. The
-# memory needs 2 ÷ 1.35 + 0.5 = 2 ACUs, so the range is 0 to 2. Count the hours awake at the memory figure, or at the
-# load if that's higher, and the paused ones at 0. That's 2 × 9/24 × 5/7 × 730 × \$0.12 = \$47 a month (2026-07) [8.3].
-# Awake, it never costs less than 0.5 ACUs, and it stays awake for 5 minutes after the last connection [5.14].
+# Serverless wins if the working set is small and the peaks are short, or if the database can pause. For your own app,
+# add a margin, because capacity falls gradually after each peak.
 
 # %% [markdown]
 # That's only the instances. Lesson 09 adds storage, I/O and backups. Keep your average billed ACUs for it. If you
@@ -790,7 +766,7 @@ lab.progress()
 # ## Commands to use at work
 #
 # With `--manage-master-user-password`, AWS keeps the password in Secrets Manager [7.45]. That needs permissions beyond
-# `AmazonRDSFullAccess` [8.48].
+# `AmazonRDSFullAccess` [8.48]. On AWS's free plan, use lesson 05's express command instead [8.46].
 #
 # Create a serverless writer, and a reader that scales on its own. In production, keep a reader in tier 0 or 1. In tier
 # 15, it can fall far behind a busy writer, and is small when it takes over. This leaves out the network, deletion
@@ -798,13 +774,14 @@ lab.progress()
 #
 # ```sh
 # aws rds create-db-cluster --db-cluster-identifier ferry --engine aurora-postgresql \
-#   --master-username purser --manage-master-user-password \
+#   --master-username purser --manage-master-user-password --storage-encrypted \
 #   --serverless-v2-scaling-configuration MinCapacity=0.5,MaxCapacity=16
 # aws rds create-db-instance --db-instance-identifier ferry-1 --db-cluster-identifier ferry \
-#   --engine aurora-postgresql --db-instance-class db.serverless
+#   --engine aurora-postgresql --db-instance-class db.serverless --no-publicly-accessible
 # aws rds wait db-instance-available --db-instance-identifier ferry-1
 # aws rds create-db-instance --db-instance-identifier ferry-2 --db-cluster-identifier ferry \
-#   --engine aurora-postgresql --db-instance-class db.serverless --promotion-tier 15
+#   --engine aurora-postgresql --db-instance-class db.serverless --no-publicly-accessible \
+#   --promotion-tier 15
 # aws rds wait db-instance-available --db-instance-identifier ferry-2
 # ```
 #

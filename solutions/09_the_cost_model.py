@@ -61,6 +61,7 @@ parcels.add_instance("parcels-2", size="db.r6g.large")
 # |---|---|---|---|
 # | hour of `db.r6g.large` (16 GiB) | 0.26 | 0.338 | [8.16] [8.19] |
 # | hour of `db.r6g.xlarge` (32 GiB) | 0.519 | 0.675 | [8.16] [8.19] |
+# | hour of the newer `db.r8g.large` (16 GiB) | 0.276 | 0.359 | [8.18] [8.19] |
 # | serverless ACU-hour | 0.12 | 0.16 | [8.3] |
 # | GB-month of storage | 0.10 | 0.225 | [8.1] [8.2] |
 # | **million** I/Os | 0.20 | 0 | [8.4] |
@@ -892,15 +893,12 @@ save_plan(PLAN, "my-application.toml")
 # `days_per_week = 5` to the rows of `requests` and `serverless`. This instance has 2 ACUs in office hours, and pauses:
 #
 # ```toml
-# serverless = [ { acu = 2, hours_per_day = 9, days_per_week = 5, idle_acu = 0 } ]
+# serverless = [ { acu = 2, hours_per_day = 9, days_per_week = 5, min_acu = 0 } ]
 # ```
 
 # %% [markdown]
-# For another Region, begin the file with a line such as `region = "eu-west-1"`. `bill` then lists the prices that it
-# needs from AWS's pricing page, and where to put them.
-#
-# `aurora-lab bill --example` shows further settings, such as RDS Proxy, traffic between Availability Zones and the
-# surcharge for old engine versions. Plans don't include tax or discounts, such as reserved instances [8.42].
+# `aurora-lab bill --example` shows all settings, such as the Region and promotion tiers. Plans don't include tax or
+# discounts, such as reserved instances [8.42].
 
 # %% [markdown]
 # ## Clean up
@@ -952,6 +950,9 @@ lab.progress()
 # ```sh
 # aws rds modify-db-cluster --db-cluster-identifier parcels \
 #   --storage-type aurora-iopt1 --apply-immediately
+# until [ "$(aws rds describe-db-clusters --db-cluster-identifier parcels \
+#   --query 'DBClusters[0].StorageType' --output text)" = aurora-iopt1 ]; do sleep 10; done
+# aws rds wait db-cluster-available --db-cluster-identifier parcels
 # ```
 #
 # ```sql
@@ -987,6 +988,5 @@ lab.progress()
 # %% [markdown]
 # ## One more question
 #
-# Someone asks for a copy of the cluster in a second Region. You would pay for its storage and instances [9.15], and for
-# each replicated log write [8.8]. What do you get for that? How much data do you lose if a Region fails? That's lesson
-# 10.
+# Someone asks for a copy of the cluster in a second Region. You would pay for its storage, instances and writes [9.15].
+# What do you get for that? How much data do you lose if a Region fails? That's lesson 10.

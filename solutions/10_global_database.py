@@ -249,11 +249,11 @@ lab.check("10.2")
 # can be a second out of date, and which can't.
 
 # %% [markdown]
-# With the usual lag, the original page would have worked most of the time. That makes this bug hard to find in testing.
+# With the usual lag, this bug rarely shows up in testing.
 #
 # ## 3 · Switchover
 #
-# The band is touring Ireland, so most sales will come from there. A **switchover** is a planned change of primary.
+# The band is touring Ireland. A **switchover** is a planned change of primary.
 # It waits until the secondary has caught up, so no data is lost [9.6]. Like a failover, it needs the same engine
 # version on both clusters [9.17].
 
@@ -342,7 +342,8 @@ lab.reveal("10.4")
 #
 # 1. Call `rds["ireland"].failover_global_cluster`, with the same two arguments as for the switchover. The call will
 #    fail, and the error names a third argument. Set that to `True`.
-# 2. Wait for the failover with `ireland.wait_until_available()`.
+# 2. Sleep in a loop until `shop.primary()` is `"ireland"`, and then call `ireland.wait_until_available()`. On AWS, a
+#    status can still say `available` just after a request [4.23].
 # 3. Sell `"Niamh"` her ticket with `try_to_sell`, through the global endpoint. Compare her seat with the last receipt.
 
 # %% exercise="10.4"
@@ -352,6 +353,8 @@ rds["ireland"].failover_global_cluster(
     TargetDbClusterIdentifier=IRELAND_ARN,
     AllowDataLoss=True,
 )
+while shop.primary() != "ireland":
+    time.sleep(1)
 ireland.wait_until_available()
 try_to_sell(GLOBAL, "Niamh")
 ### END SOLUTION
@@ -371,12 +374,12 @@ lab.check("10.4")
 #
 # Here, Oregon was really down. Often it's only hard to reach, and some clients can still write to it. Aurora tries to
 # stop them (**write fencing**), but can't guarantee it. Two Regions then sell the same seats: a **split brain**. So
-# take your applications offline before a failover [9.19]. The last optional section shows why.
+# take your applications offline before a failover [9.19].
 
 # %% [markdown]
 # ## 5 · Find the lost sales
 #
-# In lessons 01 and 08, a failover never lost a committed transaction.
+# Within a Region, a failover loses no commits.
 #
 # **Predict.** 30 fans have a receipt. Which of those sales made it to Ireland?
 #
@@ -392,7 +395,7 @@ choice = "b"
 lab.predict("10.5", choice)
 
 # %% [markdown]
-# The shop is open again, and three more fans buy tickets.
+# Three more fans buy tickets.
 
 # %%
 for fan in ("Oisin", "Sean", "Tadhg"):
@@ -505,12 +508,12 @@ lab.check("10.6")
 # of seat numbers? Then the merge raises no conflict, but two people still have the same seat.
 
 # %% [markdown]
-# AWS can't do this merge for you, because it depends on your business rules. Write it before you need it.
+# This merge depends on your business rules. Write it before you need it.
 
 # %% [markdown]
 # ## Optional: a headless secondary
 #
-# Ireland is now the primary. Oregon is only there for disaster recovery, and its idle instance costs money.
+# Oregon is now only there for disaster recovery, and its idle instance costs money.
 #
 # **Predict.** You delete the only instance of `oregon`. What happens to its copy of the data?
 #
@@ -538,13 +541,18 @@ lab.reveal("10.7")
 # %% [markdown]
 # Both Regions are at the same LSN (position in the log). A secondary without instances is called **headless** [9.4].
 #
-# The shop has 100 GB of data, and replicates 300 million write I/Os a month. A month has 730 hours.
-#
 # | a secondary needs | price in us-east-1, 2026-07 |
 # |---|---|
 # | one `db.r6g.large` | \$0.26 an hour [8.16] |
 # | storage | \$0.10 per GB-month [8.1] |
 # | replicated write I/Os | \$0.20 per million [8.8] |
+# | write I/Os on its own volume (we assume as many) [9.15] | \$0.20 per million [8.4] |
+#
+# This leaves out data transfer and backups.
+
+# %%
+GB = 100
+MILLION_WRITES = 300  # in a month, which has 730 hours
 
 # %% [markdown]
 # ### 10.7 Price the secondary, and switch back
@@ -556,12 +564,14 @@ lab.reveal("10.7")
 headless = ...
 full = ...
 ### BEGIN SOLUTION
-headless = 100 * 0.10 + 300 * 0.20
+headless = GB * 0.10 + MILLION_WRITES * (0.20 + 0.20)
 full = headless + 730 * 0.26
 oregon.add_instance(size="db.r6g.large")
 rds["ireland"].switchover_global_cluster(
     GlobalClusterIdentifier="tickets", TargetDbClusterIdentifier=OREGON_ARN
 )
+while shop.primary() != "oregon":
+    time.sleep(1)
 ### END SOLUTION
 ireland.wait_until_available()
 print("The primary is", shop.primary())
@@ -570,22 +580,19 @@ print("The primary is", shop.primary())
 lab.check("10.7")
 
 # %% [markdown]
-# On AWS, creating that instance takes minutes, which adds to your downtime. And during a Region outage, many other
-# customers will want instances, too.
+# On AWS, creating that instance takes minutes, which adds to your downtime.
 #
 # ## Optional: fail over while the shop is open
 #
-# The secondary is a second behind again, but this time both Regions are up. You fail over twice. The first time, a
-# client keeps selling on the old primary. The second time, you take it offline first, and let the secondary catch up.
-#
-# Before you run the cell, guess how many confirmed sales each failover loses.
+# Both Regions are up, and the lag is a second. You fail over twice: while a client keeps selling, and then after
+# taking it offline and letting the secondary catch up. Guess how many confirmed sales each failover loses.
 
 # %%
 shop.rehearse_failover(take_offline=False)
 shop.rehearse_failover(take_offline=True)
 
 # %% [markdown]
-# Whatever the old primary confirms until it is fenced is lost, and the new primary sells those seats again. The lab
+# Whatever the old primary confirms until it is fenced is lost. The lab
 # fences it at once. On AWS, that can take longer, or fail [9.19].
 
 # %% [markdown]
@@ -619,22 +626,22 @@ lab.progress()
 # %% [markdown]
 # ## Commands to use at work
 #
-# Set `PGPASSWORD` first. Without `--db-subnet-group-name`, each cluster uses its Region's default VPC [8.47]. A global
-# database needs memory-optimized instance classes [9.18], and doesn't support a master password that RDS manages
-# [7.45]. If the primary has a KMS key, give the secondary a key in its own Region, with `--kms-key-id` [9.18].
+# A global database needs memory-optimized classes [9.18], and RDS can't manage its password [7.45]. Run
+# `read -rs PGPASSWORD; export PGPASSWORD`, and type one: that keeps it out of your shell's history.
 #
 # This leaves out the network, deletion protection and alarms: see "Before production" in the manual.
 #
 # ```sh
 # oregon=$(aws rds create-db-cluster --region us-west-2 --db-cluster-identifier oregon \
 #   --engine aurora-postgresql --master-username clerk --master-user-password "$PGPASSWORD" \
-#   --query DBCluster.DBClusterArn --output text)
+#   --storage-encrypted --query DBCluster.DBClusterArn --output text)
 # aws rds create-db-instance --region us-west-2 --db-instance-identifier oregon-1 \
-#   --db-cluster-identifier oregon --engine aurora-postgresql --db-instance-class db.r6g.large
+#   --db-cluster-identifier oregon --engine aurora-postgresql --db-instance-class db.r8g.large \
+#   --no-publicly-accessible
 # aws rds wait db-instance-available --region us-west-2 --db-instance-identifier oregon-1
 # ```
 #
-# The secondary needs the primary's engine version:
+# The secondary needs the primary's engine version, and a KMS key in its own Region [9.18]:
 #
 # ```sh
 # version=$(aws rds create-global-cluster --region us-west-2 \
@@ -642,9 +649,10 @@ lab.progress()
 #   --query GlobalCluster.EngineVersion --output text)
 # ireland=$(aws rds create-db-cluster --region eu-west-1 --db-cluster-identifier ireland \
 #   --global-cluster-identifier tickets --engine aurora-postgresql --engine-version "$version" \
-#   --query DBCluster.DBClusterArn --output text)
+#   --storage-encrypted --kms-key-id alias/aws/rds --query DBCluster.DBClusterArn --output text)
 # aws rds create-db-instance --region eu-west-1 --db-instance-identifier ireland-1 \
-#   --db-cluster-identifier ireland --engine aurora-postgresql --db-instance-class db.r6g.large
+#   --db-cluster-identifier ireland --engine aurora-postgresql --db-instance-class db.r8g.large \
+#   --no-publicly-accessible
 # aws rds wait db-instance-available --region eu-west-1 --db-instance-identifier ireland-1
 # ```
 
@@ -652,10 +660,14 @@ lab.progress()
 # A planned switchover loses no data:
 #
 # ```sh
+# tickets() {
+#   aws rds describe-global-clusters --region eu-west-1 --global-cluster-identifier tickets \
+#     --query "GlobalClusters[0].${1}" --output text
+# }
 # aws rds switchover-global-cluster --region us-west-2 \
 #   --global-cluster-identifier tickets --target-db-cluster-identifier "$ireland"
-# aws rds describe-global-clusters --region eu-west-1 --global-cluster-identifier tickets \
-#   --query 'GlobalClusters[0].[Status,Endpoint]'
+# until [ "$(tickets 'GlobalClusterMembers[?IsWriter].DBClusterArn')" = "$ireland" ]; do sleep 5; done
+# until [ "$(tickets Status)" = available ]; do sleep 5; done
 # ```
 #
 # Only during an outage, run `aws rds failover-global-cluster --region eu-west-1 --allow-data-loss` instead of the

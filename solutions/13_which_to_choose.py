@@ -385,14 +385,19 @@ def report(number):
 
 
 ### BEGIN SOLUTION
+import random
+
+
 def report(number):
     query = "insert into report values (%s, %s) on conflict do nothing"
-    while True:
+    for attempt in range(120):
         try:
-            with psycopg.connect(host=WRITER, autocommit=True) as session:
-                return session.execute(query, [number, number % 8])
-        except psycopg.Error:
-            time.sleep(0.1)
+            with psycopg.connect(host=WRITER, autocommit=True, connect_timeout=5) as db:
+                return db.execute(query, [number, number % 8])
+        except (psycopg.OperationalError, psycopg.errors.ReadOnlySqlTransaction) as error:
+            last_error = error
+            time.sleep(random.uniform(0, min(2, 0.05 * 2**attempt)))
+    raise last_error
 
 
 ### END SOLUTION
@@ -404,10 +409,8 @@ lab.check("13.5")
 # %% [markdown]
 # Aurora kept every **committed** report, even in the first run. But only the client can retry a report that failed.
 # Retrying is safe, because the report's number is an idempotency key, as in lesson 08. If your transaction does more
-# than this insert, skip the rest when the key is already there. In production, limit the retries, and use exponential
-# backoff with jitter.
-#
-# Two optional exercises follow. If you're out of time, skip to **Clean up**.
+# than this insert, skip the rest when the key is already there. In production, retry only connection errors and
+# read-only errors, with backoff and a limit.
 
 # %% [markdown] tags=["instructor"]
 # **13.5.** A retry without `on conflict` gets stuck at report 3, the first one that is sent twice. Let them find that
@@ -508,9 +511,6 @@ print(each, month)
 lab.check("13.7")
 
 # %% [markdown]
-# Most of the bill is for instances, and one of the two is idle. That's the price of automatic failover.
-
-# %% [markdown]
 # ## Clean up
 #
 # This skips the final snapshots. Don't do that in production.
@@ -544,23 +544,21 @@ lab.progress()
 # for zone in a b; do
 #   aws rds create-db-instance --db-instance-identifier "bikes-$zone" \
 #     --db-cluster-identifier bikes --engine aurora-postgresql \
-#     --db-instance-class db.serverless --availability-zone "us-west-2$zone"
+#     --db-instance-class db.serverless --availability-zone "us-west-2$zone" --no-publicly-accessible
 #   aws rds wait db-instance-available --db-instance-identifier "bikes-$zone"
 # done
-# ```
-#
-# Check how far back you can restore.
-#
-# ```sh
-# aws rds describe-db-clusters --db-cluster-identifier bikes \
-#   --query 'DBClusters[0].[EarliestRestorableTime,LatestRestorableTime]'
 # ```
 #
 # Test a failover while your application is running. This causes a brief outage.
 #
 # ```sh
-# aws rds failover-db-cluster --db-cluster-identifier bikes
-# aws rds describe-events --source-type db-cluster --source-identifier bikes
+# writer() {
+#   aws rds describe-db-clusters --db-cluster-identifier bikes --output text \
+#     --query 'DBClusters[0].DBClusterMembers[?IsClusterWriter].DBInstanceIdentifier'
+# }
+# aws rds failover-db-cluster --db-cluster-identifier bikes --target-db-instance-identifier bikes-b
+# until [ "$(writer)" = bikes-b ]; do sleep 5; done
+# aws rds wait db-cluster-available --db-cluster-identifier bikes
 # ```
 
 # %% [markdown]

@@ -152,9 +152,12 @@ def supply_smaller_workload(call: CheckCall) -> Any:
 
 
 def verify_acu_hours(call: CheckCall) -> Any:
-    """In old notebooks, the learner computes `hours`. A single number, such as 24, is another use of that name."""
+    """Old notebooks have six workloads, and in some the learner computes `hours`, unless it is a number such as 24."""
+    if "sleeps" not in str(call.evidence):  # a workload that only they have
+        return call.run()
+    areas = {name.replace("ferry", call.lesson.CLUSTER): area for name, area in ACU_HOURS.items()}
+    call.evidence["acu_hours"] = areas
     if not isinstance(call.evidence.get("hours"), int | float | None):
-        areas = {name.replace("ferry", call.lesson.CLUSTER): area for name, area in ACU_HOURS.items()}
         for name, hours in call.common.read_number_dict(call.evidence, "hours", *areas).items():
             if abs(hours - areas[name]) > call.lesson.ABSOLUTE_TOLERANCE:
                 raise call.common.Mistake(
@@ -230,6 +233,12 @@ def require_new_owners(call: CheckCall) -> Any:
     if mistake:
         raise mistake
     return passed
+
+
+def allow_no_own_writes(call: CheckCall) -> Any:
+    """Old notebooks have no `MILLION_WRITES`, and their price list lacks a secondary's own writes."""
+    call.evidence["own_writes_optional"] = call.evidence.get("MILLION_WRITES") is None
+    return call.run()
 
 
 def supply_confirmed_sales(call: CheckCall) -> Any:

@@ -66,7 +66,7 @@ DIFFERENCES = {
     "05.11": Difference("check_program_survived", adapter=adapters.allow_drill_on_webshop),
     "06.5": Difference("check_pause_and_resume", {"said": "login_result", "knocks": "login_attempts"}),
     "06.6": Difference("check_idle_connection_closed", adapter=adapters.rename_tills),
-    "06.8": Difference("check_cheaper_days", variables=("hours",), adapter=adapters.verify_acu_hours),
+    "06.8": Difference("check_cheaper_days", variables=("hours", "DAYS"), adapter=adapters.verify_acu_hours),
     "06.9": Difference("check_production_range", variables=_LOAD, adapter=adapters.supply_smaller_workload),
     "06.10": Difference("check_monthly_prices", variables=_LOAD, adapter=adapters.supply_smaller_workload),
     "07.2": Difference("check_first_scale_out", {"made": "added_count"}),
@@ -88,6 +88,11 @@ DIFFERENCES = {
         "check_cheapest_plan", {"better_storage": "storage_saving", "better_instances": "instance_saving"}
     ),
     "10.6": Difference("check_merged_sales", adapter=adapters.require_new_owners),
+    "10.7": Difference(
+        "check_headless_price_and_failback",
+        variables=("MILLION_WRITES",),
+        adapter=adapters.allow_no_own_writes,
+    ),
     "11.3": Difference(
         "check_retry_on_conflict", variables=("happy",), adapter=adapters.supply_confirmed_sales
     ),

@@ -14,7 +14,6 @@ from .common import (
     reject_curve_point,
 )
 
-_RUN_LOAD = "began = app.run_load(seconds=3)\napp.wait_for_min_capacity()\n"
 _VALUES = 'metric_values("ferry-1", "ServerlessDatabaseCapacity", began)'
 _REPEAT_ADVICE = "Use `began` from the latest load, and read the metric after `app.wait_for_min_capacity()`."
 
@@ -24,27 +23,24 @@ _REPEAT_ADVICE = "Use `began` from the latest load, and read the metric after `a
     "Measure the peak",
     cell_seconds=90,  # the load and the scale-down take 30 s on the default clock
     hints=[
-        "Copy the three lines from step 1 into the answer cell, above your own lines.",
+        "Print `metric_values(...)` from step 1, and compare its numbers with the plot.",
         "`metric_values(...)` returns a list of numbers. Python's `max(...)` returns the highest one.",
         'peak = max(metric_values("ferry-1", "ServerlessDatabaseCapacity", began))\n'
         "share = ...  # the same, for the other metric",
     ],
     wrong={
-        "skipped-load": Wrong(
-            "peak, share = 12, 75\n", "There's nothing to measure yet. Start with `began = app.run_load()`."
-        ),
-        "a-point": Wrong(_RUN_LOAD + f"peak, share = {_VALUES}, 9\n", CURVE_POINT_EXPLANATION),
+        "a-point": Wrong(f"peak, share = {_VALUES}, 9\n", CURVE_POINT_EXPLANATION),
         "not-the-highest": Wrong(
-            _RUN_LOAD + f"peak = min({_VALUES})\nshare = 100 * peak / 16\n",
-            f"That's the idle capacity, and the peak is the highest value. {_REPEAT_ADVICE}",
+            f"peak = min({_VALUES})\nshare = 100 * peak / 16\n",
+            "That's the idle capacity. The peak is the highest value since the load began.",
         ),
         "share-of-itself": Wrong(
-            _RUN_LOAD + f"peak = max({_VALUES})\nshare = 100\n",
+            f"peak = max({_VALUES})\nshare = 100\n",
             "`ACUUtilization` doesn't say how busy the instance is. It compares the current capacity with the "
             "maximum of the range.",
         ),
         "not-percent": Wrong(
-            _RUN_LOAD + f"peak = max({_VALUES})\nshare = peak / 16\n",
+            f"peak = max({_VALUES})\nshare = peak / 16\n",
             "The ratio is right, but the metric is a percentage. Multiply by 100.",
         ),
     },
@@ -68,7 +64,10 @@ def check_peak_capacity(region: RegionView, evidence: Evidence) -> Passed:
     rush = latest_rush(region)
     if rush is None:
         raise Mistake(
-            "skipped-load", "No load has been run.", "A burst of load, and its metrics from CloudWatch."
+            "skipped-load",
+            "No load has been run.",
+            "A burst of load, and its metrics from CloudWatch.",
+            "Run `began = app.run_load()` first.",
         )
     reject_curve_point("peak", need(evidence, "peak"))
     peak = read_number(evidence, "peak", "ACUs?")

@@ -34,11 +34,9 @@ def _set_tier_code(instance: str, tier: int) -> str:
     "Compare two tiers",
     cell_seconds=90,  # the load and the scale-down take 30 s on the default clock
     hints=[
-        "The order matters: change the tier, run the load, wait for the minimum, and then read the metrics.",
-        "`peaks` needs three entries. Calculate each one like `peak` in 06.2.",
-        "After the load:\n"
-        'for name in ["ferry-1", "ferry-2", "ferry-3"]:\n'
-        '    peaks[name] = max(metric_values(name, "...", began))',
+        "Tiers go from 0 to 15, and the lowest takes over first.",
+        "Change only `ferry-3`, and do it before the load runs.",
+        'rds.modify_db_instance(DBInstanceIdentifier="ferry-3", PromotionTier=..., ApplyImmediately=True)',
     ],
     wrong={
         "both-follow": Wrong(

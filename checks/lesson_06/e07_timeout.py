@@ -17,7 +17,7 @@ DEEP_RESUME_SECONDS = 30
     "Choose a timeout",
     cell_seconds=180,  # a learner who waits two real minutes needs 120 s
     hints=[
-        "Copy the four lines from step 1 into the answer cell. Then reread the first paragraph of this part.",
+        "Reread the first paragraph of this part.",
         "A weekend is longer than 24 hours. How long does resuming take after that?",
         "It takes 30 seconds or more, so `timeout` is the first of the four values above 30.",
     ],
@@ -30,10 +30,8 @@ DEEP_RESUME_SECONDS = 30
             "timeout = 20\n",
             "That's enough after one night. After more than 24 hours, resuming takes 30 seconds or more.",
         ),
-        "skipped-attempt": Wrong(
-            "timeout = 60\nmoment = datetime.now(UTC).isoformat()\n",
-            "The timeout is right. The writer has to be paused before the attempt, and has to finish resuming. Run "
-            "all four lines from step 1.",
+        "no-setting": Wrong(
+            "timeout = 30\n", "Which of 5, 10, 20 and 60 is the smallest that's long enough?"
         ),
     },
     variables=("moment", "timeout"),
@@ -56,12 +54,7 @@ def check_connect_timeout(region: RegionView, evidence: Evidence) -> Passed:
     timeout = read_number(evidence, "timeout", SECONDS_UNIT)
     seen = f"`timeout` is {timeout:g} seconds."
     if timeout not in TIMEOUT_CHOICES:
-        raise Mistake(
-            "no-setting",
-            seen,
-            "One of the four values in the task.",
-            f"Which of {', '.join(map(str, TIMEOUT_CHOICES))} is the smallest that's long enough?",
-        )
+        raise Mistake("no-setting", seen, "One of the four values in the task.")
     if timeout < RESUME_SECONDS:
         raise Mistake("less-than-a-resume", seen, "A timeout that is long enough after an idle weekend.")
     if timeout <= DEEP_RESUME_SECONDS:
@@ -74,6 +67,7 @@ def check_connect_timeout(region: RegionView, evidence: Evidence) -> Passed:
             "skipped-attempt",
             f"`{WRITER}` hasn't resumed for a connection attempt at `moment`.",
             "It resumes, even though the client has given up.",
+            "The timeout is right. Run the cell with `app.connect_and_give_up()`, and let it finish.",
         )
     resume_seconds = (resumes[0].completed_at - resumes[0].started_at).total_seconds()
     return Passed(
@@ -91,5 +85,5 @@ def _read_attempt_time(evidence: Evidence) -> datetime:
             "no-moment",
             f"`moment` holds {str(value)[:100]}.",
             "The value that `connect_and_give_up` returns.",
-            "Write `moment = app.connect_and_give_up()`.",
+            "Run `moment = app.connect_and_give_up()`.",
         ) from None

@@ -2,19 +2,11 @@ import re
 
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, Wrong, exercise, need
 from aurora_lab.course.region_view import RegionView
-from aurora_lab.models.curves import Curve
 from aurora_lab.models.price_book import price_book
 
 from ..common import decode_literal, format_names, unwrap_singleton
 
-DAILY_PROFILES: dict[str, tuple[tuple[float, float], ...]] = {
-    "office": ((0, 0.5), (8, 8), (17, 0.5)),
-    "night batch": ((0, 0.5), (2, 8), (4, 0.5)),
-    "always 2": ((0, 2),),
-    "always 2.5": ((0, 2.5),),
-    "sleeps": ((0, 0), (10, 8), (16, 0)),
-    "ferry": ((0, 0.5), (6, 2), (7, 6), (7.5, 1), (12, 6), (13, 1), (18, 0.5)),
-}
+ACU_HOURS = {"office": 79.5, "night batch": 27.0, "always 2": 48.0}
 
 
 def _select_days_code(condition: str) -> str:
@@ -33,15 +25,15 @@ def _select_days_code(condition: str) -> str:
     wrong={
         "the-peak": Wrong(
             _select_days_code("0.12 * 24 * max(acus for _, acus in DAYS[name]) < 0.26 * 24"),
-            "That one is cheaper, but so are others. You pay for the ACU-hours in `hours`, not for the peak.",
+            "That one is cheaper, but it isn't the only one. You pay for the ACU-hours in `hours`, not for the peak.",
         ),
         "the-other-way": Wrong(
             _select_days_code("0.12 * hours[name] > 0.26 * 24"),
-            "Those are the workloads that cost more on serverless. List the other ones.",
+            "You listed what costs more on serverless. List the other workloads.",
         ),
         "less-than-8-acus": Wrong(
             _select_days_code("hours[name] / 24 < 8"),
-            "That's all of them, but some cost more. Compare the daily costs: ACU-hours × 0.12, and 24 × 0.26.",
+            "That's all of them, but not all are cheaper. Compare the daily costs: ACU-hours × 0.12, and 24 × 0.26.",
         ),
     },
     variables=("cheaper",),
@@ -57,21 +49,17 @@ def _select_days_code(condition: str) -> str:
 )
 def check_cheaper_days(_region: RegionView, evidence: Evidence) -> Passed:
     """Check that `cheaper` names the days on which serverless costs less than a db.r6g.large."""
-    areas = {name: float(Curve.steps(steps).integral(0, 24)) for name, steps in DAILY_PROFILES.items()}
+    areas = evidence.get("acu_hours") or ACU_HOURS
     prices = price_book()
     provisioned_cost = 24 * float(prices.get("instance.db.r6g.large").price)
     acu_price = float(prices.get("acu.standard").price)
-    chosen = _read_chosen_days(evidence)
-    expected = {name for name in DAILY_PROFILES if acu_price * areas[name] < provisioned_cost}
+    chosen = _read_chosen_days(evidence, areas)
+    expected = {name for name in areas if acu_price * areas[name] < provisioned_cost}
     if chosen != expected:
         wrong_answers = {
-            "the-peak": {
-                name
-                for name in DAILY_PROFILES
-                if acu_price * 24 * max(acus for _, acus in DAILY_PROFILES[name]) < provisioned_cost
-            },
-            "the-other-way": set(DAILY_PROFILES) - expected,
-            "less-than-8-acus": set(DAILY_PROFILES),
+            "the-peak": {"always 2"},
+            "the-other-way": set(areas) - expected,
+            "less-than-8-acus": set(areas),
         }
         raise Mistake(
             next((name for name, days in wrong_answers.items() if days == chosen), "other-days"),
@@ -83,7 +71,7 @@ def check_cheaper_days(_region: RegionView, evidence: Evidence) -> Passed:
     return Passed(f"Per day, a `db.r6g.large` costs ${provisioned_cost:.2f}. On serverless: {costs}.")
 
 
-def _read_chosen_days(evidence: Evidence) -> set[str]:
+def _read_chosen_days(evidence: Evidence, areas: dict[str, float]) -> set[str]:
     """Return the names of the days in `cheaper`, which may be a list or a single string.
 
     The names contain spaces, so search the text for them instead of splitting it. Raise Mistake `no-day` if `cheaper`
@@ -92,9 +80,7 @@ def _read_chosen_days(evidence: Evidence) -> set[str]:
     answer = decode_literal(need(evidence, "cheaper"))
     items = [unwrap_singleton(item) for item in answer] if isinstance(answer, list) else [answer]
     text = " ".join(map(str, items)).lower()
-    day_pattern = "|".join(
-        rf"\b{re.escape(name)}\b" for name in sorted(DAILY_PROFILES, key=len, reverse=True)
-    )
+    day_pattern = "|".join(rf"\b{re.escape(name)}\b" for name in sorted(areas, key=len, reverse=True))
     if not all(isinstance(item, str) for item in items) or re.search(
         r"\w", re.sub(rf"{day_pattern}|\band\b", "", text)
     ):
@@ -102,6 +88,6 @@ def _read_chosen_days(evidence: Evidence) -> set[str]:
             "no-day",
             f"`cheaper` holds {str(answer)[:100]}.",
             "A list of names, as they're spelled in `DAYS`.",
-            f"The names are {', '.join(map(repr, DAILY_PROFILES))}.",
+            f"The names are {', '.join(map(repr, areas))}.",
         )
     return set(re.findall(day_pattern, text))

@@ -45,8 +45,8 @@ _PROVISIONED = "provisioned = 1.038 * 730 * 2\n"
         ),
         "half-the-capacity": Wrong(
             _SERVERLESS + "provisioned = 0.519 * 730 * 2\n",
-            "That pays for one instance, or for two of half the size. You need two instances that each cover the peak "
-            "and its headroom.",
+            "That pays for one instance, or for two of half the size, which are too small for the load: an `xlarge` "
+            "serves 16 ACUs, and a `large` 8. You need two instances that each cover the peak and its headroom.",
         ),
     },
     variables=("serverless", "provisioned"),

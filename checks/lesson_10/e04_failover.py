@@ -35,6 +35,8 @@ _END_OUTAGE = 'lab.fault("region", "us-west-2", "undo")\n'
         '    GlobalClusterIdentifier="tickets",\n'
         "    TargetDbClusterIdentifier=IRELAND_ARN,\n"
         "    AllowDataLoss=...)\n"
+        'while shop.primary() != "ireland":\n'
+        "    time.sleep(1)\n"
         "ireland.wait_until_available()\n"
         "try_to_sell(...)",
     ],

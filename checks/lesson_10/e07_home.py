@@ -28,9 +28,9 @@ rds["oregon"].switchover_global_cluster(GlobalClusterIdentifier="tickets", Targe
     hints=[
         "For the price: which item on the list does a headless secondary not need? For the switchover: the error "
         "tells you what's missing.",
-        "`headless` is storage plus replicated writes. A primary needs an instance, and Oregon has none.",
+        "`headless` is storage plus both kinds of writes. A primary needs an instance, and Oregon has none.",
         "Almost the whole answer:\n"
-        "headless = 100 * 0.10 + 300 * ...\n"
+        "headless = 100 * 0.10 + 2 * 300 * ...\n"
         "full = headless + 730 * ...\n"
         "oregon.add_instance(...)\n"
         'rds["ireland"].switchover_global_cluster(...)',
@@ -41,16 +41,21 @@ rds["oregon"].switchover_global_cluster(GlobalClusterIdentifier="tickets", Targe
             "The replicated writes are missing. You pay for them for every secondary, with or without an "
             "instance, and even on I/O-Optimized [8.8].",
         ),
+        "writes-once": Wrong(
+            "headless = 100 * 0.10 + 300 * 0.20\nfull = headless + 730 * 0.26\n",
+            "That counts the writes once. You pay to replicate them, and again to write them to the secondary's "
+            "volume, which needs no instance [9.15].",
+        ),
         "only-the-instance": Wrong(
             "headless = 0\nfull = 730 * 0.26\n",
             "Without an instance, the secondary still stores 100 GB, and still receives the replicated writes.",
         ),
         "one-hour": Wrong(
-            "headless = 100 * 0.10 + 300 * 0.20\nfull = headless + 0.26\n",
+            "headless = 100 * 0.10 + 2 * 300 * 0.20\nfull = headless + 0.26\n",
             "$0.26 is the price of one hour (2026-07), and a month has 730.",
         ),
         "still-in-ireland": Wrong(
-            "headless = 100 * 0.10 + 300 * 0.20\nfull = headless + 730 * 0.26\n" + _SWITCH_BACK,
+            "headless = 100 * 0.10 + 2 * 300 * 0.20\nfull = headless + 730 * 0.26\n" + _SWITCH_BACK,
             "The prices are right. But `oregon` has no instance, and a headless cluster can't take over [9.4]. Give it "
             "one, and then switch over.",
         ),
@@ -75,7 +80,11 @@ def check_headless_price_and_failback(region: RegionView, evidence: Evidence) ->
     instance_cost = MONTH_HOURS * INSTANCE_HOUR_PRICE
     seen = f"`full` is {full:,.2f}, and `headless` is {headless:,.2f}."
     expected = "Dollars a month, just for the secondary in Oregon."
-    headless_cost = storage_cost + writes_cost
+    headless_cost = storage_cost + 2 * writes_cost
+    if evidence.get("own_writes_optional") and abs(headless - headless_cost) > 1:
+        headless_cost -= writes_cost
+    elif abs(headless - storage_cost - writes_cost) <= 1:
+        raise Mistake("writes-once", seen, expected)
 
     def answers_match(full_dollars: float, headless_dollars: float) -> bool:
         return abs(full - full_dollars) <= 1 and abs(headless - headless_dollars) <= 1
@@ -97,7 +106,7 @@ def check_headless_price_and_failback(region: RegionView, evidence: Evidence) ->
             "other-headless",
             seen,
             expected,
-            f"`headless` isn't right yet. It has two parts: {STORAGE_GB} GB of storage, and {MILLION_WRITES} "
+            f"`headless` isn't right yet. Add up {STORAGE_GB} GB of storage, and each charge for the {MILLION_WRITES} "
             "million writes, which are priced by the million.",
         )
     if abs(full - headless_cost - instance_cost) > 1:

@@ -46,12 +46,12 @@ def _report_code(loop: str, host: str = "WRITER", conflict_clause: str = _ON_CON
         "Use a loop that opens a new connection for each attempt, and pauses briefly after an error. Some reports "
         "arrive twice. With `on conflict do nothing`, the second insert isn't an error.",
         "def report(number):\n"
-        "    while True:\n"
+        "    for attempt in range(120):\n"
         "        try:\n"
         "            with psycopg.connect(host=WRITER, autocommit=True) as session:\n"
         '                return session.execute("insert ... on conflict ...", ...)\n'
-        "        except psycopg.Error:\n"
-        "            ...",
+        "        except (psycopg.OperationalError, psycopg.errors.ReadOnlySqlTransaction):\n"
+        "            ...  # sleep, longer each time; after the loop, raise an error",
     ],
     wrong={
         "not-sent-again": Wrong(

@@ -342,8 +342,8 @@ CASES = [
     *cases("10.4", field("global_cluster(", "Status"), on_the_way=["failing-over"]),
     *cases("10.5", variable("receipts"), nothing_was_lost=[{"1": "Jack"}], not_receipts=[{"one": "Jack"}]),
     *cases("10.6", first_rows("from sorry"), nobody_told=[0, 1, 3], passes=[4]),
-    *cases("10.7", variable("headless"), passes=[69, 71], other_headless=[68.9, 71.1]),
-    *cases("10.7", variable("full"), passes=[258.9, 260.7], other_price=[258.7, 260.9], one_hour=[70.26]),
+    *cases("10.7", variable("headless"), passes=[129, 131], other_headless=[128.9, 131.1]),
+    *cases("10.7", variable("full"), passes=[318.9, 320.7], other_price=[318.7, 320.9], one_hour=[130.26]),
     # Lesson 11. A sale costs 0.05875 DPUs.
     *cases(
         "11.1", response("count(distinct number)"), other_seats=[[(49, 1, 50)], [(50, 0, 49)], [(50, 1, 51)]]
@@ -578,14 +578,18 @@ CASES = [
     *cases("09.12", entry("optimized", "storage"), standard_price=[80]),
     *cases("09.12", entry("optimized", "compute"), standard_price=[379.6]),
     *cases("10.5", variable("lost"), not_all=[{"1": "nobody"}], not_receipts=[{"a": "b"}]),
-    *cases("10.7", variables("full", "headless"), a_year=[(3117.6, 840)], swapped=[(70, 259.8)]),
+    *cases("10.7", variables("full", "headless"), a_year=[(3837.6, 1560)], swapped=[(130, 319.8)]),
     *cases(
         "10.7",
         variables("full", "headless"),
-        one_hour=[(70.26, 70)],
-        only_the_instance=[(189.8, 0), (259.8, 0)],
+        one_hour=[(130.26, 130)],
+        only_the_instance=[(189.8, 0), (319.8, 0)],
     ),
-    *cases("10.7", variable("headless"), passes=[69, 71], other_headless=[68.9, 71.1]),
+    *cases(
+        "10.7",
+        variables("full", "headless", "MILLION_WRITES"),
+        passes=[(259.8, 70, None), (319.8, 130, None)],
+    ),
     # States of the region that no answer leaves behind.
     *cases("07.5", response('sql("rail-2"'), fewer=[[(0,)]], no_answer_from_it=[DENIED]),
     *cases(

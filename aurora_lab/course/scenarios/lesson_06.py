@@ -217,7 +217,7 @@ class ServerlessScenario(Scenario):
             ylabel="capacity (ACUs)",
             ylim=(0, 1.25 * highest),
         )
-        plot_style.annotate(axes, f"peak: {highest:g} ACUs", minute, highest, offset=(24, -28))
+        plot_style.annotate(axes, "peak", minute, highest, offset=(24, -28))
         plot_style.show(figure)
 
     def plot_range(self, needed: Sequence[float]) -> None:
@@ -246,8 +246,9 @@ class ServerlessScenario(Scenario):
 
     def plot_days(self, days: Mapping[str, Sequence[tuple[float, float]]]) -> dict[str, float]:
         """Plot each workload's capacity over a day, given as (hour, ACUs) steps. Return its ACU-hours."""
+        rows = math.ceil(len(days) / 3)
         figure, _ = plot_style.subplots(
-            rows=-(-len(days) // 3), columns=3, height=4.2, sharex=True, sharey=True
+            rows=rows, columns=3, height=1.4 * (rows + 1), sharex=True, sharey=True
         )
         acu_hours = {}
         for axes, (name, steps) in zip(figure.axes, days.items(), strict=False):
@@ -257,7 +258,7 @@ class ServerlessScenario(Scenario):
             axes.fill_between(
                 hours, capacities, step="post", color=plot_style.GOOD, alpha=0.35, label="billed ACU-hours"
             )
-            axes.set(title=f"{name}\n{acu_hours[name]:g} ACU-hours", xticks=range(0, 25, 6), xlim=(0, 24))
+            axes.set(title=name, xticks=range(0, 25, 6), xlim=(0, 24))
             axes.set(xlabel="hour of the day", ylabel="capacity (ACUs)")
             axes.label_outer()
         plot_style.show(figure)
