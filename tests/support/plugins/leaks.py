@@ -122,6 +122,8 @@ class LeakDetector:
         for owner, namespace, before in (each for name in modules for each in self.namespaces.get(name, ())):
             if namespace != before:
                 for name, value in before.items():
+                    if namespace.get(name) is sys.modules.get(f"{owner}.{name}", MISSING):
+                        continue  # Importing a submodule assigns it to its package.
                     if _is_constant(owner, name, value) and _differs(namespace, name, value):
                         original = self.originals.setdefault((owner, name), value)
                         yield f"a patch of {owner}.{name}", partial(_differs, namespace, name, original)
