@@ -191,6 +191,34 @@ def was_cluster_deleted(region: RegionView, name: str) -> bool:
     return any(event["Message"].startswith("DB cluster deleted") for event in region.events(name))
 
 
+def find_deletion_failover(region: RegionView, cluster: str, instances: Iterable[str]) -> str | None:
+    """Return the reader that was promoted while a cluster's instances were being deleted, or None.
+
+    Events don't give a failover's cause. But after any other failover, the old writer restarts as a reader.
+    """
+    prefix = "Completed failover to DB instance: "
+    events = [
+        event
+        for event in region.events(cluster)
+        if event["Message"].startswith((prefix, "DB cluster created"))
+    ]
+    if not events or not events[-1]["Message"].startswith(prefix):
+        return None
+    has_restarted = any(
+        event["Message"] == "DB instance restarted." and event["Date"] >= events[-1]["Date"]
+        for name in instances
+        for event in region.events(name, "db-instance")
+    )
+    return None if has_restarted else str(events[-1]["Message"]).removeprefix(prefix).rstrip(".")
+
+
+def describe_deletion_failover(promoted: str | None) -> str:
+    """Return what to append to a passed card about the result of `find_deletion_failover`."""
+    if promoted is None:
+        return ""
+    return f" Just before, the cluster failed over to {promoted}. Deleting the writer last avoids a failover."
+
+
 def verify_trials(run_query: Callable[[str], list[tuple[Any, ...]]], count_query: str) -> str:
     """Verify that each trial with a randomly broken connection stored exactly one row.
 
@@ -259,9 +287,13 @@ def verify_drill(region: RegionView, first_line: str, table: str, first_number: 
     twice = [number for number, count in row_counts.items() if count > 1]
     seen = f"The program wrote to `{table}` {len(writes)} times, {writes_after_failover} of them after the failover."
     if missing:
-        raise Mistake("missing", f"{seen} Number {missing[0]} is missing.", "Each number exactly once.")
+        raise Mistake(
+            "missing", f"{seen} {_describe_numbers(missing, 'missing')}", "Each number exactly once."
+        )
     if twice:
-        raise Mistake("twice", f"{seen} Number {twice[0]} is duplicated.", "Each number exactly once.")
+        raise Mistake(
+            "twice", f"{seen} {_describe_numbers(twice, 'duplicated')}", "Each number exactly once."
+        )
     if failed_seed := _find_failed_seed(region, cluster_name):
         raise Mistake(
             "not-each-time",
@@ -273,7 +305,13 @@ def verify_drill(region: RegionView, first_line: str, table: str, first_number: 
     return Passed(f"{seen} Each number was stored exactly once.")
 
 
-def _failover_program(
+def _describe_numbers(numbers: list[int], problem: str) -> str:
+    if len(numbers) == 1:
+        return f"Number {numbers[0]} is {problem}."
+    return f"{len(numbers)} numbers are {problem}, starting with {numbers[0]}."
+
+
+def failover_program(
     first_line: str, caught: str = "psycopg.Error", on_error: str = "pass", key: str = "primary key"
 ) -> str:
     return f"""{first_line}
@@ -325,17 +363,17 @@ def define_failover_exercise(exercise_id: str, cluster: str = "webshop", needs: 
         ],
         wrong={
             "stopped": Wrong(
-                _failover_program(first_line, caught="ConnectionError"),
+                failover_program(first_line, caught="ConnectionError"),
                 "Your cell's output has the error that stopped it. The program has to get past three: the broken "
                 "connection, a new connection that fails, and an order that's already stored.",
             ),
             "missing": Wrong(
-                _failover_program(first_line, on_error="number += 1"),
+                failover_program(first_line, on_error="number += 1"),
                 "The program has to send an order again until it's stored. Increase `number` only after a "
                 "successful insert, inside the `try`.",
             ),
             "twice": Wrong(
-                _failover_program(first_line, key=""),
+                failover_program(first_line, key=""),
                 "An order that is sent again must not be stored again. That takes both `primary key` and `on "
                 "conflict do nothing`.",
             ),

@@ -5,7 +5,7 @@
 #   aurora_lab:
 #     lesson: "00"
 #     title: Start here
-#     minutes: 45
+#     minutes: 35
 #     objectives:
 #       - run cells, make predictions, and use checks and hints
 #       - say what a cluster, an instance and an endpoint are
@@ -23,10 +23,10 @@
 # ![This notebook calls the RDS API with boto3, and sends SQL to an endpoint. Behind them is an Aurora cluster:
 # instances that share one volume](attachment:00_the_lab.png)
 #
-# **Amazon Aurora** is a PostgreSQL or MySQL database that AWS runs for you. It is part of **RDS**, AWS's Relational
-# Database Service. AWS runs its services in **Regions**, such as Oregon. The **lab** simulates a Region on this
-# computer, with real PostgreSQL servers. You manage them through the RDS **API**, a service that takes requests from
-# programs. The lab costs nothing, and it's safe to break things.
+# **Amazon Aurora** is a PostgreSQL or MySQL database that AWS runs for you. It's one product of **RDS**, AWS's
+# Relational Database Service. Another is RDS for PostgreSQL. You manage both through the RDS **API**, which takes
+# requests from programs. AWS runs its services in **Regions**, such as Oregon. The **lab** simulates one on this
+# computer, with real PostgreSQL servers. It costs nothing, and it's safe to break things.
 
 # %% [markdown]
 # This page is a **notebook**: a list of text and code **cells**. A Python process, the **kernel**, runs the code and
@@ -120,8 +120,7 @@ lab.predict("00.2", choice)
 # %% [markdown]
 # ### 00.2 Fix the script
 #
-# Run the cell, and read the error. Then fix the typo, and run the cell again. The map will show your cluster. You don't
-# need to understand all of it yet.
+# Run the cell, and read the error. Then fix the typo, and run the cell again.
 
 # %% exercise="00.2"
 engine = "aurora-postgres"
@@ -333,7 +332,7 @@ lab.progress()
 # - One instance is the **writer**. Any others are **readers**.
 # - You connect to an **endpoint**. The cluster endpoint points to the writer, and the reader endpoint to a reader, if
 #   there is one.
-# - AWS makes changes in the background. A **waiter** returns when a change is complete.
+# - AWS makes changes in the background. A **waiter** waits for a status, such as `available`.
 
 # %% [markdown]
 # **That's the end of this lesson.** You deleted the instance first, and then the cluster. Where were your notes in
@@ -356,22 +355,24 @@ lab.progress()
 # %% [markdown]
 # ## Commands to use at work
 #
-# The **AWS CLI** makes the same API calls from a terminal. Here is this lesson, with a final snapshot. On AWS, these
-# commands need a paid plan [8.46], and the account's default network (its default VPC) [8.47].
-#
-# This leaves out the network, deletion protection and alarms: see "Before production" in the manual.
+# The **AWS CLI** makes the same calls from a terminal. On AWS, these need a paid plan [8.46] and the default network
+# [8.47]. Lesson 05 covers the free plan, and connecting. AWS generates the password, and keeps it in Secrets Manager
+# [7.45]. For real data, see "Before production" in the manual.
 #
 # ```sh
-# export PGPASSWORD='choose-a-password'
 # aws rds create-db-cluster --db-cluster-identifier first --engine aurora-postgresql \
-#   --master-username me --master-user-password "$PGPASSWORD"
+#   --master-username me --manage-master-user-password --storage-encrypted
 # aws rds create-db-instance --db-instance-identifier first-1 \
 #   --db-cluster-identifier first --engine aurora-postgresql \
-#   --db-instance-class db.t4g.medium
+#   --db-instance-class db.t4g.medium --no-publicly-accessible
 # aws rds wait db-instance-available --db-instance-identifier first-1
 # aws rds describe-db-clusters --db-cluster-identifier first \
 #   --query 'DBClusters[0].[Endpoint, ReaderEndpoint]'
+# ```
 #
+# Delete both. You pay for the final snapshot until you delete that, too.
+#
+# ```sh
 # aws rds delete-db-instance --db-instance-identifier first-1
 # aws rds wait db-instance-deleted --db-instance-identifier first-1
 # aws rds delete-db-cluster --db-cluster-identifier first \

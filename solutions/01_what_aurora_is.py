@@ -5,7 +5,7 @@
 #   aurora_lab:
 #     lesson: "01"
 #     title: What Aurora is
-#     minutes: 30
+#     minutes: 25
 #     objectives:
 #       - crash a database, and say what happens to its confirmed orders
 #       - explain how Aurora separates compute from storage, and replace an instance without copying data
@@ -34,9 +34,9 @@
 # %% [markdown] tags=["instructor"]
 # | exercise | 01.1 | 01.2 | 01.3 | 01.4 | 01.5 | 01.6 | 01.7 | 01.8 | 01.9 |
 # |---|---|---|---|---|---|---|---|---|---|
-# | minutes | 11 | 6 | 8 | 7 | 8 | 9 | 9 | 9 | 6 |
+# | minutes | 8 | 6 | 8 | 7 | 6 | 9 | 9 | 9 | 6 |
 #
-# The core is 01.1, 01.4 and 01.5. The others are optional, and aren't part of the 30 minutes.
+# The core is 01.1, 01.4 and 01.5. The others are optional, and aren't part of the 25 minutes.
 
 # %% [markdown]
 # The next cell creates a cluster with one instance, in the AZ `us-west-2a`. The helper `add_instance` makes the calls
@@ -66,9 +66,9 @@ bakery.add_instance("bakery-1", "us-west-2a")
 lab.map()
 
 # %% [markdown]
-# On the map, ignore "quorum" (lesson 04) and "tier" (lesson 08) for now.
+# On the map, ignore "quorum" and "tier" for now.
 #
-# Now create the table. Each order records when it arrived, and which instance took it.
+# Each order records its time, and which instance took it.
 
 # %%
 cluster_endpoint = bakery.describe()["Endpoint"]
@@ -251,9 +251,10 @@ lab.predict("01.4", choice)
 # %% [markdown]
 # ### 01.4 Replace the instance
 #
-# 1. Finish 01.1 first: it needs `bakery-1`. Then delete that instance: `bakery.delete_instances("bakery-1")`.
-# 2. Add `bakery-2` in the AZ `us-west-2b`, with `bakery.add_instance(name, zone)`.
-# 3. Query the orders: `lab.query(cluster_endpoint, "select taken_by, count(*) from orders group by 1")`.
+# Finish 01.1 first. Then move the shop to a new instance, `bakery-2`, in `us-west-2b`. Prove that the orders don't
+# depend on any instance: give the old one no chance to hand them over. End with a query that counts them by `taken_by`.
+#
+# You have `bakery.add_instance(name, zone)`, `bakery.delete_instances(name)` and `lab.query`.
 
 # %% exercise="01.4"
 ### BEGIN SOLUTION
@@ -317,8 +318,8 @@ lab.map()
 lab.check("01.5")
 
 # %% [markdown]
-# Readers add no copies [1.2], and no storage cost. You pay for only one of the six copies: with the default storage
-# type, $0.10 per GB per month (us-east-1, 2026-07) [8.1].
+# Why six? A commit needs four of them, its **quorum** [1.4]. So writes go on without a whole AZ, and the data survives
+# even if a third copy fails [1.5]. You pay for only one: by default, $0.10 per GB per month (us-east-1, 2026-07) [8.1].
 #
 # A cluster has one writer and up to 15 readers [1.1]. Readers add capacity for reads, but not for writes. If the writer
 # fails, Aurora **promotes** a reader to be the new writer. This is a **failover**.
@@ -533,8 +534,7 @@ lab.check("01.9")
 # %% [markdown]
 # ## Clean up
 #
-# `bakery.delete()` deletes the instances, and then the cluster. It skips the final snapshot, which you shouldn't do in
-# production.
+# This cell skips the final snapshot, which you shouldn't do in production.
 
 # %%
 bakery.delete()
@@ -550,21 +550,20 @@ lab.progress()
 # - AWS restarts crashed instances, and backups are always on [11.1].
 
 # %% [markdown]
-# **That's the end of this lesson.** RDS also offers ordinary PostgreSQL, with a standby in another AZ. It has automatic
-# restarts, backups and failover too. So what does Aurora add? Find out next, in [lesson 02](02_aurora_vs_rds.ipynb),
-# where you'll run the same tests on both.
+# **That's the end of this lesson.** RDS for PostgreSQL has automatic
+# restarts, backups and failover too. So what does Aurora add? Find out next, in [lesson 02](02_aurora_vs_rds.ipynb).
 #
 # The rest of this page is for reference.
 
 # %% [markdown]
 # ## Commands to use at work
 #
-# This leaves out the network, deletion protection and alarms: see "Before production" in the manual.
+# These need a paid plan [8.46]. For the network, deletion protection and alarms, see "Before production" in the manual.
 #
 # ```sh
-# export PGPASSWORD='choose-a-password'
 # aws rds create-db-cluster --db-cluster-identifier bakery --engine aurora-postgresql \
-#   --database-name bakery --master-username baker --master-user-password "$PGPASSWORD"
+#   --database-name bakery --master-username baker --manage-master-user-password \
+#   --storage-encrypted
 # ```
 #
 # A writer, and a reader in another AZ. Use the AZs of your own Region.
@@ -572,11 +571,11 @@ lab.progress()
 # ```sh
 # aws rds create-db-instance --db-instance-identifier bakery-1 \
 #   --db-cluster-identifier bakery --engine aurora-postgresql \
-#   --db-instance-class db.t4g.medium --availability-zone us-west-2a
+#   --db-instance-class db.r8g.large --no-publicly-accessible --availability-zone us-west-2a
 # aws rds wait db-instance-available --db-instance-identifier bakery-1
 # aws rds create-db-instance --db-instance-identifier bakery-2 \
 #   --db-cluster-identifier bakery --engine aurora-postgresql \
-#   --db-instance-class db.t4g.medium --availability-zone us-west-2b
+#   --db-instance-class db.r8g.large --no-publicly-accessible --availability-zone us-west-2b
 # aws rds wait db-instance-available --db-instance-identifier bakery-2
 # ```
 #

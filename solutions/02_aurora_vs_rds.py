@@ -23,11 +23,12 @@
 # ![Left: three RDS servers, each with its own copy of the data. Right: a writer and two Aurora readers on one
 # cluster volume](attachment:02_two_shops.png)
 #
-# **RDS for PostgreSQL**, or RDS for short, is ordinary PostgreSQL that AWS runs for you. Its main server, the
-# **primary**, has its own disk [4.6]. In Aurora, all instances share one volume [1.1].
+# **RDS for PostgreSQL** is ordinary PostgreSQL that AWS runs for you. Aurora belongs to the RDS service too, but in
+# "Aurora vs RDS", people mean this product. Its main server, the **primary**, has its own disk [4.6]. In Aurora, all
+# instances share one volume [1.1].
 #
-# In this lesson, you run the same shop on both, and find out what the diagram's question marks stand for. The next cell
-# creates the Aurora shop: a writer and a reader, in two Availability Zones (AZs).
+# You'll run the same shop on both, and fill in the question marks. The next cell creates the Aurora shop, with only one
+# reader for now.
 
 # %% [markdown] tags=["instructor"]
 # | exercise | 02.1 | 02.2 | 02.3 | 02.4 | 02.5 | 02.6 |
@@ -101,20 +102,22 @@ rds.create_db_instance(
     DBName="shop",
     MasterUsername="baker",
     MasterUserPassword="fresh-bread-1",
+    StorageEncrypted=True,
+    PubliclyAccessible=False,
     ### BEGIN SOLUTION
     MultiAZ=True,
     ### END SOLUTION
 )
 lab.wait_until_available("rds-shop")
-standby = describe_instance("rds-shop").get("SecondaryAvailabilityZone", "no AZ")
-print("The primary is in", describe_instance("rds-shop")["AvailabilityZone"])
-print("The standby is in", standby)
+standby = describe_instance("rds-shop").get("SecondaryAvailabilityZone", "none")
+print("The primary's AZ:", describe_instance("rds-shop")["AvailabilityZone"])
+print("The standby's AZ:", standby)
 
 # %% check="02.1"
 lab.check("02.1")
 
 # %% [markdown]
-# For RDS, you had to choose a disk size. Aurora's volume grows automatically, and you pay for what you use [4.6].
+# Unlike Aurora, RDS needs a disk size [4.6], and is unencrypted and public unless you say otherwise [19.14].
 #
 # ## 2 · Which servers serve reads?
 #
@@ -301,8 +304,12 @@ def count_missing(host, first, last):
 lab.map()
 
 # %% [markdown]
-# That night, `us-west-2c` fails, taking out `rds-copy` and `aurora-3`. Both shops confirm 100 more orders. Then the
-# writers' AZ fails too. Finally, `us-west-2c` comes back, and its servers have to take over.
+# That night, the shops' two AZs fail, one after the other:
+#
+# | | the writers | `rds-copy` and `aurora-3` |
+# |---|---|---|
+# | first | confirm 100 orders | are down |
+# | then | are down | are back, and have to take over |
 #
 # **Predict.** How many of the 100 confirmed orders are missing afterward?
 #
@@ -335,8 +342,13 @@ lab.map()
 # - `rds.reboot_db_instance(DBInstanceIdentifier=..., ForceFailover=True)` fails over to an RDS standby.
 # - `rds.promote_read_replica(DBInstanceIdentifier=...)` makes an RDS replica a writable database.
 #
-# Wait with `lab.wait_until_available(name)`. Then call `count_missing(host, 301, 400)` for `replica_endpoint` and
-# `cluster_endpoint`, and store the results in `rds_lost` and `aurora_lost`.
+# Then count. `rds_endpoint` stays with the failed primary, so use the replica's own:
+#
+# ```python
+# lab.wait_until_available("rds-copy")
+# rds_lost = count_missing(replica_endpoint, 301, 400)
+# aurora_lost = count_missing(cluster_endpoint, 301, 400)
+# ```
 
 # %% exercise="02.4"
 rds_lost, aurora_lost = ..., ...
@@ -547,6 +559,7 @@ real.create_db_instance(
     EngineVersion=lab.aws.engine_version("postgres"),
     AllocatedStorage=20,
     StorageType="gp3",
+    StorageEncrypted=True,
     MultiAZ=True,
     Tags=lab.aws.tags,
     **MACHINE,
@@ -607,14 +620,15 @@ lab.aws.remove_everything()
 # %% [markdown]
 # ## Commands to use at work
 #
-# RDS: a Multi-AZ instance, a failover test, a read replica, and its promotion. This leaves out the network, deletion
-# protection and alarms: see "Before production" in the manual. A full disk stops the database. To let it grow, add
-# `--max-allocated-storage`.
+# A private, encrypted Multi-AZ instance, on a paid plan. For the network, deletion protection and alarms, see "Before
+# production" in the manual. First run `read -rs PGPASSWORD; export PGPASSWORD`, and type a password: that keeps it out
+# of your shell's history.
 #
 # ```sh
-# export PGPASSWORD='choose-a-password'
 # aws rds create-db-instance --db-instance-identifier rds-shop --engine postgres \
-#   --db-instance-class db.r6g.large --allocated-storage 20 --multi-az --db-name shop \
+#   --db-instance-class db.r8g.large --multi-az --db-name shop \
+#   --storage-type gp3 --allocated-storage 20 --max-allocated-storage 100 \
+#   --storage-encrypted --no-publicly-accessible \
 #   --master-username baker --master-user-password "$PGPASSWORD"
 # aws rds wait db-instance-available --db-instance-identifier rds-shop
 # ```
@@ -624,35 +638,28 @@ lab.aws.remove_everything()
 # ```sh
 # aws rds reboot-db-instance --db-instance-identifier rds-shop --force-failover
 # aws rds wait db-instance-available --db-instance-identifier rds-shop
+# ```
+#
+# Add a read replica:
+#
+# ```sh
 # aws rds create-db-instance-read-replica --db-instance-identifier rds-copy \
-#   --source-db-instance-identifier rds-shop
+#   --source-db-instance-identifier rds-shop --no-publicly-accessible
 # aws rds wait db-instance-available --db-instance-identifier rds-copy
 # ```
 #
 # You can't undo a promotion. First stop your writes, and wait until `ReplicaLag` is 0.
 #
 # ```sh
-# aws rds promote-read-replica --db-instance-identifier rds-copy
-# ```
-#
-# Aurora: a writer and a reader, which leave out the same things.
-#
-# ```sh
-# aws rds create-db-cluster --db-cluster-identifier aurora-shop --engine aurora-postgresql \
-#   --database-name shop --master-username baker --master-user-password "$PGPASSWORD"
-# for name in aurora-1 aurora-2; do
-#   aws rds create-db-instance --db-instance-identifier "$name" \
-#     --db-cluster-identifier aurora-shop --engine aurora-postgresql \
-#     --db-instance-class db.r6g.large
-#   aws rds wait db-instance-available --db-instance-identifier "$name"
+# aws rds promote-read-replica --db-instance-identifier rds-copy &&
+# until [ "$(aws rds describe-db-instances --db-instance-identifier rds-copy --output text \
+#   --query 'DBInstances[0].ReadReplicaSourceDBInstanceIdentifier')" = None ]; do
+#   sleep 10
 # done
+# aws rds wait db-instance-available --db-instance-identifier rds-copy
 # ```
 #
-# A failover drops the writer's connections, and stops writes for a moment.
-#
-# ```sh
-# aws rds failover-db-cluster --db-cluster-identifier aurora-shop
-# ```
+# Lesson 05 has the commands for Aurora.
 
 # %% [markdown]
 # ## Real versus simulated

@@ -168,7 +168,8 @@ lab.predict("03.2", choice)
 # ### 03.2 Fail over, and fix the setting
 #
 # 1. Fail over to `tickets-2`: `rds.failover_db_cluster(DBClusterIdentifier=..., TargetDBInstanceIdentifier=...)`.
-# 2. Wait for the failover to finish: `tickets.wait_until_available()`.
+# 2. Wait for a new writer [4.23]: `while tickets.writer() == "tickets-1": time.sleep(1)`. Then call
+#    `tickets.wait_until_available()`.
 # 3. Try `sell(2, host)`, and read the error.
 # 4. Set `host` to an endpoint that will also work after the next failover, and sell ticket 3.
 
@@ -178,6 +179,8 @@ rds.failover_db_cluster(
     DBClusterIdentifier="tickets",
     TargetDBInstanceIdentifier="tickets-2",
 )
+while tickets.writer() == "tickets-1":
+    time.sleep(1)
 tickets.wait_until_available()
 sell(2, host)
 host = cluster_endpoint
@@ -579,7 +582,7 @@ lab.check("03.8")
 # %% [markdown]
 # ## Clean up
 #
-# This cell deletes the cluster. It skips the final snapshot, which you shouldn't do in production.
+# This cell skips the final snapshot, which you shouldn't do in production.
 
 # %%
 tickets.delete()
@@ -593,8 +596,8 @@ lab.progress()
 # - To read what you just wrote, use the cluster endpoint. Send other reads to the reader endpoint [3.2].
 
 # %% [markdown]
-# **That's the end of this lesson.** So far, Python and the lab's helpers have built your clusters. Can you build one
-# with the tools that you'd use at work? That's next, and you have a choice: the AWS CLI and psql in [lesson
+# **That's the end of this lesson.** Can you build a cluster
+# with the tools that you'd use at work? Choose the AWS CLI and psql in [lesson
 # 05](05_hands_on_psql.ipynb), or the web console in [lesson 19](19_hands_on_console.ipynb).
 #
 # The rest of this page is optional, or for reference.
@@ -606,10 +609,8 @@ lab.progress()
 # profile from your `~/.aws` folder. They don't work on AWS's free plan [8.46]. The rest of the notebook stays in the
 # lab.
 #
-# `aurora-lab aws plan 03 --profile my-profile` shows what they create and cost, and checks your permissions and default
-# VPC [8.47]. Everything is tagged `made-by=aurora-lab`. The last cell lists your resources. Run it again to delete
-# them. Without this notebook, run `aurora-lab aws teardown 03 --profile my-profile --region us-east-1`, with your
-# profile and Region.
+# `aurora-lab aws plan 03 --profile my-profile` shows what they cost. The last cell lists what they created, and deletes
+# it when you run it again. You can also run `aurora-lab aws teardown 03 --profile my-profile --region us-east-1`.
 #
 # These cells show something that the lab can't: real DNS answers, and how quickly they change.
 
@@ -713,7 +714,12 @@ lab.aws.remove_everything()
 #
 # ```sh
 # aws rds failover-db-cluster --db-cluster-identifier tickets \
-#   --target-db-instance-identifier tickets-2
+#   --target-db-instance-identifier tickets-2 &&
+# until [ "$(aws rds describe-db-clusters --db-cluster-identifier tickets --output text \
+#   --query 'DBClusters[0].DBClusterMembers[?IsClusterWriter].DBInstanceIdentifier')" = tickets-2 ]; do
+#   sleep 5
+# done
+# aws rds wait db-cluster-available --db-cluster-identifier tickets
 # ```
 
 # %% [markdown]

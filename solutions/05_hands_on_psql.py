@@ -5,10 +5,10 @@
 #   aurora_lab:
 #     lesson: "05"
 #     title: Hands-on with psql
-#     minutes: 55
+#     minutes: 70
 #     objectives:
 #       - create and delete an Aurora PostgreSQL cluster with the AWS CLI
-#       - connect with psql over an encrypted connection
+#       - connect with psql, and say what else that takes on AWS
 #       - add readers, and find out which instance each endpoint points to
 #       - fail over, and make a program survive it
 #     when_late: Skip the optional sections. Nothing else depends on them.
@@ -21,24 +21,19 @@
 # %% [markdown] picture="05_goal.png"
 # ## What you'll build
 #
-# ![A cluster: a writer, two readers, three endpoints, one volume](attachment:05_goal.png)
+# ![A cluster with a writer, two readers and two endpoints](attachment:05_goal.png)
 #
-# You build a library's database with the two command-line tools that you'd use at work: the **AWS CLI** (`aws`) manages
-# the cluster, and **psql** runs SQL.
+# You build a library's database with the tools that you'd use at work: the **AWS CLI** (`aws`) and **psql**.
 #
-# A cell that starts with `%%bash` holds shell commands, exactly as you'd type them in a terminal. There's one rule for
-# variables: **the lesson sets them in Python with `os.environ`, and you use them as `"$NAME"`.** A variable that you
-# set in a `%%bash` cell lasts only for that cell.
-#
-# Run the next cell. It sets the login, which psql reads from these variables. (The exercises' numbers have gaps, where
-# optional sections are folded.)
+# A cell that starts with `%%bash` holds shell commands. Its own variables last only for that cell, so **the lesson sets
+# variables in Python with `os.environ`, and you use them as `"$NAME"`.** The next cell sets psql's login.
 
 # %% [markdown] tags=["instructor"]
 # | exercise | 05.1 | 05.2 | 05.3 | 05.4 | 05.5 | 05.6 | 05.7 | 05.8 | 05.9 | 05.11 | 05.10 |
 # |---|---|---|---|---|---|---|---|---|---|---|---|
-# | minutes | 7 | 5 | 6 | 5 | 5 | 7 | 5 | 6 | 6 | 12 | 4 |
+# | minutes | 6 | 5 | 6 | 11 | 5 | 7 | 5 | 7 | 6 | 10 | 5 |
 #
-# 05.5 to 05.7 and 05.9 are optional, and aren't part of the 55 minutes.
+# 05.5 to 05.7 and 05.9 are optional, and aren't part of the 70 minutes. 05.4 includes the terminal after it.
 #
 # The most common mistake is a missing backslash at the end of a line, or a space after it.
 
@@ -76,20 +71,20 @@ lab.predict("05.1", choice)
 # Each boto3 call has a CLI command with the same words. `rds.create_db_cluster(Engine="x")` becomes `aws rds
 # create-db-cluster --engine x`.
 #
-# Create a cluster named `library`, with the engine `aurora-postgresql`, and a database that's also named `library`. The
+# Create the cluster `library`, with the engine `aurora-postgresql` and a database `library`. The
 # login is in `"$PGUSER"` and `"$PGPASSWORD"`. You need these options:
 #
 # `--db-cluster-identifier`, `--engine`, `--database-name`, `--master-username`, `--master-user-password`
 #
-# A `\` at the end of a line continues a command on the next line. Don't put a space after it. The command prints the
-# new cluster as JSON. The cell's last line waits until it's ready.
+# End with `--query "DBCluster.[Endpoint, ReaderEndpoint, DBClusterMembers]"`, which picks three fields from the long
+# response. A `\` at the very end of a line continues a command on the next.
 
 # %% exercise="05.1" language="bash"
 # ### BEGIN SOLUTION
 # aws rds create-db-cluster --db-cluster-identifier library \
 #   --engine aurora-postgresql --database-name library \
 #   --master-username "$PGUSER" --master-user-password "$PGPASSWORD" \
-#   --query "DBCluster.[DBClusterIdentifier, Status]" --output text
+#   --query "DBCluster.[Endpoint, ReaderEndpoint, DBClusterMembers]"
 # ### END SOLUTION
 # aws rds wait db-cluster-available --db-cluster-identifier library
 
@@ -97,13 +92,9 @@ lab.predict("05.1", choice)
 lab.check("05.1")
 
 # %% [markdown]
-# The `--query` option picks fields from a response. Here are the endpoints, and the empty list of instances:
-
-# %% language="bash"
-# aws rds describe-db-clusters --db-cluster-identifier library \
-#   --query "DBClusters[0].[Endpoint, ReaderEndpoint, DBClusterMembers]"
-
-# %% [markdown]
+# The cluster is encrypted, with a key that AWS owns. (The response's `StorageEncrypted` is true only for a key in your
+# own account [11.12].)
+#
 # **Predict.** `create-db-instance` has no option for an instance's role. What decides which instance is the writer?
 #
 # - **a** its name: the first in the alphabet
@@ -120,23 +111,23 @@ lab.predict("05.2", choice)
 # %% [markdown]
 # ### 05.2 Add an instance
 #
-# Create `library-1` in the Availability Zone (AZ) `us-west-2a`. It will be busy all day, in production. Choose its
-# **class** [12.14]:
+# Create `library-1` in the Availability Zone (AZ) `us-west-2a`. Its CPUs will be 60% busy, day and night. Choose its
+# **class** [12.14]. The digit is the hardware's generation: higher is newer.
 #
-# - `db.t4g.medium` is **burstable**: it's cheap, and meant to be busy only now and then.
-# - `db.r6g.large` is **memory optimized**: it costs more, and has more memory.
+# - `db.t4g.medium` is **burstable**: it has a low CPU baseline, and can exceed it.
+# - `db.r6g.large` and `db.r8g.large` are **memory optimized**, and cost more.
 #
 # The command is `aws rds create-db-instance`, with these options:
 #
 # `--db-instance-identifier`, `--db-cluster-identifier`, `--engine`, `--availability-zone`, `--db-instance-class`
 #
-# Add `--query DBInstance.DBInstanceStatus`, or it prints three screens of JSON.
+# Add `--query DBInstance.DBInstanceStatus`.
 
 # %% exercise="05.2" language="bash"
 # ### BEGIN SOLUTION
 # aws rds create-db-instance --db-instance-identifier library-1 \
 #   --availability-zone us-west-2a --db-cluster-identifier library \
-#   --engine aurora-postgresql --db-instance-class db.r6g.large \
+#   --engine aurora-postgresql --db-instance-class db.r8g.large \
 #   --query DBInstance.DBInstanceStatus
 # ### END SOLUTION
 # aws rds wait db-instance-available --db-instance-identifier library-1
@@ -156,14 +147,14 @@ os.environ.update(DNS_TTL=str(lab.dns_ttl()))
 
 # %% [markdown]
 # In psql, `-h` names the host, and `-c` runs one statement. Connections are encrypted with **TLS**, also called SSL.
-# The lab sets psql's `sslmode` to `verify-full`, so psql also checks that the server's certificate is trusted and
-# matches the host name [3.28]. Use that mode at work too.
+# The lab sets `PGSSLMODE=verify-full`, as you should at work [3.28]. psql then checks the server's identity against the
+# **certificate file** in `PGSSLROOTCERT`.
 #
-# **Predict.** You connect with `sslmode=disable`, which turns encryption off. What happens?
+# **Predict.** A new laptop uses `verify-full`, but has no certificate file. What does psql do?
 #
-# - **a** it connects without encryption
-# - **b** the connection is rejected
-# - **c** it connects, and the server encrypts anyway
+# - **a** it connects, with a warning
+# - **b** it refuses to connect
+# - **c** it gets the file from the server
 
 # %% predict="05.3"
 choice = "?"
@@ -173,23 +164,17 @@ choice = "b"
 lab.predict("05.3", choice)
 
 # %% language="bash"
-# psql "host=$WRITER sslmode=disable" -c "select 1"
-# psql -h "$WRITER" -c "select ssl, version from pg_stat_ssl where pid = pg_backend_pid()"
+# PGSSLROOTCERT=missing.pem psql -h "$WRITER" -c "select 'without the file'"
+# psql -h "$WRITER" -At -c "select 'With the file, it connects.'"
 
 # %%
 lab.reveal("05.3")
 
 # %% [markdown]
-# In the error, `pg_hba.conf` is PostgreSQL's list of who may connect, and how. AWS gives the same error, but the hint
-# is only about the lab. The second command connected normally, and asked whether its connection is encrypted: `t` means
-# true.
-
-# %% [markdown]
 # ### 05.3 Create a table and insert rows
 #
 # To run several statements, put them between `<<'SQL'` and `SQL`. Create this table, and insert at least three books,
-# such as `('Emma', 1815)`. `written_by` defaults to an Aurora function that returns the name of the current
-# instance.
+# such as `('Emma', 1815)`. `written_by` records which instance stored the row.
 #
 # ```sh
 # psql -h "$WRITER" <<'SQL'
@@ -225,11 +210,11 @@ lab.check("05.3")
 # %% [markdown]
 # ## 3 · Add readers
 #
-# **Predict.** Suppose that `books` held 100 GB, and you add two readers. What happens to the storage part of your bill?
+# **Predict.** You send three queries over one connection to the reader endpoint. Which of two readers answers?
 #
-# - **a** it triples
-# - **b** it doubles, because the readers share one copy
-# - **c** it stays the same
+# - **a** they take turns
+# - **b** whichever is less busy at the time
+# - **c** the same one each time
 
 # %% predict="05.4"
 choice = "?"
@@ -243,44 +228,50 @@ lab.predict("05.4", choice)
 #
 # Add `library-2` and `library-3`, with the command from 05.2. Choose their AZs and their class:
 #
-# - Whichever of `us-west-2a`, `us-west-2b` and `us-west-2c` fails, the library must be left with two instances.
+# - Two instances must survive an outage of any one AZ: `us-west-2a`, `us-west-2b` or `us-west-2c`.
 # - Either reader may become the writer, and must then carry the writer's load.
 
 # %% exercise="05.4" language="bash"
 # ### BEGIN SOLUTION
 # aws rds create-db-instance --db-instance-identifier library-2 \
 #   --availability-zone us-west-2b --db-cluster-identifier library \
-#   --engine aurora-postgresql --db-instance-class db.r6g.large \
+#   --engine aurora-postgresql --db-instance-class db.r8g.large \
 #   --query DBInstance.DBInstanceStatus
 # aws rds create-db-instance --db-instance-identifier library-3 \
 #   --availability-zone us-west-2c --db-cluster-identifier library \
-#   --engine aurora-postgresql --db-instance-class db.r6g.large \
+#   --engine aurora-postgresql --db-instance-class db.r8g.large \
 #   --query DBInstance.DBInstanceStatus
 # ### END SOLUTION
 # aws rds wait db-instance-available --db-instance-identifier library-2
 # aws rds wait db-instance-available --db-instance-identifier library-3
+# sleep "$DNS_TTL"  # until the endpoint's cached address expires
+# WHICH="select aurora_db_instance_identifier()"
+# psql -h "$READER" -At -c "$WHICH" -c "$WHICH" -c "$WHICH"  # -At prints only the values
 
 # %% check="05.4"
 lab.check("05.4")
 
 # %% [markdown]
-# Which instance answers on each endpoint? Each line of the next cell's output is one connection that runs two queries.
-# `-At` makes psql print only the values, and `$(...)` puts them on one line.
+# ## 4 · At the psql prompt
 #
-# Your computer caches an endpoint's address for `$DNS_TTL` seconds. `sleep "$DNS_TTL"` waits that long, so that the
-# next connection looks the address up again.
+# A terminal doesn't have this notebook's variables, so print what you'll need:
 
 # %% language="bash"
-# WHICH="select aurora_db_instance_identifier()"
-# echo "cluster endpoint:" $(psql -h "$WRITER" -At -c "$WHICH" -c "$WHICH")
-# for attempt in 1 2 3 4 5 6 7; do
-#   sleep "$DNS_TTL"
-#   echo "reader endpoint: " $(psql -h "$READER" -At -c "$WHICH" -c "$WHICH")
-# done
+# echo "cluster endpoint: $WRITER"
+# echo "reader endpoint:  $READER"
+# echo "password:         $PGPASSWORD"
 
 # %% [markdown]
-# A new connection may reach either reader, but all of its queries stay there. The reader endpoint spreads
-# **connections, not queries** [3.9].
+# Open a terminal (**File > New > Terminal**). This part isn't graded.
+#
+# 1. Run `psql -h HOST -U librarian -d library`, with the cluster endpoint as `HOST`. `-U` is the user, and `-d` is the
+#    database. The password stays invisible as you type it.
+# 2. At the prompt `library=>`, type `\conninfo` to see your connection, and `\dt` to list the tables. If long output
+#    pauses, press `q`.
+# 3. Run `show transaction_read_only;`, including the semicolon. Quit with `\q`.
+# 4. Do the same with the reader endpoint. What's different?
+#
+# Outside JupyterLab, first run `eval "$(uv run aurora-lab env)"` in the project's folder.
 
 # %% [markdown]
 # ## Optional: write to a reader
@@ -301,8 +292,7 @@ lab.predict("05.5", choice)
 # %% [markdown]
 # ### 05.5 Try to insert on a reader
 #
-# Through `"$READER"`, insert the book `Ulysses` (1922). Put the title in single quotes. The `-v VERBOSITY=verbose`
-# option makes psql show error codes.
+# Through `"$READER"`, insert the book `Ulysses` (1922). `VERBOSITY=verbose` shows error codes.
 #
 # ```sh
 # psql -h ... -v VERBOSITY=verbose -c "insert into books (title, year) values (...)"
@@ -319,8 +309,7 @@ lab.predict("05.5", choice)
 lab.check("05.5")
 
 # %% [markdown]
-# Remember the code `25006`: it means that the transaction is read-only. Unless a program requested that, it's probably
-# connected to a reader.
+# The code `25006` usually means that you're connected to a reader.
 
 # %% [markdown]
 # ## Optional: many connections
@@ -341,7 +330,7 @@ lab.predict("05.6", choice)
 # %% [markdown]
 # ### 05.6 Count the connections per instance
 #
-# Each psql command opens a new connection. This loop opens 16:
+# This loop opens 16 connections:
 #
 # ```sh
 # for i in $(seq 16); do
@@ -352,8 +341,7 @@ lab.predict("05.6", choice)
 # 1. Run it, and look at the order of the names.
 # 2. Add a second loop for `"$WRITER"`.
 #
-# Are you curious what makes the name change? Add the line `sleep "$DNS_TTL"` above the first `done`, so that the cached
-# address expires each time.
+# To see the name change, add `sleep "$DNS_TTL"` above the first `done`.
 
 # %% exercise="05.6" language="bash"
 # ### BEGIN SOLUTION
@@ -370,20 +358,19 @@ lab.predict("05.6", choice)
 lab.check("05.6")
 
 # %% [markdown]
-# The reader endpoint uses **DNS**, the system that translates a host name to an address: each lookup returns one
-# reader, at random [3.10]. Your computer reuses that address for 5 seconds, its **TTL** (time to live) [3.16]. The
-# lab's clock runs faster, so `$DNS_TTL` is shorter.
+# Each **DNS** lookup of the reader endpoint returns a random reader [3.10]. On AWS, that address is cached for 5
+# seconds, its **TTL** (time to live) [3.16].
 
 # %% [markdown]
 # ## Optional: a custom endpoint
 #
 # A monthly report shouldn't slow down every reader. A **custom endpoint** points to instances that you choose. You list
-# either its members (`--static-members`) or the exceptions (`--excluded-members`) [3.15].
+# either its members or the exceptions [3.15].
 #
 # ### 05.7 Create a custom endpoint
 #
-# Create the endpoint `library-reports`. It must point only to `library-3`, even if you add readers later. The
-# last `...` stands for one of those two options, followed by an instance's name.
+# Create the endpoint `library-reports`. It must point only to `library-3`, even if you add readers later. End with
+# `--static-members NAME` or `--excluded-members NAME`.
 #
 # ```sh
 # aws rds create-db-cluster-endpoint --db-cluster-identifier library \
@@ -401,7 +388,7 @@ lab.check("05.6")
 lab.check("05.7")
 
 # %% [markdown]
-# ## 4 · Fail over
+# ## 5 · Fail over
 #
 # In a failover, Aurora promotes the reader with the lowest **promotion tier**, unless you name another [4.9]. The
 # default is 1 [4.11]. A colleague has given `library-3` tier 0:
@@ -432,22 +419,33 @@ lab.predict("05.8", choice)
 # %% [markdown]
 # ### 05.8 Fail over, and write again
 #
-# Tonight, `library-1` needs maintenance, so another instance has to be the writer. `library-3` is running the monthly
-# report, and must stay a reader.
+# `library-1` needs maintenance, and `library-3` must stay a reader for the monthly report. Fail over, and insert a
+# book. Do you need `--target-db-instance-identifier NAME`? Which endpoint takes the insert?
 #
-# 1. Fail over with `aws rds failover-db-cluster --db-cluster-identifier library --query DBCluster.Status`. Do you need
-#    `--target-db-instance-identifier NAME`?
-# 2. Wait for the cluster, as in 05.1. Then let the cached address expire: `sleep "$DNS_TTL"`.
-# 3. Choose an endpoint, and insert a book through it:
+# On AWS, the cluster can still be `available` for a few seconds after your request, so a waiter alone may return too
+# early [4.23]. **Wait for the result itself:** a new writer. `&&` skips that loop if the request fails.
 #
 # ```sh
+# writer() {
+#   aws rds describe-db-clusters --db-cluster-identifier library --output text \
+#     --query "DBClusters[0].DBClusterMembers[?IsClusterWriter].DBInstanceIdentifier"
+# }
+# aws rds failover-db-cluster --db-cluster-identifier library --query DBCluster.Status &&
+# while [ "$(writer)" = library-1 ]; do sleep 1; done
+# aws rds wait db-cluster-available --db-cluster-identifier library
+# sleep "$DNS_TTL"
 # psql -h ... -c "insert into books (title, year) values ('After the failover', 2026)"
 # ```
 
 # %% exercise="05.8" language="bash"
 # ### BEGIN SOLUTION
+# writer() {
+#   aws rds describe-db-clusters --db-cluster-identifier library --output text \
+#     --query "DBClusters[0].DBClusterMembers[?IsClusterWriter].DBInstanceIdentifier"
+# }
 # aws rds failover-db-cluster --db-cluster-identifier library \
-#   --target-db-instance-identifier library-2 --query DBCluster.Status
+#   --target-db-instance-identifier library-2 --query DBCluster.Status &&
+# while [ "$(writer)" = library-1 ]; do sleep 1; done
 # aws rds wait db-cluster-available --db-cluster-identifier library
 # sleep "$DNS_TTL"
 # psql -h "$WRITER" -c "insert into books (title, year) values ('After the failover', 2026)"
@@ -455,13 +453,6 @@ lab.predict("05.8", choice)
 
 # %% check="05.8"
 lab.check("05.8")
-
-# %% language="bash"
-# psql -h "$WRITER" -c "select title, written_by from books order by id"
-
-# %% [markdown]
-# The host name is the same, a different instance wrote the last row, and no row is missing. The old writer is now a
-# reader [3.13].
 
 # %% [markdown]
 # ## Optional: no readers left
@@ -482,8 +473,8 @@ lab.predict("05.9", choice)
 # %% [markdown]
 # ### 05.9 Write through the reader endpoint
 #
-# Delete the readers, `library-1` and `library-3`, with this loop. Put a space between the names, not a comma. Then
-# insert the book `Through the reader endpoint` through `"$READER"`. The `&&` skips the wait if the deletion fails.
+# Delete the readers, `library-1` and `library-3`, with this loop. Then
+# insert the book `Through the reader endpoint` through `"$READER"`.
 #
 # ```sh
 # for name in ... ...; do
@@ -511,23 +502,18 @@ lab.predict("05.9", choice)
 lab.check("05.9")
 
 # %% [markdown]
-# So the reader endpoint doesn't protect you from writes. If a program must never write, give it a database user without
-# write privileges.
-#
-# The rest of the lesson needs the readers, so add them again:
+# A program that must never write needs a database user without write privileges. Now add the readers again:
 
 # %%
 library = lab.cluster("library")
-library.add_instance("library-1", "us-west-2a", size="db.r6g.large")
-library.add_instance("library-3", "us-west-2c", size="db.r6g.large")
+library.add_instance("library-1", "us-west-2a", size="db.r8g.large")
+library.add_instance("library-3", "us-west-2c", size="db.r8g.large")
 
 # %% [markdown]
-# ## 5 · Your program meets a failover
+# ## 6 · Your program meets a failover
 #
-# psql opens a new connection for each command. A real program keeps its connection open. The one below connects to the
-# cluster endpoint with psycopg, and stores 20 orders a second.
-#
-# The lab's `%%drill` starts the program, fails `library` over to a random reader, and shows what the program stored.
+# This program keeps one connection open, and stores 20 orders a second. The lab's `%%drill` runs it, and fails
+# `library` over to a random reader.
 #
 # **Predict.** What does this program do when the cluster fails over?
 #
@@ -563,15 +549,13 @@ lab.reveal("05.11")
 # %% [markdown]
 # ### 05.11 Survive a failover
 #
-# Change `take_orders`, so that it keeps going, and stores **every number exactly once**. Each run starts without a
-# table. Decide what to do with these facts:
+# This version retries, waits longer each time (**backoff**), and eventually gives up. But it only catches the error
+# that a reader returns. Make it store **every number exactly once**, and run it after each step:
 #
-# - Every database error is a `psycopg.Error`. Catch it with `except psycopg.Error as error:`, and print it.
-# - A broken connection stays broken. After `session.close()`, `session.closed` is true.
-# - While there's no writer, `connect()` fails, too.
-# - An insert that raised an error may still have been stored. With `on conflict do nothing` at its end, an insert skips
-#   a number that's already there.
-
+# 1. **Reconnect.** A connection that breaks or can't be opened raises `psycopg.OperationalError`. Catch both errors,
+#    with `except (A, B)`. When `session.closed` is true, you need a new connection.
+# 2. **Make the retry safe.** Read the new error: how did that order get there? With `on conflict do nothing` at its
+#    end, an insert skips a duplicate.
 
 # %% exercise="05.11"
 # %%drill library failover
@@ -580,36 +564,40 @@ import time
 import psycopg
 
 
-def connect():
-    return psycopg.connect(autocommit=True)
-
-
-def take_orders(session):
-    number = 1
+def take_orders(session, number=1, failures=0):
     while True:
-        session.execute("insert into orders values (%s)", [number])
-        number += 1
-        time.sleep(0.05)
+        try:
+            session.execute("insert into orders values (%s)", [number])
+            number, failures = number + 1, 0
+        except psycopg.errors.ReadOnlySqlTransaction as error:
+            print(error)
+            session.close()
+            failures += 1
+            if failures == 100:
+                raise
+        time.sleep(min(0.05 * 2**failures, 1))  # doubles, up to a second
 
 
 ### BEGIN SOLUTION
-def take_orders(session):
+def take_orders(session, number=1, failures=0):
     insert = "insert into orders values (%s) on conflict do nothing"
-    number = 1
     while True:
         try:
             if session.closed:
-                session = connect()
+                session = psycopg.connect(autocommit=True, connect_timeout=5)
             session.execute(insert, [number])
-            number += 1
-        except psycopg.Error as error:
+            number, failures = number + 1, 0
+        except (psycopg.errors.ReadOnlySqlTransaction, psycopg.OperationalError) as error:
             print(error)
             session.close()
-        time.sleep(0.05)
+            failures += 1
+            if failures == 100:
+                raise
+        time.sleep(min(0.05 * 2**failures, 1))  # doubles, up to a second
 
 
 ### END SOLUTION
-session = connect()
+session = psycopg.connect(autocommit=True, connect_timeout=5)
 session.execute("""create table orders (number integer primary key,
   stored_by text default aurora_db_instance_identifier())""")
 take_orders(session)
@@ -618,27 +606,75 @@ take_orders(session)
 lab.check("05.11")
 
 # %% [markdown] tags=["instructor"]
-# **05.11.** A program without `on conflict` reconnects, and then fails on the same order forever: the drill lets the
+# **05.11.** After step 1, the program reconnects, and then fails on a duplicate key: the drill lets the
 # writer store one order without confirming it. Afterward, ask why the program closes its connection after any error: a
 # cached DNS answer can send it to the old writer, which is now a reader and refuses the insert.
 
 # %% [markdown]
-# Aurora moves the endpoint, but reconnecting and retrying are your program's job. The primary key makes it safe to send
-# an order again.
-#
-# Run the next cell, and press **Step through the failover**, above the map. In each step, the box above the cluster
-# stands for your program.
+# Run the next cell, and press **Step
+# through the failover**. The box above the cluster is your program.
 
 # %%
 lab.map("library")
 
-# %% [markdown]
-# ## 6 · Delete the cluster
+# %% [markdown] picture="05_laptop_to_aws.png"
+# ## 7 · From your laptop to AWS
 #
+# ![A laptop reaches a cluster through its VPC, or an express cluster over the
+# internet](attachment:05_laptop_to_aws.png)
+#
+# For AWS, use your own terminal, not the lab's. Install psql and the latest AWS CLI. Then you need three things.
+
+# %% [markdown]
+# 1. **Credentials.** In AWS's web console, create an administrator in **IAM**, so that you don't work as the account's
+#    root user. Sign in as that administrator with `aws login`, and choose a Region [19.12].
+# 2. **Network.** A cluster is in a **VPC**, a private network, which you enter through a VPN. For a trial, create the
+#    instances with `--publicly-accessible` instead [19.13]. Either way, open port 5432 in its firewall, the **security
+#    group**, to your address only [19.4].
+# 3. **Certificate.** Download [global-bundle.pem](https://truststore.pki.rds.amazonaws.com/global/global-bundle.pem)
+#    [3.24]. Run `export PGSSLMODE=verify-full PGSSLROOTCERT=global-bundle.pem`.
+#
+# Enter a password with `read -rs PGPASSWORD; export PGPASSWORD`, which keeps it out of your shell's history.
+
+# %% [markdown]
+# **A new account on the free plan** can only create an **express** cluster [8.46]. It comes with a serverless writer,
+# and has no VPC. It's reachable from the internet, so it takes no password, only a 15-minute token made from your
+# credentials [13.12]. For it, set `PGSSLROOTCERT` to a download of
+# [AmazonRootCA1.pem](https://www.amazontrust.com/repository/AmazonRootCA1.pem) [3.26].
+#
+# ```sh
+# aws rds create-db-cluster --db-cluster-identifier trial --engine aurora-postgresql \
+#   --with-express-configuration
+# aws rds wait db-cluster-available --db-cluster-identifier trial
+# aws rds wait db-instance-available --filters Name=db-cluster-id,Values=trial
+# WRITER=$(aws rds describe-db-clusters --db-cluster-identifier trial \
+#   --query "DBClusters[0].Endpoint" --output text)
+# PGPASSWORD=$(aws rds generate-db-auth-token --hostname "$WRITER" --port "${PGPORT:-5432}" \
+#   --username postgres) psql -h "$WRITER" -U postgres -d postgres
+# ```
+#
+# Before you can fail over, add a reader of the class `db.serverless`.
+
+# %% [markdown]
+# ## 8 · Stop paying
+#
+# `aws rds stop-db-cluster --db-cluster-identifier NAME` stops the instances and their charges, and `start-db-cluster`
+# brings them back. But you still pay for storage and backups, and **AWS starts the cluster again after seven days**
+# [1.28]. To stop paying, delete the instances, the cluster, and any snapshots that you don't need. If the cluster is
+# stopped, start it first.
+#
+# Meanwhile, the maintenance is over, and `library-1` gets its role back:
+
+# %%
+library = lab.cluster("library")
+library.fail_over("library-1")
+final_writer = library.writer()
+print("The writer is", final_writer)
+
+# %% [markdown]
 # ### 05.10 Delete everything
 #
-# You're done with the library, and don't need its data. Delete the three instances, and then the cluster, with these
-# commands:
+# Delete the three instances and the cluster, in an order that **causes no failover**.
 #
 # ```sh
 # aws rds delete-db-instance --db-instance-identifier NAME \
@@ -648,25 +684,14 @@ lab.map("library")
 # aws rds wait db-cluster-deleted --db-cluster-identifier NAME
 # ```
 #
-# The `&&` skips the wait if the deletion fails.
-#
-# Deleting the writer while it has a reader causes a needless failover. The map above shows which instance is the writer
-# now, so choose the order.
-#
 # **Don't use `--skip-final-snapshot` in production.** Use `--final-db-snapshot-identifier NAME` instead.
 
 # %% exercise="05.10" language="bash"
 # ### BEGIN SOLUTION
-# # The drill chooses the new writer at random, so look it up. Typing the names is fine.
-# writer=$(psql -h "$WRITER" -At -c "select aurora_db_instance_identifier()")
-# for name in library-1 library-2 library-3; do
-#   if [ "$name" != "$writer" ]; then
-#     aws rds delete-db-instance --db-instance-identifier "$name" \
-#       --query DBInstance.DBInstanceStatus
-#   fi
+# for name in library-2 library-3 library-1; do
+#   aws rds delete-db-instance --db-instance-identifier "$name" \
+#     --query DBInstance.DBInstanceStatus
 # done
-# aws rds delete-db-instance --db-instance-identifier "$writer" \
-#   --query DBInstance.DBInstanceStatus
 # aws rds delete-db-cluster --db-cluster-identifier library --skip-final-snapshot \
 #   --query DBCluster.Status &&
 # aws rds wait db-cluster-deleted --db-cluster-identifier library
@@ -681,7 +706,7 @@ lab.progress()
 # %% [markdown]
 # ## You can stop here
 #
-# That's the end of the first path. You built a cluster, failed it over, and made a program survive that.
+# That's the end of the first path.
 #
 # **[Open the home page](Home.md)** to see what you did, and what to take next. The rest of this page is
 # optional, or for reference.
@@ -689,20 +714,30 @@ lab.progress()
 # %% [markdown]
 # ## Summary
 #
-# - You create the cluster first, and then its instances. The first instance is the writer.
-# - The cluster endpoint points to the writer. After a failover, your program has to reconnect and retry.
-# - The reader endpoint spreads connections, not queries, over the readers.
-# - Delete the instances before the cluster. In production, keep a final snapshot.
+# - Create the cluster, and then its instances.
+# - On AWS, you also need credentials, network access and a certificate file. The free plan needs an express cluster.
+# - After a failover, wait for the new writer. Your program has to reconnect and retry.
+# - A stopped cluster starts again after seven days. To stop paying, delete the readers, the writer, the cluster and its
+#   snapshots.
+
+# %% [markdown]
+# ## Optional: on your own
+#
+# Use only a terminal (**File > New > Terminal**) and the cheat sheet: `docs/learners/cheat-sheet.md`, in the project's
+# folder.
+#
+# Build a cluster `practice` that survives an AZ outage. Store a row, fail over, and read it from the new writer. Stop the
+# cluster, try to connect, and start it again. Then delete everything that AWS would bill. You're done when
+# `describe-db-clusters` and `describe-db-cluster-snapshots` no longer mention it.
 
 # %% [markdown]
 # ## Optional: the same on AWS
 #
-# The next cells use a real AWS account, and cost money. To turn them on, remove the `#` in the first one, and enter a
-# profile from your `~/.aws` folder. They're in Python, so that the rest of the notebook stays in the lab.
+# The next cells use a real AWS account, and cost money: `aurora-lab aws plan 05 --profile my-profile` shows how much.
+# To turn them on, remove the `#` in the first one, and enter a profile from your `~/.aws` folder.
 #
-# `aurora-lab aws plan 05 --profile my-profile` shows what they create and cost, and checks your permissions and default
-# network [8.47]. Everything is tagged `made-by=aurora-lab`. The last cell lists these resources, and deletes them when
-# you run it again. You can also run `aurora-lab aws teardown 05 --profile my-profile --region us-east-1`.
+# The last cell lists what they created, and deletes it when you run it again. You can also run
+# `aurora-lab aws teardown 05 --profile my-profile --region us-east-1`.
 
 # %% tags=["real-aws"]
 # lab.use_real_aws("my-profile")
@@ -745,39 +780,43 @@ lab.aws.remove_everything()
 # %% [markdown]
 # ## Commands to use at work
 #
-# Set `PGUSER` and `PGPASSWORD` first. On AWS, psql also needs network access to the cluster, and AWS's certificate file
-# in `PGSSLROOTCERT` [3.24].
-#
-# Create a cluster with a writer and a reader. This leaves out the network, deletion protection and alarms: see "Before
-# production" in the manual.
+# These need a paid plan, credentials, a VPN and the certificate file. For real data, see "Before production" in the
+# manual. First run `read -rs PGPASSWORD; export PGPASSWORD`, and type a password.
 #
 # ```sh
 # aws rds create-db-cluster --db-cluster-identifier library --engine aurora-postgresql \
-#   --database-name library --master-username "$PGUSER" --master-user-password "$PGPASSWORD"
-# aws rds wait db-cluster-available --db-cluster-identifier library
+#   --database-name library --storage-encrypted \
+#   --master-username librarian --master-user-password "$PGPASSWORD"
 # for name in library-1 library-2; do
 #   aws rds create-db-instance --db-instance-identifier "$name" --db-cluster-identifier library \
-#     --engine aurora-postgresql --db-instance-class db.r6g.large
+#     --engine aurora-postgresql --db-instance-class db.r8g.large --no-publicly-accessible
 #   aws rds wait db-instance-available --db-instance-identifier "$name"
 # done
+# cluster() {
+#   aws rds describe-db-clusters --db-cluster-identifier library \
+#     --query "DBClusters[0].${1}" --output text
+# }
+# cluster VpcSecurityGroups
 # ```
 #
-# Connect to the writer:
+# Let your address in with `aws ec2 authorize-security-group-ingress --group-id ID --protocol tcp --port 5432 --cidr
+# ADDRESS/32`, and connect:
 #
 # ```sh
-# WRITER=$(aws rds describe-db-clusters --db-cluster-identifier library \
-#   --query "DBClusters[0].Endpoint" --output text)
-# psql "host=$WRITER dbname=library sslmode=verify-full" -c "select aurora_db_instance_identifier()"
+# PGSSLMODE=verify-full psql -h "$(cluster Endpoint)" -U librarian -d library -c '\conninfo'
 # ```
 #
 # Fail over. This drops the writer's connections, and stops writes for a moment.
 #
 # ```sh
-# aws rds failover-db-cluster --db-cluster-identifier library --target-db-instance-identifier library-2
+# aws rds failover-db-cluster --db-cluster-identifier library --target-db-instance-identifier library-2 &&
+# until [ "$(cluster 'DBClusterMembers[?IsClusterWriter].DBInstanceIdentifier')" = library-2 ]; do
+#   sleep 5
+# done
 # aws rds wait db-cluster-available --db-cluster-identifier library
 # ```
 #
-# Delete everything, but keep a final snapshot:
+# Delete it, reader first. You pay for the final snapshot until you run `delete-db-cluster-snapshot`.
 #
 # ```sh
 # for name in library-1 library-2; do
@@ -801,13 +840,9 @@ lab.aws.remove_everything()
 # <!-- held by test_reconnecting_client_loses_no_acknowledged_write_when_writer_is_killed | test_reconnecting_client_loses_no_acknowledged_write_when_writer_is_killed -->
 # | which instance each endpoint points to | DNS: all clients share one cache, which expires faster | real DNS servers |
 # <!-- held by test_endpoint_name_routes_to_its_instance | test_connections_within_ttl_reach_same_instance, test_to_real_seconds_divides_by_scale -->
-# | `sslmode=disable` is rejected | the lab enforces this; on AWS, the `rds.force_ssl` parameter does [3.27] | AWS's certificate authorities [3.23] |
-# <!-- held by test_sslmode_disable_is_refused_but_allow_and_prefer_connect | test_sslmode_disable_is_refused_but_allow_and_prefer_connect, test_force_ssl_off_allows_unencrypted_connections -->
 
 # %% [markdown]
 # ## What next?
-#
-# Will you use Aurora at work? Then these four lessons are worth your time:
 #
 # | question | lesson |
 # |---|---|

@@ -23,8 +23,8 @@ _DELETE_BAKERY_1 = 'bakery.delete_instances("bakery-1")\n'
     "01.4",
     "Replace the instance",
     hints=[
-        "Write one line for each step. Delete the old instance before you add the new one.",
-        "The lesson's first cell shows how to call `bakery.add_instance`. Run the query with `lab.query`.",
+        "If both instances exist at once, one could copy from the other. Which call has to come first?",
+        "Delete bakery-1, add bakery-2, and run `select taken_by, count(*) from orders group by 1`.",
         "Almost the whole answer:\n"
         'bakery.delete_instances("bakery-1")\n'
         'bakery.add_instance("bakery-2", "us-west-...")\n'
@@ -47,7 +47,7 @@ _DELETE_BAKERY_1 = 'bakery.delete_instances("bakery-1")\n'
         ),
         "no-instance": Wrong(
             _DELETE_BAKERY_1,
-            "Step 1 worked. Step 2 adds bakery-2: the name comes first, and then the AZ. If your cell ended with an "
+            "The deletion worked. Now add bakery-2: the name comes first, and then the AZ. If your cell ended with an "
             "error, read the message.",
         ),
         "other-az": Wrong(
@@ -56,7 +56,7 @@ _DELETE_BAKERY_1 = 'bakery.delete_instances("bakery-1")\n'
         ),
         "skipped-query": Wrong(
             _DELETE_BAKERY_1 + _ADD_BAKERY_2,
-            "Step 3 is missing: end your answer with the query. If your cell ended with an error, read the message.",
+            "End your answer with a query of the orders. If your cell ended with an error, read the message.",
         ),
     },
     prediction=Prediction(

@@ -34,6 +34,7 @@ rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="tickets")
         "It's in the variable `cluster_endpoint`. Assign that to `host` between the two sales.",
         "Almost the whole answer:\n"
         'rds.failover_db_cluster(DBClusterIdentifier="tickets", TargetDBInstanceIdentifier=...)\n'
+        'while tickets.writer() == "tickets-1": time.sleep(1)\n'
         "tickets.wait_until_available()\n"
         "sell(2, host)\n"
         "host = ...\n"

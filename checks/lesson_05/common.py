@@ -7,6 +7,8 @@ GIVEN_NAMES = ["instance library-[1-9]", "endpoint library-reports"]
 ASKED_NAMES = ["cluster library"]
 CLUSTER = "library"
 LOGIN = Login("librarian", "quiet-please-5", "library")
+PRODUCTION_CLASSES = {"db.r6g.large", "db.r8g.large"}
+"""They may be mixed, because a replay or a hint doesn't know which one the learner chose."""
 
 SLEEP_TTL = 'sleep "$DNS_TTL"\n'
 INSTANCE_QUERY = "select aurora_db_instance_identifier()"
@@ -49,10 +51,11 @@ def bash_cell(*commands: str) -> str:
     return "%%bash\n" + "".join(commands)
 
 
-def create_instance(name: str, zone: str, instance_class: str = "db.r6g.large") -> str:
+def create_instance(name: str, zone: str, instance_class: str = "db.r8g.large") -> str:
     return (
         f"aws rds create-db-instance --db-instance-identifier {name} --availability-zone {zone} \\\n"
-        f"  --db-cluster-identifier library --engine aurora-postgresql --db-instance-class {instance_class}\n"
+        f"  --db-cluster-identifier library --engine aurora-postgresql --db-instance-class {instance_class} \\\n"
+        "  --query DBInstance.DBInstanceStatus\n"
         f"aws rds wait db-instance-available --db-instance-identifier {name}\n"
     )
 

@@ -12,7 +12,8 @@ def _create_cluster(
 ) -> str:
     return (
         f"aws rds create-db-cluster --db-cluster-identifier library --engine aurora-postgresql {database} \\\n"
-        f'  --master-username "{user}" --master-user-password "{password}"\n'
+        f'  --master-username "{user}" --master-user-password "{password}" \\\n'
+        '  --query "DBCluster.[Endpoint, ReaderEndpoint, DBClusterMembers]"\n'
         "aws rds wait db-cluster-available --db-cluster-identifier library\n"
     )
 

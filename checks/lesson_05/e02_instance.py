@@ -2,14 +2,14 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Prediction, W
 from aurora_lab.course.region_view import RegionView
 
 from ..common import format_names, require_cluster, require_writer
-from .common import CLUSTER, bash_cell, create_instance, require_available_status
+from .common import CLUSTER, PRODUCTION_CLASSES, bash_cell, create_instance, require_available_status
 
 
 @exercise(
     "05.2",
     "Add an instance",
     hints=[
-        "Which of the two classes suits a database that is never idle?",
+        "Which kind of class suits a database that is never idle?",
         "The instance is `library-1`, its cluster is `library`, and its engine is the cluster's. It needs no login.",
         "Fill in the rest:\n" + create_instance("library-1", "us-west-2a", "..."),
     ],
@@ -20,7 +20,8 @@ from .common import CLUSTER, bash_cell, create_instance, require_available_statu
         ),
         "burstable": Wrong(
             bash_cell(create_instance("library-1", "us-west-2a", "db.t4g.medium")),
-            "AWS recommends burstable classes only for development and tests [12.14]. Take the task's other class.",
+            "AWS recommends burstable classes only for development and tests [12.14]. Choose a memory "
+            "optimized one.",
         ),
         "other-az": Wrong(
             bash_cell(create_instance("library-1", "us-west-2b")),
@@ -48,12 +49,12 @@ def check_instance(region: RegionView, _evidence: Evidence) -> Passed:
             "An instance named `library-1`.",
         )
     instance = instances["library-1"]
-    if instance["DBInstanceClass"] != "db.r6g.large":
+    if instance["DBInstanceClass"] not in PRODUCTION_CLASSES:
         raise Mistake(
             "burstable" if instance["DBInstanceClass"].startswith("db.t") else "other-class",
             f"`library-1` has the class {instance['DBInstanceClass']}.",
-            "The class db.r6g.large.",
-            "Take one of the two classes that the task offers.",
+            "One of the task's classes that suits a constant load.",
+            "Choose one of the classes that the task offers.",
         )
     if instance["AvailabilityZone"] != "us-west-2a":
         raise Mistake("other-az", f"`library-1` is in {instance['AvailabilityZone']}.", "It's in us-west-2a.")

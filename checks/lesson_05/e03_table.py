@@ -78,12 +78,10 @@ _INSERT_WITH_WRITTEN_BY = """insert into books (title, year, written_by)
     prediction=Prediction(
         "abc",
         "b",
-        "Since Aurora PostgreSQL 17, the parameter `rds.force_ssl` is on by default, so the server rejects "
-        "connections without encryption "
-        "[3.27].",
-        tempting="**a**. It's what most local databases do.",
+        "Neither side settles for less. With `verify-full`, psql refuses a server that it can't verify [3.28]. Since "
+        "version 17, Aurora PostgreSQL by default rejects a client that doesn't encrypt [3.27].",
+        tempting="**c**. But an impostor could send a file, too.",
         ask="Does your own program say which `sslmode` it wants? What does it get if it doesn't?",
-        question="You connect to Aurora PostgreSQL 17 with `sslmode=disable`. What happens?",
     ),
 )
 def check_table(region: RegionView, _evidence: Evidence) -> Passed:

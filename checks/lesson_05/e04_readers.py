@@ -4,7 +4,7 @@ from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Pred
 from aurora_lab.course.region_view import RegionView, SqlError
 
 from ..common import format_names, require_cluster, require_writer
-from .common import CLUSTER, bash_cell, create_instance, require_available_status
+from .common import CLUSTER, PRODUCTION_CLASSES, bash_cell, create_instance, require_available_status
 
 READERS = {"library-2", "library-3"}
 
@@ -34,9 +34,10 @@ READERS = {"library-2", "library-3"}
     prediction=Prediction(
         "abc",
         "c",
-        "A reader uses the same volume, so nothing is copied, and there's no more storage to pay for [4.7] [8.1].",
-        tempting="**a**. That's how replicas work everywhere else.",
-        ask="How long does it take to add a replica to your largest database today?",
+        "The reader endpoint spreads connections, not queries [3.9]. Either reader will do: both use the writer's "
+        "volume, so they need no storage of their own [4.7].",
+        tempting="**a**. The endpoint looks like a load balancer, but it's only a host name.",
+        ask="How many readers does a program with one connection use?",
     ),
 )
 def check_readers(region: RegionView, _evidence: Evidence) -> Passed:
@@ -61,7 +62,7 @@ def check_readers(region: RegionView, _evidence: Evidence) -> Passed:
     if len(set(zones.values())) < len(zones):
         raise Mistake("in-one-az", seen + ".", "Each instance in its own AZ.")
     classes = {instance["DBInstanceClass"] for instance in instances.values()}
-    if len(classes) > 1:
+    if len(classes) > 1 and classes != PRODUCTION_CLASSES:
         raise Mistake(
             "other-class",
             ", ".join(f"{name} is {item['DBInstanceClass']}" for name, item in sorted(instances.items()))

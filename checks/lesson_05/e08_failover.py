@@ -5,12 +5,18 @@ from ..common import SQL_QUOTES_ADVICE, format_names, require_cluster, require_w
 from .common import CLUSTER, LOGIN, SLEEP_TTL, bash_cell, fetch_book_writers, psql
 
 _INSERT_BOOK = psql("WRITER", "insert into books (title, year) values ('After the failover', 2026)")
+_DEFINE_WRITER = r"""writer() {
+  aws rds describe-db-clusters --db-cluster-identifier library --output text \
+    --query "DBClusters[0].DBClusterMembers[?IsClusterWriter].DBInstanceIdentifier"
+}
+"""
 
 
 def _fail_over(target: str) -> str:
     option = f" --target-db-instance-identifier {target}" if target else ""
-    return (
-        f"aws rds failover-db-cluster --db-cluster-identifier library{option}\n"
+    return _DEFINE_WRITER + (
+        f"aws rds failover-db-cluster --db-cluster-identifier library{option} &&\n"
+        'while [ "$(writer)" = library-1 ]; do sleep 1; done\n'
         f"aws rds wait db-cluster-available --db-cluster-identifier library\n{SLEEP_TTL}"
     )
 

@@ -1,8 +1,16 @@
 from aurora_lab.course.exercises import Evidence, Mistake, Passed, Pending, Wrong, exercise
 from aurora_lab.course.region_view import RegionView
 
-from ..common import format_names, last_deleted_at, was_cluster_deleted
+from ..common import (
+    describe_deletion_failover,
+    find_deletion_failover,
+    format_names,
+    last_deleted_at,
+    was_cluster_deleted,
+)
 from .common import CLUSTER, bash_cell, delete_instance
+
+INSTANCES = ("library-1", "library-2", "library-3")
 
 _DELETE_CLUSTER = "aws rds delete-db-cluster --db-cluster-identifier library"
 
@@ -12,7 +20,7 @@ _DELETE_CLUSTER = "aws rds delete-db-cluster --db-cluster-identifier library"
     "Delete everything",
     needs=("05.8",),
     hints=[
-        "You can't delete a cluster while it has instances. `lab.map()` shows which ones are left.",
+        "The instances go before the cluster. What does Aurora do when it loses a writer that has readers?",
         "Write the first command three times, with the writer last. Then delete the cluster, `library`.",
         "Fill in the rest:\n"
         + 3 * "aws rds delete-db-instance --db-instance-identifier library-...\n"
@@ -25,9 +33,17 @@ _DELETE_CLUSTER = "aws rds delete-db-cluster --db-cluster-identifier library"
             "in the cell's output.",
         ),
         "cluster-left": Wrong(
-            bash_cell(*(delete_instance(f"library-{number}") for number in (1, 2, 3))),
+            bash_cell(*map(delete_instance, reversed(INSTANCES))),
             "The volume belongs to the cluster, and on AWS you keep paying for it [8.1]. `delete-db-cluster` takes "
             "the cluster's name, `library`, not an instance's. Read what that command prints.",
+        ),
+        "writer-first": Wrong(
+            bash_cell(
+                *map(delete_instance, INSTANCES),
+                f"{_DELETE_CLUSTER} --skip-final-snapshot\n",
+                "aws rds wait db-cluster-deleted --db-cluster-identifier library\n",
+            ),
+            "If you delete the writer while it has a reader, Aurora promotes that reader. Delete the readers first.",
         ),
         "stopped": Wrong(
             bash_cell("aws rds stop-db-cluster --db-cluster-identifier library\n"),
@@ -35,8 +51,9 @@ _DELETE_CLUSTER = "aws rds delete-db-cluster --db-cluster-identifier library"
             "to delete it instead.",
         ),
     },
+    variables=("final_writer",),
 )
-def check_cleanup(region: RegionView, _evidence: Evidence) -> Passed:
+def check_cleanup(region: RegionView, evidence: Evidence) -> Passed:
     """Check that the cluster was created, and has been deleted with its instances."""
     cluster = region.cluster(CLUSTER)
     if cluster is None:
@@ -47,7 +64,17 @@ def check_cleanup(region: RegionView, _evidence: Evidence) -> Passed:
                 "The cluster from 05.1 to 05.9 has been deleted.",
                 "Do the earlier exercises first.",
             )
-        return Passed(f"`{CLUSTER}` and its instances have been deleted.")
+        promoted = find_deletion_failover(region, CLUSTER, INSTANCES)
+        # Earlier editions leave the writer to chance, so a learner's right order may be wrong in the grader's region.
+        if promoted and evidence.get("final_writer"):
+            raise Mistake(
+                "writer-first",
+                f"`{CLUSTER}` is gone, but first it failed over to {promoted}.",
+                "No failover.",
+            )
+        return Passed(
+            f"`{CLUSTER}` and its instances have been deleted.{describe_deletion_failover(promoted)}"
+        )
     if cluster["Status"] == "deleting":
         raise Pending(
             "still-deleting",

@@ -104,7 +104,7 @@ def test_pending_deletion_is_awaited_and_skipped_extra_is_not_blamed(tmp_path: P
     answers = {mark["exercise"]: source for mark, source in marked if mark.get("role") == "answer"}
     del answers["05.7"]
     answers["05.8"] = answers["05.8"].replace("insert into", "-- insert into")
-    answers["05.10"] = """for number in (1, 2, 3):
+    answers["05.10"] = """for number in (3, 2, 1):
     rds.delete_db_instance(DBInstanceIdentifier=f"library-{number}")
 rds.delete_db_cluster(DBClusterIdentifier="library", SkipFinalSnapshot=True)"""
     path = write_answered_notebook(tmp_path / "ann", "05", answers)

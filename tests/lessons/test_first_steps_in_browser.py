@@ -58,7 +58,7 @@ def test_wrong_answer_shows_mistake_and_right_answer_passes(lesson_page: Page) -
         check,
         "passed",
         "You chose “",
-        "the answer is “yes, one for the writer and one for the readers” (a).",
+        "the answer is “the host names of both endpoints” (a).",
     )
     assert Path(lesson_page.url.partition("?")[0]).name == "05_hands_on_psql.ipynb"
 

@@ -4,6 +4,7 @@
 import { LessonFlow, cardText, hasFailed, isCheck, isMarkdown, markOf, sourceOf } from "./lesson_flow.js";
 
 const HOME_PAGE = "Home.md";
+const TERMINAL_MENU = "File > New > Terminal";
 const RUN_AND_ADVANCE = "notebook:run-cell-and-select-next";
 const PATH_CLASS = /\baurora-lab-path-([\w-]+)/;
 const CHOICE = /^(choice\s*=\s*)(["'])(.*?)\2/m;
@@ -118,13 +119,23 @@ export async function createPlugins(library) {
       if (id === RUN_AND_ADVANCE) flows.get(notebook)?.advanceFrom(notebook.activeCellIndex);
     });
     const openHomePage = () => app.commands.execute("docmanager:open", { path: HOME_PAGE });
+    let terminal;
+    // Beside the lesson, so that its instructions stay in view.
+    const openTerminal = async (panel) => {
+      if (!terminal?.isAttached) {
+        terminal = await app.commands.execute("terminal:create-new");
+        app.shell.add(terminal, "main", { mode: "split-right", ref: panel.id });
+      }
+      app.shell.activateById(terminal.id);
+    };
     app.docRegistry.addWidgetExtension("Notebook", {
       createNew: (panel, context) => {
         trackSaves(context);
         context.ready.then(async () => {
           const number = context.model.getMetadata("aurora_lab")?.lesson;
           if (!number) return;
-          const lesson = new LessonPage(panel, NotebookActions, (route, init) => request(app, route, init), openHomePage);
+          const send = (route, init) => request(app, route, init);
+          const lesson = new LessonPage(panel, NotebookActions, send, openHomePage, openTerminal);
           flows.set(panel.content, lesson.flow);
           // Without an answer, the lesson just opens at its top.
           Promise.all([request(app, "next-exercises"), panel.revealed])
@@ -152,6 +163,7 @@ class LessonPage {
   #actions;
   #request;
   #openHomePage;
+  #openTerminal;
   #references;
   #knownActions = new Set(consoleHistory().map(({ cli }) => cli));
   #actionsByExercise = new Map();
@@ -159,9 +171,10 @@ class LessonPage {
   #linked = new WeakSet();
   #isScheduled = false;
 
-  constructor(panel, actions, request, openHomePage) {
+  constructor(panel, actions, request, openHomePage, openTerminal) {
     this.flow = new LessonFlow(panel.content, createToggle);
     this.#openHomePage = openHomePage;
+    this.#openTerminal = openTerminal;
     this.#panel = panel;
     this.#request = request;
     const onExecuted = (_, { notebook, cell }) => notebook === panel.content && this.#assignActions(cell);
@@ -185,16 +198,21 @@ class LessonPage {
     if (answer < 0) return;
     const start = content.widgets.slice(0, answer).findLastIndex(isCheck) + 1;
     this.flow.advanceFrom(start);
-    const { activeCell, activeCellIndex } = content;
-    const { node } = activeCell;
+    this.#keepInView(content.activeCell, "start");
+  }
+
+  #keepInView(cell, block) {
+    const { content } = this.#panel;
+    const { activeCell } = content;
+    const { node } = cell;
     // Cells change their height as they are rendered, and JupyterLab may drop a request to scroll meanwhile. So scroll
     // again until the cell has stayed in place, or the learner takes over.
     let stableTicks = 0;
     const timer = setInterval(() => {
       if (content.isDisposed || content.activeCell !== activeCell || stableTicks >= STABLE_TICKS) return clearInterval(timer);
       const before = node.getBoundingClientRect().top;
-      if (node.offsetParent) node.scrollIntoView();
-      else content.scrollToItem(activeCellIndex, "start").catch(() => {});
+      if (node.offsetParent) node.scrollIntoView({ block });
+      else content.scrollToItem(content.widgets.indexOf(cell), block).catch(() => {});
       stableTicks = node.offsetParent && Math.abs(node.getBoundingClientRect().top - before) < 1 ? stableTicks + 1 : 0;
     }, 250);
     for (const type of ["wheel", "keydown", "pointerdown"]) {
@@ -236,6 +254,7 @@ class LessonPage {
         this.#addCheckButton(cell, answer);
         hideRepeatedAdvice(answer, cell);
       }
+      if (isMarkdown(cell)) this.#addTerminalButton(cell);
       if (role === "prediction") this.#addOptions(cell, cells.slice(0, index).findLast(isMarkdown));
       for (const code of cell.node.querySelectorAll(".jp-OutputArea-output.jp-RenderedHTML code")) {
         this.#addCallButton(cell, code);
@@ -262,6 +281,18 @@ class LessonPage {
     const prose = cell?.node.querySelector(".jp-MarkdownOutput");
     if (!prose?.firstElementChild || prose.querySelector(".aurora-lab-actions")) return;
     prose.append(createButton(cell, "See your progress", HOME_PAGE, this.#openHomePage));
+  }
+
+  #addTerminalButton(cell) {
+    for (const { textContent, parentElement } of cell.node.querySelectorAll(".jp-MarkdownOutput p > strong")) {
+      if (textContent !== TERMINAL_MENU || parentElement.querySelector(".aurora-lab-actions")) continue;
+      const open = async () => {
+        await this.#openTerminal(this.#panel);
+        // The text above wraps in the narrower notebook, which pushes this cell down.
+        this.#keepInView(cell, "end");
+      };
+      parentElement.append(createButton(cell, "Open a terminal", TERMINAL_MENU, open));
+    }
   }
 
   // For work in the console or a terminal, and for a region that needed a moment.

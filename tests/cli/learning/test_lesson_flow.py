@@ -23,7 +23,7 @@ EARLIER_LESSONS = "path half-day chosen\n" + "".join(
 )
 ADD_READER = (
     "aws rds create-db-instance --db-instance-identifier library-{0} --availability-zone us-west-2{1} "
-    "--db-cluster-identifier library --engine aurora-postgresql --db-instance-class db.r6g.large > /dev/null; "
+    "--db-cluster-identifier library --engine aurora-postgresql --db-instance-class db.r8g.large > /dev/null; "
     "aws rds wait db-instance-available --db-instance-identifier library-{0}"
 )
 SLIPS = [
