@@ -466,7 +466,7 @@ app.print_pause_events("ferry-1")
 connections = ferry.query("""
     select application_name, state from pg_stat_activity
     where usename = 'purser' and pid <> pg_backend_pid()""")
-print("Open connections:", connections)
+print(connections)
 lab.reveal("06.6")
 
 # %% [markdown]
