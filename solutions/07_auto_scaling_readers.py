@@ -686,10 +686,10 @@ lab.progress()
 #
 # ```sh
 # aws rds create-db-cluster --db-cluster-identifier rail --engine aurora-postgresql \
-#   --master-username announcer --manage-master-user-password
+#   --master-username announcer --manage-master-user-password --storage-encrypted
 # for name in rail-1 rail-2; do
-#   aws rds create-db-instance --db-instance-identifier "$name" \
-#     --db-cluster-identifier rail --engine aurora-postgresql --db-instance-class db.t4g.medium
+#   aws rds create-db-instance --db-instance-identifier "$name" --no-publicly-accessible \
+#     --db-cluster-identifier rail --engine aurora-postgresql --db-instance-class db.r8g.large
 #   aws rds wait db-instance-available --db-instance-identifier "$name"
 # done
 # ```
@@ -711,7 +711,7 @@ lab.progress()
 #   }'
 # ```
 #
-# Wait until the writer and two readers exist, and then until they're available.
+# Wait until the new reader exists, and is available.
 #
 # ```sh
 # instances() {

@@ -91,14 +91,17 @@ lab.reveal("08.1")
 # %% [markdown]
 # ### 08.1 Change the promotion order
 #
-# `toll-3` is too small to be the writer. Move it to the last tier, 15, and fail over again. Copy these lines into the
-# answer cell, and replace each `...`:
+# `toll-3` is too small to be the writer. Make it Aurora's last choice, and test that with a failover:
 #
 # ```python
 # rds.modify_db_instance(DBInstanceIdentifier=..., PromotionTier=..., ApplyImmediately=True)
 # toll.wait_until_available()
 # rds.failover_db_cluster(DBClusterIdentifier=...)
+# while toll.writer() == "toll-3":
+#     time.sleep(1)
 # ```
+#
+# The loop waits for the result. On AWS, a waiter can return before the failover has begun [4.23].
 
 # %% exercise="08.1"
 ### BEGIN SOLUTION
@@ -109,6 +112,8 @@ rds.modify_db_instance(
 )
 toll.wait_until_available()
 rds.failover_db_cluster(DBClusterIdentifier="toll")
+while toll.writer() == "toll-3":
+    time.sleep(1)
 ### END SOLUTION
 toll.wait_until_available()
 print("The writer is", toll.writer())
@@ -283,16 +288,15 @@ with bridge.measure("keepalives", keepalives):
 # Keepalives test only an **idle** connection. This client had sent an insert that never arrived, and Linux would keep
 # resending it for about 15 minutes [7.58].
 #
-# In the answer cell, give `settings` these five entries, and keep the keepalives. The first entry exists only in the
-# lab. `WRITER` and `READER` are variables, so don't put them in quotes.
+# Choose values for these five settings, and keep the keepalives.
 #
-# | key | value | why |
+# | key | value | goal |
 # |---|---|---|
-# | `"dns_cache_seconds"` | `0` | look up the address for each connection |
-# | `"host"` | `WRITER + "," + READER` | try both endpoints: the reader endpoint may reach the new writer first [3.12] |
-# | `"target_session_attrs"` | `"read-write"` | skip a host that's read-only |
-# | `"connect_timeout"` | `2` | skip a host that doesn't respond in 2 seconds |
-# | `"tcp_user_timeout"` | `5000` | stop resending after 5,000 milliseconds |
+# | `"dns_cache_seconds"` | seconds (lab only) | stop returning to the old writer |
+# | `"host"` | host names, joined with `","` | use whichever of `WRITER` and `READER` reaches the new writer first [3.12] |
+# | `"target_session_attrs"` | `"any"`, `"read-only"` or `"read-write"` | skip readers |
+# | `"connect_timeout"` | seconds | skip a silent host within 5 seconds |
+# | `"tcp_user_timeout"` | milliseconds | stop resending after 1 to 10 seconds |
 
 # %% exercise="08.4"
 settings = {
@@ -324,8 +328,7 @@ bridge.plot("before", "after", "keepalives", "vanished")
 lab.check("08.4")
 
 # %% [markdown]
-# Never cache an Aurora address for more than 5 seconds [3.16] [3.17]. AWS recommends similar settings for Java, with a
-# DNS cache of 1 second [7.11].
+# Never cache an Aurora address for more than 5 seconds [3.16] [3.17]. For Java, AWS recommends 1 second [7.11].
 #
 # You need both ways to detect a vanished writer. `tcp_user_timeout` covers a request that never arrives, and keepalives
 # cover a reply that never comes. If your driver lacks these settings, give each request a timeout instead.
@@ -339,13 +342,11 @@ lab.check("08.4")
 
 # %%
 import logging
-import socket
 
 from aws_advanced_python_wrapper import AwsWrapperConnection, release_resources
 from aws_advanced_python_wrapper.errors import FailoverError, FailoverSuccessError
 
 logging.getLogger("aws_advanced_python_wrapper").setLevel(logging.CRITICAL)
-socket.gethostbyname = lambda _host: os.environ["PGHOSTADDR"]  # only in the lab
 
 
 def connect_with_aws_driver():
@@ -441,8 +442,7 @@ toll.wait_until_available()
 # | `TransactionResolutionUnknownError` | the failover interrupted a transaction | find out what was stored, as in part 4 |
 # | `FailoverFailedError` | the driver gave up | open a new connection, and alert someone |
 #
-# The Java driver has the same three errors, under slightly different names [7.15]. AWS says that its drivers cut the
-# downtime from tens of seconds to less than ten [7.13].
+# AWS says that its drivers cut the downtime from tens of seconds to less than ten [7.13].
 
 # %% [markdown]
 # ## 4 · Did the commit succeed?
@@ -573,8 +573,8 @@ bridge.run_day(TABLE, take, PAYMENTS)
 lab.check("08.7")
 
 # %% [markdown]
-# Only the client knows whether an insert is a retry or a new payment. So the client creates the key, and reuses it in
-# every attempt.
+# Only the client knows whether an insert is a retry or a new payment. So the client creates the key. This loop never
+# gives up: part 6 has a better one.
 
 # %% [markdown]
 # ## 5 · A cluster without a reader
@@ -598,9 +598,8 @@ lab.predict("08.8", choice)
 # %% [markdown]
 # ### 08.8 Recover from an AZ outage
 #
-# The answer cell deletes the readers, and takes the AZ down. Inside the `with` block, create the instance `toll-4` in
-# an AZ that still works: `us-west-2b` or `us-west-2c`. If no instance takes over, the client gives up after about half
-# a minute. Keep the indentation:
+# The answer cell deletes the readers, and takes the AZ down. Inside the `with` block, restore service with a new
+# instance, `toll-4`. If none takes over, the client gives up after half a minute, or several on a busy machine.
 #
 # ```python
 #     rds.create_db_instance(
@@ -657,22 +656,12 @@ lab.predict("08.9", choice)
 # %% [markdown]
 # ### 08.9 Make a program survive a failover
 #
-# Run the cell after each step, and read the drill's report. A run takes about half a minute. Where it says "not
-# checked", the drill couldn't tell. The check below the cell looks at every payment.
+# Change the program so that it keeps going, and stores **every payment exactly once**. First make `pay` retry, and
+# read the drill's report. Then fix what it finds. Where it says "not checked", the check below decides.
 #
-# 1. Make the program retry. Replace the line `insert(number)` in `pay` with:
-#
-#    ```python
-#        while True:
-#            try:
-#                insert(number)
-#                return
-#            except psycopg.Error:
-#                time.sleep(0.1)
-#    ```
-#
-# 2. Now a payment is stored twice. In `TABLE`, add `primary key` after `number int`. End `INSERT` with
-#    `on conflict do nothing`, so that it skips a number that's already stored.
+# - A broken or refused connection raises `psycopg.OperationalError`.
+# - An insert that reaches a reader raises `psycopg.errors.ReadOnlySqlTransaction`.
+# - `on conflict do nothing` makes an insert skip a row that would violate a unique constraint.
 
 # %% exercise="08.9"
 # %%drill toll cut crash
@@ -699,12 +688,17 @@ INSERT = "insert into payment values (%s, %s) on conflict do nothing"
 
 
 def pay(number):
+    deadline = time.monotonic() + 120
+    delay = 0.1
     while True:
         try:
-            insert(number)
-            return
-        except psycopg.Error:
-            time.sleep(0.1)
+            return insert(number)
+        except (psycopg.OperationalError, psycopg.errors.ReadOnlySqlTransaction) as error:
+            if time.monotonic() > deadline:
+                raise
+            print("Retrying:", error)
+            time.sleep(delay)
+            delay = min(delay * 2, 2)
 
 
 ### END SOLUTION
@@ -795,18 +789,14 @@ for name, tier in TIERS.items():
 
 # %% [markdown]
 # Fail over twice without a target. The first failover should go to instance 3, because of its tier [4.9]. Which
-# instance is next? You're outside the account's network, so these cells only call the API, and don't connect to the
-# database.
+# instance is next?
 
 
 # %% tags=["real-aws"]
 # %%real_aws
 def failover_log(earlier=()):
     found = real.describe_events(
-        SourceType="db-cluster",
-        SourceIdentifier=mine,
-        EventCategories=["failover"],
-        Duration=120,
+        SourceType="db-cluster", SourceIdentifier=mine, EventCategories=["failover"]
     )
     return [event for event in found["Events"] if event not in earlier]
 
@@ -815,10 +805,11 @@ earlier = failover_log()  # from an earlier run of this cell
 for number in (1, 2):
     real.failover_db_cluster(DBClusterIdentifier=mine)
     for _ in range(120):
-        events = failover_log(earlier)
-        if sum("Completed" in event["Message"] for event in events) >= number:
+        if sum("Completed" in item["Message"] for item in failover_log(earlier)) >= number:
             break
         time.sleep(5)
+    else:
+        raise TimeoutError("The failover hasn't completed.")
     real.get_waiter("db_cluster_available").wait(DBClusterIdentifier=mine)
     for name in TIERS:
         real.get_waiter("db_instance_available").wait(DBInstanceIdentifier=name)
@@ -858,23 +849,37 @@ lab.aws.remove_everything()
 # ```sh
 # aws rds modify-db-instance --db-instance-identifier toll-3 \
 #   --promotion-tier 15 --apply-immediately
+# aws rds wait db-instance-available --db-instance-identifier toll-3
 # ```
 #
-# Add a reader in another AZ:
+# Test a failover, and wait for the new writer. This drops the writer's connections.
 #
 # ```sh
-# aws rds create-db-instance --db-instance-identifier toll-4 --db-cluster-identifier toll \
-#   --engine aurora-postgresql --db-instance-class db.r6g.large --availability-zone us-west-2c
-# aws rds wait db-instance-available --db-instance-identifier toll-4
-# ```
-#
-# Test a failover, and read its events. This drops the writer's connections, and stops writes for a moment.
-#
-# ```sh
-# aws rds failover-db-cluster --db-cluster-identifier toll
+# writer() {
+#   aws rds describe-db-clusters --db-cluster-identifier toll --output text \
+#     --query 'DBClusters[0].DBClusterMembers[?IsClusterWriter].DBInstanceIdentifier'
+# }
+# old=$(writer)
+# aws rds failover-db-cluster --db-cluster-identifier toll &&
+#   while [ "$(writer)" = "$old" ]; do sleep 5; done
 # aws rds wait db-cluster-available --db-cluster-identifier toll
-# aws rds describe-events --source-type db-cluster --source-identifier toll \
-#   --event-categories failover
+# ```
+#
+# In production, retry only errors that a failover causes, wait longer each time (**backoff**), and set a limit:
+#
+# ```python
+# def pay(number):
+#     deadline = time.monotonic() + 120
+#     delay = 0.1
+#     while True:
+#         try:
+#             return insert(number)
+#         except (psycopg.OperationalError, psycopg.errors.ReadOnlySqlTransaction) as error:
+#             if time.monotonic() > deadline:
+#                 raise
+#             print("Retrying:", error)
+#             time.sleep(delay)
+#             delay = min(delay * 2, 2)
 # ```
 
 # %% [markdown]

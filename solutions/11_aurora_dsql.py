@@ -312,14 +312,16 @@ def sell(session, sale, customer):
 
 ### BEGIN SOLUTION
 def sell(session, sale, customer):
-    while True:
+    for attempt in range(1, 51):
         try:
             sale(session, customer)
             session.commit()
             return
         except SerializationFailure:
             session.rollback()
-            time.sleep(random.random() / 50)
+            if attempt == 50:
+                raise
+            time.sleep(random.uniform(0, min(0.005 * 2**attempt, 0.5)))
 
 
 ### END SOLUTION
@@ -335,8 +337,8 @@ lab.check("11.3")
 
 # %% [markdown]
 # A retry repeats the whole transaction, including the **read**, because the seat may be gone. So keep anything that
-# must not happen twice, such as sending an email, outside the loop. AWS also recommends a **backoff**: a short pause
-# before the next attempt [10.10].
+# must not happen twice, such as sending an email, outside the loop. Limit the attempts, and use **backoff**: a random
+# pause that grows [10.10].
 #
 # ## 4 · Avoid hot rows
 #
@@ -763,8 +765,7 @@ lab.progress()
 # %% [markdown]
 # ## One more question
 #
-# A second Region protects you from an outage, but not from a mistake. A `delete` without a `where` is committed like
-# any other statement, and both Regions see it immediately.
+# A second Region protects you from an outage, but not from a mistake. A `delete` without a `where` reaches both Regions.
 #
 # A backup can give you a new cluster with the data from just before the mistake. But that cluster doesn't have the
 # tickets that you've sold since. How do you get the old rows back, and keep the new ones?

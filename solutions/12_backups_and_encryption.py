@@ -619,16 +619,16 @@ lab.progress()
 # ## Commands to use at work
 #
 # These start from a cluster `library`, with its login in `PGUSER`, `PGPASSWORD` and `PGDATABASE`. `MOMENT` is a time
-# such as `2026-12-18T17:54:59Z`. A restore doesn't keep the source's security groups or parameter group [11.3], so add
-# `--vpc-security-group-ids` and `--db-cluster-parameter-group-name` if you have your own. Outside the default VPC, add
-# `--db-subnet-group-name`, too.
+# such as `2026-12-18T17:54:59Z`. A restore gets the default groups [11.3], unless you add
+# `--vpc-security-group-ids`, `--db-subnet-group-name` and `--db-cluster-parameter-group-name`.
 #
 # ```sh
 # aws rds restore-db-cluster-to-point-in-time --db-cluster-identifier library-friday \
 #   --source-db-cluster-identifier library --restore-to-time "$MOMENT"
+# aws rds wait db-cluster-available --db-cluster-identifier library-friday
 # aws rds create-db-instance --db-instance-identifier library-friday-1 \
 #   --db-cluster-identifier library-friday --engine aurora-postgresql \
-#   --db-instance-class db.t4g.medium
+#   --db-instance-class db.t4g.medium --no-publicly-accessible
 # aws rds wait db-instance-available --db-instance-identifier library-friday-1
 # ```
 #
@@ -640,7 +640,11 @@ lab.progress()
 # original=$(aws rds describe-db-clusters --db-cluster-identifier library \
 #   --query 'DBClusters[0].Endpoint' --output text)
 # psql -h "$restored" -c "copy loans to stdout" | psql -h "$original" -c "copy loans from stdin"
+# ```
 #
+# Check the rows before you clean up:
+#
+# ```sh
 # aws rds delete-db-instance --db-instance-identifier library-friday-1
 # aws rds wait db-instance-deleted --db-instance-identifier library-friday-1
 # aws rds delete-db-cluster --db-cluster-identifier library-friday \

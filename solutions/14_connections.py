@@ -452,24 +452,26 @@ lab.check("14.6")
 morning.close()
 lab.clock(10)
 rds.modify_db_cluster(
-    DBClusterIdentifier="florist",
-    ManageMasterUserPassword=True,
-    ApplyImmediately=True,
+    DBClusterIdentifier="florist", ManageMasterUserPassword=True, ApplyImmediately=True
 )
-rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="florist")
+while florist.describe().get("MasterUserSecret", {}).get("SecretStatus") != "active":
+    time.sleep(1)
+florist.wait_until_available()
 SECRET = florist.describe()["MasterUserSecret"]["SecretArn"]
 
 
+# %%
 def read_secret():
     return json.loads(secrets.get_secret_value(SecretId=SECRET)["SecretString"])
 
 
 def rotate_password():
+    old = read_secret()
     rds.modify_db_cluster(
-        DBClusterIdentifier="florist",
-        RotateMasterUserPassword=True,  # now, instead of after seven days
-        ApplyImmediately=True,
+        DBClusterIdentifier="florist", RotateMasterUserPassword=True, ApplyImmediately=True
     )
+    while read_secret() == old:
+        time.sleep(1)
     rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="florist")
 
 
@@ -626,12 +628,9 @@ for number in itertools.count(1):
 lab.check("14.9")
 
 # %% [markdown]
-# You can test **your own program** the same way, in any language. In a terminal, add its command after `--`:
+# Don't ship this loop: it retries every error forever. Lesson 08 ends with a better one.
 #
-#     aurora-lab drill -- node worker.js
-#
-# The drill creates a new cluster, and passes its address in `DATABASE_URL`. Add `--sign-in token` to test expiring
-# tokens, too.
+# To test **your own program** with expiring tokens, run `aurora-lab drill --sign-in token -- node worker.js`.
 
 # %% [markdown] tags=["instructor"]
 # **14.9.** The program looks careful: it tests its connections, retries, and never inserts duplicates. Ask what its
@@ -650,12 +649,11 @@ lab.progress()
 # ## Optional: the same on AWS
 #
 # The next cells use a real AWS account and cost money. To enable them, uncomment the first one and enter a profile from
-# your `~/.aws` folder. The rest of the notebook stays in the lab.
+# your `~/.aws` folder.
 #
 # `aurora-lab aws plan 14 --profile my-profile` shows what they create and cost, and checks your permissions and default
 # VPC [8.47]. Everything is tagged `made-by=aurora-lab`. The last cell lists those resources; run it again to delete
-# them. Without this notebook, run `aurora-lab aws teardown 14 --profile my-profile --region us-east-1`, with your
-# profile and Region.
+# them. Or run `aurora-lab aws teardown 14 --profile my-profile --region us-east-1`.
 #
 # From home, you can't connect to a cluster in a private network, but you can query it through the Data API.
 # That requires more permissions than `AmazonRDSFullAccess` grants [8.48].
@@ -689,8 +687,7 @@ real.get_waiter("db_instance_available").wait(DBInstanceIdentifier=f"{mine}-1")
 # The next cell runs a query, rotates the password, and runs the query again. (Secrets Manager charges for the secret,
 # too: a few cents.)
 #
-# A rotation shows up in `MasterUserSecret.SecretStatus` [7.45], which no waiter checks. So the cell waits until the
-# secret has a new version and is `active` again.
+# No waiter detects a rotation, so the cell waits for the secret's new version [7.45].
 
 
 # %% tags=["real-aws"]
@@ -749,8 +746,9 @@ lab.aws.remove_everything()
 # ```sh
 # aws rds modify-db-cluster --db-cluster-identifier "$cluster" --apply-immediately \
 #   --manage-master-user-password --enable-iam-database-authentication
-# aws rds wait db-cluster-available --db-cluster-identifier "$cluster"
 # until [ "$(describe MasterUserSecret.SecretStatus)" = active ]; do sleep 5; done
+# until [ "$(describe IAMDatabaseAuthenticationEnabled)" = True ]; do sleep 5; done
+# aws rds wait db-cluster-available --db-cluster-identifier "$cluster"
 # secret=$(describe MasterUserSecret.SecretArn)
 # ```
 #
@@ -777,15 +775,18 @@ lab.aws.remove_everything()
 # subnets=$(aws rds describe-db-subnet-groups --db-subnet-group-name "$(describe DBSubnetGroup)" \
 #   --query 'DBSubnetGroups[0].Subnets[].SubnetIdentifier' --output json)
 # aws rds create-db-proxy --db-proxy-name "$cluster" --engine-family POSTGRESQL --role-arn "$role" \
-#   --auth "SecretArn=$secret,IAMAuth=DISABLED" --vpc-subnet-ids "$subnets" \
+#   --auth "SecretArn=$secret,IAMAuth=DISABLED" --require-tls --vpc-subnet-ids "$subnets" \
 #   --vpc-security-group-ids $(describe 'VpcSecurityGroups[].VpcSecurityGroupId')
 # while [ "$(aws rds describe-db-proxies --db-proxy-name "$cluster" --query 'DBProxies[0].Status' \
 #   --output text)" = creating ]; do sleep 5; done
 # aws rds register-db-proxy-targets --db-proxy-name "$cluster" --db-cluster-identifiers "$cluster"
 # aws rds modify-db-proxy-target-group --db-proxy-name "$cluster" --target-group-name default \
 #   --connection-pool-config "{\"InitQuery\": \"set timezone to 'Europe/Dublin'\"}"
-# aws rds describe-db-proxy-targets --db-proxy-name "$cluster" --query 'Targets[].TargetHealth'
+# until aws rds describe-db-proxy-targets --db-proxy-name "$cluster" --output text \
+#   --query 'Targets[].TargetHealth' | grep -wE 'AVAILABLE|AUTH_FAILURE|UNREACHABLE'; do sleep 10; done
 # ```
+#
+# Use it only if that prints `AVAILABLE`.
 
 # %% [markdown]
 # ## Real versus simulated

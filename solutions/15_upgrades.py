@@ -608,21 +608,22 @@ lab.progress()
 # ## Commands to use at work
 #
 # A blue/green upgrade, from start to finish. Run one block at a time, in the same shell: nothing here stops after a
-# failure. Step 0 creates a cluster to practice on; skip it if you have one, and use its name and login here.
+# failure. First run `read -rs PGPASSWORD`, and type the password, to keep it out of your history.
 #
 # ```sh
 # cluster=depot
-# export PGUSER=sorter PGPASSWORD=all-night-15 PGDATABASE=postgres
+# export PGUSER=sorter PGDATABASE=postgres PGPASSWORD
 # ```
 #
-# **Step 0.** Create a cluster to practice on. This leaves out the network, deletion protection and alarms: see "Before
-# production" in the manual.
+# **Step 0.** Create a cluster, unless you have one. This leaves out the network, deletion protection and alarms: see
+# "Before production" in the manual.
 #
 # ```sh
 # aws rds create-db-cluster --db-cluster-identifier "$cluster" --engine aurora-postgresql \
-#   --engine-version 17 --master-username "$PGUSER" --master-user-password "$PGPASSWORD"
+#   --engine-version 17 --storage-encrypted \
+#   --master-username "$PGUSER" --master-user-password "$PGPASSWORD"
 # aws rds create-db-instance --db-instance-identifier "$cluster-1" --engine aurora-postgresql \
-#   --db-cluster-identifier "$cluster" --db-instance-class db.t4g.medium
+#   --db-cluster-identifier "$cluster" --db-instance-class db.t4g.medium --no-publicly-accessible
 # aws rds wait db-instance-available --db-instance-identifier "$cluster-1"
 # ```
 #
@@ -641,9 +642,7 @@ lab.progress()
 # ```
 
 # %% [markdown]
-# The next step replaces the cluster's parameter group, so copy your own settings to both new groups.
-#
-# **Step 2.** Turn on logical replication. The reboot causes downtime.
+# **Step 2.** Create parameter groups for both clusters, and for the green instances.
 #
 # ```sh
 # for major in "${old%%.*}" "${new%%.*}"; do
@@ -652,8 +651,16 @@ lab.progress()
 #   aws rds modify-db-cluster-parameter-group --db-cluster-parameter-group-name "$cluster-logical-$major" \
 #     --parameters ParameterName=rds.logical_replication,ParameterValue=1,ApplyMethod=pending-reboot
 # done
+# aws rds create-db-parameter-group --db-parameter-group-name "$cluster-$next" \
+#   --db-parameter-group-family "aurora-postgresql$next" --description Instances
+# ```
+#
+# Copy your own settings into them. Then turn on logical replication. The reboot causes downtime.
+#
+# ```sh
 # aws rds modify-db-cluster --db-cluster-identifier "$cluster" --apply-immediately \
 #   --db-cluster-parameter-group-name "$cluster-logical-${old%%.*}"
+# until describe "$cluster" DBClusterMembers | grep pending-reboot; do sleep 10; done
 # aws rds wait db-cluster-available --db-cluster-identifier "$cluster"
 # for instance in $(describe "$cluster" 'DBClusterMembers[].DBInstanceIdentifier'); do
 #   aws rds wait db-instance-available --db-instance-identifier "$instance"
@@ -670,6 +677,7 @@ lab.progress()
 # id=$(aws rds create-blue-green-deployment --blue-green-deployment-name "$cluster-upgrade" \
 #   --source "$(describe "$cluster" DBClusterArn)" --target-engine-version "$new" \
 #   --target-db-cluster-parameter-group-name "$cluster-logical-${new%%.*}" \
+#   --target-db-parameter-group-name "$cluster-$next" \
 #   --query BlueGreenDeployment.BlueGreenDeploymentIdentifier --output text)
 # deployment() {
 #   aws rds describe-blue-green-deployments --blue-green-deployment-identifier "$id" \
@@ -698,7 +706,8 @@ lab.progress()
 #
 # ```sh
 # aws rds switchover-blue-green-deployment --blue-green-deployment-identifier "$id" --switchover-timeout 300
-# while [ "$(deployment Status)" = SWITCHOVER_IN_PROGRESS ]; do sleep 10; done
+# limit=$((SECONDS + 600))
+# until [ "$(deployment Status)" = SWITCHOVER_COMPLETED ] || ((SECONDS > limit)); do sleep 10; done
 # deployment '[Status, StatusDetails]'
 # ```
 #
@@ -720,7 +729,8 @@ lab.progress()
 # blue=$cluster-old1
 # aws rds delete-blue-green-deployment --blue-green-deployment-identifier "$id"
 # while deployment Status 2> /dev/null; do sleep 10; done
-# for instance in $(describe "$blue" 'DBClusterMembers[].DBInstanceIdentifier'); do
+# for instance in $(describe "$blue" 'DBClusterMembers[?!IsClusterWriter].DBInstanceIdentifier') \
+#   $(describe "$blue" 'DBClusterMembers[?IsClusterWriter].DBInstanceIdentifier'); do
 #   aws rds delete-db-instance --db-instance-identifier "$instance"
 #   aws rds wait db-instance-deleted --db-instance-identifier "$instance"
 # done
@@ -731,16 +741,8 @@ lab.progress()
 # ```
 
 # %% [markdown]
-# **Step 8.** List the manual snapshots that are left.
-#
-# ```sh
-# aws rds describe-db-cluster-snapshots --snapshot-type manual --output text \
-#   --query "DBClusterSnapshots[?contains(DBClusterIdentifier, '$cluster')].DBClusterSnapshotIdentifier"
-# ```
-#
-# The list includes your final snapshot, and any `preupgrade-` snapshot that Aurora took before a major upgrade [16.6].
-# Manual snapshots outlive their cluster, and cost money [11.5]. When you no longer need one, run
-# `aws rds delete-db-cluster-snapshot`.
+# Your final snapshot, and any `preupgrade-` snapshot [16.6], cost money until you run
+# `aws rds delete-db-cluster-snapshot` [11.5].
 #
 # After the switchover, run `alter extension NAME update` for each extension that this query finds:
 #

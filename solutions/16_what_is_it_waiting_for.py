@@ -218,7 +218,7 @@ def sell(session, price, pay):
 # %% [markdown]
 # **Predict.** One till sells almost 10 pizzas per second. How many do six tills sell?
 #
-# - **a** still 10
+# - **a** 10 at most
 # - **b** about 30
 # - **c** almost 60
 
@@ -400,13 +400,15 @@ cause_5 = "relation", "migration"
 session.execute("""select pg_cancel_backend(pid) from pg_stat_activity
   where application_name = 'migration'""")
 session.execute("set lock_timeout = '300ms'")
-while True:
+for attempt in range(1, 101):
     try:
         session.execute("alter table orders add column gift boolean")
         break
     except psycopg.errors.LockNotAvailable:
         print("The table is still locked. Retrying.")
-        time.sleep(0.5)
+        time.sleep(min(0.25 * attempt, 1))
+else:
+    raise TimeoutError("The table stayed locked.")
 ### END SOLUTION
 session.close()
 
@@ -662,15 +664,20 @@ lab.progress()
 # %% [markdown]
 # ## Commands to use at work
 #
-# Turn on Performance Insights, and list the top wait events and statements of the last five minutes:
+# Turn on Performance Insights:
 #
 # ```sh
-# instance=pizza-1
-# aws rds modify-db-instance --db-instance-identifier "$instance" --enable-performance-insights
-# aws rds wait db-instance-available --db-instance-identifier "$instance"
+# describe() {
+#   aws rds describe-db-instances --db-instance-identifier pizza-1 --query "DBInstances[0].${1}" --output text
+# }
+# aws rds modify-db-instance --db-instance-identifier pizza-1 --enable-performance-insights
+# until [ "$(describe PerformanceInsightsEnabled)" = True ]; do sleep 10; done
+# ```
 #
-# resource=$(aws rds describe-db-instances --db-instance-identifier "$instance" \
-#   --query 'DBInstances[0].DbiResourceId' --output text)
+# It starts without data. Five minutes later, list the top wait events and statements:
+#
+# ```sh
+# resource=$(describe DbiResourceId)
 # now=$(date +%s)
 # for group in db.wait_event db.sql_tokenized; do
 #   aws pi describe-dimension-keys --service-type RDS --identifier "$resource" --metric db.load.avg \
@@ -707,4 +714,4 @@ lab.progress()
 # %% [markdown]
 # ## One more question
 #
-# Think of the last time one of your databases was slow. What did you do first, and do you know what it was waiting for?
+# When your database was last slow, what was it waiting for?

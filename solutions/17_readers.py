@@ -510,6 +510,8 @@ lab.progress()
 #   --parameters ParameterName=max_standby_streaming_delay,ParameterValue=30000,ApplyMethod=immediate
 # aws rds modify-db-instance --db-instance-identifier "$reader" --db-parameter-group-name reports \
 #   --promotion-tier 15 --apply-immediately
+# until aws rds describe-db-instances --db-instance-identifier "$reader" --output text \
+#   --query 'DBInstances[0].DBParameterGroups' | grep 'reports.pending-reboot'; do sleep 10; done
 # aws rds wait db-instance-available --db-instance-identifier "$reader"
 # aws rds reboot-db-instance --db-instance-identifier "$reader"
 # aws rds wait db-instance-available --db-instance-identifier "$reader"

@@ -213,14 +213,15 @@ lab.reveal("18.3")
 # %% [markdown]
 # ### 18.3 Turn on strict mode
 #
-# Set `sql_mode` to `STRICT_TRANS_TABLES` for every client of the writer. Set the value in your group, and then attach
-# the group to the cluster:
+# Set `sql_mode` to `STRICT_TRANS_TABLES` for every client of the writer. Change your group, and attach it:
 #
 # ```sh
 # aws rds modify-db-cluster-parameter-group --db-cluster-parameter-group-name ... \
 #   --parameters ParameterName=...,ParameterValue=...,ApplyMethod=immediate
 # aws rds modify-db-cluster --db-cluster-identifier school --apply-immediately \
-#   --db-cluster-parameter-group-name ... --query DBCluster.Status
+#   --db-cluster-parameter-group-name school-settings --query DBCluster.Status &&
+#   until aws rds describe-db-clusters --db-cluster-identifier school \
+#     --query 'DBClusters[0].DBClusterParameterGroup' | grep school-settings; do sleep 2; done
 # aws rds wait db-cluster-available --db-cluster-identifier school
 # ```
 #
@@ -235,7 +236,9 @@ lab.reveal("18.3")
 #   --db-cluster-parameter-group-name school-settings --parameters \
 #   ParameterName=sql_mode,ParameterValue=STRICT_TRANS_TABLES,ApplyMethod=immediate
 # aws rds modify-db-cluster --db-cluster-identifier school --apply-immediately \
-#   --db-cluster-parameter-group-name school-settings --query DBCluster.Status
+#   --db-cluster-parameter-group-name school-settings --query DBCluster.Status &&
+#   until aws rds describe-db-clusters --db-cluster-identifier school \
+#     --query 'DBClusters[0].DBClusterParameterGroup' | grep school-settings; do sleep 2; done
 # aws rds wait db-cluster-available --db-cluster-identifier school
 # aws rds reboot-db-instance --db-instance-identifier "$writer" \
 #   --query DBInstance.DBInstanceStatus
@@ -409,6 +412,8 @@ lab.predict("18.6", choice)
 # aws rds backtrack-db-cluster --db-cluster-identifier school \
 #   --backtrack-to $((DELETED_AT - 1))
 # ### END SOLUTION
+# while aws rds describe-db-cluster-backtracks --db-cluster-identifier school \
+#   --query 'DBClusterBacktracks[].Status' | grep -qiE 'pending|applying'; do sleep 2; done
 # aws rds wait db-cluster-available --db-cluster-identifier school &&
 #   aws rds wait db-instance-available --filters Name=db-cluster-id,Values=school
 # mysql -h "$WRITER" -u teacher school -t -e "select * from grades"
@@ -518,15 +523,15 @@ lab.progress()
 # %% [markdown]
 # ## Commands to use at work
 #
-# Set `MYSQL_PWD` first, and replace `us-west-2` with your default Region. `school.sql` is your dump. Stop the
-# writes before you take it, and pass `--single-transaction --routines --events --set-gtid-purged=OFF` to `mysqldump`. The
-# last option leaves out the lines with `SQL_LOG_BIN` and `GTID_PURGED`.
+# Run `read -rs MYSQL_PWD; export MYSQL_PWD`, and type a password. Replace `us-west-2` with your Region. Stop the writes,
+# and create `school.sql` with `mysqldump --single-transaction --routines --events --set-gtid-purged=OFF`. This
+# `sql_mode` includes all of MySQL's default checks.
 #
 # ```sh
 # aws rds create-db-cluster-parameter-group --db-cluster-parameter-group-name school-settings \
 #   --db-parameter-group-family aurora-mysql8.4 --description "for the school"
 # aws rds modify-db-cluster-parameter-group --db-cluster-parameter-group-name school-settings \
-#   --parameters ParameterName=sql_mode,ParameterValue=STRICT_TRANS_TABLES,ApplyMethod=immediate
+#   --parameters 'ParameterName=sql_mode,ParameterValue="TRADITIONAL,ONLY_FULL_GROUP_BY",ApplyMethod=immediate'
 # version=$(aws rds describe-db-engine-versions --engine aurora-mysql --output text \
 #   --engine-version 8.4 --default-only --query 'DBEngineVersions[0].EngineVersion')
 # ```
@@ -535,14 +540,14 @@ lab.progress()
 #
 # ```sh
 # host=$(aws rds create-db-cluster --db-cluster-identifier school --engine aurora-mysql \
-#   --engine-version "$version" \
+#   --engine-version "$version" --storage-encrypted \
 #   --database-name school --master-username teacher --master-user-password "$MYSQL_PWD" \
 #   --db-cluster-parameter-group-name school-settings --backtrack-window 86400 \
 #   --query DBCluster.Endpoint --output text)
 # for zone in a b; do
 #   aws rds create-db-instance --db-instance-identifier "school-$zone" \
-#     --db-cluster-identifier school --engine aurora-mysql \
-#     --db-instance-class db.t4g.medium --availability-zone "us-west-2$zone"
+#     --db-cluster-identifier school --engine aurora-mysql --no-publicly-accessible \
+#     --db-instance-class db.r8g.large --availability-zone "us-west-2$zone"
 #   aws rds wait db-instance-available --db-instance-identifier "school-$zone"
 # done
 #
@@ -550,9 +555,6 @@ lab.progress()
 # ```
 #
 # `sed` removes only the definer. The `grep` of 18.2 drops its whole line, and so it would lose your triggers [12.34].
-#
-# Only after a mistake, discard every change since a given time:
-# `aws rds backtrack-db-cluster --db-cluster-identifier school --backtrack-to 2026-12-18T17:54:59Z`.
 
 # %% [markdown]
 # ## Real versus simulated
@@ -573,5 +575,4 @@ lab.progress()
 # %% [markdown]
 # ## One more question
 #
-# The school gained a reader that can take over, and a fast way to undo mistakes. It gave up root access. Amazon RDS
-# also runs plain MySQL. Would that have been enough? Lesson 13 helps you decide.
+# Amazon RDS also runs plain MySQL. Would that have been enough for the school? Lesson 13 helps you decide.

@@ -25,8 +25,7 @@
 # endpoints](attachment:19_one_api.png)
 #
 # The **console** is AWS's website for managing your resources. It calls the same API as boto3 (lesson 00) and the **AWS
-# CLI**, AWS's command-line tool. In this lesson, you manage a museum's ticket database from the console, and see the
-# commands behind each click.
+# CLI**, AWS's command-line tool. You'll manage a museum's ticket database, and see the commands behind each click.
 #
 # Run the next cell. It sets the login for **psql**, PostgreSQL's command-line client, and opens the lab's console
 # beside this notebook. If you close the console, the **Console** button in the toolbar brings it back.
@@ -106,8 +105,7 @@ lab.check("19.1")
 
 # %% [markdown]
 # Read the code in your answer cell; you don't need to know every option. One click made two calls, and the console
-# named the writer after the cluster [1.29]. The last command waits for the instance; in the console, you watch the
-# **Status** column instead.
+# named the writer after the cluster [1.29].
 #
 # ## 2 · Compare, and connect
 #
@@ -275,6 +273,9 @@ lab.predict("19.5", choice)
 # ### BEGIN SOLUTION
 # aws rds failover-db-cluster --db-cluster-identifier museum \
 #   --target-db-instance-identifier museum-instance-2 --query DBCluster.Status --output text
+# until aws rds describe-db-clusters --db-cluster-identifier museum --output text \
+#   --query 'DBClusters[0].DBClusterMembers[?IsClusterWriter].DBInstanceIdentifier' |
+#   grep -x museum-instance-2; do sleep 1; done
 # aws rds wait db-cluster-available --db-cluster-identifier museum
 # aws rds wait db-instance-available --db-instance-identifier museum-instance-1
 # ### END SOLUTION
@@ -322,6 +323,8 @@ lab.predict("19.6", choice)
 # aws rds modify-db-instance --db-instance-identifier museum-instance-1 \
 #   --db-instance-class db.r6g.large --apply-immediately \
 #   --query DBInstance.DBInstanceStatus --output text
+# until aws rds describe-db-instances --db-instance-identifier museum-instance-1 \
+#   --query 'DBInstances[0].DBInstanceClass' | grep db.r6g.large; do sleep 1; done
 # aws rds wait db-instance-available --db-instance-identifier museum-instance-1
 # ### END SOLUTION
 
@@ -330,7 +333,7 @@ lab.check("19.6")
 
 # %% [markdown]
 # An instance is offline while its class changes [1.34]. To resize a writer with little downtime, resize a reader, and
-# then fail over to it. A resize can take 15 minutes or more, so if it's your only reader, add a larger one instead.
+# then fail over to it. If it's your only reader, add a larger one instead.
 
 # %% [markdown]
 # ## 6 · Your program meets a failover
@@ -377,7 +380,7 @@ lab.reveal("19.8")
 # Change `take_orders`, so that it keeps going, and stores **every number exactly once**. Each run starts without a
 # table. Decide what to do with these facts:
 #
-# - Every database error is a `psycopg.Error`. Catch it with `except psycopg.Error as error:`, and print it.
+# - A failover causes `psycopg.OperationalError` or `psycopg.errors.ReadOnlySqlTransaction`.
 # - A broken connection stays broken. After `session.close()`, `session.closed` is true.
 # - While there's no writer, `connect()` fails, too.
 # - An insert that raised an error may still have been stored. With `on conflict do nothing` at its end, an insert skips
@@ -407,16 +410,21 @@ def take_orders(session):
 def take_orders(session):
     insert = "insert into orders values (%s) on conflict do nothing"
     number = 1
+    failures = 0
     while True:
         try:
             if session.closed:
                 session = connect()
             session.execute(insert, [number])
             number += 1
-        except psycopg.Error as error:
+            failures = 0
+        except (psycopg.OperationalError, psycopg.errors.ReadOnlySqlTransaction) as error:
+            failures += 1
+            if failures > 60:
+                raise
             print(error)
             session.close()
-        time.sleep(0.05)
+        time.sleep(min(0.05 * 2**failures, 2))
 
 
 ### END SOLUTION
@@ -429,13 +437,13 @@ take_orders(session)
 lab.check("19.8")
 
 # %% [markdown] tags=["instructor"]
-# **19.8.** A program without `on conflict` reconnects, and then fails on the same order forever: the drill lets the
+# **19.8.** A program without `on conflict` reconnects, and then fails on a duplicate key: the drill lets the
 # writer store one order without confirming it. Afterward, ask why the program closes its connection after any error: a
 # cached DNS answer can send it to the old writer, which is now a reader and refuses the insert.
 
 # %% [markdown]
 # Aurora moves the endpoint, but reconnecting and retrying are your program's job. The primary key makes it safe to send
-# an order again.
+# an order again. In production, wait longer after each failure, and give up eventually.
 #
 # Run the next cell, and press **Step through the failover**, above the map. In each step, the box above the cluster
 # stands for your program.
@@ -499,7 +507,8 @@ lab.progress()
 # %% [markdown]
 # ## You can stop here
 #
-# That's the end of the first path. You built a cluster, failed it over, and made a program survive that.
+# That's the end of the first path. Before you use AWS, read "From your laptop to AWS" and "Stop paying" in
+# [lesson 05](05_hands_on_psql.ipynb).
 #
 # **[Open the home page](Home.md)** to see what you did, and what to take next. The rest of this page is
 # for reference.
@@ -518,15 +527,14 @@ lab.progress()
 # %% [markdown]
 # ## Commands to use at work
 #
-# These build a cluster named `orders`, and cost money on AWS. They use the default network, and let AWS Secrets
-# Manager keep the password.
+# These cost money on AWS. Secrets Manager keeps the password.
 #
 # First, **Create database**. This leaves out the network and alarms: see "Before production" in the manual.
 #
 # ```bash
 # aws rds create-db-cluster --db-cluster-identifier orders \
 #   --engine aurora-postgresql --master-username postgres \
-#   --manage-master-user-password \
+#   --manage-master-user-password --storage-encrypted \
 #   --backup-retention-period 7 --deletion-protection
 # ```
 #
@@ -536,33 +544,33 @@ lab.progress()
 # for name in orders-1 orders-2; do
 #   aws rds create-db-instance --db-instance-identifier "$name" \
 #     --db-cluster-identifier orders --db-instance-class db.t4g.large \
-#     --engine aurora-postgresql
+#     --engine aurora-postgresql --no-publicly-accessible
 #   aws rds wait db-instance-available --db-instance-identifier "$name"
 # done
 # ```
-#
-# Show the endpoints, as **Connectivity & security** does:
-#
-# ```bash
-# aws rds describe-db-clusters --db-cluster-identifier orders \
-#   --query "DBClusters[0].[Endpoint, ReaderEndpoint]"
-# ```
 
 # %% [markdown]
-# Run these one at a time, and wait until the status is `available` again.
+# On AWS, the status changes late, so wait for the result itself [4.23].
 #
-# Next, **Modify**. A new class restarts the instance at once. In production, change a reader, and then fail over.
+# Next, **Modify**. A new class restarts the instance at once.
 #
 # ```bash
 # aws rds modify-db-instance --db-instance-identifier orders-2 \
-#   --db-instance-class db.r6g.large --apply-immediately
+#   --db-instance-class db.r8g.large --apply-immediately
+# until aws rds describe-db-instances --db-instance-identifier orders-2 \
+#   --query 'DBInstances[0].DBInstanceClass' | grep db.r8g.large; do sleep 10; done
+# aws rds wait db-instance-available --db-instance-identifier orders-2
 # ```
 #
-# Then **Failover**. This drops the writer's connections, and stops writes for a moment.
+# Then **Failover**. This drops the writer's connections.
 #
 # ```bash
 # aws rds failover-db-cluster --db-cluster-identifier orders \
 #   --target-db-instance-identifier orders-2
+# until aws rds describe-db-clusters --db-cluster-identifier orders --output text \
+#   --query 'DBClusters[0].DBClusterMembers[?IsClusterWriter].DBInstanceIdentifier' |
+#   grep -x orders-2; do sleep 5; done
+# aws rds wait db-cluster-available --db-cluster-identifier orders
 # ```
 #
 # Last, **Delete**:
@@ -570,8 +578,10 @@ lab.progress()
 # ```bash
 # aws rds modify-db-cluster --db-cluster-identifier orders \
 #   --no-deletion-protection
-# aws rds delete-db-instance --db-instance-identifier orders-1
-# aws rds delete-db-instance --db-instance-identifier orders-2
+# for name in orders-1 orders-2; do
+#   aws rds delete-db-instance --db-instance-identifier "$name"
+#   aws rds wait db-instance-deleted --db-instance-identifier "$name"
+# done
 # aws rds delete-db-cluster --db-cluster-identifier orders \
 #   --final-db-snapshot-identifier orders-final
 # ```
@@ -592,8 +602,6 @@ lab.progress()
 
 # %% [markdown]
 # ## What next?
-#
-# Will you use Aurora at work? Then these four lessons are worth your time:
 #
 # | question | lesson |
 # |---|---|

@@ -9,7 +9,7 @@
 #     objectives:
 #       - set up a cluster's network, and find out why a connection times out
 #       - restore a dump without a superuser, and give an application its own role
-#       - find what a migration would lose, and know until when you can go back
+#       - find what a migration would lose, and know when it's too late to roll back
 #       - migrate using an Aurora read replica, and prove that no order is lost
 #     when_late: Skip the optional section. Nothing else depends on it.
 #   kernelspec:
@@ -344,16 +344,23 @@ def wait_for_replica():
     print("The replica has reached", lsn)
 
 
+def wait_for_promotion():
+    shop.check_promotion_started()  # lab only
+    while new.describe().get("ReplicationSourceIdentifier"):
+        time.sleep(0.2)
+    rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="shop-new")
+
+
 # %% [markdown]
 # ### 20.6 Cut over
 #
 # The **cutover** moves the shop to the new cluster. Replace the `...` with these five steps, each indented. Arrange
 # them so that no order is lost. A promotion runs in the background, and can't be undone.
 #
-# - `rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier="shop-new")`
 # - `rds.promote_read_replica_db_cluster(DBClusterIdentifier="shop-new")`
 # - `shop.pause()`
 # - `shop.resume(new_host)`
+# - `wait_for_promotion()`
 # - `wait_for_replica()`
 
 # %% exercise="20.6"
@@ -363,7 +370,7 @@ with shop.measure("replica and promotion"):
     shop.pause()
     wait_for_replica()
     rds.promote_read_replica_db_cluster(DBClusterIdentifier=new.name)
-    rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=new.name)
+    wait_for_promotion()
     shop.resume(new_host)
     ### END SOLUTION
 
@@ -378,7 +385,7 @@ shop.plot_downtime()
 # replica, it was copied beforehand, which can take several hours per terabyte [19.1]. On AWS, the promotion itself
 # can take a few minutes [19.3], so a dump may be quicker for a small database. Rehearse both.
 #
-# **The way back.** Until the first order is stored on `shop-new`, you can roll back: point the shop at `shop-old` again.
+# **Rolling back.** Until the first order is stored on `shop-new`, you can roll back: point the shop at `shop-old` again.
 # After that, nothing copies new orders back, so a rollback loses them. Test the promoted cluster before you resume.
 
 # %% [markdown]
@@ -488,30 +495,31 @@ shop.delete_everything()
 # - The master user isn't a superuser. Restore with `--no-owner`, and give each application its own role.
 # - With a dump, the downtime grows with the data. With a replica, it's roughly the time the promotion takes.
 # - Before you replicate, look for unlogged tables. During the copy, watch the source's disk.
-# - To cut over: stop writes, wait for the replica, promote it, and switch the clients. The first write ends your way back.
+# - To cut over: stop writes, wait for the replica, promote it, and switch the clients. After the first write, a
+#   rollback loses data.
 # - The old instance still accepts writes. Monitor it for clients that you missed.
 
 # %% [markdown]
 # ## Commands to use at work
 #
-# Set `OLD` (the RDS instance), `SUBNET_GROUP`, `VPC` and `APP_GROUP` (your application's security group) first.
+# Set `OLD` (the RDS instance), `KEY` (a KMS key), `SUBNET_GROUP`, `VPC` and `APP_GROUP` (your application's security
+# group). Work on a host in that group, with the login in `PGUSER`, `PGPASSWORD` and `PGDATABASE`.
 #
 # ```sh
 # GROUP=$(aws ec2 create-security-group --group-name shop-aurora --description Aurora \
 #   --vpc-id "$VPC" --query GroupId --output text)
 # aws ec2 authorize-security-group-ingress --group-id "$GROUP" \
 #   --protocol tcp --port 5432 --source-group "$APP_GROUP"
-# SOURCE=$(aws rds describe-db-instances --db-instance-identifier "$OLD" \
-#   --query "DBInstances[0].DBInstanceArn" --output text)
-# VERSION=$(aws rds describe-db-instances --db-instance-identifier "$OLD" \
-#   --query "DBInstances[0].EngineVersion" --output text)
+# old() {
+#   aws rds describe-db-instances --db-instance-identifier "$OLD" --query "DBInstances[0].${1}" --output text
+# }
+# VERSION=$(old EngineVersion)
 # ```
 #
-# Preflight: this method needs no replica in another Region, and no managed password.
+# The source must not have a replica in another Region, or a managed password:
 #
 # ```sh
-# aws rds describe-db-instances --db-instance-identifier "$OLD" \
-#   --query "DBInstances[0].[ReadReplicaDBInstanceIdentifiers, MasterUserSecret]"
+# old '[ReadReplicaDBInstanceIdentifiers, MasterUserSecret]'
 # ```
 #
 # The new cluster doesn't inherit the source's parameters. Set those that you changed in this group.
@@ -526,16 +534,14 @@ shop.delete_everything()
 
 # %% [markdown]
 # The replica must be in the source's Region and account. If Aurora doesn't have the source's minor version, set
-# `VERSION` to a higher one. If the source is encrypted, add `--storage-encrypted` to `create-db-cluster` [19.1].
-#
-# Choose a class that is at least as large as the source's. The copy can take hours, so watch the source's
-# `FreeStorageSpace`, and repeat the waiter after 30 minutes. Add a reader to fail over to after the promotion [19.3].
+# `VERSION` to a higher one.
 #
 # ```sh
-# aws rds create-db-cluster --db-cluster-identifier shop-new --engine aurora-postgresql \
-#   --engine-version "$VERSION" --replication-source-identifier "$SOURCE" \
+# NEW=$(aws rds create-db-cluster --db-cluster-identifier shop-new --engine aurora-postgresql \
+#   --engine-version "$VERSION" --replication-source-identifier "$(old DBInstanceArn)" \
 #   --db-subnet-group-name "$SUBNET_GROUP" --vpc-security-group-ids "$GROUP" \
-#   --db-cluster-parameter-group-name shop-new --backup-retention-period 14 --deletion-protection
+#   --db-cluster-parameter-group-name shop-new --backup-retention-period 14 --deletion-protection \
+#   --storage-encrypted --kms-key-id "$KEY" --query DBCluster.Endpoint --output text)
 # ```
 #
 # Add the writer, in a class that is at least as large as the source's. This can take hours [19.1], so watch the
@@ -543,29 +549,33 @@ shop.delete_everything()
 #
 # ```sh
 # aws rds create-db-instance --db-instance-identifier shop-new-1 --engine aurora-postgresql \
-#   --db-cluster-identifier shop-new --db-instance-class db.r6g.large
+#   --db-cluster-identifier shop-new --db-instance-class db.r8g.large --no-publicly-accessible
 # aws rds wait db-instance-available --db-instance-identifier shop-new-1
 # ```
 
 # %% [markdown]
-# Stop all writes, and compare the LSNs. Then promote the replica.
+# Stop every program that writes, and check that none is still connected:
 #
 # ```sh
-# aws rds promote-read-replica-db-cluster --db-cluster-identifier shop-new
-# aws rds wait db-cluster-available --db-cluster-identifier shop-new
+# psql -h "$(old Endpoint.Address)" -c "select usename, application_name, state from pg_stat_activity"
 # ```
 #
-# Continue once this shows "Promoted Read Replica cluster" [19.3].
+# Wait until the replica has every commit [19.2], and promote it [19.3]. You can't undo this.
 #
 # ```sh
-# aws rds describe-events --source-type db-cluster --source-identifier shop-new
+# LSN=$(psql -h "$(old Endpoint.Address)" -XAtc "select pg_current_wal_lsn()")
+# until [ "$(psql -h "$NEW" -XAtc "select pg_last_wal_replay_lsn() >= '$LSN'")" = t ]; do sleep 1; done
+# aws rds promote-read-replica-db-cluster --db-cluster-identifier shop-new
+# until aws rds describe-events --source-type db-cluster --source-identifier shop-new |
+#   grep "Promoted Read Replica"; do sleep 5; done
+# aws rds wait db-cluster-available --db-cluster-identifier shop-new
 # ```
 #
 # Now add a reader to fail over to.
 #
 # ```sh
 # aws rds create-db-instance --db-instance-identifier shop-new-2 --engine aurora-postgresql \
-#   --db-cluster-identifier shop-new --db-instance-class db.r6g.large
+#   --db-cluster-identifier shop-new --db-instance-class db.r8g.large --no-publicly-accessible
 # ```
 #
 # Run `ANALYZE` in each database, and test. To roll back, let the clients write to `$OLD` again. Then switch the
@@ -588,6 +598,5 @@ shop.delete_everything()
 # %% [markdown]
 # ## One more question
 #
-# You built this cluster one API call at a time. Your team would rather describe it in a file, and let a tool make the
-# calls. What if a small edit to that file makes the tool replace the cluster, with all its orders? In lesson 21, you'll
-# learn to see that coming in Terraform's plan.
+# Your team would rather describe this cluster in a file. What if a small edit replaces it? Lesson 21 shows how to see
+# that coming.

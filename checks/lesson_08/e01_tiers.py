@@ -29,7 +29,8 @@ toll.wait_until_available()
         'rds.modify_db_instance(DBInstanceIdentifier="toll-3", PromotionTier=..., ApplyImmediately=True)\n'
         "toll.wait_until_available()\n"
         "rds.failover_db_cluster(DBClusterIdentifier=...)\n"
-        "toll.wait_until_available()",
+        'while toll.writer() == "toll-3":\n'
+        "    time.sleep(1)",
     ],
     wrong={
         "tier-unchanged": Wrong(

@@ -54,7 +54,8 @@ def _measure_code(name: str = "after", incident: str = "toll.kill_writer()") -> 
     hints=[
         "Two of the five entries are already there, but need new values. The other three are missing. Leave the "
         "keepalives as they are.",
-        'Each entry is a line like `"connect_timeout": 2,` with a colon in the middle and a comma at the end.',
+        'Each entry is a line like `"connect_timeout": 2,`. Turn the DNS cache off, and ask for a session that can '
+        "write. `WRITER` and `READER` are variables, so don't put them in quotes.",
         "Fill in the rest:\n"
         'settings = {"dns_cache_seconds": 0, "host": WRITER + "," + READER,\n'
         '            "target_session_attrs": ..., "connect_timeout": ..., "tcp_user_timeout": ...,\n'

@@ -63,12 +63,17 @@ for number in itertools.count(1):
         'TABLE = "create table if not exists payment (number int primary key, car text)"\n'
         'INSERT = "insert into payment values (%s, %s) on conflict ..."\n'
         "def pay(number):\n"
+        "    deadline = time.monotonic() + 120\n"
+        "    delay = 0.1\n"
         "    while True:\n"
         "        try:\n"
-        "            insert(number)\n"
-        "            return\n"
-        "        except psycopg.Error:\n"
-        "            time.sleep(0.1)",
+        "            return insert(number)\n"
+        "        except (psycopg.OperationalError, psycopg.errors.ReadOnlySqlTransaction) as error:\n"
+        "            if time.monotonic() > deadline:\n"
+        "                raise\n"
+        '            print("Retrying:", error)\n'
+        "            time.sleep(delay)\n"
+        "            delay = min(delay * 2, 2)",
     ],
     wrong={
         "stopped": Wrong(

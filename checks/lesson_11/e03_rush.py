@@ -17,13 +17,15 @@ _TEST_RETRIES = "trial = tickets.test_retries(sell, first_free_seat)\n"
         "Put a loop around **both** lines, `sale(...)` and `session.commit()`. Return when both have succeeded, and "
         "catch only `SerializationFailure`.",
         "Almost the whole answer:\n"
-        "while True:\n"
+        "for attempt in range(1, 51):\n"
         "    try:\n"
         "        ...                       # the sale, and its commit\n"
         "        return\n"
         "    except SerializationFailure:\n"
         "        session.rollback()\n"
-        "        time.sleep(...)           # a short pause",
+        "        if attempt == 50:\n"
+        "            raise\n"
+        "        time.sleep(random.uniform(0, min(0.005 * 2**attempt, 0.5)))",
     ],
     wrong={
         "empty-handed": Wrong(

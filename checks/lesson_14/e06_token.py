@@ -33,8 +33,8 @@ reports = clients.log_in_twice(login, "reports", meanwhile=twenty_minutes)
     wrong={
         "refused": Wrong(
             _login_code("", "TOKEN"),
-            "The answer cell prints the error. A token is only valid for 15 minutes, and for one user on one host. "
-            "Create it inside `login()`, for `reporter` on `WRITER`.",
+            "The answer cell prints the error. A token is only valid for 15 minutes, and for one user on one host "
+            "and port. Create it inside `login()`, for `reporter` on `WRITER` and `PORT`.",
         ),
         "only-the-first": Wrong(
             _login_code('fresh = rds.generate_db_auth_token(WRITER, PORT, "reporter")', "fresh"),

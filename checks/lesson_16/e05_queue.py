@@ -32,12 +32,14 @@ _CANCEL_MIGRATION = """pizza.query(\"\"\"select pg_cancel_backend(pid) from pg_s
         "session with a `lock_timeout`.",
         "Fill in the blanks:\n"
         "session.execute(\"set lock_timeout = '300ms'\")\n"
-        "while True:\n"
+        "for attempt in range(1, 101):\n"
         "    try:\n"
         '        session.execute("alter table ...")\n'
         "        break\n"
         "    except psycopg.errors.LockNotAvailable:\n"
-        "        time.sleep(0.5)",
+        "        time.sleep(min(0.25 * attempt, 1))\n"
+        "else:\n"
+        '    raise TimeoutError("The table stayed locked.")',
     ],
     wrong={
         "other-program": Wrong(
@@ -56,8 +58,8 @@ _CANCEL_MIGRATION = """pizza.query(\"\"\"select pg_cancel_backend(pid) from pg_s
         ),
         "queued-again": Wrong(
             _NAME_CAUSE + _CANCEL_MIGRATION + 'pizza.query("alter table orders add column gift boolean")\n',
-            "While `alter table` waits, it blocks everyone else. It needs a short `lock_timeout` in the same "
-            "session, and each `pizza.query` opens a new one.",
+            "While `alter table` waits, it blocks everyone else. It needs a `lock_timeout` of about 300 ms, "
+            "set in the session that runs it.",
         ),
     },
     variables=("cause_5",),

@@ -19,8 +19,8 @@ SLIPS = {
     ],
     "08.9": [
         (
-            "except psycopg.Error",
-            "except ValueError",
+            "psycopg.OperationalError",
+            "ValueError",
             "It ended with exit code 1",
             "not after the first incident",
         ),

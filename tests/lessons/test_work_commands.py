@@ -51,9 +51,9 @@ SQL
     """,
     "20": """
         VPC=$(aws ec2 describe-vpcs --query 'Vpcs[0].VpcId' --output text)
-        APP_GROUP=$(aws ec2 create-security-group --group-name app --description app --query GroupId --output text)
+        APP_GROUP=$(aws ec2 describe-security-groups --query 'SecurityGroups[0].GroupId' --output text)
         OLD=$(aws rds describe-db-instances --query 'DBInstances[0].DBInstanceIdentifier' --output text)
-        SUBNET_GROUP=default
+        SUBNET_GROUP=default KEY=alias/aws/rds
     """,
 }
 VERIFICATION = {

@@ -231,8 +231,7 @@ class ShopMoveScenario(Scenario):
     def check_step_order(self) -> None:
         """Raise an error unless this is the point in a cutover at which waiting for the replica protects orders."""
         # The lab's replica catches up so quickly that a wrong order would lose nothing, and look right.
-        cluster = self.cluster.describe()
-        if "ReplicationSourceIdentifier" not in cluster or cluster["Status"] == "promoting":
+        if self._has_promotion_started():
             raise StepOrderError(
                 "The promotion has already started, so it's too late to wait for the replica. "
                 "Reorder the steps, and run the cell again."
@@ -242,6 +241,17 @@ class ShopMoveScenario(Scenario):
                 "The shop is still taking orders, so the replica would fall behind again right after this wait. "
                 "Reorder the steps, and run the cell again."
             )
+
+    def check_promotion_started(self) -> None:
+        """Raise an error if a wait for the promotion would never end."""
+        if not self._has_promotion_started():
+            raise StepOrderError(
+                "There's no promotion to wait for yet. Reorder the steps, and run the cell again."
+            )
+
+    def _has_promotion_started(self) -> bool:
+        cluster = self.cluster.describe()
+        return "ReplicationSourceIdentifier" not in cluster or cluster["Status"] == "promoting"
 
     def log_in_as(self, user: str, password: str) -> None:
         """Make the shop connect as another user."""

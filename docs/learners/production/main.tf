@@ -139,7 +139,7 @@ resource "aws_rds_cluster_instance" "main" {
   identifier                   = "${var.name}-${count.index + 1}"
   cluster_identifier           = aws_rds_cluster.main.id
   engine                       = aws_rds_cluster.main.engine
-  instance_class               = "db.r6g.large"
+  instance_class               = "db.r8g.large"
   availability_zone            = aws_subnet.database[count.index].availability_zone
   publicly_accessible          = false
   performance_insights_enabled = true
@@ -201,7 +201,7 @@ resource "aws_db_event_subscription" "cluster" {
 }
 
 locals {
-  # For db.r6g.large, which has 16 GiB of memory.
+  # For db.r8g.large, which has 16 GiB of memory.
   alarms = {
     CPUUtilization            = { above = true, threshold = 90 }
     DatabaseConnections       = { above = true, threshold = 1500 }
