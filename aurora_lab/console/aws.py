@@ -135,9 +135,11 @@ class Aws:
         """Record a waiter without running it. A user watches the status instead, but a script has to wait."""
         self.steps.append(Wait(self.region, waiter, params))
 
-    def record_poll(self, operation: str, path: ResponsePath, expected: str, **params: Any) -> None:
-        """Like `record_wait`, for a status for which RDS has no waiter."""
-        self.steps.append(Poll(Call(self.region, "rds", operation, params, path), expected))
+    def record_poll(
+        self, operation: str, query: str, value: str | int | None, until_changed: bool = False, **params: Any
+    ) -> None:
+        """Like `record_wait`, for a result for which RDS has no waiter."""
+        self.steps.append(Poll(Call(self.region, "rds", operation, params), query, value, until_changed))
 
     def auth_token(self, host: str, port: int, username: str) -> str:
         """Return an IAM auth token. It is signed locally, without a call."""

@@ -11,6 +11,7 @@ import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
+from textwrap import indent
 from typing import Any
 
 from botocore import xform_name
@@ -37,7 +38,11 @@ class Code:
 
 def render_code(steps: Sequence[Step], default_region: str) -> Code:
     """Return both scripts. They name a Region only where it isn't `default_region`."""
-    cli = "\n".join(_shell_step(step, default_region) for step in steps)
+    cli = ""
+    for step in steps:
+        if cli:
+            cli += " &&\n" if isinstance(step, Poll) else "\n"  # a refused change has no result to wait for
+        cli += _shell_step(step, default_region)
     return Code(cli, _python_script(steps, default_region))
 
 
@@ -47,12 +52,13 @@ def _shell_step(step: Step, default_region: str) -> str:
         return _shell_command(command, _shell_options(step.params, step.region, default_region))
     call = step.call if isinstance(step, Poll) else step
     options = _shell_options(call.params, call.region, default_region)
-    if call.path:
-        options.append(f"--query {shlex.quote(_jmespath(call.path))} --output text")
+    if query := step.query if isinstance(step, Poll) else _jmespath(call.path):
+        options.append(f"--query {shlex.quote(query)} --output text")
     command = _shell_command(f"aws {call.service} {call.operation.replace('_', '-')}", options)
     if isinstance(step, Poll):
         # The loop also ends if the command fails, since the status would then never change.
-        return f'while STATUS=$({command}) &&\n{INDENT}[ "$STATUS" != {shlex.quote(step.expected)} ]; do sleep 1; done'
+        condition = f'[ "$STATUS" {"=" if step.until_changed else "!="} {_shell_scalar(step.value)} ]'
+        return f"while STATUS=$({command}) &&\n{INDENT}{condition}; do sleep 1; done"
     return f"{call.variable.upper()}=$({command})" if call.variable else command
 
 
@@ -154,8 +160,10 @@ class _PythonWriter:
         expression = self._call(f"{self._client(call.region, call.service)}.{call.operation}", call.params)
         expression += "".join(f"[{self._literal(key)}]" for key in call.path)
         if isinstance(step, Poll):
-            self.modules.add("time")
-            return f"while {expression} != {self._literal(step.expected)}:\n{INDENT}time.sleep(1)"
+            self.modules |= {"jmespath", "time"}
+            arguments = indent(f"{self._literal(step.query)},\n{expression},", INDENT)
+            comparison = f"{'==' if step.until_changed else '!='} {self._literal(step.value)}"
+            return f"while jmespath.search(\n{arguments}\n) {comparison}:\n{INDENT}time.sleep(1)"
         return f"{call.variable} = {expression}" if call.variable else expression
 
     def _client(self, region: str, service: str) -> str:

@@ -66,10 +66,13 @@ class Wait:
 
 @dataclass(frozen=True, slots=True)
 class Poll:
-    """A wait for which there is no waiter: repeat `call` until the value at its path is `expected`."""
+    """A wait for which there is no waiter: repeat `call` until the JMESPath `query` gives `value`."""
 
     call: Call
-    expected: str
+    query: str
+    value: str | int | None
+    until_changed: bool = False
+    """Wait for any other value instead."""
 
 
 Step = Call | Wait | Poll

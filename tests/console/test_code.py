@@ -111,7 +111,7 @@ def test_generated_id_is_taken_from_the_response(monkeypatch: pytest.MonkeyPatch
 
 
 def test_waits_continue_until_the_status_is_reached(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    poll = Poll(Call(REGION, "rds", "describe", {}, ("Status",)), "stopped")
+    poll = Poll(Call(REGION, "rds", "describe", {}), "Status", "stopped")
     stubs = "sleep() { echo slept; touch stopped; }; aws() { ls | grep . || echo stopping; }\n"
     assert (
         run_command(["bash", "-c", stubs + render_code([poll], REGION).cli], cwd=tmp_path).stdout == "slept\n"

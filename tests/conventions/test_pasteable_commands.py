@@ -120,7 +120,8 @@ def test_code_that_the_console_shows(text, folder):
         "Secret": LoginSecret(text, Password("secret", "PASSWORD")),
     }
     call = Call("us-west-2", "rds", "change", params, path=("DBClusters", 0, "Status"))
-    script = render_code([call, Poll(call, text)], "us-west-2").cli
+    poll = Poll(Call("us-west-2", "rds", "describe", {}), "A[?B] | [0]", text)
+    script = render_code([call, poll], "us-west-2").cli
     assert_pasteable(script.replace("sleep 1", "break"), folder)
 
 

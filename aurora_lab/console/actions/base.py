@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
+from botocore import xform_name
 from flask import url_for
 
 from aurora_lab.console.aws import Aws
@@ -65,6 +66,16 @@ def identifier_param(database: Database) -> dict[str, str]:
         "instance": "DBInstanceIdentifier",
     }
     return {name[database.kind]: database.identifier}
+
+
+def record_wait_for_value(
+    aws: Aws, database: Database, field: str, value: str | int | None, until_changed: bool = False
+) -> None:
+    """Record a poll for the result of a change. On AWS, a waiter alone can return before the change has begun."""
+    key = {"global": "GlobalClusters", "cluster": "DBClusters", "instance": "DBInstances"}[database.kind]
+    aws.record_poll(
+        f"describe_{xform_name(key)}", f"{key}[0].{field}", value, until_changed, **identifier_param(database)
+    )
 
 
 def record_wait_until_available(aws: Aws, database: Database) -> None:

@@ -48,8 +48,8 @@ def create_custom_endpoint(form: Form, aws: Aws, target: Target) -> Submit:
         aws.call(
             "rds", "create_db_cluster_endpoint", **params, **{key: ids for key, ids in lists.items() if ids}
         )
-        path = ("DBClusterEndpoints", 0, "Status")
-        aws.record_poll("describe_db_cluster_endpoints", path, "available", DBClusterEndpointIdentifier=name)
+        query = "DBClusterEndpoints[0].Status"
+        aws.record_poll("describe_db_cluster_endpoints", query, "available", DBClusterEndpointIdentifier=name)
         return Outcome(f"Creating the custom endpoint {name}.", database_url(cluster))
 
     return submit
@@ -173,6 +173,9 @@ def apply_maintenance(form: Form, aws: Aws, target: Target) -> Submit:
     def submit() -> Outcome:
         params = {"ResourceIdentifier": database.arn, "ApplyAction": action, "OptInType": opt_in}
         aws.call("rds", "apply_pending_maintenance_action", **params)
+        if opt_in == "immediate":
+            query = "length(PendingMaintenanceActions[].PendingMaintenanceActionDetails[?OptInStatus=='immediate'][])"
+            aws.record_poll("describe_pending_maintenance_actions", query, 0, ResourceIdentifier=database.arn)
         record_wait_until_available(aws, database)
         verb = "Applying" if opt_in == "immediate" else "Scheduled"
         return Outcome(f"{verb} {action} for {database.identifier}.", database_url(database, "maintenance"))

@@ -8,6 +8,7 @@ from aurora_lab.console.actions.base import (
     Submit,
     Target,
     identifier_param,
+    record_wait_for_value,
     record_wait_until_available,
 )
 from aurora_lab.console.aws import Aws, aws_regions
@@ -99,8 +100,9 @@ def change_primary(form: Form, aws: Aws, target: Target) -> Submit:
             regional.call("rds", "failover_global_cluster", **params, AllowDataLoss=True)
         else:
             regional.call("rds", "switchover_global_cluster", **params)
-        path = ("GlobalClusters", 0, "Status")
-        regional.record_poll("describe_global_clusters", path, "available", **identifier_param(database))
+        primary = "GlobalClusterMembers[?IsWriter] | [0].DBClusterArn"
+        record_wait_for_value(regional, database, primary, successor.arn)
+        record_wait_for_value(regional, database, "Status", "available")
         for cluster in [successor] if is_failover else database.children:
             record_wait_until_available(aws, cluster)
         return Outcome(f"{successor.identifier} in {successor.region} is becoming the primary cluster.")
@@ -122,6 +124,7 @@ def remove_from_global(form: Form, aws: Aws, target: Target) -> Submit:
         aws.call(
             "rds", "remove_from_global_cluster", **identifier_param(database), DbClusterIdentifier=cluster.arn
         )
+        record_wait_for_value(aws.in_region(cluster.region), cluster, "GlobalClusterIdentifier", None)
         record_wait_until_available(aws, cluster)
         return Outcome(f"Removing {cluster.identifier} from {database.identifier}.")
 

@@ -12,6 +12,7 @@ from aurora_lab.console.actions.base import (
     Target,
     add_delete_confirmation,
     identifier_param,
+    record_wait_for_value,
     record_wait_until_available,
 )
 from aurora_lab.console.aws import Aws
@@ -86,6 +87,8 @@ def failover(form: Form, aws: Aws, target: Target) -> Submit:
     def submit() -> Outcome:
         params = {} if instance.is_writer else {"TargetDBInstanceIdentifier": instance.identifier}
         aws.call("rds", "failover_db_cluster", **identifier_param(cluster), **params)
+        writer = "DBClusterMembers[?IsClusterWriter] | [0].DBInstanceIdentifier"
+        record_wait_for_value(aws, cluster, writer, instance.identifier, until_changed=instance.is_writer)
         record_wait_until_available(aws, cluster)
         return Outcome(f"Failing over {cluster.identifier}.")
 
@@ -119,12 +122,8 @@ def stop(form: Form, aws: Aws, target: Target) -> Submit:
 
     def submit() -> Outcome:
         aws.call("rds", f"stop_db_{database.kind}", **identifier_param(database))
-        path = (
-            ("DBClusters", 0, "Status")
-            if database.kind == "cluster"
-            else ("DBInstances", 0, "DBInstanceStatus")
-        )
-        aws.record_poll(f"describe_db_{database.kind}s", path, "stopped", **identifier_param(database))
+        status = "Status" if database.kind == "cluster" else "DBInstanceStatus"
+        record_wait_for_value(aws, database, status, "stopped")
         return Outcome(f"Stopping {database.identifier}.")
 
     return submit
@@ -170,12 +169,17 @@ def create_read_replica(form: Form, aws: Aws, target: Target) -> Submit:
 
 def promote(form: Form, aws: Aws, target: Target) -> Submit:
     replica = target.database("cluster", "instance")
-    operation = "promote_read_replica_db_cluster" if replica.kind == "cluster" else "promote_read_replica"
+    operation, source_field = (
+        ("promote_read_replica_db_cluster", "ReplicationSourceIdentifier")
+        if replica.kind == "cluster"
+        else ("promote_read_replica", "ReadReplicaSourceDBInstanceIdentifier")
+    )
     description = "It stops replicating and accepts writes. You can't make it a replica again."
     form.heading(f"Promote {replica.identifier}?", "Promote", description)
 
     def submit() -> Outcome:
         aws.call("rds", operation, **identifier_param(replica))
+        record_wait_for_value(aws, replica, source_field, None)
         record_wait_until_available(aws, replica)
         return Outcome(f"Promoting {replica.identifier}.")
 

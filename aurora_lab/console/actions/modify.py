@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from aurora_lab.console import catalog
 from aurora_lab.console.actions import network, settings
-from aurora_lab.console.actions.base import Outcome, Submit, Target, identifier_param
+from aurora_lab.console.actions.base import Outcome, Submit, Target, identifier_param, record_wait_for_value
 from aurora_lab.console.aws import Aws
 from aurora_lab.console.databases import SERVERLESS_CLASS, Database, Role
 from aurora_lab.console.errors import ConsoleError
@@ -22,6 +22,23 @@ SCHEDULES = (
     ),
     Choice(True, "Apply immediately", "This also applies earlier changes that are still pending."),
 )
+RESULT_FIELDS = {
+    "AllocatedStorage": "AllocatedStorage",
+    "DBClusterParameterGroupName": "DBClusterParameterGroup",
+    "DBInstanceClass": "DBInstanceClass",
+    "DBParameterGroupName": "DBParameterGroups[0].DBParameterGroupName",
+    "DBPortNumber": "Endpoint.Port",
+    "EnableIAMDatabaseAuthentication": "IAMDatabaseAuthenticationEnabled",
+    "EnablePerformanceInsights": "PerformanceInsightsEnabled",
+    "EngineVersion": "EngineVersion",
+    "MultiAZ": "MultiAZ",
+    "Port": "Port",
+    "PubliclyAccessible": "PubliclyAccessible",
+    "StorageType": 'StorageType || `"aurora"`',
+}
+"""Where a description shows each setting that takes time to apply. Aurora Standard has no `StorageType`."""
+UNSCHEDULED_PARAMS = {"DBPortNumber", "EnablePerformanceInsights", "PubliclyAccessible"}
+"""Those of them that never wait for the maintenance window."""
 
 ExtraParams = Callable[[], Document]
 """Returns the parameters for changes that don't map to one parameter each. It may record lookups."""
@@ -77,6 +94,16 @@ def modify(form: Form, aws: Aws, target: Target) -> Submit:
                 ApplyImmediately=is_immediate,
             )
         name = params.get(new_name_param, database.identifier) if is_immediate else database.identifier
+        if name != database.identifier:
+            # A filter finds nothing until the name exists, where an identifier would be an error.
+            filters = [{"Name": f"db-{scope}-id", "Values": [name.lower()]}]
+            aws.record_poll(f"describe_db_{scope}s", f"length(DB{scope.title()}s)", 1, Filters=filters)
+        else:
+            for param, value in {**form.pending, **params}.items():
+                if param in (RESULT_FIELDS if is_immediate else UNSCHEDULED_PARAMS):
+                    record_wait_for_value(aws, database, RESULT_FIELDS[param], value)
+            if "MasterUserPassword" in params:
+                record_wait_for_value(aws, database, "PendingModifiedValues.MasterUserPassword", None)
         aws.record_wait(f"db_{scope}_available", **dict.fromkeys(identifier_param(database), name))
         if is_cluster:
             for instance in database.children:

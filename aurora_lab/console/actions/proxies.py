@@ -56,9 +56,9 @@ def create_proxy(aws: Aws, database: Document, login: LoginSecret | None, networ
             VpcSubnetIds=subnet_ids,
             **({"VpcSecurityGroupIds": list(network.security_groups)} if network.security_groups else {}),
         )
+    aws.record_poll("describe_db_proxies", "DBProxies[0].Status", "available", DBProxyName=name)
     targets = {"DBClusterIdentifiers" if is_cluster else "DBInstanceIdentifiers": [identifier]}
     aws.call("rds", "register_db_proxy_targets", DBProxyName=name, **targets)
-    aws.record_poll("describe_db_proxies", ("DBProxies", 0, "Status"), "available", DBProxyName=name)
 
 
 def delete_proxy(form: Form, aws: Aws, target: Target) -> Submit:

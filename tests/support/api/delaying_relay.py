@@ -72,7 +72,9 @@ class ApiRequest:
     @property
     def is_delayed(self) -> bool:
         if self.action in ("ModifyDBCluster", "ModifyDBInstance"):
-            return self.params.get("ApplyImmediately") == "true" and bool(DELAYED_SETTINGS & {*self.params})
+            params = self.params
+            is_immediate = params.get("ApplyImmediately") == "true" or "EnablePerformanceInsights" in params
+            return is_immediate and not DELAYED_SETTINGS.isdisjoint(params)
         return self.action in DELAYED_ACTIONS
 
 

@@ -20,6 +20,7 @@ from aurora_lab.common.home import Home
 from aurora_lab.emulator.client.launchers import configure_shell_clients, lab_bin_folders
 from aurora_lab.grader import aws_server
 from aurora_lab.testing.temporary_region import require_region_info
+from support.api.delaying_relay import delay_changes
 from support.live.region import PASSWORD
 
 LANGUAGES = {"cli": "AWS CLI", "boto3": "boto3"}
@@ -33,8 +34,11 @@ class ScriptRunner:
         """The working directory of shell scripts. Its `bin` has the `aws` command."""
 
     def run(self, home: Home, language: str, code: str) -> str:
-        """Run a script, and fail if it fails. Return a shell script's output."""
-        environment = self._environment(home)
+        """Run a script, and fail if it fails or wouldn't wait long enough on AWS. Return a shell script's output."""
+        with delay_changes(require_region_info(home).url) as url:
+            return self._run(language, code, self._environment(home) | {"AWS_ENDPOINT_URL": url})
+
+    def _run(self, language: str, code: str, environment: dict[str, str]) -> str:
         if language == "boto3":
             _run_python(code, environment)
             return ""
