@@ -796,7 +796,9 @@ for name, tier in TIERS.items():
 # %%real_aws
 def failover_log(earlier=()):
     found = real.describe_events(
-        SourceType="db-cluster", SourceIdentifier=mine, EventCategories=["failover"]
+        SourceType="db-cluster",
+        SourceIdentifier=mine,
+        EventCategories=["failover"],
     )
     return [event for event in found["Events"] if event not in earlier]
 

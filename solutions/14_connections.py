@@ -452,7 +452,9 @@ lab.check("14.6")
 morning.close()
 lab.clock(10)
 rds.modify_db_cluster(
-    DBClusterIdentifier="florist", ManageMasterUserPassword=True, ApplyImmediately=True
+    DBClusterIdentifier="florist",
+    ManageMasterUserPassword=True,
+    ApplyImmediately=True,
 )
 while florist.describe().get("MasterUserSecret", {}).get("SecretStatus") != "active":
     time.sleep(1)
@@ -468,7 +470,9 @@ def read_secret():
 def rotate_password():
     old = read_secret()
     rds.modify_db_cluster(
-        DBClusterIdentifier="florist", RotateMasterUserPassword=True, ApplyImmediately=True
+        DBClusterIdentifier="florist",
+        RotateMasterUserPassword=True,
+        ApplyImmediately=True,
     )
     while read_secret() == old:
         time.sleep(1)
