@@ -13,6 +13,7 @@ from functools import cache
 import pytest
 from markdown_it import MarkdownIt
 
+from aurora_lab.cli.authoring.outline import COMMANDS_HEADING
 from aurora_lab.console.code import render_code
 from aurora_lab.console.steps import Call, LoginSecret, Password, Poll
 from aurora_lab.course.places import find_places
@@ -94,6 +95,30 @@ def test_blocks_of_lesson_or_package_page(source, folder):
     assert_pasteable("".join(shell_blocks(read_markdown(source))), folder)
 
 
+def find_unsafe_commands(script: str) -> Iterator[str]:
+    for command in script.replace("\\\n", " ").splitlines():
+        is_instance = re.search(r"rds (create|restore)-db-instance", command)
+        has_storage = re.search(r"rds create-db-(cluster |instance (?!.*--db-cluster-identifier))", command)
+        if is_instance and "--no-publicly-accessible" not in command:
+            yield f"public: {command}"
+        if has_storage and not re.search(r"--storage-encrypted|--kms-key-id|--with-express-conf", command):
+            yield f"unencrypted: {command}"
+        if re.search(r"""(PASSWORD=|_PWD=| password=| --master-user-password[ =]+)"?[^$"\s]""", command):
+            yield f"password: {command}"
+
+
+@pytest.mark.parametrize("source", [*find_places().lesson_numbers(), "docs/learners/cheat-sheet.md"])
+def test_commands_for_work_are_private_and_encrypted_and_contain_no_password(source):
+    section = read_markdown(source).rpartition(f"## {COMMANDS_HEADING}\n")[2]
+    assert list(find_unsafe_commands("".join(shell_blocks(section)))) == []
+
+
+def test_unsafe_commands_are_detected():
+    script = "export PGPASSWORD='a'\naws rds create-db-instance \\\n  --master-user-password a"
+    problems = [problem.partition(":")[0] for problem in find_unsafe_commands(script)]
+    assert problems == ["password", "public", "unencrypted", "password"]
+
+
 def test_blocks_of_readme_and_manual(folder, subtests):
     for page in PAGES:
         if text := "".join(shell_blocks(read_markdown(page))):
@@ -120,8 +145,9 @@ def test_code_that_the_console_shows(text, folder):
         "Secret": LoginSecret(text, Password("secret", "PASSWORD")),
     }
     call = Call("us-west-2", "rds", "change", params, path=("DBClusters", 0, "Status"))
-    poll = Poll(Call("us-west-2", "rds", "describe", {}), "A[?B] | [0]", text)
-    script = render_code([call, poll], "us-west-2").cli
+    script = render_code(
+        [call, Poll(Call("us-west-2", "rds", "describe", {}), "A[?B] | [0]", text)], "us-west-2"
+    ).cli
     assert_pasteable(script.replace("sleep 1", "break"), folder)
 
 

@@ -1,4 +1,4 @@
-"""Runs each lesson's "Commands to use at work" in bash, as a reader would paste them."""
+"""Runs each lesson's "Commands to use at work" in bash, against an API that is as late as AWS's."""
 
 from __future__ import annotations
 
@@ -10,7 +10,10 @@ import pytest
 from aurora_lab.cli.authoring.outline import COMMANDS_HEADING
 from aurora_lab.course.places import find_places
 from aurora_lab.emulator.client.environment import program_folders
+from aurora_lab.emulator.runtime.mysql.binaries import default_version, ensure_mysql_binaries
+from support.api.delaying_relay import delay_changes
 from support.commands import run_command
+from support.console.scripts import start_script_runner
 from support.course.lesson_sources import load_source
 from support.live.rds_instances import create_rds_instance
 from support.live.region import MASTER_USERNAME, PASSWORD, start_local_region
@@ -31,6 +34,8 @@ CLUSTERS = {
 ACTIVATION = f"""
     eval "$(aurora-lab env)"
     export PGUSER={MASTER_USERNAME} PGDATABASE=postgres PGPASSWORD={PASSWORD} MYSQL_PWD={PASSWORD}
+    export AWS_ENDPOINT_URL=$RELAY_URL PATH=$FAST_CLI:$PATH
+    sleep() {{ command sleep 0.5; }}
 """
 PREPARATION = {
     "12": """
@@ -66,12 +71,28 @@ TESTED_WITH_TERRAFORM = "21"
 """Its commands need the lesson's files. `tests/platforms/test_terraform.py` runs Terraform."""
 
 
+def run_through_relay(script, region, folder):
+    with start_script_runner() as runner, delay_changes(region.info.url) as url:
+        environment = {
+            "PATH": os.pathsep.join([*program_folders(None), "/usr/bin", "/bin"]),
+            "HOME": str(folder),
+            "AURORA_LAB_HOME": str(region.home.folder),
+            "RELAY_URL": url,
+            "FAST_CLI": str(runner.folder / "bin"),
+        }
+        command = ["bash", "--norc", "-eux", "-o", "pipefail", "-c", ACTIVATION + script]
+        result = run_command(command, env=environment, cwd=folder, timeout=None)
+        assert result.returncode == 0, result.stderr[-2000:]
+
+
 @pytest.mark.parametrize("number", sorted(set(find_places().lesson_numbers()) - {TESTED_WITH_TERRAFORM}))
 def test_commands_for_work_succeed(number, tmp_path):
     text = "\n".join(cell.source for cell in load_source(number).cells if cell.kind == "markdown")
     section = text.partition(f"## {COMMANDS_HEADING}\n")[2].partition("\n## ")[0]
     blocks = re.findall(r"^```(?:ba)?sh\n(.*?)^```$", section, re.MULTILINE | re.DOTALL)
     assert blocks
+    if number == "18":
+        ensure_mysql_binaries(default_version())  # or the shell has no `mysql`
     with start_local_region() as region:
         if number in CLUSTERS:
             name, count = CLUSTERS[number]
@@ -81,13 +102,18 @@ def test_commands_for_work_succeed(number, tmp_path):
                 region.add_instance(name, f"{name}-{index}")
         if number == "20":
             create_rds_instance(region)
-        script = "\n".join([ACTIVATION, PREPARATION.get(number, ""), *blocks, VERIFICATION.get(number, "")])
-        path = os.pathsep.join([*program_folders(None), "/usr/bin", "/bin"])
-        environment = {"PATH": path, "HOME": str(tmp_path), "AURORA_LAB_HOME": str(region.home.folder)}
-        result = run_command(
-            ["bash", "--norc", "-eux", "-o", "pipefail", "-c", script],
-            env=environment,
-            cwd=tmp_path,
-            timeout=None,
-        )
-    assert result.returncode == 0, result.stderr[-2000:]
+        script = "\n".join([PREPARATION.get(number, ""), *blocks, VERIFICATION.get(number, "")])
+        run_through_relay(script, region, tmp_path)
+
+
+def test_waiter_alone_after_failover_is_detected(tmp_path):
+    with start_local_region() as region:
+        name = region.create_cluster(2)
+        script = f"""
+            aws rds failover-db-cluster --db-cluster-identifier {name} --target-db-instance-identifier {name}-2 \\
+              --query 'DBCluster.[Status, DBClusterMembers[?IsClusterWriter].DBInstanceIdentifier]' --output text > old
+            aws rds wait db-cluster-available --db-cluster-identifier {name}
+        """
+        with pytest.raises(AssertionError, match="FailoverDBCluster had not begun"):
+            run_through_relay(script, region, tmp_path)
+    assert (tmp_path / "old").read_text().split() == ["available", f"{name}-1"]
