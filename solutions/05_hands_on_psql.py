@@ -269,7 +269,7 @@ lab.check("05.4")
 # 2. At the prompt `library=>`, type `\conninfo` to see your connection, and `\dt` to list the tables. If long output
 #    pauses, press `q`.
 # 3. Run `show transaction_read_only;`, including the semicolon. Quit with `\q`.
-# 4. Do the same with the reader endpoint. What's different?
+# 4. Do the same with the reader endpoint. What's different? Then close the terminal.
 #
 # Outside JupyterLab, first run `eval "$(uv run aurora-lab env)"` in the project's folder.
 
