@@ -169,7 +169,8 @@ def _may_have_lost_workers(outcome: Outcome) -> bool:
     """Fewer connections alone mean nothing in a pool. With several strikes, the drill tests for lost workers."""
     before = sum(outcome.transactions[:BASELINE_BUCKETS])
     after = sum(outcome.transactions[-BASELINE_BUCKETS:])
-    return outcome.has_fewer_sessions and outcome.strikes == 1 and after <= DEGRADED_THROUGHPUT_RATIO * before
+    has_lost_most = 2 * outcome.sessions_after < outcome.sessions_before
+    return has_lost_most and outcome.strikes == 1 and after <= DEGRADED_THROUGHPUT_RATIO * before
 
 
 def _explain_unchecked_rows(outcome: Outcome) -> str:
@@ -196,7 +197,8 @@ def _explain_unchecked_duplicates(outcome: Outcome) -> str:
     if outcome.duplicate_count:
         return ""
     if outcome.undecided and not outcome.invariants_held:
-        return f"{outcome.undecided[0]} Only a --check can tell whether the data is still right."
+        advice = "" if outcome.invariant_count else " Add a --check to find out whether the data is right."
+        return outcome.undecided[0] + advice
     if outcome.is_retry_untested:
         return "No commit was left unacknowledged, so there was none to retry. Try more --strikes."
     return ""

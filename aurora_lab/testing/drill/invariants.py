@@ -96,6 +96,8 @@ class InvariantChecker:
                 try:
                     violation = self._wait_until_true(connection, query, self._wait_seconds(outcome))
                 except (psycopg.Error, pymysql.Error, ValueError) as error:
+                    if connection.closed if self._cluster.engine == POSTGRESQL else not connection.open:
+                        raise  # the query isn't to blame
                     cause = str(error).partition("\n")[0]
                     raise DrillError(
                         f"{name} couldn't run {when}: {cause}\nCorrect the query. It may only read, for up to 30 s."

@@ -207,9 +207,9 @@ def test_summary_rules_out_lost_and_duplicate_rows_only_if_checked(
 def test_summary_claims_no_impact_only_without_errors_or_lost_sessions() -> None:
     assert "It kept writing." in report_text(gap=0.2, sessions_before=3, sessions_after=3)
     assert "It kept writing." not in report_text(gap=0.2, last_line=CONNECTION_CLOSED)
-    assert "only 2 of its connections" in report_text(gap=0.2, sessions_before=3, sessions_after=2)
+    assert "only 1 of its connections" in report_text(gap=0.2, sessions_before=3, sessions_after=1)
     assert "It printed: Worker exited" in report_text(
-        sessions_before=3, sessions_after=2, last_line="Worker exited"
+        sessions_before=3, sessions_after=1, last_line="Worker exited"
     )
 
 
@@ -282,8 +282,8 @@ def test_summary_omits_database_recovery_if_there_was_no_downtime() -> None:
         ({"gap": 1.5}, "0.5 s after", True),
         ({"gap": 1.2, "pace": 1.0}, "It kept writing.", True),
         ({"gap": 0.2, "sessions_before": 2, "sessions_after": 1}, "without a pause", True),
-        ({"sessions_before": 6, "sessions_after": 3, "transactions": [4] * 12}, "connections", False),
-        ({"sessions_before": 6, "sessions_after": 3, "strikes": 2}, "connections", False),
+        ({"sessions_before": 7, "sessions_after": 3, "transactions": [4] * 12}, "connections", False),
+        ({"sessions_before": 7, "sessions_after": 3, "strikes": 2}, "connections", False),
         ({"has_other_writer": True}, "resumed", False),
         ({"waiting": 2}, "2 connections", True),
         ({"reported_closed_connections": True}, "its first error", True),
