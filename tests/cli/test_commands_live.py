@@ -19,7 +19,9 @@ from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import endpoint_ip_addresses
 from aurora_lab.emulator.client.environment import program_folders
 from aurora_lab.emulator.runtime.processes import is_alive
+from aurora_lab.testing.temporary_region import require_region_info
 from support import ROOT, marks
+from support.api.delaying_relay import delay_changes
 from support.commands import run_command
 from support.course.jupyterlab import learner_environment as jupyter_environment
 from support.course.jupyterlab import start_jupyterlab
@@ -115,8 +117,9 @@ def test_commands_in_learner_pages_work_in_order() -> None:
         assert re.search(r"shop-1 +writer +available", output)
         assert "Started" in output or "failover" in output.lower()
 
-        connect = 'eval "$(aurora-lab env)"\n[[ $AWS_ENDPOINT_URL == http://127.* ]] || exit 1\n'
-        output = run(connect + page_script("cheat-sheet.md"))
+        with delay_changes(require_region_info(home).url) as url:
+            connect = f'eval "$(aurora-lab env)"\nexport AWS_ENDPOINT_URL={url}\n'
+            output = run(connect + page_script("cheat-sheet.md"))
         assert "\norders-2\n" in output, "the reader endpoint reaches the reader"
         assert "INSERT 0 1" in output, "the SQL blocks have run"
         assert [cluster["id"] for cluster in client.region_status(home)["clusters"]] == ["shop"]

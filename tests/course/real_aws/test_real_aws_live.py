@@ -7,8 +7,10 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any
+from urllib.parse import urlsplit
 
 import boto3
 import pytest
@@ -22,6 +24,7 @@ from aurora_lab.course.real_aws.api import RealAws, emulated_account
 from aurora_lab.course.real_aws.cell_magic import RealAwsMagic
 from aurora_lab.course.real_aws.errors import RealAwsError
 from aurora_lab.course.real_aws.plan import LessonPlan, magic_arguments, parse_plan, read_notebook_plan
+from support.api.delaying_relay import delay_changes
 from support.course.lesson_sources import load_source, real_aws_lessons
 from support.live.region import LocalRegion, eventually, start_local_region, unique_name
 
@@ -47,12 +50,15 @@ def output() -> list[str]:
 
 
 @pytest.fixture
-def aws(region: LocalRegion, output: list[str]) -> RealAws:
-    """The region as an account, without the resources of earlier tests."""
-    account = emulated_account(region.info, print_line=output.append)
-    account.remove_everything(seconds=120, yes=True)
-    output.clear()
-    return account
+def aws(region: LocalRegion, output: list[str]) -> Iterator[RealAws]:
+    """The region as an account that applies changes late, without the resources of earlier tests."""
+    with delay_changes(region.info.url) as url:
+        account = emulated_account(
+            replace(region.info, http_port=urlsplit(url).port), print_line=output.append
+        )
+        account.remove_everything(seconds=120, yes=True)
+        output.clear()
+        yield account
 
 
 def begin_lesson(aws: RealAws, lesson: str) -> RealAws:
@@ -208,7 +214,7 @@ def test_teardown_starts_stopped_cluster_to_delete_it(
     name = unique_name("stopped")
     create_cluster(begin_lesson(aws, "02"), name, 1)
     region.wait_available(name)
-    aws.rds.stop_db_cluster(DBClusterIdentifier=name)
+    region.rds.stop_db_cluster(DBClusterIdentifier=name)
     eventually(lambda: region.describe_cluster(name)["Status"] == "stopped", "it is stopped")
     aws.remove_everything(seconds=120, yes=True)
     assert f"starting DB cluster {name}, because AWS can't delete a stopped cluster" in output
@@ -234,13 +240,15 @@ def test_teardown_reports_parameter_group_still_in_use(
     assert count_by_kind(aws) == Counter()
 
 
-def fake_gethostbyname(region: LocalRegion) -> Callable[[str], str]:
+def fake_gethostbyname(rds: Any) -> Callable[[str], str]:
     """Return a resolver that answers with a private address for each instance, as AWS's DNS does."""
 
     def resolve(host: str) -> str:
         name, _, rest = host.partition(".")
-        writer = region.writer_id(name) if rest.startswith("cluster-") else name
-        return f"10.0.0.{sum(writer.encode()) % 250}"
+        if rest.startswith("cluster-"):
+            members = rds.describe_db_clusters(DBClusterIdentifier=name)["DBClusters"][0]["DBClusterMembers"]
+            name = next(member["DBInstanceIdentifier"] for member in members if member["IsClusterWriter"])
+        return f"10.0.0.{sum(name.encode()) % 250}"
 
     return resolve
 
@@ -248,18 +256,19 @@ def fake_gethostbyname(region: LocalRegion) -> Callable[[str], str]:
 @pytest.mark.slow
 @pytest.mark.parametrize("lesson", LESSONS)
 def test_lesson_cells_create_planned_tagged_resources_and_remove_them(
-    lesson: str, aws: RealAws, region: LocalRegion, output: list[str], monkeypatch: pytest.MonkeyPatch
+    lesson: str, aws: RealAws, output: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     real_sleep = time.sleep
     monkeypatch.setattr(time, "sleep", lambda seconds: real_sleep(min(seconds, 0.1)))  # AWS takes minutes
-    monkeypatch.setattr(socket, "gethostbyname", fake_gethostbyname(region))
     namespace: dict[str, Any] = {"lab": SimpleNamespace(aws=aws), "time": time}
     magic = RealAwsMagic(run=lambda source: exec(source, namespace), print_line=output.append)
     magic.enable_account(aws)
     opt_in_cell, *sources = [cell.source for cell in load_source(lesson).cells if cell.role == REAL_AWS]
     assert opt_in_cell.startswith("# lab.use_real_aws(")
-    for source in sources[:-1]:
-        magic.run_cell(magic_arguments(source), source.partition("\n")[2])
+    with monkeypatch.context() as patch:  # undone before the network guard's own patch is
+        patch.setattr(socket, "gethostbyname", fake_gethostbyname(aws.rds))
+        for source in sources[:-1]:
+            magic.run_cell(magic_arguments(source), source.partition("\n")[2])
     resources = [
         resource
         for resource in aws.list_my_resources(lesson)
@@ -275,6 +284,7 @@ def test_lesson_cells_create_planned_tagged_resources_and_remove_them(
         {(item.product, item.instance_class, item.gigabytes): item.count for item in plan.items}
     )
     assert not any(item["PubliclyAccessible"] for item in instances)
+    assert all(item["StorageEncrypted"] for item in instances if item["Engine"] == "postgres")
     assert "aws.remove_everything()" in sources[-1]
     for _ in ("shown", "agreed to"):
         assert count_by_kind(aws)

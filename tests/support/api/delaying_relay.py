@@ -14,9 +14,9 @@ from dataclasses import dataclass, replace
 from urllib.parse import parse_qsl, urlencode, urlsplit
 
 from werkzeug import Request, Response
+from werkzeug.serving import make_server
 
 from aurora_lab.emulator.controlplane.api.long_polling import is_waiter
-from aurora_lab.emulator.controlplane.api.server import start_http_server
 
 STALE_POLLS = 3
 DELAYED_ACTIONS = {
@@ -138,7 +138,13 @@ class DelayingRelay:
 def delay_changes(region_url: str) -> Iterator[str]:
     """Yield the relay's URL. Fail if a client made its next change, or finished, without waiting for the last one."""
     relay = DelayingRelay(region_url)
-    with closing(start_http_server(Request.application(relay.respond))) as server:
+    server = make_server("127.0.0.1", 0, Request.application(relay.respond), threaded=True)
+    thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.05})
+    thread.start()
+    try:
         yield f"http://127.0.0.1:{server.port}"
-        relay.require_applied("the end")
+    finally:
+        server.shutdown()
+        thread.join()
+    relay.require_applied("the end")
     assert not relay.problems, relay.problems
