@@ -350,16 +350,18 @@ def define_failover_exercise(exercise_id: str, cluster: str = "webshop", needs: 
             "Inside one `try`: connect if the session is closed, insert with `on conflict do nothing`, and only then "
             "increase `number`.",
             "Fill in the rest:\n"
-            "    while True:\n"
+            "    failures = 0\n"
+            "    while failures < 100:\n"
             "        try:\n"
             "            if session.closed:\n"
             "                session = ...\n"
             '            session.execute("insert into orders values (%s) on conflict ...", [number])\n'
-            "            number += 1\n"
-            "        except psycopg.Error as error:\n"
+            "            number, failures = number + 1, 0\n"
+            "        except (psycopg.OperationalError, psycopg.errors.ReadOnlySqlTransaction) as error:\n"
             "            print(error)\n"
             "            session.close()\n"
-            "        time.sleep(0.05)",
+            "            failures += 1\n"
+            "        time.sleep(min(0.05 * 2**failures, 1))",
         ],
         wrong={
             "stopped": Wrong(

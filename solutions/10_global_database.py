@@ -665,7 +665,7 @@ lab.progress()
 #     --query "GlobalClusters[0].${1}" --output text
 # }
 # aws rds switchover-global-cluster --region us-west-2 \
-#   --global-cluster-identifier tickets --target-db-cluster-identifier "$ireland"
+#   --global-cluster-identifier tickets --target-db-cluster-identifier "$ireland" &&
 # until [ "$(tickets 'GlobalClusterMembers[?IsWriter].DBClusterArn')" = "$ireland" ]; do sleep 5; done
 # until [ "$(tickets Status)" = available ]; do sleep 5; done
 # ```

@@ -556,7 +556,7 @@ lab.progress()
 #   aws rds describe-db-clusters --db-cluster-identifier bikes --output text \
 #     --query 'DBClusters[0].DBClusterMembers[?IsClusterWriter].DBInstanceIdentifier'
 # }
-# aws rds failover-db-cluster --db-cluster-identifier bikes --target-db-instance-identifier bikes-b
+# aws rds failover-db-cluster --db-cluster-identifier bikes --target-db-instance-identifier bikes-b &&
 # until [ "$(writer)" = bikes-b ]; do sleep 5; done
 # aws rds wait db-cluster-available --db-cluster-identifier bikes
 # ```

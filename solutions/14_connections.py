@@ -749,8 +749,8 @@ lab.aws.remove_everything()
 #
 # ```sh
 # aws rds modify-db-cluster --db-cluster-identifier "$cluster" --apply-immediately \
-#   --manage-master-user-password --enable-iam-database-authentication
-# until [ "$(describe MasterUserSecret.SecretStatus)" = active ]; do sleep 5; done
+#   --manage-master-user-password --enable-iam-database-authentication &&
+# until [ "$(describe MasterUserSecret.SecretStatus)" = active ]; do sleep 5; done &&
 # until [ "$(describe IAMDatabaseAuthenticationEnabled)" = True ]; do sleep 5; done
 # aws rds wait db-cluster-available --db-cluster-identifier "$cluster"
 # secret=$(describe MasterUserSecret.SecretArn)

@@ -670,7 +670,7 @@ lab.progress()
 # describe() {
 #   aws rds describe-db-instances --db-instance-identifier pizza-1 --query "DBInstances[0].${1}" --output text
 # }
-# aws rds modify-db-instance --db-instance-identifier pizza-1 --enable-performance-insights
+# aws rds modify-db-instance --db-instance-identifier pizza-1 --enable-performance-insights &&
 # until [ "$(describe PerformanceInsightsEnabled)" = True ]; do sleep 10; done
 # ```
 #

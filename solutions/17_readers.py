@@ -509,7 +509,7 @@ lab.progress()
 # aws rds modify-db-parameter-group --db-parameter-group-name reports \
 #   --parameters ParameterName=max_standby_streaming_delay,ParameterValue=30000,ApplyMethod=immediate
 # aws rds modify-db-instance --db-instance-identifier "$reader" --db-parameter-group-name reports \
-#   --promotion-tier 15 --apply-immediately
+#   --promotion-tier 15 --apply-immediately &&
 # until aws rds describe-db-instances --db-instance-identifier "$reader" --output text \
 #   --query 'DBInstances[0].DBParameterGroups' | grep 'reports.pending-reboot'; do sleep 10; done
 # aws rds wait db-instance-available --db-instance-identifier "$reader"

@@ -556,7 +556,7 @@ lab.progress()
 #
 # ```bash
 # aws rds modify-db-instance --db-instance-identifier orders-2 \
-#   --db-instance-class db.r8g.large --apply-immediately
+#   --db-instance-class db.r8g.large --apply-immediately &&
 # until aws rds describe-db-instances --db-instance-identifier orders-2 \
 #   --query 'DBInstances[0].DBInstanceClass' | grep db.r8g.large; do sleep 10; done
 # aws rds wait db-instance-available --db-instance-identifier orders-2
@@ -566,7 +566,7 @@ lab.progress()
 #
 # ```bash
 # aws rds failover-db-cluster --db-cluster-identifier orders \
-#   --target-db-instance-identifier orders-2
+#   --target-db-instance-identifier orders-2 &&
 # until aws rds describe-db-clusters --db-cluster-identifier orders --output text \
 #   --query 'DBClusters[0].DBClusterMembers[?IsClusterWriter].DBInstanceIdentifier' |
 #   grep -x orders-2; do sleep 5; done

@@ -565,7 +565,7 @@ shop.delete_everything()
 # ```sh
 # LSN=$(psql -h "$(old Endpoint.Address)" -XAtc "select pg_current_wal_lsn()")
 # until [ "$(psql -h "$NEW" -XAtc "select pg_last_wal_replay_lsn() >= '$LSN'")" = t ]; do sleep 1; done
-# aws rds promote-read-replica-db-cluster --db-cluster-identifier shop-new
+# aws rds promote-read-replica-db-cluster --db-cluster-identifier shop-new &&
 # until aws rds describe-events --source-type db-cluster --source-identifier shop-new |
 #   grep "Promoted Read Replica"; do sleep 5; done
 # aws rds wait db-cluster-available --db-cluster-identifier shop-new

@@ -72,6 +72,7 @@ TESTED_WITH_TERRAFORM = "21"
 
 
 def run_through_relay(script, region, folder):
+    script = script.replace(" &&\n", "\n")  # `bash -e` ignores a failure before `&&`.
     with start_script_runner() as runner, delay_changes(region.info.url) as url:
         environment = {
             "PATH": os.pathsep.join([*program_folders(None), "/usr/bin", "/bin"]),
