@@ -101,7 +101,7 @@ The exit code is 0 if all went well, and 1 if an incident exposes a problem or c
     multiple=True,
     metavar="QUERY_OR_FILE",
     help="An invariant: a SELECT that must return true, or no rows, before the first fault and after each recovery. "
-    "It has 10 seconds to become true, or --gap if that is longer. May be repeated.",
+    "It has at least 10 seconds to become true, or --gap if that is longer. May be repeated.",
 )
 @click.option(
     "--only",
