@@ -99,15 +99,17 @@ class Bill:
     notes: tuple[str, ...] = ()
     designs: frozenset[str] = frozenset()
     """Decides which rows of `charges.toml` apply."""
+    priced_items: tuple[str, ...] = ()
+    """The items that were priced. Those that came to 0, as within a free allowance, have no line."""
 
     @property
     def not_included(self) -> list[str]:
-        """The charges that AWS can make for this design, and that have no line."""
+        """The charges that AWS can make for this design, and that weren't priced."""
         return [
             charge["name"]
             for charge in CHARGES
             if self.designs.intersection(charge["designs"])
-            and not any(re.fullmatch(charge.get("items", ""), line.price.item) for line in self.lines)
+            and not any(re.fullmatch(charge.get("items", ""), item) for item in self.priced_items)
         ]
 
     @property
@@ -145,6 +147,7 @@ class Bill:
             not_measured=tuple(dict.fromkeys(self.not_measured + other.not_measured)),
             notes=tuple(dict.fromkeys(self.notes + other.notes)),
             designs=self.designs | other.designs,
+            priced_items=self.priced_items + other.priced_items,
         )
 
     def to_json(self) -> dict[str, Any]:
@@ -224,20 +227,15 @@ def bill(book: PriceBook, usage: ClusterUsage, start: Number, end: Number) -> Bi
     lines += _item_lines(book, usage.name, [(EXTRA, amount) for amount in usage.amounts], first, last)
     pays_io = not all(period.io_optimized for period in periods)
     designs = {"aurora": True, "standard": pays_io, "global": usage.secondaries}
-    result = Bill(
-        usage.name,
-        book.region,
-        first,
-        last,
-        merge_lines(lines),
-        tuple(_unmeasured_quantities(usage, pays_io)),
-        designs=frozenset(filter(designs.get, designs)),
+    result = replace(
+        _create_bill(book, usage.name, first, last, lines, designs=filter(designs.get, designs)),
+        not_measured=tuple(_unmeasured_quantities(usage, pays_io)),
     )
     # An I/O-Optimized plan for another Region may lack this price. Its bill then lists these writes as missing.
     writes = usage.writes if "io.standard" in book.prices else None
     for secondary in usage.secondaries:
         result = result.merge(bill(book, replace(secondary, writes=writes), first, last))
-    return _with_price_notes(result, (line for line in lines if line.price.free))
+    return result
 
 
 def bill_dsql(book: PriceBook, usage: DsqlUsage, start: Number, end: Number) -> Bill:
@@ -249,9 +247,7 @@ def bill_dsql(book: PriceBook, usage: DsqlUsage, start: Number, end: Number) -> 
         (STORAGE, ItemUsage("dsql.storage", "storage", usage.storage)),
     )
     lines = _item_lines(book, usage.name, items, first, last)
-    return _with_price_notes(
-        Bill(usage.name, book.region, first, last, merge_lines(lines), designs=frozenset({"dsql"})), lines
-    )
+    return _create_bill(book, usage.name, first, last, lines, designs=["dsql"])
 
 
 def bill_rds_instance(book: PriceBook, usage: RdsInstanceUsage, start: Number, end: Number) -> Bill:
@@ -274,11 +270,8 @@ def bill_rds_instance(book: PriceBook, usage: RdsInstanceUsage, start: Number, e
         (IO, ItemUsage(f"{family}.{storage}-iops", f"{storage} IOPS{label_suffix}", usage.iops)),
         (BACKUP, ItemUsage("rds.backup", "backup over the free amount", usage.backups)),
     )
-    used = [(section, amount) for section, amount in items if amount.curve.points]
-    lines += _item_lines(book, usage.name, used, first, last)
-    return _with_price_notes(
-        Bill(usage.name, book.region, first, last, merge_lines(lines), designs=frozenset({"rds"}))
-    )
+    lines += _item_lines(book, usage.name, items, first, last)
+    return _create_bill(book, usage.name, first, last, lines, designs=["rds"])
 
 
 def billed_quantity(curve: Curve, price: Price, start: Fraction, end: Fraction) -> Fraction:
@@ -358,21 +351,20 @@ def _surcharge_line(cluster: str, price: Price, amount: Fraction, instance: str)
 
 def _storage_and_io_items(usage: ClusterUsage, period: _PricePeriod) -> _SectionItems:
     storage_type = "io-optimized" if period.io_optimized else "standard"
-    if usage.volume is not None and usage.volume.points:
+    if usage.volume:
         yield STORAGE, ItemUsage(f"storage.{storage_type}", f"volume{period.label_suffix}", usage.volume)
     if period.io_optimized:
         return
     for label, rate in (("page reads", usage.reads), ("log writes", usage.writes)):
-        if rate is not None and rate.points:
+        if rate:
             yield IO, ItemUsage("io.standard", label, rate)
 
 
 def _backup_items(usage: ClusterUsage) -> _SectionItems:
-    if usage.retention_days > 1 and usage.backups is not None and usage.volume is not None:
+    if usage.retention_days > 1 and usage.backups and usage.backups.points and usage.volume:
         excess = usage.backups.excess_over(usage.volume)
-        if excess.points:
-            yield BACKUP, ItemUsage("backup", "automated backups above the volume's size", excess)
-    if usage.snapshots is not None and usage.snapshots.points:
+        yield BACKUP, ItemUsage("backup", "automated backups above the volume's size", excess)
+    if usage.snapshots:
         yield BACKUP, ItemUsage("backup", "snapshots, each in full", usage.snapshots)
 
 
@@ -382,7 +374,8 @@ def _replication_lines(
     if usage.secondaries and usage.writes is not None:
         price = book.get("global.replicated-write-io")
         amount = billed_quantity(usage.writes, price, start, end) * len(usage.secondaries)
-        yield LineItem(usage.name, GLOBAL, "replicated log writes", amount, price)
+        if amount:
+            yield LineItem(usage.name, GLOBAL, "replicated log writes", amount, price)
 
 
 def _item_lines(
@@ -390,6 +383,8 @@ def _item_lines(
 ) -> list[LineItem]:
     lines = []
     for section, amount in items:
+        if not amount.curve.points:
+            continue
         price = book.get(amount.item)
         quantity = billed_quantity(amount.curve, price, start, end)
         lines.append(LineItem(resource, section, amount.what, quantity, price))
@@ -414,15 +409,32 @@ def _unmeasured_quantities(usage: ClusterUsage, pays_io: bool) -> Iterator[str]:
     yield from usage.not_measured
 
 
-def _with_price_notes(result: Bill, lines: Iterable[LineItem] = ()) -> Bill:
-    """Add the prices' notes to a bill, including the notes of `lines` that were dropped for a quantity of 0."""
+def _create_bill(
+    book: PriceBook,
+    title: str,
+    start: Fraction,
+    end: Fraction,
+    lines: list[LineItem],
+    *,
+    designs: Iterable[str],
+) -> Bill:
+    """Return a bill with its prices' notes, including those of lines that a free allowance covers."""
     notes = []
-    for price in (line.price for line in (*result.lines, *lines)):
+    for price in (line.price for line in lines if line.quantity or line.price.free):
         fact = f"[{price.fact}] " if price.fact else ""
         if price.note:
             notes.append(fact + price.note)
         if price.free:
             notes.append(
-                f"{fact}{price.free.normalize():f} {price.unit} are free each month, and have been deducted"
+                f"{fact}the monthly free allowance of {price.free.normalize():f} {price.unit} has been deducted"
             )
-    return replace(result, notes=tuple(dict.fromkeys((*result.notes, *notes))))
+    return Bill(
+        title,
+        book.region,
+        start,
+        end,
+        merge_lines(lines),
+        notes=tuple(dict.fromkeys(notes)),
+        designs=frozenset(designs),
+        priced_items=tuple(line.price.item for line in lines),
+    )

@@ -171,8 +171,8 @@ def _parse_primary(table: PlanTable, period: _Period, name: str, follow_writer: 
             if reason := _PRIMARY_ONLY_KEYS.get(key):
                 raise row.error(f"is not a known key. Remove it: {reason}.", key)
     table.note(
-        "are priced like the primary's Region, though prices differ between Regions. Data transfer to them is billed "
-        "only as far as it is in other_region_gb [9.15].",
+        "are priced like the primary's Region, though prices differ between Regions. To include data transfer to "
+        "them, add it to other_region_gb [9.15].",
         "secondaries",
     )
     table.note(
@@ -183,8 +183,10 @@ def _parse_primary(table: PlanTable, period: _Period, name: str, follow_writer: 
         "primary's, which no source confirms [9.15].",
         "secondaries",
     )
-    if primary.proxy or primary.insights:
-        table.note("don't inherit proxy or insights_advanced. Set those for each.", "secondaries")
+    if primary.proxy or primary.insights or primary.serverless:
+        table.note(
+            "don't inherit proxy, insights_advanced, min_acu or max_acu. Set those for each.", "secondaries"
+        )
     names = [row.read_str("name", f"secondary {position}") for position, row in enumerate(rows, 1)]
     secondaries = (
         _parse_cluster(row, period, f"{own} (secondary)" if own == name else own, primary, is_global=True)
@@ -216,12 +218,13 @@ def _parse_cluster(
         if missing := [key for key, rate in rates.items() if not rate.points]:
             table.note(f"has no {' or '.join(missing)}, so none are billed. Standard charges for each.")
     proxy = table.read_bool("proxy")
-    pause_blocker = "RDS Proxy" if proxy else "a global database" if is_global else ""
+    pause_blocker = "behind RDS Proxy" if proxy else "in a global database" if is_global else ""
     rows = table.read_tables("instances", '{ class = "db.r6g.large", count = 2 }')
     instances = tuple(_parse_instances(rows, period))
     serverless = ServerlessRows(table, period.hours, pause_blocker)
     if follow_writer and serverless.curves:
         serverless.follow_writer(instances[0].spans[0] if instances else None)
+    serverless.note_limits(table)
     usage = ClusterUsage(
         name=name,
         instances=instances,
@@ -449,7 +452,7 @@ def _parse_dsql(table: PlanTable, period: _Period) -> DsqlUsage:
         )
     usage = DsqlUsage(
         table.read_str("name", "dsql"),
-        Curve.constant(total / period.hours),
+        _constant_or_zero(total / period.hours),
         _constant_or_zero(_parse_volume(table, None)),
     )
     table.reject_unknown_keys()

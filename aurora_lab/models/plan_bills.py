@@ -51,7 +51,7 @@ def bill_plan(text: str, book: PriceBook, source: str = "The plan") -> PlanBills
     compared = (comparison.standard, comparison.io_optimized) if comparison else ()
     used = {line.price.item for item in (*bills, *compared) for line in item.lines}
     notes += [
-        f"The price of {price.item} isn't used: the plan has nothing that is billed by it."
+        f"The price of {price.item} isn't used: nothing in the plan is billed at that price."
         for price in plan.prices
         if price.item not in used and price.unit != "times"
     ]

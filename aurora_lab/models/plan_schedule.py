@@ -123,7 +123,7 @@ def _scheduled_curve(
     idle = table.read_number("idle_acu", default_idle if min_acus is None else min_acus, MAX_ACUS)
     table.note(
         f"is scheduled for {format_amount(plan_hours * schedule.share)} of the plan's {format_amount(plan_hours)} "
-        f"hours, and has {format_amount(idle)} ACUs in the others (idle_acu)."
+        f"hours. For the rest, the plan asks for idle_acu = {format_amount(idle)}."
     )
     steps = [(hour, acus) for hour, acus in day.points if hour < schedule.hours_per_day]
     steps.append((schedule.hours_per_day, idle))

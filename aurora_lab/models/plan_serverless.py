@@ -18,17 +18,21 @@ class ServerlessRows:
     """The `serverless` rows of a cluster. `curves` has the ACUs of each."""
 
     def __init__(self, cluster: PlanTable, hours: Fraction, pause_blocker: str) -> None:
-        """`pause_blocker` names what keeps the instances from pausing, if anything does (FACTS 5.18)."""
+        """`pause_blocker` completes "it can't pause …", or is empty if the instances can (FACTS 5.18)."""
         rows = cluster.read_tables("serverless", "{ count = 1, acu = 2.5 }")
         minimum = _read_limit([cluster, *rows], "min_acu", 0)
-        self._maximum = _read_limit([cluster, *rows], "max_acu", max(minimum or 0, 1)) or MAX_ACUS
+        maximum = _read_limit([cluster, *rows], "max_acu", max(minimum or 0, 1))
+        self._limits = {"min_acu": minimum, "max_acu": maximum}
+        self._maximum = maximum or MAX_ACUS
         self._hours = hours
         self._followers = [row for row in rows if row.read_int(_TIER, 1, 0, 15) in TIERS_SCALED_WITH_WRITER]
         self.curves: dict[PlanTable, Curve] = {}
         for row in rows:
             curve = read_capacity(row, hours, minimum).at_least(minimum or 0).at_most(self._maximum)
             if pause_blocker and any(acus < MIN_RUNNING_ACUS for _, acus in curve.points):
-                row.note(f"is billed for at least 0.5 ACUs, because {pause_blocker} prevents the pause.")
+                row.note(
+                    f"can't pause {pause_blocker}, so it is billed for 0.5 ACUs where the plan asks for less."
+                )
                 curve = curve.at_least(MIN_RUNNING_ACUS)
             elif any(0 < acus < MIN_RUNNING_ACUS for _, acus in curve.points):
                 row.note(
@@ -60,6 +64,15 @@ class ServerlessRows:
                 f"The writer is taken to be {name}. Write {_TIER} = 2 if this row scales on its own.",
             )
 
+    def note_limits(self, cluster: PlanTable) -> None:
+        """Say whether each end of the capacity range is reached. Call this once the curves are final."""
+        billed = {acus for curve in self.curves.values() for _, acus in curve.points}
+        for key, limit in self._limits.items():
+            if limit in billed:
+                cluster.note("is reached, so it limits the ACUs on this bill.", key)
+            elif limit is not None:
+                cluster.note("limits nothing on this bill: no serverless instance reaches it.", key)
+
     def _raise_to(self, row: PlanTable, floor: Curve, reason: str) -> None:
         curve = self.curves[row]
         # `acu` is an average, so it can't be compared hour by hour.
@@ -82,7 +95,6 @@ def _read_limit(tables: list[PlanTable], key: str, lowest: Fraction | int) -> Fr
                 raise table.error(
                     "differs from an earlier one, but a cluster has only one range: keep one.", key
                 )
-            table.note("limits the billed ACUs of every serverless instance in its cluster.", key)
             limit = acus
     return limit
 

@@ -20,6 +20,7 @@ _MISPLACED_KEY_HINTS = {
         "It goes at the top of the file, above any [table], and applies to the whole plan.",
     ),
     **dict.fromkeys(("hours_per_day", "days_per_week", "weekdays", "weekdays_only"), _SCHEDULE_HINT),
+    "engine": "Plans are for PostgreSQL, and the lab has no prices for other engines. Remove it to price PostgreSQL.",
 }
 _SYNONYMS = {
     "storage": "storage_gb",

@@ -144,7 +144,7 @@ def test_every_key_that_the_parser_knows_is_tried(monkeypatch):
     [
         ("serverless = [ { acu = 1 } ]\nproxy = true", "175.20", "at least 8 ACUs"),
         ("serverless = [ { acu = 5, count = 2 } ]\nproxy = true", "985.50", "at least 8 ACUs"),
-        ("serverless = [ { acu = 0 } ]\nproxy = true", "131.40", "RDS Proxy prevents the pause"),
+        ("serverless = [ { acu = 0 } ]\nproxy = true", "131.40", "can't pause behind RDS Proxy"),
         ("serverless = [ { capacity = [[0, 0.5], [8, 16], [18, 0.5]] } ]", "605.52", "every 24 hours"),
         ("serverless = [ { capacity = [[0, 1], [120, 0]] } ]", "64.56", "every 168 hours"),
         ("serverless = [ { capacity = [[0, 1], [200, 0]] } ]", "24.00", "stays at 0 ACUs from hour 200"),
@@ -158,15 +158,17 @@ def test_every_key_that_the_parser_knows_is_tried(monkeypatch):
         (
             "serverless = [ { min_acu = 5, capacity = [[0, 1], [12, 19]], days_per_week = 5 } ]",
             "876.00",
-            "limits",
+            "min_acu is reached",
         ),
-        ("serverless = [ { acu = 1 }, { acu = 1, min_acu = 5 } ]", "876.00", "every serverless instance"),
+        ("serverless = [ { acu = 1 }, { acu = 1, min_acu = 5 } ]", "876.00", "is reached"),
         (
             "min_acu = 0\nserverless = [ { acu = 7, days_per_week = 5 } ]",
             "438.00",
-            "has 0 ACUs in the others",
+            "idle_acu = 0",
         ),
-        ("max_acu = 2\nserverless = [ { acu = 7 } ]", "175.20", "limits"),
+        ("max_acu = 2\nserverless = [ { acu = 7 } ]", "175.20", "max_acu is reached"),
+        ("min_acu = 1\nserverless = [ { acu = 2 } ]", "175.20", "min_acu limits nothing"),
+        ("serverless = [ { acu = 1, min_acu = 8 } ]\nsecondaries = [ {} ]", "700.80", "min_acu or max_acu"),
         (MIXED.replace("large", "8xlarge"), "14243.76", "billed for 128 ACUs"),
         (f"{MIXED}max_acu = 4", "540.20", "billed for 4 ACUs"),
         (MIXED.replace("= 2", "= 2, promotion_tier = 2"), "365.00", "tiers 0 and 1"),
@@ -174,7 +176,7 @@ def test_every_key_that_the_parser_knows_is_tried(monkeypatch):
         ("serverless = [ { acu = 6 }, { acu = 1 } ]", "1051.20", "as large as the writer"),
         ("serverless = [ { capacity = [[0, 1], [365, 3]] }, { acu = 2 } ]", "350.40", "stays at 3"),
         ("serverless = [ { acu = 0 }, { acu = 1, promotion_tier = 2 } ]", "131.40", "the writer can't pause"),
-        ("secondaries = [ { serverless = [ { acu = 6 }, { acu = 0 } ] } ]", "569.40", "prevents the pause"),
+        ("secondaries = [ { serverless = [ { acu = 6 }, { acu = 0 } ] } ]", "569.40", "in a global database"),
         (LARGE, "189.80", "has no storage_gb"),
         (LARGE, "189.80", "has no page_reads or log_writes"),
         (
@@ -182,8 +184,8 @@ def test_every_key_that_the_parser_knows_is_tried(monkeypatch):
             "46.93",
             "195.54 of the plan's 730 hours",
         ),
-        ("serverless = [ { acu = 4, days_per_week = 5 } ]", "262.80", "has 0.5 ACUs in the others"),
-        ("serverless = [ { capacity = [[0, 1], [12, 8]], days_per_week = 5 } ]", "306.60", "has 1 ACUs"),
+        ("serverless = [ { acu = 4, days_per_week = 5 } ]", "262.80", "idle_acu = 0.5"),
+        ("serverless = [ { capacity = [[0, 1], [12, 8]], days_per_week = 5 } ]", "306.60", "idle_acu = 1"),
         ('instances = [ { class = "db.r6g.large", days_per_week = 5 } ]', "135.57", "You have to stop"),
         ("requests = [ { per_second = 700, days_per_week = 5, page_reads = 1 } ]", "262.80", "no log_writes"),
         ('instances = [ { class = "db.r6i.2xlarge" } ]', "846.80", "scaled from the price of db.r6i.large"),
@@ -193,6 +195,20 @@ def test_plan_has_its_total_and_note(keys, dollars, note):
     text = f"[cluster]\n{keys}"
     assert total(text) == Decimal(dollars)
     assert note in " ".join(all_notes(text))
+
+
+@pytest.mark.parametrize(
+    ("plan", "usage", "charge"),
+    [
+        ("dsql = { %s }", "dpu = 9", "DPUs"),
+        ("dsql = { %s }", "storage_gb = 1", "storage"),
+        ("cluster.secondaries = [ { %s } ]", "internet_gb = 9", "data transfer to the internet"),
+        (CLUSTER + "backup_retention_days = 7\n%s", "backup_gb = 9", "backups and snapshots"),
+    ],
+)
+def test_usage_within_a_free_allowance_is_included(plan, usage, charge):
+    assert charge in priced(plan % "").bills[0].not_included
+    assert charge not in priced(plan % usage).bills[0].not_included
 
 
 @pytest.mark.parametrize("secondaries", ["", "secondaries = [ {} ]\n"])
@@ -283,6 +299,7 @@ def test_implausible_or_unused_price_gets_a_note(price, note):
         ("engine_version = 17.5", "a quoted string, not 17.5."),
         ('region = "eu-west-1"', "at the top of the file"),
         ('secondaries = [ { region = "eu-west-1" } ]', "a plan has one Region's prices"),
+        ('engine = "aurora-mysql"', "Plans are for PostgreSQL"),
         ("min_acu = 0.3", "in steps of 0.5"),
         ("serverless = [ { acu = 1, min_acu = 4, max_acu = 2 } ]", "max_acu must be at least 4"),
         ("serverless = [ { acu = 1, min_acu = 4 }, { acu = 1, min_acu = 2 } ]", "only one range"),

@@ -22,7 +22,7 @@ MIN_WIDTH_FOR_PRICES = 90
 def print_bill(bill: Bill, console: Console) -> None:
     """Print a bill's lines, total and shares by section, and the usage that wasn't measured."""
     hours = float(bill.hours)
-    months = f" ({hours / HOURS_PER_MONTH:.3g} of a month of 730 h)" if hours >= HOURS_PER_MONTH / 10 else ""
+    months = f" ({hours / HOURS_PER_MONTH:.1f} months)" if hours >= HOURS_PER_MONTH / 10 else ""
     duration = f"{hours:,.4g} h{months}" if hours >= 10 else f"{hours * 60:.1f} min"
     console.print(Text.assemble((bill.title, "bold cyan"), f"  {duration}"))
     if bill.lines:

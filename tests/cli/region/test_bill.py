@@ -86,7 +86,7 @@ def test_example_plan_can_be_priced(run_cli: RunCli, tmp_path: Path) -> None:
     output = run_cli("bill", "--config", str(file)).stdout
     assert "Side by side" in output
     assert re.search(r"rds +█+\S* +\$363\.00", output)
-    assert "note  [8.3] the price list says 0.16, AWS's usual text 0.156" in output
+    assert "note  [8.3] AWS's price list says $0.16 per ACU-hour, but other AWS sources say $0.156" in output
 
 
 def test_tiny_total_is_rounded_to_cents(run_cli: RunCli, tmp_path: Path) -> None:

@@ -55,7 +55,8 @@ def test_bill_of_several_resources_names_them_and_what_was_not_measured():
 
 
 @pytest.mark.parametrize(
-    ("hours", "duration"), [("9.5", "570.0 min"), (72, "72 h"), (73, "73 h (0.1 of a month of 730 h)")]
+    ("hours", "duration"),
+    [("9.5", "570.0 min"), (72, "72 h"), (73, "73 h (0.1 months)"), (730, "730 h (1.0 months)")],
 )
 def test_empty_bill_has_its_duration_in_a_fitting_unit(hours, duration):
     assert render(bill_tables.print_bill, bill(hours=hours, lines=())) == [
