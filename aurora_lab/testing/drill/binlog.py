@@ -15,7 +15,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 from typing import Any
 
@@ -52,11 +52,11 @@ SELECT table_schema, table_name, index_name, column_name FROM information_schema
 WHERE NOT non_unique AND column_name IS NOT NULL AND table_schema NOT IN {SYSTEM_SCHEMAS}
 ORDER BY index_name <> 'PRIMARY'"""
 SESSIONS_SQL = "SELECT id FROM information_schema.processlist WHERE user = %s AND state LIKE %s"
-IDLE_IN_TRANSACTION_SQL = """
+IN_TRANSACTION_SQL = """
 SELECT processlist_id FROM performance_schema.threads
 JOIN performance_schema.metadata_locks ON owner_thread_id = thread_id
-WHERE processlist_user = %s AND processlist_command = 'Sleep' AND lock_type = 'SHARED_WRITE'"""
-"""Selects idle sessions that have written but not yet committed."""
+WHERE processlist_user = %s AND lock_status = 'GRANTED' AND lock_type = 'SHARED_WRITE'"""
+"""Selects sessions that have written but not yet committed."""
 UNCOMMITTED_TABLES_SQL = f"""
 SELECT DISTINCT object_schema, object_name FROM information_schema.innodb_trx
 JOIN performance_schema.threads ON processlist_id = trx_mysql_thread_id
@@ -71,6 +71,7 @@ STATEMENT_COUNTS_SQL = """
 SELECT digest_text, count_star - sum_errors FROM performance_schema.events_statements_summary_by_digest
 WHERE schema_name = %s
 UNION ALL SELECT sql_text, count_execute - sum_errors FROM performance_schema.prepared_statements_instances"""
+READ_LOCK_SQL = "FLUSH TABLES WITH READ LOCK"
 SET_SYNC_DELAY_SQL = "SET GLOBAL binlog_group_commit_sync_delay = %s"
 MAX_SYNC_DELAY_MICROSECONDS = 1_000_000
 FIRST_EVENT_POSITION = 4
@@ -175,6 +176,7 @@ class BinlogRecorder(Recorder):
         self._position = FIRST_EVENT_POSITION
         self._last_ddl_time = 0.0
         """The latest time at which a table's columns may have changed."""
+        self._interruption_count = 0
 
     def _query_writer(self, sql: str, *values: Any) -> JsonRows:
         return execute_on_writer(self._cluster, sql, *values)
@@ -446,22 +448,44 @@ class BinlogRecorder(Recorder):
             yield
 
     def interrupt_transaction(self) -> bool:
+        """Step the program through its writes with the global read lock, so that its COMMIT can't beat the KILL.
+
+        The calls aim at a COMMIT and at an earlier statement in turn, because each exposes other bugs.
+        """
+        user = self._cluster.login.user
+        targets = [
+            (SESSIONS_SQL, (user, "Waiting for commit lock")),
+            (IN_TRANSACTION_SQL, (user,)),
+            (SESSIONS_SQL, (user, "Waiting for % lock")),  # with autocommit
+        ][self._interruption_count % 2 :]
+        self._interruption_count += 1
         with closing(self._connect()) as connection, connection.cursor() as cursor:
 
-            def kill_sessions(sql: str, *values: str) -> bool:
-                cursor.execute(sql, (self._cluster.login.user, *values))
+            def kill_or_step(query: tuple[str, Sequence[str]]) -> bool:
+                if not cursor.execute(*query):
+                    cursor.execute("UNLOCK TABLES")
+                    cursor.execute(READ_LOCK_SQL)
+                    return False
                 sessions = set(cursor.fetchall())
-                for (session_id,) in sessions:
+                for session in sessions:
                     with suppress(pymysql.OperationalError):  # the session has just ended
-                        cursor.execute("KILL %s", (session_id,))
-                return bool(sessions)
-
-            if wait_until(lambda: kill_sessions(IDLE_IN_TRANSACTION_SQL), TRANSACTION_WAIT_SECONDS):
+                        cursor.execute("KILL %s", session)
+                # KILL is asynchronous: a session that got the lock now could still commit.
+                wait_until(
+                    lambda: not cursor.execute(*query) or sessions.isdisjoint(cursor.fetchall()),
+                    TRANSACTION_WAIT_SECONDS,
+                )
                 return True
-            cursor.execute("FLUSH TABLES WITH READ LOCK")
-            return wait_until(
-                lambda: kill_sessions(SESSIONS_SQL, "Waiting for % lock"), TRANSACTION_WAIT_SECONDS
-            )
+
+            # The lock times out behind a long query, or a write that waits for a row lock.
+            with suppress(pymysql.OperationalError):
+                cursor.execute("SET lock_wait_timeout = 1")
+                cursor.execute(READ_LOCK_SQL)
+            for query in targets:
+                with suppress(pymysql.OperationalError):
+                    if wait_until(partial(kill_or_step, query), TRANSACTION_WAIT_SECONDS):
+                        return True
+            return False
 
     def terminate_sessions(self) -> None:
         for (session_id,) in self._query_writer(SESSIONS_SQL, self._cluster.login.user, "%"):

@@ -1,18 +1,21 @@
-"""Tests the binlog recorder without MySQL: on text as `mysqlbinlog` prints it, and a fake of the cluster."""
+"""Tests the binlog recorder, mostly without MySQL: on text as `mysqlbinlog` prints it, and a fake of the cluster."""
 
 from __future__ import annotations
 
-from contextlib import nullcontext
+import itertools
+from contextlib import closing, nullcontext
 from types import SimpleNamespace
 
 import pymysql
 import pytest
 
+from aurora_lab.cli.drill import CLUSTER_PARAMETERS
 from aurora_lab.emulator.client.client import RegionError
-from aurora_lab.testing.cluster import Login
+from aurora_lab.testing.cluster import MYSQL, Login, temporary_cluster
 from aurora_lab.testing.drill import binlog
 from aurora_lab.testing.drill.binlog import BinlogRecorder, RowEvent, Transaction, parse_transactions
-from aurora_lab.testing.drill.recorder import RowChange
+from aurora_lab.testing.drill.recorder import RowChange, execute_on_writer
+from aurora_lab.testing.write_probe import WriteProbe
 from support.fakes.clock import FakeClock
 from support.waiting import eventually
 
@@ -310,8 +313,8 @@ def test_stop_resets_only_the_drills_own_sync_delay(cluster, recorder, delay, re
     assert [statement[1:] for statement in cluster.statements] == [(SYNC_DELAY,), *resets, (DROP_USER,)]
 
 
-def test_recorder_replaces_a_leftover_user_and_signs_in_as_it(cluster):
-    cluster.answers[binlog.IDLE_IN_TRANSACTION_SQL] = [(1,)]
+def test_recorder_replaces_a_leftover_user_and_signs_in_as_it(cluster, monkeypatch):
+    FakeClock(monkeypatch)
     recorder = BinlogRecorder(cluster)
     recorder.start()
     recorder.interrupt_transaction()
@@ -378,22 +381,32 @@ def test_commit_of_a_table_is_aimed_at_by_locking_it(
     assert statements == ["SET lock_wait_timeout = 1", *[lock] * lock_count, binlog.SET_SYNC_DELAY_SQL]
 
 
-@pytest.mark.parametrize(
-    ("idle", "blocked", "killed", "locks"),
-    [([(1,), (2,)], [(3,)], {1, 2}, False), ([], [(3,)], {3}, True), ([], [], set(), True)],
-)
-def test_interruption_prefers_open_transactions_to_blocking_writes(
-    *, cluster, recorder, monkeypatch, idle, blocked, killed, locks
-):
-    FakeClock(monkeypatch)
-    cluster.answers[binlog.IDLE_IN_TRANSACTION_SQL] = {"shop": idle}.get
-    cluster.answers[binlog.SESSIONS_SQL] = lambda *values: (
-        blocked * (values == ("shop", "Waiting for % lock"))
-    )
-    cluster.answers["KILL %s"] = fail_with(pymysql.OperationalError)
-    assert recorder.interrupt_transaction() is bool(killed)
-    assert {statement[2] for statement in cluster.statements if statement[1] == "KILL %s"} == killed
-    assert (("recorder", "FLUSH TABLES WITH READ LOCK") in cluster.statements) is locks
+@pytest.mark.slow
+def test_interruption_never_misses_a_short_transaction():
+    failed_at = []
+
+    def write():
+        with closing(cluster.connect()) as connection:
+            for statement in itertools.cycle(
+                ["BEGIN", "INSERT t VALUES (1)", "INSERT t VALUES (2)", "COMMIT"]
+            ):
+                try:
+                    connection.cursor().execute(statement)
+                except pymysql.Error:
+                    failed_at.append(statement)
+                    return
+                if statement == "COMMIT":
+                    yield
+
+    with temporary_cluster(
+        "drill", 0, database="app", engine=MYSQL, parameters=CLUSTER_PARAMETERS[MYSQL]
+    ) as cluster:
+        execute_on_writer(cluster, "CREATE TABLE app.t (n int)")
+        recorder = BinlogRecorder(cluster)
+        recorder.start()
+        with closing(WriteProbe(write, 0.02)):
+            assert all(recorder.interrupt_transaction() for _ in range(20))
+    assert set(failed_at) == {"INSERT t VALUES (2)", "COMMIT"}
 
 
 def test_all_sessions_are_terminated_although_one_has_ended(cluster, recorder):
