@@ -131,7 +131,8 @@ class _Search:
                     is_unacknowledged or self._keys.are_confirmed(self._keys.of(commit.rows), after=retry.at)
                 )
             )
-            for new in retry.effects:
+            # An increment by 1 may count attempts, so any other effect is better evidence.
+            for new in sorted(retry.effects, key=lambda effect: 1 in effect.added.values()):
                 old = next(filter(None, map(index.get, self._links(new))), None)
                 repeated = self._repeated_columns(old, new) if old else set()
                 unique = [new.values.get(name) for name in repeated if (new.kind, name) in self._identifying]

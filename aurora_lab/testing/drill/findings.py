@@ -207,9 +207,9 @@ def _explain_unchecked_duplicates(outcome: Outcome) -> str:
 def _explain_unfinished_work(outcome: Outcome) -> str:
     if outcome.stuck:
         return (
-            f"It left {pluralize(len(outcome.stuck), 'row')} halfway, while later ones went on, such as "
-            f"{outcome.stuck[0]}. Does anything pick up that work later? A retry has to find what an unacknowledged "
-            "attempt has claimed."
+            f"It left {pluralize(len(outcome.stuck), 'row')} unfinished, such as "
+            f"{outcome.stuck[0]}, although it finished later ones. Does anything pick up that work? A retry has to "
+            "find what an unacknowledged attempt has claimed."
         )
     if outcome.untested_steps:
         return f"No commit of `{outcome.untested_steps[0]}` was left unacknowledged. Try more --strikes."
@@ -441,6 +441,14 @@ def _describe_duplicates(outcome: Outcome) -> str:
     )
 
 
+def _suggest_twice(outcome: Outcome) -> str:
+    return (
+        "\nIf that write is meant to repeat, as a count of attempts is, allow it with "
+        f"--twice {max(outcome.duplicate_count, outcome.sessions_before)}. That also allows real duplicates, so "
+        "catch those with a --check."
+    )
+
+
 def _describe_partial_transaction(outcome: Outcome) -> str:
     return (
         f"It stored a transaction without its usual write to {', '.join(outcome.partial)}: {outcome.partial_row}.\n"
@@ -518,7 +526,9 @@ MISTAKES = {
         lambda outcome, limits: len(outcome.lost) > limits.lost, _describe_lost_writes
     ),
     "stores twice": MistakeRule(
-        lambda outcome, limits: outcome.duplicate_count > limits.duplicates, _describe_duplicates
+        lambda outcome, limits: outcome.duplicate_count > limits.duplicates,
+        _describe_duplicates,
+        suggest_option=_suggest_twice,
     ),
     "stores a part": MistakeRule(lambda outcome, _: bool(outcome.partial), _describe_partial_transaction),
     "violates an invariant": MistakeRule(lambda outcome, _: bool(outcome.violations), _describe_violations),

@@ -98,15 +98,17 @@ class InvariantChecker:
                 except (psycopg.Error, pymysql.Error, ValueError) as error:
                     if connection.closed if self._cluster.engine == POSTGRESQL else not connection.open:
                         raise  # the query isn't to blame
-                    cause = str(error).partition("\n")[0]
+                    # The cursor is the drill's, and would mean nothing to the query's author.
+                    cause = str(error).partition("\n")[0].replace("DECLARE CURSOR", "the query")
                     raise DrillError(
-                        f"{name} couldn't run {when}: {cause}\nCorrect the query. It may only read, for up to 30 s."
+                        f"{name} couldn't run {when}: {cause}\n"
+                        "A --check must be a read-only SELECT that finishes within 30 s."
                     ) from error
             waited = time.time() - started_at
             if not violation:
                 outcome.catch_up_seconds = max(outcome.catch_up_seconds, waited)
                 continue
-            text = f"{name} failed {when}, and still did {waited:.0f} s later: {violation}."
+            text = f"{name} failed {when}, and was still failing {waited:.0f} s later: {violation}."
             if when == BEFORE_FAULTS:
                 raise DrillError(
                     f"{text}\nIt must return true in its first column, as in `SELECT count(*) = 0 FROM …`, or no rows. "

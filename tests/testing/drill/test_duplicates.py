@@ -125,6 +125,14 @@ def test_increment_by_one_is_a_duplicate_only_in_a_total_that_other_work_shares(
     assert verdict(FakeRecorder().inject(jobs[:20], jobs[20:21], [jobs[20][1:], *jobs[21:]])) == expected
 
 
+def test_counter_of_attempts_does_not_hide_a_repeated_amount():
+    jobs = [[insert(), update({"id": 2, "n": 0}, {"id": 2, "n": 1}), credit(250)] for _ in range(30)]
+    (evidence,) = (
+        FakeRecorder().inject(jobs[:20], jobs[20:21], [jobs[20][1:], *jobs[21:]]).duplicates.values()
+    )
+    assert "balance from 7 to 257" in evidence
+
+
 def test_upsert_that_adds_to_its_own_row_is_a_duplicate_with_its_values():
     line = {"id": 7, "quantity": 2}
     before = [[insert("lines", quantity=2)] for _ in range(10)]

@@ -72,6 +72,7 @@ def test_query_that_is_bad_or_writes_or_fails_without_a_fault_is_an_error(verify
         "select * from missing": "exist",
         "select wipe() = 1": "read.only",
         "select true; commit; delete from stock": "multiple commands|syntax",
+        "with d as (delete from stock returning 1) select * from d": "the query must not|syntax",
         "select 1 = 2": "returned false",
     }.items():
         with pytest.raises(DrillError, match=f"(?i)before any fault.*({cause})"):

@@ -228,6 +228,17 @@ def test_invariant_decides(cluster: ProgramCluster, tmp_path: Path, variant: str
     )
 
 
+def test_counter_of_attempts_passes_with_the_suggested_option(
+    cluster: ProgramCluster, tmp_path: Path
+) -> None:
+    options = "--only crash --strikes 1 --check 'select count(*) = count(distinct reference) from orders'"
+    (twice,) = re.findall(
+        r"--twice \d+", repr(drill(cluster, tmp_path, options, PARTS, "confirms", "counter"))
+    )
+    result = drill(cluster, tmp_path, f"{options} {twice}", PARTS, "confirms", "counter")
+    assert not (result.mistakes or result.not_checked), result
+
+
 @pytest.mark.parametrize("engine", ["cluster", "mysql_cluster"])
 def test_missing_commit_is_named_with_its_table(
     request: pytest.FixtureRequest, tmp_path: Path, engine: str
