@@ -35,6 +35,7 @@ OPTIONAL_FIELDS = (
     "sequence",
     "upload",
     "roster_id",
+    "pending_lesson",
 )
 """Fields of a submission that are missing in reports of earlier releases."""
 ENVIRONMENT_DEPENDENT_VERDICTS = (REGION_GONE, "database-refused")
@@ -123,6 +124,8 @@ class Submission:
     """The learner's id in the roster that it was graded with. "" if they weren't in it, and None without a roster."""
     rule: CountRule = field(default_factory=CountRule)
     """The assignment's, which is where it is stored."""
+    pending_lesson: str = ""
+    """The lesson for which this upload has an ungraded file, until a later run has other files of the learner."""
 
     @property
     def counted(self) -> Sequence[str]:

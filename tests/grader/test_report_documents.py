@@ -56,6 +56,7 @@ FIELDS = {
     "sequence": 815,
     "upload": "u",
     "roster_id": "s42",
+    "pending_lesson": "01",
 }
 SUBMISSION = Submission(NAME, "(user) apart", [SOLVED, OPTIONAL, FAILED], **FIELDS)
 UNGRADED = Submission("other/x.ipynb", trouble="It is [empty].")

@@ -275,7 +275,10 @@ def grade_command(
             if members is not None:
                 teams.set_teams(run.lessons, members)
             _announce_left_out(run, has_report=bool(report))
-            _print_notes(*_describe_matches(run, grades, class_roster, teams, assignments), *announcements)
+            _print_notes(
+                *_describe_matches(run, grades, class_roster, teams, assignments, dry_run=dry_run),
+                *announcements,
+            )
             if dry_run:
                 return
             assignments.save()
@@ -406,7 +409,13 @@ def _announce_left_out(run: PreparedRun, *, has_report: bool) -> None:
 
 
 def _describe_matches(
-    run: PreparedRun, grades: GradeStore, roster: Roster | None, teams: Teams, assignments: Assignments
+    run: PreparedRun,
+    grades: GradeStore,
+    roster: Roster | None,
+    teams: Teams,
+    assignments: Assignments,
+    *,
+    dry_run: bool,
 ) -> Iterator[str]:
     """Say how files and learners match. Raise RosterError."""
     current = [item.submission for item in run.files]
@@ -419,7 +428,7 @@ def _describe_matches(
         and (item.student or item.results)
     ]
     assigned = [assignments.get(lesson) for lesson in sorted(run.lessons)]
-    return describe_matches(current, earlier, roster, teams=teams, assignments=assigned)
+    return describe_matches(current, earlier, roster, teams=teams, assignments=assigned, dry_run=dry_run)
 
 
 def _report_suspicious_files(

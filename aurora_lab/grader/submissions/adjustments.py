@@ -59,6 +59,11 @@ SPLIT_NUMBER_PATTERN = re.compile(
     r"(?i).*\d,(?:[\d.]*\d|earned) ?(?:%(?: of earned)?|(?:/|of|out of|von|sur|de) ?\d+|points?|punkte?)?"
 )
 """Matches the points and the next cell, if the comma between them may be a decimal comma, or follows one."""
+JOINED_ROW_PATTERN = re.compile(
+    r"(?im)^(?! ?\d$).*\n ?(?!0\d)"
+    r"(?:earned|on time|(?:MARK|\d+(?:[.,]\d+)?) ?(?:%(?: of earned)?|(?:/|of|out of|von|sur|de) ?[\d.,]+)?) *$"
+)
+"""Finds an exercise and its points in cells, one per line. Lists such as `1, 2, 3` or `05.4, 05.5` don't match."""
 ON_TIME_WORDS = frozenset({"ontime", "intime", "extension"})
 MONTHS = (
     *("jan", "feb", "mar mrz mär", "apr", "may mai", "jun"),
@@ -94,6 +99,7 @@ class Adjustment:
     """The fraction of the earned points to award. If this and `points` are None, late work counts as on time."""
     keeps_points: bool = False
     """Whether the row only replaces the gradebook's mark, and leaves the points to the other rows."""
+    is_without_policy: bool = False
 
     @property
     def is_extension(self) -> bool:
@@ -211,6 +217,11 @@ def _cells_by_column(table: CsvTable, row: Sequence[str]) -> dict[str, str]:
             f"“{number}” may be one number or two cells. Write decimals and exercises with a point, as in 0.5 and "
             "05.4, and the reason in words."
         )
+    # A line that is appended to a file without a final newline starts in the last cell of the row before it.
+    if JOINED_ROW_PATTERN.search("\n".join(row[len(columns) - (start < 2) :])):
+        raise ValueError(
+            "this looks like two rows on one line. Start a new line for the second, or put the reason in quotes."
+        )
     cells = dict.fromkeys(DEFAULT_HEADER, "")
     previous = ""
     for name, column, cell in zip_longest(table.header, columns, row, fillvalue=""):
@@ -247,8 +258,16 @@ class _RowParser:
         learner = normalize_text(cells["learner"])
         points = cells["points"]
         lessons, exercise = self._parse_target(cells["exercise"])
-        is_for_late = learner in (LATE_WORD, normalize_text(LATE_WITHOUT_POLICY))
-        adjustment = Adjustment(line_number, lessons[0], exercise, cells["reason"], is_for_late=is_for_late)
+        is_without_policy = learner == normalize_text(LATE_WITHOUT_POLICY)
+        is_for_late = is_without_policy or learner == LATE_WORD
+        adjustment = Adjustment(
+            line_number,
+            lessons[0],
+            exercise,
+            cells["reason"],
+            is_for_late=is_for_late,
+            is_without_policy=is_without_policy,
+        )
         if not is_for_late and learner not in EVERYBODY_WORDS:
             adjustment = replace(
                 adjustment, learner=_resolve_learner(cells["learner"], self.learners, self.table)
@@ -379,7 +398,7 @@ def _with_points(adjustment: Adjustment, text: str) -> Adjustment:
         return replace(adjustment, exercise="")  # lateness applies to a whole lesson
     raise ValueError(
         f"“{text}” is not a number of points, a mark such as 17 of 20, `{EARNED_WORD}`, `50% of {EARNED_WORD}` or "
-        "`on time`."
+        "`on time`. Points replace those earned and aren't added or subtracted, so write the new total."
     )
 
 

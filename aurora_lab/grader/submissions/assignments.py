@@ -41,6 +41,11 @@ class Mark:
     before_deduction: str = ""
     """The mark that was entered for late work, if the platform has less."""
 
+    @property
+    def may_be_automatic(self) -> bool:
+        """Whether it is a 0 that the platform may have entered for missing work."""
+        return self.is_kept and self.value == "0"
+
 
 @dataclass(slots=True)
 class Assignment:

@@ -129,6 +129,10 @@ def _build_feedback(
             name = html.escape(Path(submission.name).name)
             heading = f"<p><b>{name}</b></p>" if submission.is_stray else f"<h2>{name}</h2>"
             has_points = submission.expected_lesson in with_points
+            assignment = assignments.first_part(submission.expected_lesson)
+            if not has_points and (entered := assignment.marks.get(student)):
+                heading += _render_mark(assignment.format_mark(entered))
+                has_points = True
             label = "Not checked automatically" if has_points else "Not graded"
             # A file with a digest was readable, so the learner has nothing to correct.
             advice = "" if has_points or submission.digest else HAND_IN_ADVICE
@@ -143,7 +147,7 @@ def _describe_mark(total: AssignmentGrade, *, is_canvas: bool) -> str:
     text = total.assignment.format_mark(mark)
     if mark.before_deduction:
         return f"{text}, lowered from {mark.before_deduction} by Canvas's late policy or by your teacher"
-    if mark.is_kept and mark.value == "0":
+    if mark.may_be_automatic:
         return f"{text}, which may be the automatic mark for missing work, so ask your teacher"
     if mark.is_kept:
         return f"{text}, entered by your teacher"
@@ -223,10 +227,12 @@ def _render_lesson_summary(grade: FinalGrade, mark: str) -> str:
             text = "It counts as handed in on time."
         elif change.is_hand_mark:
             text = "This lesson was marked by hand, so the checks don't decide its points."
+        elif not change.points:
+            if change.reason:
+                lines.append(f"<p>Your teacher's note on {change.target}: {html.escape(change.reason)}</p>")
+            continue
         elif change.target == lesson:
-            text = (
-                f"{round(change.points, 2):+g} points." if change.points else "Your points count as earned."
-            )
+            text = f"{round(change.points, 2):+g} points."
         lines.append(f"<p>Changed by your teacher. {text} {html.escape(change.reason)}</p>")
     return "\n".join(lines)
 

@@ -7,7 +7,7 @@ import json
 import os
 import threading
 from collections import defaultdict
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 from dataclasses import replace
 from datetime import datetime
 from functools import cache
@@ -163,12 +163,23 @@ class GradeStore:
             roots = {Path(self._relative_path(str(path))) for path in paths}
             current = set(map(self._relative_path, names))
             for path, item in list(self._by_path.items()):
-                is_orphan = not (
-                    item.platform or item.roster_id or item.results or item.earlier or item.partial
-                )
+                has_owner = item.platform if item.roster_id is None else item.roster_id
+                is_orphan = not (has_owner or item.results or item.earlier or item.partial)
                 if is_orphan and path not in current and not roots.isdisjoint(Path(path).parents):
                     del self._by_path[path]
                     self._is_saved = False
+
+    def record_pending(self, current: Iterable[Submission], ungraded: Iterable[Submission]) -> None:
+        """Remember a run's ungraded files for later runs, in place of the same learners' earlier ones."""
+        lessons = {self._relative_path(item.name): item.expected_lesson for item in ungraded}
+        owners = set(map(_owner_and_lesson, current))
+        self.update_all(
+            lambda item: (
+                replace(item, pending_lesson=lessons.get(item.place, ""))
+                if item.place in lessons or _owner_and_lesson(item) in owners
+                else item
+            )
+        )
 
     def save(self) -> None:
         """Write any unsaved grades. Raise OSError."""
@@ -199,6 +210,10 @@ class GradeStore:
             write_reports(self._folder, list(self._by_path.values()))
             self._is_saved = True
             self._next_write = monotonic() + 20 * (monotonic() - started_at)
+
+
+def _owner_and_lesson(submission: Submission) -> Hashable:
+    return submission.roster_id or submission.student, submission.expected_lesson
 
 
 def is_same_file(first: Attempt, second: Attempt) -> bool:

@@ -28,6 +28,7 @@ def describe_matches(
     *,
     teams: Teams,
     assignments: Sequence[Assignment],
+    dry_run: bool = True,
 ) -> Iterator[str]:
     """Yield the messages about this run's submissions. `earlier` are the other stored ones of its `assignments`.
 
@@ -66,7 +67,8 @@ def describe_matches(
         yield f"Late: {join_names(learner.name for learner in late)}."
     if any(item.platform and not roster.has_ids_of(item.platform) for item in current):
         yield "The roster doesn't have the IDs of these files, so learners are matched by name."
-    yield from describe_unmatched_learners(learners)
+    if dry_run:  # otherwise they are named with the results
+        yield from describe_unmatched_learners(learners)
 
 
 def _describe_strays(current: Sequence[Submission], learners: LearnerIndex, teams: Teams) -> Iterator[str]:

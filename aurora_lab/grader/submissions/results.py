@@ -25,7 +25,11 @@ from aurora_lab.grader.submissions.feedback import write_feedback_pages
 from aurora_lab.grader.submissions.gradebook import write_gradebook, write_grades_csv
 from aurora_lab.grader.submissions.learners import Learner, LearnerIndex, with_lasting_ids
 from aurora_lab.grader.submissions.matching import describe_unmatched_learners
-from aurora_lab.grader.submissions.pending import describe_pending_learners
+from aurora_lab.grader.submissions.pending import (
+    describe_kept_zeros,
+    describe_pending_learners,
+    record_platform_marks,
+)
 from aurora_lab.grader.submissions.report_folder import FEEDBACK_FOLDER, GRADEBOOK_FILE
 from aurora_lab.grader.submissions.roster import Roster
 from aurora_lab.grader.submissions.scoring import FinalGrade, compute_final_grades
@@ -62,10 +66,13 @@ def write_class_results(
     file that isn't among `submissions`. `announcements` describe the assignments.
     """
     matchable = with_lasting_ids(submissions, lessons) if roster else submissions
-    learners = LearnerIndex((copy for item in matchable for copy in teams.copies_for_members(item)), roster)
+    # Without a roster, a file's name may be all that identifies its learner.
+    owned = [item for item in matchable if item.student or item.attempts or not roster]
+    learners = LearnerIndex((copy for item in owned for copy in teams.copies_for_members(item)), roster)
     adjustments = read_adjustments(adjustments_file or folder / ADJUSTMENTS_FILE, learners, assignments)
     grades = compute_final_grades(learners, assignments, adjustments)
     gradebook_notes = []
+    errors = [*adjustments.errors]
     if roster is not None:
         gradebook_notes += write_gradebook(
             folder / GRADEBOOK_FILE,
@@ -76,9 +83,11 @@ def write_class_results(
             adjustments=adjustments,
             overwrite=overwrite,
         )
+        record_platform_marks(learners, assignments, lessons)
         assignments.save()
         current = [item for item in learners.submissions if item.expected_lesson in (*lessons, "")]
         gradebook_notes += describe_unmatched_learners(LearnerIndex(current, roster))
+        errors += describe_kept_zeros(assignments, lessons)
     elif any(assignments.get(lesson).column for lesson in lessons):
         gradebook_notes.append(
             f"Without --roster, {GRADEBOOK_FILE} is still that of an earlier run, and the feedback shows no marks."
@@ -114,10 +123,10 @@ def write_class_results(
     ]
     is_adjusted = any(change.points for grade in grades for change in grade.changes)
     ungraded = [copy for item in ungraded for copy in teams.copies_for_members(item)]
-    pending = describe_pending_learners(
+    errors += describe_pending_learners(
         ungraded, learners, grades, assignments=assignments, lessons=lessons, adjustments=adjustments
     )
-    return TeacherMessages(notes, [*adjustments.errors, *pending], is_adjusted)
+    return TeacherMessages(notes, errors, is_adjusted)
 
 
 def _describe_lateness(

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import unicodedata
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Hashable, Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -363,12 +363,18 @@ def read_roster(path: Path) -> Roster:
             f"{path} lists no learners. It needs a header line, followed by a line for each learner."
         )
     width = len(table.header)
-    shortest = min(len(cells) for _, cells in table.rows)
+    usual_width = max(width, min(len(cells) for _, cells in table.rows))
+    usual = {kind for _, cells in table.rows if len(cells) <= usual_width for kind in _cell_kinds(cells)}
     for number, cells in table.rows:
-        # Even an empty extra cell may mean that the others have shifted, unless every row ends with a separator.
-        if len(cells) > max(width, shortest) or "".join(cells[width:]).strip():
+        # An empty extra cell is harmless, unless the others have shifted into columns of another kind.
+        if _cell_kinds(cells) - usual or "".join(cells[width:]).strip():
             raise RosterError(f"{path}, line {number}: {EXTRA_CELLS_MESSAGE.format(table.dialect.separator)}")
     return Roster(table.header, [cells for _, cells in table.rows], table.dialect, table.head)
+
+
+def _cell_kinds(cells: Sequence[str]) -> set[Hashable]:
+    """Return each filled cell's column, and whether it starts with a digit."""
+    return {(column, cell[0].isdecimal()) for column, cell in enumerate(cells) if cell}
 
 
 def _infer_roles_from_cells(lines: Sequence[Sequence[str]]) -> list[ColumnRole | None]:

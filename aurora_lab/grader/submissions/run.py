@@ -293,12 +293,14 @@ def grade_submissions(
     ungraded = [item for item in submissions.values() if item.trouble]
     ungraded += [item.submission for item in run.files if item.file.skip_reason]
     handed_in = {(item.learner, item.submission.assignment) for item in run.files}
-    # A PDF next to one lesson's notebook may be the learner's work on another lesson.
+    # A PDF next to one lesson's notebook may be the learner's work on another lesson. Only the notebook is stored.
+    with_other_work = {item.learner for item in run.left_out if not item.file.is_companion}
     ungraded += [
         replace(item.submission, assignment=lesson)
-        for item, lesson in product(run.left_out, run.lessons)
-        if not item.file.is_companion and (item.learner, lesson) not in handed_in
+        for item, lesson in product(run.files, run.lessons)
+        if item.learner in with_other_work and (item.learner, lesson) not in handed_in
     ]
+    store.record_pending((item.submission for item in run.files), ungraded)
     return GradingSummary(list(submissions.values()), failed, ungraded)
 
 

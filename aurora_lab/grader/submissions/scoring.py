@@ -26,6 +26,8 @@ class Override(IntEnum):
     UNLESS_HIGHER = 2
     """The row is about an exercise or a deadline, which a higher mark may already allow for."""
     ANY = 3
+    FINAL = 4
+    """Like ANY, but the row is a mark or `earned`. Unlike a penalty, that also settles an ungraded file."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,6 +57,7 @@ class FinalGrade:
     counted: Sequence[str] = ()
     override: Override = Override.NONE
     has_late_attempt: bool = False
+    """Whether Canvas's Late policy may apply. False if the instructor has confirmed that it is off."""
 
     @property
     def points(self) -> float:
@@ -111,7 +114,7 @@ class AssignmentGrade:
     def replaces(self, value: float | None) -> bool:
         """Return whether the learner's adjustments beat somebody else's mark. None is a word, such as `EX`."""
         overrides = [part.override for part in self.parts]
-        if min(overrides) is Override.ANY:
+        if min(overrides) >= Override.ANY:
             return True
         if max(overrides) >= Override.UNLESS_HIGHER:
             return value is None or value <= self.mark
@@ -194,6 +197,7 @@ def _select_grade(
     ]
     attempt_count = sum(bool(attempt.handed_in or attempt.exercises) for attempt in attempts)
     has_late_attempt = any(attempt.late for attempt in attempts)
+    has_late_attempt &= not any(item.is_without_policy for item in adjustments)
     if assignment.attempt == LAST_ATTEMPT:
         # One submission may hold several files, such as a backup. Of those, the best counts.
         last = attempts[-1]
@@ -222,7 +226,9 @@ def _find_override(adjustment: Adjustment, counted: Sequence[str]) -> Override:
         return Override.NONE
     if not adjustment.lesson:
         return Override.ZERO
-    return Override.UNLESS_HIGHER if adjustment.exercise or adjustment.is_extension else Override.ANY
+    if adjustment.exercise or adjustment.is_extension:
+        return Override.UNLESS_HIGHER
+    return Override.ANY if adjustment.fraction and not adjustment.keeps_points else Override.FINAL
 
 
 def _apply_current_points(attempt: Attempt, assignment: Assignment) -> Attempt:

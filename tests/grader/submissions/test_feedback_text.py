@@ -83,7 +83,7 @@ def test_each_change_by_the_teacher_is_explained(tmp_path):
         "Lesson 01: 1.17 of 2 points",
         "Changed by your teacher. 01.4: 0.5 instead of 0. Nearly.",
         "Changed by your teacher. -0.33 points. &lt;Late&gt;",
-        "Changed by your teacher. Your points count as earned. Checked.",
+        "Your teacher's note on 01: Checked.",
         "Changed by your teacher. It counts as handed in on time. Ill.",
         "work.ipynb",
     ]

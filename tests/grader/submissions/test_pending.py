@@ -6,6 +6,7 @@ import shutil
 from pathlib import Path
 
 import pytest
+from click.testing import Result
 
 from support.grader.graded_class import GradedClass, scored_notebook, stub_grading
 from support.grader.platforms import ANN, BO, CY, PLATFORMS, Canvas, Platform
@@ -53,6 +54,46 @@ def test_pdf_of_one_lesson_needs_a_mark_by_hand(graded: GradedClass, cell: str, 
     result = graded.grade_download(canvas.download(0), join(quote(canvas.export(0))), *options)
     assert result.exit_code == exit_code
     assert ("Not graded yet: Lee, Bo." in result.output) == bool(exit_code)
+    assert graded.grade("--roster=roster.csv", *options, paths=[]).exit_code == exit_code
+
+
+def grade(graded: GradedClass, platform: Platform, files: dict[str, str]) -> Result:
+    return graded.grade_download(files, join(quote(platform.export(0))), "--lesson=00", *platform.options(0))
+
+
+@pytest.mark.parametrize("name", ["a.pdf", "a.ipynb"])
+@pytest.mark.parametrize("platform_type", [Platform, Canvas])
+def test_ungraded_resubmission_is_pending_until_a_notebook_follows(
+    graded: GradedClass, platform_type: type[Platform], name: str
+) -> None:
+    platform = platform_type()
+    for files in ({"a.ipynb": scored_notebook(6)}, {name: ""}, {"b.ipynb": scored_notebook(3)}):
+        platform.submit(0, BO, files)
+        for download in (platform.download(0), {}):
+            assert grade(graded, platform, download).exit_code == (files == {name: ""})
+        (graded.folder / "grades" / "adjustments.csv").write_text(f"{HEADER}Bo Lee,00,90% of earned,")
+
+
+@pytest.mark.parametrize(("points", "mark"), [("earned", "10"), ("0", "0")])
+def test_zero_on_the_platform_is_settled_either_way(graded: GradedClass, points: str, mark: str) -> None:
+    canvas = Canvas({(0, BO): "0"}, deadlines={0: 0})
+    canvas.submit(0, BO, {"a.ipynb": scored_notebook(6)})
+    result = grade(graded, canvas, canvas.download(0))
+    assert (result.exit_code, "Lee, Bo" in result.output.splitlines()[-1]) == (1, True)
+    graded.paste(result.output.replace(",earned,", f",{points},\n  late without policy,,50%,"))
+    assert grade(graded, canvas, {}).exit_code == 0
+    assert f"Your mark in the gradebook: {mark} of 20." in graded.read_report("feedback/Lee_Bo.html")
+
+
+def test_only_files_of_strangers_are_pending_after_a_mark_on_the_platform(graded: GradedClass) -> None:
+    canvas = Canvas({(0, BO): "14.5"})
+    canvas.submit(0, BO, {"a.pdf": ""})
+    result = grade(graded, canvas, canvas.download(0) | {"syllabus.pdf": "", "ghost_99_9011_a.pdf": ""})
+    assert (result.exit_code, result.output.count(",MARK")) == (1, 1)
+    assert "syllabus.pdf. Rename or remove it" in result.output
+    result = grade(graded, canvas, canvas.download(0))
+    assert (result.exit_code, "ghost" in result.output) == (0, False)
+    assert "Your mark in the gradebook: 14.5 of 20." in graded.read_report("feedback/Lee_Bo.html")
 
 
 @pytest.mark.parametrize(

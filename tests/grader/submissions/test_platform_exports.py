@@ -371,7 +371,7 @@ def test_classroom_roster_matches_whole_user_names_only(
     download(tmp_path, export)
     _, output = grade(tmp_path, export, "--sandbox", "limits")
     assert [row[4] for row in read_gradebook(tmp_path, export)[1:]] == ["6", "", "3", "", "5", ""]
-    assert output.count("Not in the roster: b-lee.") == 2  # before grading, and in the last lines
+    assert output.count("Not in the roster: b-lee.") == 1
     assert "| b-lee | 00 | 4 of 6 | not in the roster |" in read_section(tmp_path, "Learners")
 
 

@@ -185,6 +185,10 @@ def test_learner_variant_keys_are_stable_across_releases() -> None:
     assert [roster.variant_key(number, "autumn")[:8] for number in (0, 1)] == ["f05cbf94", "e4c73a56"]
 
 
+def test_empty_cell_after_one_row_is_accepted(tmp_path: Path) -> None:
+    assert parse_roster(tmp_path, "Name,ID,Homework\nAnn Smith,7,9\nBo Lee,8,5,\n").cell(1, 2) == "5"
+
+
 @pytest.mark.parametrize("row", ["Lee, Bo,8,", "Bo Lee,8,7,5"])
 def test_row_that_a_comma_has_shifted_is_refused(tmp_path: Path, row: str) -> None:
     with pytest.raises(RosterError, match="line 3: the row has more cells"):

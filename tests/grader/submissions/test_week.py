@@ -112,7 +112,7 @@ def test_week_with_two_lessons_a_late_notebook_and_an_appeal(week: Week) -> None
 
     week.platform.marks[0, BO] = "18.00"
     week.submit(CY, PERFECT)
-    output = week.grade(*WEEK)
+    output = week.grade(*WEEK, exit_code=1)
     assert "may have entered for missing work: Young, Cy has 0.00 in the gradebook but earned 20." in output
     assert "--overwrite" not in output
     assert "automatic mark for missing work" in week.read_feedback(CY)
@@ -128,7 +128,7 @@ def test_week_with_two_lessons_a_late_notebook_and_an_appeal(week: Week) -> None
 
     week.platform.marks[1, CY] = "0.00"
     week.submit(CY, {"05": 11}, week=1)
-    assert "out of date" not in week.grade("--lesson", "05", "--column", "Homework B", week=1)
+    assert "out of date" not in week.grade("--lesson", "05", "--column", "Homework B", week=1, exit_code=1)
     assert week.upload(1) == ["", "", "0.00", ""]
 
 
@@ -142,7 +142,7 @@ def test_two_lessons_get_one_mark_on_each_platform(week: Week, platform_type: ty
         week.grade(*options)
         assert week.graded.read_marks(week.platform.header(0))[:3] == ["20", "8.89", "6.67"]
 
-    week.platform.marks |= {(0, ANN): "0.00", (0, BO): "7.00"}
+    week.platform.marks |= {(0, ANN): "1.00", (0, BO): "7.00"}
     output = week.grade()
     week.adjust(*re.findall(r"^  (.*Lee.*,earned,)$", output, re.MULTILINE))
     week.grade()
@@ -170,7 +170,7 @@ def test_adjustment_replaces_only_its_learners_mark(week: Week, cell: str, row: 
     week.submit(ANN, {"00": 4, "01": 4})
     week.submit(BO, PERFECT)
     week.platform.marks |= {(0, ANN): cell, (0, BO): "1.00"}
-    week.grade(*WEEK)
+    week.grade(*WEEK, exit_code=cell == "0.00")
     week.adjust(row)
     output = week.grade(*WEEK)
     assert week.upload() == [mark, "1.00", "", ""]
