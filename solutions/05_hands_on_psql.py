@@ -623,17 +623,19 @@ lab.map("library")
 # ![A laptop reaches a cluster through its VPC, or an express cluster over the
 # internet](attachment:05_laptop_to_aws.png)
 #
-# For AWS, use your own terminal, not the lab's. Install psql and the latest AWS CLI. Then you need three things.
+# For AWS, use your own terminal, not the lab's. Install psql and AWS CLI 2.32 or later. Then you need three things.
 
 # %% [markdown]
-# 1. **Credentials.** In AWS's web console, create an administrator in **IAM**, so that you don't work as the account's
-#    root user. Sign in as that administrator with `aws login`, and choose a Region [19.12].
+# 1. **Credentials.** In AWS's web console, create an **IAM** user with console access and `AdministratorAccess`, so
+#    that you don't work as root. Turn on two-factor sign-in for both. Sign in with `aws login`, and choose a Region [19.12].
 # 2. **Network.** A cluster is in a **VPC**, a private network, which you enter through a VPN. For a trial, create the
-#    instances with `--publicly-accessible` instead [19.13]. Either way, open port 5432 in its firewall, the **security
-#    group**, to your address only [19.4].
+#    instances with `--publicly-accessible` instead [19.13]. Give the cluster its own firewall, a **security group**,
+#    and open port 5432 only to your VPN address or [public IP](https://checkip.amazonaws.com) [19.4].
 # 3. **Certificate.** Download [global-bundle.pem](https://truststore.pki.rds.amazonaws.com/global/global-bundle.pem)
 #    [3.24]. Run `export PGSSLMODE=verify-full PGSSLROOTCERT=global-bundle.pem`.
-#
+
+# %% [markdown]
+# "Commands to use at work", below, has the steps.
 # Enter a password with `read -rs PGPASSWORD; export PGPASSWORD`, which keeps it out of your shell's history.
 
 # %% [markdown]
@@ -784,8 +786,10 @@ lab.aws.remove_everything()
 # manual. First run `read -rs PGPASSWORD; export PGPASSWORD`, and type a password.
 #
 # ```sh
+# GROUP=$(aws ec2 create-security-group --group-name library --description library \
+#   --query GroupId --output text)
 # aws rds create-db-cluster --db-cluster-identifier library --engine aurora-postgresql \
-#   --database-name library --storage-encrypted \
+#   --database-name library --storage-encrypted --vpc-security-group-ids "$GROUP" \
 #   --master-username librarian --master-user-password "$PGPASSWORD"
 # for name in library-1 library-2; do
 #   aws rds create-db-instance --db-instance-identifier "$name" --db-cluster-identifier library \
@@ -796,13 +800,12 @@ lab.aws.remove_everything()
 #   aws rds describe-db-clusters --db-cluster-identifier library \
 #     --query "DBClusters[0].${1}" --output text
 # }
-# cluster VpcSecurityGroups
 # ```
 #
-# Let your address in with `aws ec2 authorize-security-group-ingress --group-id ID --protocol tcp --port 5432 --cidr
-# ADDRESS/32`, and connect:
+# Set `MY_IP` to your address (`172.31.0.10` in the lab), allow it, and connect:
 #
 # ```sh
+# aws ec2 authorize-security-group-ingress --group-id "$GROUP" --protocol tcp --port 5432 --cidr "$MY_IP/32"
 # PGSSLMODE=verify-full psql -h "$(cluster Endpoint)" -U librarian -d library -c '\conninfo'
 # ```
 #

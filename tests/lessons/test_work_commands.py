@@ -38,6 +38,7 @@ ACTIVATION = f"""
     sleep() {{ command sleep 0.5; }}
 """
 PREPARATION = {
+    "05": "MY_IP=172.31.0.10",
     "12": """
         host=$(aws rds describe-db-clusters --query 'DBClusters[0].Endpoint' --output text)
         psql -h "$host" -c 'create table loans as select 1'
