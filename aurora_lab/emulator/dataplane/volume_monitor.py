@@ -94,7 +94,7 @@ class PostgreSqlVolumeMonitor(VolumeMonitor):
         nodes = self._nodes.status(writer, with_memory and writer is not None)
         # The volume is one protection group, so its VCL is the PGCL.
         vcl = lsn.protection_group_complete_lsn(node.scl for node in nodes)
-        vdl = lsn.volume_durable_lsn(self._record_ends, vcl)
+        vdl = lsn.volume_durable_lsn(self._record_ends.copy(), vcl)  # Other requests append to it.
         return VolumeStatus(self._nodes.records.epoch(), nodes, vcl, vcl, vdl or vcl)
 
     def _insert_lsn(self, writer: str) -> int:
