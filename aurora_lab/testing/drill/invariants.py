@@ -92,7 +92,8 @@ class InvariantChecker:
         for query in self.intact.copy():
             name = f"The --check `{_one_line(query)}`"
             started_at = time.time()
-            with closing(self._cluster.connect()) as connection:
+            connection: Any = self._cluster.connect()  # psycopg's or PyMySQL's
+            with closing(connection):
                 try:
                     violation = self._wait_until_true(connection, query, self._wait_seconds(outcome))
                 except (psycopg.Error, pymysql.Error, ValueError) as error:
