@@ -16,7 +16,7 @@ import pytest
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.places import find_places
 from aurora_lab.grader.forked import SharedResources, sharing
-from aurora_lab.grader.grade import GradeError, Result
+from aurora_lab.grader.grade import GradeError, Result, run_pytest
 from support.course import recordings
 from support.course.lesson_runs import grade_lesson
 from support.course.lesson_sources import GRADING_TEST_TIMEOUT_SECONDS
@@ -60,7 +60,13 @@ def assert_full_points(lesson: str, results: list[Result]) -> None:
         for number, lesson in LESSONS.items()
     ],
 )
-def test_solution_passes_with_full_points(lesson: str, shared: SharedResources) -> None:
+def test_solution_passes_with_full_points(
+    lesson: str, shared: SharedResources, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # After a failure, the grader would replay the broken solution for each later exercise.
+    monkeypatch.setattr(
+        "aurora_lab.grader.grade.run_pytest", lambda options, *rest: run_pytest(["-x", *options], *rest)
+    )
     assert_full_points(lesson, grade_lesson(lesson, shared=shared))
 
 
