@@ -46,7 +46,7 @@ class Leftover:
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addini("exit_seconds", "how long a stopped thread or process may take to exit", "float", 15.0)
+    parser.addini("exit_seconds", "how long a stopped thread or process may take to exit", default="15")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -94,7 +94,7 @@ class LeakDetector:
             self.leftovers = [each for each in self.leftovers if each not in due]
         started = time.monotonic()
         while due := [each for each in due if each.remains()]:
-            if time.monotonic() - started >= item.config.getini("exit_seconds") * load_factor():
+            if time.monotonic() - started >= float(item.config.getini("exit_seconds")) * load_factor():
                 pytest.fail("\n".join(each.description for each in due), pytrace=False)
             time.sleep(0.01)
 
