@@ -10,7 +10,7 @@ import pytest
 from botocore.exceptions import ParamValidationError
 
 from support.fakes.clock import FakeClock, after
-from support.fakes.sql import FakePostgres
+from support.fakes.sql import FakePostgres, FakeSessions
 from support.live.servers import connect
 
 
@@ -57,9 +57,26 @@ def test_scenarios_rds_answers_like_the_control_plane(served_region, request):
 
 
 def test_unexpected_request_fails_the_test_even_if_the_code_ignores_errors(fakes):
-    for send in (lambda: psycopg.connect().execute("selct 1"), fakes.rds.describe_db_proxies):
+    for send in (lambda: psycopg.connect().execute("select 1"), fakes.rds.describe_db_proxies):
         with pytest.raises(pytest.fail.Exception, match="told to expect"), suppress(Exception):
             send()
+
+
+@pytest.mark.parametrize(
+    ("sql", "values"),
+    [
+        ("selct id from orders", ()),
+        ("select id from orders where", ()),
+        ("select id from orders where id in (%s", (1,)),
+        ("alter table orders alter id set statistics %s", (1,)),
+        ("do $$ begin delete from orders; end if; end $$", ()),
+    ],
+)
+def test_invalid_sql_fails_the_test_although_it_has_an_expected_fragment(sql, values):
+    for connection in (FakePostgres({"orders": []}).connect(), FakeSessions({"orders": []}).open("writer")):
+        connection.execute("select id %% 2 -- odd or even\nfrom orders where id = %(id)s", {"id": 1})
+        with pytest.raises(pytest.fail.Exception, match="syntax error"), suppress(Exception):
+            connection.execute(sql, values)
 
 
 def test_clock_serves_both_forms_of_import_and_sets_the_date(monkeypatch):

@@ -70,9 +70,9 @@ def test_amounts_are_rounded_to_cents_and_blanks_stay(capsys):
 
 @pytest.mark.parametrize(("wal_writes", "wal_bytes", "billed"), [(3, 100, 3), (1, 8192, 2), (1, 8193, 3)])
 def test_log_writes_are_billed_per_started_4_kb(fakes, wal_writes, wal_bytes, billed):
-    fakes.db.expect("pg_stat_force_next_flush", "one", "two", "three")
+    fakes.db.expect("pg_stat_force_next_flush", "parcel")
     fakes.db.answers["pg_stat_wal"] = in_turn([(10, 20, 30)], [(17, 20 + wal_writes, 30 + wal_bytes)])
-    assert CostScenario(fakes.cluster).execute("one", ["two", "three"]) == (7, billed)
+    assert CostScenario(fakes.cluster).execute("table parcel", ["table parcel"] * 2) == (7, billed)
 
 
 @pytest.mark.parametrize(("dead_rows", "seconds"), [((5, 0), 0), ((5,), 20)])

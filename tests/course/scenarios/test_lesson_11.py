@@ -33,7 +33,7 @@ def shop(fakes):
 
     fakes.db.answers = {
         "to_regclass": [(None,)],
-        "sell to": customers.append,
+        "call sell": customers.append,
         "update seat set buyer = %s where": lambda *values: taken.append(values),
         "select number from seat": [(7,)],
         "select seat from payment": lambda customer: [(7,)] * paid.count(customer),
@@ -48,7 +48,7 @@ def shop(fakes):
 
 
 def sale(session, customer):
-    session.execute("sell to %s", [customer])
+    session.execute("call sell(%s)", [customer])
 
 
 def build_sell(attempts, retried=SerializationFailure):
@@ -135,7 +135,7 @@ def test_sell_that_never_returns_is_stopped_two_attempts_after_its_commit(fakes)
 
     with pytest.raises(EndlessRetryError, match="`return` missing"):
         ConflictTrials(sell, sale, psycopg.connect).run_trial(1)
-    assert fakes.db.values("sell to") == [("trial 1",)] * 4
+    assert fakes.db.values("call sell") == [("trial 1",)] * 4
 
 
 @pytest.mark.parametrize("clients", [0, 25])
@@ -152,16 +152,16 @@ def test_customer_tries_again_only_if_sell_has_made_six_attempts(
     fakes, shop, *, attempts, conflicts, confirmed, total
 ):
     fakes.db.answers["COMMIT"] = in_turn(*[SerializationFailure()] * conflicts, None)
-    fakes.db.answers["sell to"] = lambda _: fakes.clock.sleep(0.01)
+    fakes.db.answers["call sell"] = lambda _: fakes.clock.sleep(0.01)
     shop.sell_tickets(build_sell(attempts), sale, 24)
     assert fakes.printed() == [
         f"sell() returned without an error for {confirmed} of 24 customers. Attempts: {total}."
     ]
-    assert set(fakes.db.values("sell to")) == {(f"customer {number}",) for number in range(24)}
+    assert set(fakes.db.values("call sell")) == {(f"customer {number}",) for number in range(24)}
 
 
 def test_error_other_than_a_conflict_ends_the_sales(fakes, shop):
-    fakes.db.answers["sell to"] = psycopg.errors.UndefinedColumn("no such column")
+    fakes.db.answers["call sell"] = psycopg.errors.UndefinedColumn("no such column")
     with pytest.raises(psycopg.errors.UndefinedColumn):
         shop.sell_tickets(build_sell(9), sale)
     assert fakes.db.open_sessions() == []
@@ -182,7 +182,7 @@ def test_attempts_are_plotted_by_client(fakes, shop, assert_plot):
     assert fakes.printed() == ["There are no attempts to plot: no sale has run."]
     fakes.patch(lesson_11, "CUSTOMERS", 3)
     fakes.db.answers |= {
-        "sell to": lambda _: fakes.clock.sleep(0.5),
+        "call sell": lambda _: fakes.clock.sleep(0.5),
         "COMMIT": in_turn(None, SerializationFailure(), None),
     }
     shop.sell_tickets(build_sell(2), sale, 2)

@@ -96,9 +96,9 @@ def test_tear_down_deletes_what_exists(fakes, shop, has_proxy):
 
 
 def test_only_the_failed_clients_error_is_printed(fakes, shop):
-    fakes.db.answers["sett"] = in_turn(psycopg.errors.SyntaxError("syntax error"), None)
-    shop.run_clients("proxy", "sett", "shared")
-    assert fakes.printed() == ["shared: ", "  1 × syntax error"]
+    fakes.db.answers["set typo"] = in_turn(psycopg.errors.UndefinedObject("no typo"), None)
+    shop.run_clients("proxy", "set typo = 1", "shared")
+    assert fakes.printed() == ["shared: ", "  1 × no typo"]
 
 
 @pytest.mark.parametrize("is_closed_by_learner", [False, True])

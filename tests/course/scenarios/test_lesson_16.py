@@ -155,7 +155,7 @@ def test_alarm_is_awaited_for_three_lab_minutes(fakes, pizzeria, states, shown, 
 
 
 def save(session, _positions):
-    session.execute("save")
+    session.execute("call save()")
 
 
 @pytest.mark.parametrize(
@@ -177,7 +177,7 @@ def test_deploy_tries_the_function_and_waits_for_three_calls(
 ):
     pizzeria.start_incident(4, 16, scooters=print)
     fakes.printed()
-    fakes.db.answers["save"] = dry_run
+    fakes.db.answers["call save()"] = dry_run
     fakes.clock.at(9, lambda: [vars(program).update(later) for program in programs])
     pizzeria.deploy(till=save, scooters=save)
     assert fakes.printed() == [

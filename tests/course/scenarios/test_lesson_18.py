@@ -32,6 +32,7 @@ TIMEOUT = "no answer after 11 seconds"
 @pytest.fixture
 def school(fakes, monkeypatch):
     """A learner's function returns its error here, instead of raising it."""
+    fakes.db.is_mysql = True
     fakes.db.expect("grades", "outcomes", "answers", "diary")
     monkeypatch.setenv("MYSQL_PWD", "chalk")
     monkeypatch.setenv("PGSSLROOTCERT", "ca.pem")

@@ -92,6 +92,8 @@ def test_dry_run_is_rolled_back_and_does_not_wait_for_the_payment(fakes, session
     "error", [psycopg.ProgrammingError("commit() forbidden"), psycopg.errors.UndefinedTable()]
 )
 def test_dry_run_ignores_only_the_error_that_its_own_transaction_causes(fakes, session, error):
-    fakes.db.answers["save"] = error
+    fakes.db.answers["call save()"] = error
     with pytest.raises(type(error)) if error.sqlstate else nullcontext():
-        workloads.dry_run_work(ScooterTrackingWork(lambda own, _: own.execute("save"), Random(0)), session)
+        workloads.dry_run_work(
+            ScooterTrackingWork(lambda own, _: own.execute("call save()"), Random(0)), session
+        )

@@ -201,6 +201,7 @@ def _fake_servers(kind: type, folder: Path, version: str) -> Any:
     layout.create_folders()
     servers = kind(runtime, layout, fake_template(folder, version), fake_tls(folder), PASSWORD)
     servers.sessions = FakeSessions()
+    servers.sessions.is_mysql = kind is MySqlServers
     return servers
 
 
@@ -233,4 +234,5 @@ def fake_plane(kind: type, folder: Path) -> Any:
     plane = kind(FakeRuntime(), folder / "cluster", fake_template(folder), *fake_tls(folder), PASSWORD)
     plane.layout.create_folders()
     plane.servers.sessions = FakeSessions({"pg_is_in_recovery": [(False,)]})
+    plane.servers.sessions.is_mysql = isinstance(plane.servers, MySqlServers)
     return plane

@@ -1,4 +1,7 @@
-"""Scripted SQL, for testing what code does with results and errors. Only a real server can test the SQL itself."""
+"""Scripted SQL, for testing what code does with results and errors.
+
+PostgreSQL's parser checks each statement's syntax. Only a real server can test its names and its meaning.
+"""
 
 from __future__ import annotations
 
@@ -7,10 +10,13 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from copy import copy
 from functools import cache
+from itertools import count
 from types import SimpleNamespace
 from typing import Any, NamedTuple
 
+import pgparse
 import psycopg
+import pytest
 from psycopg.conninfo import conninfo_to_dict
 
 from support.fakes.script import refuse, resolve_answer
@@ -24,8 +30,9 @@ def _tokens(text: str) -> str:
 class Sql(str):
     """A statement whose comparisons ignore the whitespace between tokens."""
 
-    __slots__ = ()
     __ne__ = object.__ne__
+    source: str
+    """The text with its line breaks, which end comments."""
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, str) and _tokens(str(self)) == _tokens(str(other))
@@ -38,12 +45,32 @@ class Sql(str):
 
 
 def _to_sql(query: Any) -> Sql:
+    if isinstance(query, Sql):
+        return query
     query = query.decode() if isinstance(query, bytes) else query
-    return Sql(" ".join((query if isinstance(query, str) else query.as_string()).split()))
+    source = query if isinstance(query, str) else query.as_string()
+    sql = Sql(" ".join(source.split()))
+    sql.source = source
+    return sql
+
+
+@cache
+def _check_syntax(source: str, has_values: bool) -> None:
+    """Fail the test unless PostgreSQL can parse what psycopg would send, including any PL/pgSQL in it."""
+    if has_values:
+        numbers = count(1)
+        source = re.sub(r"%%|%(\(\w+\))?s", lambda m: "%" if m[0] == "%%" else f"${next(numbers)}", source)
+    try:
+        pgparse.parse_pgsql(source)
+    except pgparse.PGQueryError as error:
+        pytest.fail(f"PostgreSQL can't parse this ({error}): {source}")
 
 
 class SqlScript:
     """A statement gets the answer of the last key of `answers` that it contains. An unknown one fails the test."""
+
+    is_mysql = False
+    """MySQL's syntax isn't checked."""
 
     def __init__(self, answers: dict[str, Any] | None = None) -> None:
         self.answers = answers or {}
@@ -54,7 +81,9 @@ class SqlScript:
         """Accept statements that contain a fragment, such as a table's name. Without an answer, they get no rows."""
         self._expected += fragments
 
-    def _find_answer(self, sql: Sql) -> Any:
+    def _find_answer(self, sql: Sql, values: Any) -> Any:
+        if not self.is_mysql:
+            _check_syntax(sql.source, bool(values))
         for key in reversed(self.answers):
             if key in sql:
                 return self.answers[key]
@@ -74,8 +103,8 @@ class Statement(NamedTuple):
 class FakePostgres(SqlScript):
     """A script behind `psycopg.connect`. An answer that is a function gets the statement's values."""
 
-    def __init__(self) -> None:
-        super().__init__()
+    def __init__(self, answers: dict[str, Any] | None = None) -> None:
+        super().__init__(answers)
         self.connect_answer: Any = None
         self.sessions: list[FakeConnection] = []
 
@@ -87,7 +116,7 @@ class FakePostgres(SqlScript):
 
     def run(self, statement: Statement) -> Any:
         self.statements.append(statement)
-        return resolve_answer(self._find_answer(statement.sql), *statement.values)
+        return resolve_answer(self._find_answer(statement.sql, statement.values), *statement.values)
 
     def find(self, fragment: str = "") -> list[Statement]:
         return [statement for statement in self.statements if fragment in statement.sql]
@@ -112,7 +141,7 @@ class FakeSessions(SqlScript):
 
     def query(self, name: str, statement: Any, *values: Any, **_: Any) -> list[Any]:
         self.statements.append((name, sql := _to_sql(statement), *values))
-        return list(resolve_answer(self._find_answer(sql), name, *values) or ())
+        return list(resolve_answer(self._find_answer(sql, values), name, *values) or ())
 
     def query_value(self, name: str, statement: str, *values: Any, **_: Any) -> Any:
         ((value,),) = self.query(name, statement, *values)

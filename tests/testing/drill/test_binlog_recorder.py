@@ -73,6 +73,7 @@ def xid(position):
 
 class ClusterWithBinlog(FakeSessions):
     login = Login("shop", "secret", "app")
+    is_mysql = True
 
     def __init__(self, folder):
         super().__init__()
