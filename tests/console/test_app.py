@@ -10,7 +10,7 @@ from aurora_lab.console.actions.registry import ACTIONS
 from aurora_lab.console.app import MAX_REQUEST_BYTES, NAVIGATION
 from aurora_lab.console.host import NavEntry
 from support.console_client import ConsoleClient, open_app
-from support.fakes.rds_instances import FakeRdsRegion
+from support.fakes.region import FakeRegion as FakeRdsRegion
 
 pytestmark = pytest.mark.extended
 

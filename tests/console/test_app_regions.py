@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 
 from support.console_client import ConsoleClient
-from support.fakes.multi_region import OTHER_REGION, open_other_region
-from support.fakes.rds_instances import FakeRdsRegion
+from support.fakes.region import OTHER_REGION, open_other_region
+from support.fakes.region import FakeRegion as FakeRdsRegion
 
 
 def test_pages_of_a_second_region_show_its_databases_and_link_only_to_it(

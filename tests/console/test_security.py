@@ -8,7 +8,7 @@ from werkzeug.wrappers import Response
 from aurora_lab.console.app import create_app
 from aurora_lab.console.host import Host
 from support.console_client import ConsoleClient, open_app
-from support.fakes.rds_instances import FakeRdsRegion
+from support.fakes.region import FakeRegion as FakeRdsRegion
 
 FAILOVER = "actions/failover?instance=shop-2"
 

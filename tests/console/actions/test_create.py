@@ -8,7 +8,7 @@ import re
 import pytest
 
 from support.console_client import CONFIRMED, LOGIN, PASSWORD, ConsoleClient
-from support.fakes.rds_instances import FakeRdsRegion
+from support.fakes.region import FakeRegion as FakeRdsRegion
 from support.fakes.served_region import ServedRegion
 from support.waiting import eventually
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from support.console_client import ConsoleClient
-from support.fakes.rds_instances import FakeRdsRegion
+from support.fakes.region import FakeRegion as FakeRdsRegion
 from support.fakes.served_region import ServedRegion
 from support.waiting import eventually
 

@@ -6,8 +6,8 @@ import pytest
 
 from aurora_lab.emulator.controlplane.global_databases.links import ReplicationLinks
 from support.console_client import ConsoleClient, text_of
-from support.fakes.multi_region import OTHER_REGION, open_other_region
-from support.fakes.rds_instances import FakeRdsRegion
+from support.fakes.region import OTHER_REGION, open_other_region
+from support.fakes.region import FakeRegion as FakeRdsRegion
 
 
 def test_add_region_creates_the_global_database_and_a_secondary_cluster(

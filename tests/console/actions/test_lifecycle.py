@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from support.console_client import CONFIRMED, ConsoleClient
-from support.fakes.rds_instances import FakeRdsRegion
+from support.fakes.region import FakeRegion as FakeRdsRegion
 from support.waiting import eventually
 
 

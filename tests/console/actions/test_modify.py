@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from support.console_client import PASSWORD, ConsoleClient
-from support.fakes.rds_instances import FakeRdsRegion
+from support.fakes.region import FakeRegion as FakeRdsRegion
 from support.waiting import eventually
 
 pytestmark = pytest.mark.slow(ci=True)

@@ -9,7 +9,7 @@ import pytest
 from aurora_lab.console.actions.network import CLIENT_CIDR
 from aurora_lab.emulator.controlplane.security_groups.rules import find_blocked_instances
 from support.console_client import LOGIN, ConsoleClient
-from support.fakes.rds_instances import FakeRdsRegion
+from support.fakes.region import FakeRegion as FakeRdsRegion
 from support.fakes.served_region import ServedRegion
 
 NEW_NETWORK = {

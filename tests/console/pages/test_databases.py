@@ -6,7 +6,7 @@ import pytest
 
 from aurora_lab.emulator.controlplane.replica_clusters import steps as replica_steps
 from support.console_client import ConsoleClient, text_of
-from support.fakes.rds_instances import FakeRdsRegion
+from support.fakes.region import FakeRegion as FakeRdsRegion
 
 
 def test_tree_has_clusters_with_their_instances_and_rds_instances(

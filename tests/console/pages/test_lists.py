@@ -10,7 +10,7 @@ from aurora_lab.console.pages.lists import MAX_PARAMETERS
 from aurora_lab.console.pages.panels import MAX_EVENTS, events_panel
 from support.console.account import EARLIEST, LATEST
 from support.console_client import ConsoleClient
-from support.fakes.rds_instances import FakeRdsRegion
+from support.fakes.region import FakeRegion as FakeRdsRegion
 
 DEFAULT_GROUP = "parameter-groups/cluster/default.aurora-postgresql17"
 

@@ -8,7 +8,7 @@ from aurora_lab.console.pages.tabs import TABS
 from aurora_lab.emulator.client import client
 from support.console.account import CAPACITY, EARLIEST, GATEWAY, LATEST, MANAGED_PASSWORD, arn
 from support.console_client import ConsoleClient
-from support.fakes.rds_instances import FakeRdsRegion
+from support.fakes.region import FakeRegion as FakeRdsRegion
 
 pytestmark = pytest.mark.extended
 

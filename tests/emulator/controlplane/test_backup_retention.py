@@ -1,7 +1,6 @@
 """Tests which automated snapshots, retained backups and folders expire, on documents without servers."""
 
 from datetime import UTC, datetime, timedelta
-from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
@@ -11,8 +10,8 @@ from aurora_lab.emulator.controlplane.clusters import snapshot_controller
 from aurora_lab.emulator.controlplane.dsql.documents import DELETED_DSQL_CLUSTER, DSQL_CLUSTER
 from aurora_lab.emulator.controlplane.dsql.recovery import DsqlBackups
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, CLUSTER_SNAPSHOT, RETAINED_BACKUP, TAGS
-from aurora_lab.emulator.controlplane.state.clock import LabClock
-from support.fakes.region import FakeRuntime
+from support.fakes.documents import change_document, store_cluster
+from support.fakes.region import MASTER_LOGIN
 
 NOW = datetime(2026, 11, 23, 12, tzinfo=UTC)
 DAY = 86_400 // 10
@@ -25,12 +24,10 @@ def ago(seconds):
 
 
 @pytest.fixture
-def region(bare_region, tmp_path):
-    bare_region.clock = LabClock(10)
-    bare_region.runtime = FakeRuntime()
-    bare_region.home = SimpleNamespace(bucket=tmp_path / "s3")
+def region(idle_region):
+    idle_region.clock.scale = 10
     with time_machine.travel(NOW, tick=False):
-        yield bare_region
+        yield idle_region
 
 
 @pytest.fixture
@@ -66,29 +63,24 @@ def add_folder(region, *parts):
     [(2, None, {1, 2}), (1, 9, {1}), (7, 9, {1, 2, 3}), (7, 2, {1, 2})],
 )
 def test_automated_snapshot_expires_with_the_retention_period_or_the_restore_window(
-    region, controller, monkeypatch, *, days, window_age, kept
+    region, controller, days, window_age, kept
 ):
-    cluster = {
-        "DbClusterResourceId": SHOP,
-        "Status": "available",
-        "BackupRetentionPeriod": days,
-        "ClusterCreateTime": ago(9 * DAY).isoformat(),
-        "PreferredBackupWindow": "03:00-03:30",
-        "_lab": {"writer": "shop-1"},
-    }
-    region.store.put(CLUSTER, "shop", cluster)
+    request = {"Engine": "aurora-postgresql", "BackupRetentionPeriod": days, **MASTER_LOGIN}
+    with time_machine.travel(ago(9 * DAY)):
+        region.rds("CreateDBCluster", DBClusterIdentifier="shop", **request)
+    change_document(region, CLUSTER, "shop", Status="available", _lab={"writer": "shop-1"})
+    cluster = region.store.get(CLUSTER, "shop")
+    shop = cluster["DbClusterResourceId"]
     for age in (1, 2, 3):
-        add_snapshot(region, str(age), age * DAY)
-    add_snapshot(region, "manual", 9 * DAY, SnapshotType="manual")
+        add_snapshot(region, str(age), age * DAY, shop)
+    add_snapshot(region, "manual", 9 * DAY, shop, SnapshotType="manual")
     add_snapshot(region, "other", 9 * DAY, OTHER)
-    plane = Mock()
-    plane.backup.archive.restore_window.return_value = window_age and (ago(window_age * DAY).timestamp(), 0)
-    region.cluster_data_plane = lambda document: document == cluster and plane
-    monkeypatch.setattr(snapshot_controller, "get_cluster_controller", Mock())
-    monkeypatch.setattr(controller, "_start_automated_snapshot", start := Mock())
+    archive = region.cluster_data_plane(cluster).backup.archive
+    archive.restore_window = lambda: window_age and (ago(window_age * DAY).timestamp(), 0)
     controller.reconcile()
-    assert snapshots(region) == {*map(str, kept), "manual", "other"}
-    start.assert_called_once_with(cluster, NOW)
+    names = set(region.store.view(CLUSTER_SNAPSHOT))
+    (todays,) = (name for name in names if name.startswith("rds:shop-"))
+    assert names == {*map(str, kept), todays, "manual", "other"}
 
 
 def test_unfinished_automated_snapshot_goes_only_with_its_cluster(region, controller):
@@ -112,10 +104,8 @@ def test_retained_backup_expires_unless_a_restore_needs_it(region, controller, a
         "RestoreWindow": {"LatestTime": ago(age).isoformat()},
     }
     region.store.put(RETAINED_BACKUP, SHOP, retained)
-    region.store.put(
-        CLUSTER, "copy", {"Status": "creating", "_lab": {"restore": {"resource": restored_from}}}
-    )
-    region.store.put(CLUSTER, "new", {"Status": "creating", "_lab": {}})
+    store_cluster(region, "copy", Status="creating", _lab={"restore": {"resource": restored_from}})
+    store_cluster(region, "new", Status="creating", _lab={})
     add_snapshot(region, "automated", age)
     add_snapshot(region, "manual", age, SnapshotType="manual")
     own, other = (add_folder(region, "backups", name.lower()) for name in (SHOP, OTHER))
@@ -129,7 +119,7 @@ def test_retained_backup_expires_unless_a_restore_needs_it(region, controller, a
 
 
 def test_start_removes_only_the_labs_folders_that_no_resource_owns(region, controller):
-    region.store.put(CLUSTER, "shop", {"DbClusterResourceId": SHOP})
+    store_cluster(region, "shop", DbClusterResourceId=SHOP)
     region.store.put(RETAINED_BACKUP, OTHER, {"DbClusterResourceId": OTHER})
     add_snapshot(region, "manual", 0, _lab={"folder": STALE.lower()})
     for kind in ("backups", "restores", "snapshots"):

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from support.fakes.rds_instances import FakeRdsRegion, start_fake_rds_region
 from support.fakes.read_back import response_to_params
+from support.fakes.region import FakeRegion, start_fake_region
 from support.live.ports import reserve_port
 from support.waiting import eventually
 
@@ -38,8 +38,8 @@ NEVER_INHERITED = {"CopyTagsToSnapshot", "DeletionProtection", "EnableIAMDatabas
 
 
 @pytest.fixture
-def region(tmp_path: Path) -> Iterator[FakeRdsRegion]:
-    with start_fake_rds_region(tmp_path) as region:
+def region(tmp_path: Path) -> Iterator[FakeRegion]:
+    with start_fake_region(tmp_path) as region:
         # Let version 18 share the default version's template, so that both have the same parameters in these tests.
         latest = region.engines.latest_minor_version("18")
         assert latest is not None
@@ -47,7 +47,7 @@ def region(tmp_path: Path) -> Iterator[FakeRdsRegion]:
         yield region
 
 
-def create_replica(region: FakeRdsRegion, **params: Any) -> dict[str, Any]:
+def create_replica(region: FakeRegion, **params: Any) -> dict[str, Any]:
     response: dict[str, Any] = region.rds(
         "CreateDBInstanceReadReplica", DBInstanceIdentifier="rr", SourceDBInstanceIdentifier="pg", **params
     )
@@ -109,7 +109,7 @@ def test_every_copy_of_an_rds_instance_inherits_all_but_the_listed_settings(regi
 @pytest.mark.parametrize("version", ["17", "18"])
 @pytest.mark.parametrize("custom_group", [False, True], ids=["default group", "custom group"])
 def test_read_replica_inherits_version_groups_and_storage_type(
-    region: FakeRdsRegion, version: str, *, custom_group: bool
+    region: FakeRegion, version: str, *, custom_group: bool
 ) -> None:
     params = {}
     if custom_group:
@@ -128,7 +128,7 @@ def test_read_replica_inherits_version_groups_and_storage_type(
 
 
 @pytest.mark.slow
-def test_encrypted_replica_of_unencrypted_instance_is_rejected(region: FakeRdsRegion) -> None:
+def test_encrypted_replica_of_unencrypted_instance_is_rejected(region: FakeRegion) -> None:
     region.create_rds_instance()
     error = region.rds.expect_error(
         "CreateDBInstanceReadReplica",
@@ -143,7 +143,7 @@ def test_encrypted_replica_of_unencrypted_instance_is_rejected(region: FakeRdsRe
 
 
 @pytest.mark.slow
-def test_restored_instance_inherits_retention_and_tags_unless_overridden(region: FakeRdsRegion) -> None:
+def test_restored_instance_inherits_retention_and_tags_unless_overridden(region: FakeRegion) -> None:
     arn = region.create_rds_instance(BackupRetentionPeriod=9, Tags=COURSE_TAGS)["DBInstanceArn"]
     region.rds("CreateDBSnapshot", DBSnapshotIdentifier="one", DBInstanceIdentifier="pg")
     region.wait_for_snapshot("one")
@@ -176,7 +176,7 @@ def test_restored_instance_inherits_retention_and_tags_unless_overridden(region:
 @pytest.mark.slow
 @pytest.mark.parametrize("restore_type", ["full-copy", "copy-on-write"])
 def test_point_in_time_cluster_restore_inherits_tags_unless_overridden(
-    region: FakeRdsRegion, restore_type: str
+    region: FakeRegion, restore_type: str
 ) -> None:
     region.create_cluster("shop", Tags=COURSE_TAGS)
     params = {
@@ -191,7 +191,7 @@ def test_point_in_time_cluster_restore_inherits_tags_unless_overridden(
 
 
 @pytest.mark.slow
-def test_cluster_restore_accepts_later_minor_version_but_not_next_major(region: FakeRdsRegion) -> None:
+def test_cluster_restore_accepts_later_minor_version_but_not_next_major(region: FakeRegion) -> None:
     region.create_cluster("shop", EngineVersion="17")
     region.rds("CreateDBClusterSnapshot", DBClusterSnapshotIdentifier="one", DBClusterIdentifier="shop")
 

@@ -19,7 +19,7 @@ from aurora_lab.emulator.controlplane import daemon
 from aurora_lab.emulator.controlplane.home_lock import HomeLock, HomeLockedError
 from aurora_lab.emulator.controlplane.store import StateFileError
 from aurora_lab.emulator.endpoints.addresses import PublishedPorts
-from support.fakes.region import FakeRuntime
+from support.fakes.runtime import FakeRuntime
 
 DISK_FULL = (
     "There is no space left on the disk of HOME or HOME/data. "

@@ -11,7 +11,7 @@ from moto.secretsmanager.models import SecretsManagerBackend
 from aurora_lab.emulator.controlplane.managed_passwords import PasswordRotator, list_managed_secrets
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER
 from aurora_lab.emulator.controlplane.secrets_manager import sync_secrets_to_moto
-from support.fakes.frozen_region import ARN, change_document
+from support.fakes.documents import ARN, change_document
 
 SECRET_ARN = "arn:aws:secretsmanager:us-west-2:123456789012:secret:rds!cluster-1-abcdef"
 KEY_ARN = "arn:aws:kms:us-west-2:123456789012:key/1"

@@ -14,7 +14,7 @@ import pytest
 
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE
 from aurora_lab.emulator.endpoints.dns import NoTargetError
-from support.fakes.frozen_region import change_document
+from support.fakes.documents import change_document
 from support.fakes.region import start_fake_region
 from support.waiting import eventually
 

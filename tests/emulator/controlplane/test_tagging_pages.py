@@ -6,7 +6,7 @@ import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.tagging import TaggingProvider
-from support.fakes.frozen_region import ARN
+from support.fakes.documents import ARN
 
 ARNS = [f"{ARN}cluster:shop", f"{ARN}db:pg", f"{ARN}db:ro"]
 

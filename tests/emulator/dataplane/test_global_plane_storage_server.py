@@ -18,13 +18,7 @@ from aurora_lab.emulator.dataplane.types import (
     NotReachableError,
 )
 from aurora_lab.emulator.runtime import processes
-from support.fakes.dataplane import (
-    add_instance,
-    fake_plane,
-    list_names,
-    read_files,
-    write_files,
-)
+from support.fakes.dataplane import add_instance, fake_plane, list_names, read_files, write_files
 
 SPEC = InstanceSpec("secondary", "storage-ONE", 6005)
 SOURCE = ReplicationSource(

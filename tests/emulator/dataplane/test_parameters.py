@@ -13,7 +13,7 @@ import pytest
 from aurora_lab.emulator.dataplane.parameters import effective_limits, filter_parameters
 from aurora_lab.emulator.dataplane.types import InstanceSpec, ParameterError
 from aurora_lab.emulator.runtime import rdsutils
-from support.fakes.bare_region import PG_SETTINGS
+from support.fakes.region import PG_SETTINGS
 from support.live.cluster import DataPlaneCluster, on_each_runtime, wait_until
 
 pytestmark = pytest.mark.extended

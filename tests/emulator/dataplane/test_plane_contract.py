@@ -14,7 +14,7 @@ from aurora_lab.emulator.dataplane.types import (
     NotReachableError,
     NotTheWriterError,
 )
-from support.fakes.region import FakePlane
+from support.fakes.planes import FakePlane
 from support.live.cluster import DATABASE, MASTER
 
 pytestmark = pytest.mark.extended

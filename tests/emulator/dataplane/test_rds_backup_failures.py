@@ -18,14 +18,7 @@ from aurora_lab.emulator.dataplane.types import (
     NotReachableError,
 )
 from aurora_lab.emulator.dataplane.wal_archive import BaseBackup
-from support.fakes.dataplane import (
-    add_instance,
-    fake_plane,
-    list_names,
-    read_files,
-    segment,
-    write_files,
-)
+from support.fakes.dataplane import add_instance, fake_plane, list_names, read_files, segment, write_files
 
 MB = 1 << 20
 

@@ -15,11 +15,7 @@ from aurora_lab.emulator.dataplane.types import (
     InstanceSpec,
     NotReachableError,
 )
-from support.fakes.dataplane import (
-    add_instance,
-    fake_plane,
-    read_files,
-)
+from support.fakes.dataplane import add_instance, fake_plane, read_files
 
 
 @pytest.fixture

@@ -16,13 +16,7 @@ from aurora_lab.emulator.dataplane.types import (
 )
 from aurora_lab.emulator.runtime.base import ServerSpec, ServerStartError, ToolError
 from aurora_lab.emulator.runtime.errors import IpcLimitError
-from support.fakes.dataplane import (
-    add_instance,
-    fail_with,
-    fake_postgresql_servers,
-    segment,
-    write_files,
-)
+from support.fakes.dataplane import add_instance, fail_with, fake_postgresql_servers, segment, write_files
 
 
 @pytest.fixture

@@ -15,13 +15,7 @@ from aurora_lab.emulator.dataplane.storage_nodes import StorageNodes
 from aurora_lab.emulator.dataplane.types import (
     ClusterError,
 )
-from support.fakes.dataplane import (
-    add_instance,
-    fake_postgresql_servers,
-    read_files,
-    segment,
-    write_files,
-)
+from support.fakes.dataplane import add_instance, fake_postgresql_servers, read_files, segment, write_files
 
 
 @pytest.fixture

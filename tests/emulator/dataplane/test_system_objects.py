@@ -13,9 +13,7 @@ from aurora_lab.emulator.dataplane.template import system_objects_version
 from aurora_lab.emulator.dataplane.types import (
     ClusterError,
 )
-from support.fakes.dataplane import (
-    fake_postgresql_servers,
-)
+from support.fakes.dataplane import fake_postgresql_servers
 
 SIGNATURES = {
     "one": [("aurora_same()", 1, "returns int"), ("aurora_changed(text)", 2, "returns text")],

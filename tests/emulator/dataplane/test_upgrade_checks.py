@@ -12,7 +12,8 @@ import pytest
 from aurora_lab.emulator.dataplane import upgrade_checks
 from aurora_lab.emulator.dataplane.upgrade_checks import Extension
 from aurora_lab.emulator.runtime import postgis
-from support.fakes.dataplane import FakeRuntime, fake_postgresql_servers, write_files
+from support.fakes.dataplane import fake_postgresql_servers, write_files
+from support.fakes.runtime import FakeRuntime
 
 
 @pytest.fixture

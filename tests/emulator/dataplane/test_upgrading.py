@@ -17,13 +17,13 @@ from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
 from aurora_lab.emulator.runtime.base import ToolError
 from support.fakes.dataplane import (
     PASSWORD,
-    FakeRuntime,
     add_instance,
     fake_postgresql_servers,
     list_names,
     read_files,
     write_files,
 )
+from support.fakes.runtime import FakeRuntime
 
 REDO = "000000010000000000000007"
 
@@ -71,7 +71,7 @@ def test_target_matches_the_old_volumes_checksums_and_icu(servers: Any, version:
     data = upgrading.create_target_data_dir(servers, runtime)
     assert ("--no-data-checksums" in runtime.tool_calls[0].arguments) is (version == "18.6")
     assert list_names(data) == ["made_with_icu"] * has_icu + ["pg_hba.conf", "postgresql.conf"]
-    assert (list_names(data.parent), runtime.started[0].running) == (["data"], False)
+    assert (list_names(data.parent), runtime.started[0].is_running()) == (["data"], False)
     assert [place for place, _ in servers.sessions.statements] == [
         "new/postgres",
         *["new/template0"] * 3,

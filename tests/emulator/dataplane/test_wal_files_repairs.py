@@ -9,14 +9,8 @@ import pytest
 
 from aurora_lab.emulator.dataplane import wal_files
 from aurora_lab.emulator.runtime.base import ToolError
-from support.fakes.dataplane import (
-    FakeRuntime,
-    fail_with,
-    list_names,
-    read_files,
-    segment,
-    write_files,
-)
+from support.fakes.dataplane import fail_with, list_names, read_files, segment, write_files
+from support.fakes.runtime import FakeRuntime
 
 MB = 1 << 20
 PARTIAL = ".partial"

@@ -196,7 +196,7 @@ def test_copy_is_rolled_forward_as_a_standby_and_keeps_no_wal(
         "synchronous_standby_names": "",
         "wal_recycle": "off",
     }
-    assert (sorted(read_files(data)), server.running) == (["pg_wal/keep", "postgresql.conf"], False)
+    assert (sorted(read_files(data)), server.is_running()) == (["pg_wal/keep", "postgresql.conf"], False)
 
 
 def test_base_backup_is_rolled_forward_in_place_without_changing_its_images(

@@ -16,8 +16,8 @@ from aurora_lab.emulator.controlplane.api.server import start_http_server
 from aurora_lab.emulator.controlplane.interfaces import HttpApplications
 from aurora_lab.testing.cluster import Login, ProgramCluster
 from aurora_lab.testing.temporary_region import aws_client
-from support.fakes.multi_region import AdditionalFakeRegion
-from support.fakes.rds_instances import start_fake_rds_region
+from support.fakes.region import AdditionalFakeRegion
+from support.fakes.region import start_fake_region as start_fake_rds_region
 from support.fakes.served_region import MOTO_SERVICES
 from support.live.region import MASTER_USERNAME, PASSWORD, start_local_region
 

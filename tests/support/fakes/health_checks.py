@@ -6,7 +6,8 @@ import pytest
 
 from aurora_lab.emulator.controlplane.controllers import controller
 from aurora_lab.emulator.controlplane.lab_api.faults import apply_fault
-from support.fakes.region import FakeRegion, FakeServer
+from support.fakes.region import FakeRegion
+from support.fakes.runtime import FakeServer
 from support.waiting import eventually
 
 SLOWEST_CLOCK, FASTEST_CLOCK = 0.1, 1000.0

@@ -24,7 +24,8 @@ from aurora_lab.course.kernel.rerun.lesson_cells import LessonCells
 from aurora_lab.course.kernel.rerun.runner import CellRunner
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.emulator.dataplane.plane import ClusterPlane
-from support.fakes.region import MASTER_LOGIN, FakePlane, FakeRegion
+from support.fakes.planes import FakePlane
+from support.fakes.region import MASTER_LOGIN, FakeRegion
 from support.fakes.served_region import start_served_region
 from support.waiting import eventually
 

@@ -11,14 +11,13 @@ from moto.ec2.models import ec2_backends
 from moto.kms.models import kms_backends
 
 from aurora_lab.emulator.controlplane.security_groups.ec2 import patch_default_vpc_ids
-from support.fakes.rds_instances import start_fake_rds_region
 from support.fakes.served_region import ServedRegion, start_served_region
 
 
 @contextmanager
 def start_region_with_empty_ec2(folder: Path) -> Iterator[ServedRegion]:
     """Serve a fake region whose EC2 and KMS have nothing left from other tests."""
-    with start_served_region(folder, start_fake_rds_region) as served:
+    with start_served_region(folder) as served:
         account, name = served.region.account, served.region.name
         with patch_default_vpc_ids():
             ec2_backends[account][name].reset()

@@ -9,7 +9,7 @@ from typing import Any
 
 from aurora_lab.emulator.dataplane.global_plane import GlobalPlane
 from aurora_lab.emulator.dataplane.types import InstanceSpec, NotReachableError
-from support.fakes.region import FakePlane
+from support.fakes.planes import FakePlane
 
 END_OF_WAL = 1000
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
-from support.fakes.rds_instances import FakeRdsRegion
+from support.fakes.region import FakeRegion
 from support.waiting import eventually
 
 Params = dict[str, Any]
@@ -112,7 +112,7 @@ def find_drift(response: Mapping[str, Any], expected: Params) -> dict[str, tuple
 class ReadBackRegion:
     """A fake region with common prerequisites: groups named `own`, the cluster `shop` and the proxy `px`."""
 
-    def __init__(self, region: FakeRdsRegion) -> None:
+    def __init__(self, region: FakeRegion) -> None:
         self.region, self.rds = region, region.rds
         self.seen_statuses: set[tuple[str, str]] = set()
         self._put, region.store.put = region.store.put, self.record_and_put  # type: ignore[method-assign]

@@ -1,310 +1,55 @@
 """A Region with a real store, controllers, steps and actions, but with fake PostgreSQL servers.
 
-Creating a cluster takes milliseconds. Contract tests verify that `FakePlane` behaves like the real data plane.
+Creating a cluster or an RDS instance takes milliseconds.
 """
 
 from __future__ import annotations
 
+import atexit
 import json
+import re
 import shutil
-import threading
-from collections.abc import Collection, Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from functools import cache
 from pathlib import Path
+from tempfile import mkdtemp
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import patch
 
-from aurora_lab.common.home import Home
+import pytest
+
+from aurora_lab.common.home import DEFAULT_REGION, Home
+from aurora_lab.emulator.controlplane.api.errors import AwsError
+from aurora_lab.emulator.controlplane.engines.versions import InstalledVersion
 from aurora_lab.emulator.controlplane.rds_api.provider import RdsProvider
+from aurora_lab.emulator.controlplane.rds_instances import controller, snapshots
 from aurora_lab.emulator.controlplane.region import Region
 from aurora_lab.emulator.controlplane.schema.documents import INSTANCE, active_server_id
 from aurora_lab.emulator.controlplane.state.component import Reconciler
-from aurora_lab.emulator.dataplane.health_check import WalSample
-from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES, NodeStatus, VolumeStatus
-from aurora_lab.emulator.dataplane.types import (
-    ClusterError,
-    InstanceSpec,
-    MasterUser,
-    Measurement,
-    NotReachableError,
-    NotTheWriterError,
-    RestoreSource,
-    TopologyRow,
-)
+from aurora_lab.emulator.endpoints.certificates import copy_shared_ca, create_shared_ca
 from support.api.operations import ValidatingClient
+from support.fakes.planes import FakeBackup, FakePlane, FakeRdsPlane, take_fake_base_backup, track_transaction
+from support.fakes.runtime import FakeRuntime, FakeServer
 from support.waiting import eventually
 
-PG_SETTINGS_FILE = Path(__file__).with_name("pg_settings_17.json")
+PG_SETTINGS: list[dict[str, Any]] = json.loads(Path(__file__).with_name("pg_settings_17.json").read_bytes())
+"""`pg_settings` of a real PostgreSQL 17.10, without the descriptions."""
+FAMILY = "aurora-postgresql17"
+DEFAULT_GROUP = f"default.{FAMILY}"
+OTHER_REGION = "eu-west-1"
+MYSQL = {"Engine": "aurora-mysql"}
 MASTER_LOGIN = {"MasterUsername": "teacher", "MasterUserPassword": "correct-horse-9"}
 
 
-_thread_state = threading.local()
-
-
-@contextmanager
-def _track_transaction(transaction: AbstractContextManager[None]) -> Iterator[None]:
-    """Wrap a store transaction, so that `_assert_outside_transaction` can detect it."""
-    _thread_state.depth = getattr(_thread_state, "depth", 0) + 1
-    try:
-        with transaction:
-            yield
-    finally:
-        _thread_state.depth -= 1
-
-
-def _assert_outside_transaction() -> None:
-    """Assert that no transaction is open. Querying a container can take 30 s, and would block all other threads."""
-    assert not getattr(_thread_state, "depth", 0), "a server was queried inside a transaction of the store"
-
-
-class FakeServer:
-    """A server that counts as running until it is killed."""
-
-    def __init__(self) -> None:
-        self._ended = threading.Event()
-        self.frozen = False
-        self.stuck = ""
-        self.health_checks = 0
-        """How often it was measured, with or without an answer."""
-
-    def is_running(self) -> bool:
-        return not self._ended.is_set()
-
-    def wait(self, seconds: float) -> bool:
-        """Return early, so that the thread that watches a running server notices when its region has closed."""
-        return self._ended.wait(min(seconds, 0.05))
-
-    def kill(self) -> None:
-        self._ended.set()
-
-    def set_resource_limits(self, _cpus: float, _memory: int) -> bool:
-        return False
-
-    def cpu_seconds(self) -> float:
-        return 0.0
-
-
-class FakePlane:
-    """An in-memory fake of a cluster's data plane: its servers and its volume."""
-
-    max_replica_lag_ms = 10_000.0
-
-    def __init__(self) -> None:
-        self.servers = SimpleNamespace(replica_lag_ms=0)
-        self.started_servers: dict[str, FakeServer] = {}
-        self.volume = False
-        self.lag_ms = 1.0
-        self.writer: str | None = None
-        self.passwords: dict[str, str] = {}
-        self.iam_users: set[str] = set()
-        self.exported: list[Path] = []
-        self.topology: Sequence[TopologyRow] = ()
-        self.node_faults: dict[str, str] = {}
-        self.nodes = SimpleNamespace(
-            stop=lambda: None,
-            are_all_streaming=lambda _wal_sample: True,
-            faults=self.node_faults.copy,
-            inject_fault=self.node_faults.__setitem__,
-            clear_fault=lambda node: self.node_faults.pop(node, None),
-        )
-        self.volume_monitor = SimpleNamespace(
-            zone_prefix="",
-            reconcile=lambda _seconds: (),
-            status=self._volume_status,
-            bytes_used=lambda: (0, 0),
-            measure_size=lambda: None,
-        )
-        manifest = SimpleNamespace(latest=float("inf"), bases=(), limits={})
-        archive = SimpleNamespace(
-            lock=threading.RLock(),
-            restore_window=lambda: (0.0, 1.0),
-            manifest=lambda: manifest,
-            extend_restore_window=lambda _latest: None,
-            emit_shrink_event=lambda _earliest, _emit: None,
-            delete=lambda: None,
-        )
-        self.backup = SimpleNamespace(reconcile=lambda _earliest: True, archive=archive)
-
-    def create_volume(self, master: MasterUser, _database: str | None = None) -> None:
-        self.volume = True
-        if master.uses_iam:
-            self.iam_users.add(master.username)
-        else:
-            self.passwords.setdefault(master.username, master.password)
-
-    def restore_volume(self, _source: RestoreSource, master: MasterUser, database: str | None = None) -> None:
-        self.create_volume(master, database)
-
-    def abort_operation(self, _reader: str | None = None) -> None:
-        """Do nothing, because no step of a fake takes long."""
-
-    def export_image(self, target: Path, _until: float | None = None) -> None:
-        if not self.volume:
-            raise ClusterError("There is no volume.")
-        # A cluster whose instances are deleted still has its volume, from which a final snapshot is taken.
-        if self.writer is not None and not self.is_running(self.writer):
-            raise NotReachableError("The writer does not run.")
-        self.exported.append(target)
-
-    def start_writer(self, spec: InstanceSpec) -> tuple[str, ...]:
-        if not self.volume:
-            raise ClusterError("There is no volume.")
-        if self.writer not in (None, spec.name):
-            raise NotTheWriterError("Another instance is the writer.")
-        self.writer = spec.name
-        self._ensure_started(spec.name)
-        return ()
-
-    def start_reader(self, spec: InstanceSpec, writer: InstanceSpec) -> tuple[str, ...]:
-        if self.writer != writer.name:
-            raise NotTheWriterError("That instance is not the writer.")
-        if not self.is_running(writer.name):
-            raise NotReachableError("The writer does not run.")
-        self._ensure_started(spec.name)
-        self.started_servers[spec.name].stuck = ""
-        return ()
-
-    repoint_reader = start_reader
-
-    def repoint_readers(self, _writer: InstanceSpec, _reader_specs: Sequence[InstanceSpec]) -> Sequence[str]:
-        """Do nothing, because fake readers don't connect to the writer."""
-        return ()
-
-    def promote(
-        self,
-        target: InstanceSpec,
-        old_writer: InstanceSpec | None,
-        planned: bool = False,
-        reinitialize: bool = False,
-    ) -> tuple[str, ...]:
-        assert not (planned and reinitialize)
-        if old_writer is not None:
-            self.stop(old_writer.name)
-        self.writer = target.name
-        self._ensure_started(target.name)
-        return ()
-
-    def promoted_successor(self) -> str | None:
-        return None
-
-    def stop(self, name: str, _mode: str = "fast") -> None:
-        if (server := self.started_servers.pop(name.lower(), None)) is not None:
-            server.kill()
-
-    kill = stop
-
-    def freeze(self, name: str) -> None:
-        self.started_servers[name.lower()].frozen = True
-
-    def thaw(self, name: str) -> None:
-        if (server := self.find_server(name)) is not None:
-            server.frozen = False
-
-    def find_server(self, name: str) -> FakeServer | None:
-        _assert_outside_transaction()
-        server = self.started_servers.get(name.lower())
-        return server if server is not None and server.is_running() else None
-
-    def is_running(self, name: str) -> bool:
-        return self.find_server(name) is not None
-
-    def remove(self, name: str, keep_volume: bool) -> None:
-        self.stop(name)
-        if self.writer == name.lower():
-            self.volume, self.writer = keep_volume, None
-
-    def measure(self, name: str, brief: bool = False) -> Measurement:
-        server = self.find_server(name)
-        if server is not None:
-            server.health_checks += 1
-        if server is None or server.frozen:
-            raise NotReachableError("It does not answer.")
-        is_reader = self.writer != name.lower()
-        return Measurement(
-            is_reader,
-            1000,
-            self.lag_ms if is_reader else None,
-            0,
-            0 if brief else 1 << 20,
-            stuck=server.stuck,
-        )
-
-    measure_idle = measure
-
-    def last_wal_sample(self) -> WalSample | None:
-        """Return no sample, so that the volume is reconciled on every pass."""
-        return None
-
-    def apply_parameters(self, _spec: InstanceSpec) -> frozenset[str]:
-        return frozenset()
-
-    def set_password(self, _writer: str, username: str, password: str) -> None:
-        self.passwords[username] = password
-
-    def set_iam_login(self, _writer: str, username: str, enabled: bool) -> None:
-        if enabled:
-            self.iam_users.add(username)
-            self.passwords.pop(username, None)
-        else:
-            self.iam_users.discard(username)
-
-    def set_replica_lag(self, milliseconds: int) -> None:
-        self.servers.replica_lag_ms = milliseconds
-
-    def publish_topology(self, topology: Sequence[TopologyRow]) -> None:
-        self.topology = topology
-
-    def delete(self, keep_backup: bool = False) -> None:
-        del keep_backup
-        for name in list(self.started_servers):
-            self.stop(name)
-        self.volume, self.writer = False, None
-
-    def close(self) -> None:
-        """Do nothing. The servers keep running."""
-
-    def _ensure_started(self, name: str) -> None:
-        if not self.is_running(name):
-            self.started_servers[name] = FakeServer()
-
-    def _volume_status(self, with_memory: bool = True) -> VolumeStatus:
-        nodes = tuple(
-            NodeStatus(name, name[0], "in-sync", 1000, 1 if with_memory else 0) for name in NODE_NAMES
-        )
-        return VolumeStatus(1, nodes, 1000, 1000, 1000)
-
-
-class FakeRuntime:
-    """A runtime that manages real folders but runs no programs."""
-
-    name = "embedded"
-
-    def __init__(self, version: str = "17.10") -> None:
-        self._version = version
-
-    def version(self) -> str:
-        return self._version
-
-    def for_version(self, version: str) -> FakeRuntime:
-        return FakeRuntime(version)
-
-    def region_host(self) -> str:
-        return "127.0.0.1"
-
-    def make_folder(self, folder: Path) -> None:
-        folder.mkdir(parents=True, exist_ok=True)
-
-    def remove_tree(self, folder: Path) -> None:
-        shutil.rmtree(folder, ignore_errors=True)
-
-    def find_orphans(self, _below: Path, _known: Collection[str]) -> list[Any]:
-        return []
-
-    def find_background_tools(self, _below: Path) -> dict[Path, Any]:
-        return {}
-
-    def close(self) -> None:
-        """Do nothing, because there is nothing to release."""
+class RdsClient(ValidatingClient):
+    def describe_parameters(
+        self, group: str, level: str = "Cluster", **params: Any
+    ) -> dict[str, Mapping[str, Any]]:
+        """Return a group's parameters by name. `level` is `Cluster` or empty."""
+        output = self(f"DescribeDB{level}Parameters", **{f"DB{level}ParameterGroupName": group}, **params)
+        return {item["ParameterName"]: item for item in output["Parameters"]}
 
 
 class FakeRegion(Region):
@@ -313,17 +58,26 @@ class FakeRegion(Region):
     cluster_plane_class = FakePlane
 
     def __init__(self, home: Home, planes: dict[str, FakePlane], scale: float) -> None:
+        copy_shared_ca(_shared_ca_folder(), home.certificates)
         super().__init__(home, FakeRuntime(), scale, home.data / "template")  # type: ignore[arg-type]
         self.planes = planes
-        settings = json.loads(PG_SETTINGS_FILE.read_text(encoding="utf-8"))
-        template = SimpleNamespace(ensure_data_dir=lambda: None, settings=lambda: settings, folder=home.data)
-        self.engines.default.template = template  # type: ignore[assignment]
-        self.rds = ValidatingClient(RdsProvider(self))
+        self.set_default_version("17.10")
+        self.rds = RdsClient(RdsProvider(self))
         transaction = self.store.transaction
-        self.store.transaction = lambda: _track_transaction(transaction())  # type: ignore[method-assign]
+        self.store.transaction = lambda: track_transaction(transaction())  # type: ignore[method-assign]
+
+    def set_default_version(self, version: str, settings: list[dict[str, Any]] = PG_SETTINGS) -> None:
+        template = SimpleNamespace(
+            ensure_data_dir=lambda: None, settings=lambda: settings, folder=self.home.data
+        )
+        self.engines.default = InstalledVersion(FakeRuntime(version), template)  # type: ignore[arg-type]
 
     def build_data_plane(self, resource_id: str) -> FakePlane:  # type: ignore[override]
-        return self.planes.setdefault(resource_id, self.cluster_plane_class())
+        plane_class = FakeRdsPlane if resource_id.startswith("db-") else self.cluster_plane_class
+        return self.planes.setdefault(resource_id, plane_class())
+
+    def create_sibling(self, name: str, home: Home) -> FakeRegion:
+        return AdditionalFakeRegion(name, home, self)
 
     def close(self, stop_servers: bool = True) -> None:
         """Stop all controllers and close the other Regions first, as the daemon does."""
@@ -403,15 +157,136 @@ class FakeRegion(Region):
             self.describe_cluster(name)["DbClusterResourceId"]
         ).background.wait_for_all(60.0)
 
+    def create_rds_instance(self, name: str = "pg", wait: bool = True, **params: Any) -> dict[str, Any]:
+        defaults = {
+            "Engine": "postgres",
+            "DBInstanceClass": "db.t4g.micro",
+            "AllocatedStorage": 20,
+            **MASTER_LOGIN,
+        }
+        response: dict[str, Any] = self.rds(
+            "CreateDBInstance", DBInstanceIdentifier=name, **{**defaults, **params}
+        )
+        return self.wait_for_instance(name) if wait else response["DBInstance"]
+
+    def describe_instance(self, name: str = "pg") -> dict[str, Any]:
+        description: dict[str, Any] = self.rds("DescribeDBInstances", DBInstanceIdentifier=name)[
+            "DBInstances"
+        ][0]
+        return description
+
+    def wait_for_instance(self, name: str = "pg", status: str = "available") -> dict[str, Any]:
+        eventually(lambda: self.describe_instance(name)["DBInstanceStatus"] == status, f"{name} is {status}")
+        return self.describe_instance(name)
+
+    def wait_until_deleted(self, name: str = "pg") -> None:
+        def is_gone() -> bool:
+            return all(
+                item["DBInstanceIdentifier"] != name
+                for item in self.rds("DescribeDBInstances")["DBInstances"]
+            )
+
+        eventually(is_gone, f"{name} is gone")
+
+    def wait_for_snapshot(self, name: str) -> dict[str, Any]:
+        def describe() -> dict[str, Any]:
+            description: dict[str, Any] = self.rds("DescribeDBSnapshots", DBSnapshotIdentifier=name)[
+                "DBSnapshots"
+            ][0]
+            return description
+
+        eventually(lambda: describe()["Status"] not in ("creating", "copying"), f"{name} is finished")
+        return describe()
+
+    def server_parameters(self, name: str = "pg") -> dict[str, str]:
+        resource = self.describe_instance(name)["DbiResourceId"]
+        plane = next(
+            plane
+            for plane in self.planes.values()
+            if isinstance(plane, FakeRdsPlane) and resource.lower() in plane.parameters
+        )
+        return plane.parameters[resource.lower()]
+
+
+class AdditionalFakeRegion(FakeRegion):
+    """Another Region in the same lab as `first`."""
+
+    def __init__(self, name: str, home: Home, first: Region) -> None:
+        Region.__init__(self, home, first.runtime, first.clock.scale, name=name, first=first)
+        self.planes = {}
+        self.rds = RdsClient(RdsProvider(self))
+
+
+@cache
+def _shared_ca_folder() -> Path:
+    """Create one CA for all fake Regions, because its key takes longer than the rest of a Region."""
+    folder = Path(mkdtemp(prefix="al-ca-"))
+    atexit.register(shutil.rmtree, folder, ignore_errors=True)
+    create_shared_ca(folder, DEFAULT_REGION)
+    return folder
+
 
 @contextmanager
-def start_fake_region(folder: Path, planes: dict[str, FakePlane] | None = None) -> Iterator[FakeRegion]:
-    """Open a fake Region in `folder`. Close it afterwards, but leave its servers running."""
+def start_fake_region(
+    folder: Path, planes: dict[str, FakePlane] | None = None, *, idle: bool = False
+) -> Iterator[FakeRegion]:
+    """Open a fake Region in `folder`. Close it afterwards, but leave its servers running.
+
+    An `idle` Region starts no thread and opens no port, so only the test changes its documents.
+    """
     home = Home(folder, folder / "data")  # fake servers need no folder that another user can reach
     home.data.mkdir(parents=True, exist_ok=True)
     region = FakeRegion(home, {} if planes is None else planes, 300.0)
-    region.open()
-    try:
-        yield region
-    finally:
-        region.close(stop_servers=False)
+    with (
+        patch.object(snapshots, "take_base_backup", take_fake_base_backup),
+        patch.object(controller, "RdsWalArchiver", FakeBackup),
+    ):
+        if idle:
+            region.stop_reconciling()
+        else:
+            region.open()
+        try:
+            yield region
+        finally:
+            region.close(stop_servers=False)
+
+
+def open_other_region(first: FakeRegion) -> FakeRegion:
+    """Return the lab's `OTHER_REGION`, and create it if necessary."""
+    other = first.regions.open(OTHER_REGION)
+    assert isinstance(other, FakeRegion)
+    return other
+
+
+@contextmanager
+def start_two_fake_regions(folder: Path) -> Iterator[tuple[FakeRegion, FakeRegion]]:
+    with start_fake_region(folder) as first:
+        yield first, open_other_region(first)
+
+
+def create_mysql_cluster(region: FakeRegion, name: str = "shop", **params: Any) -> dict[str, Any]:
+    response = region.rds("CreateDBCluster", DBClusterIdentifier=name, **{**MYSQL, **MASTER_LOGIN, **params})
+    cluster: dict[str, Any] = response["DBCluster"]
+    return cluster
+
+
+def create_mysql_with_writer(region: FakeRegion, name: str = "shop", **params: Any) -> dict[str, Any]:
+    """Create a cluster with the instance NAME-1, and wait until both are available."""
+    create_mysql_cluster(region, name, **params)
+    instance = {"DBInstanceIdentifier": f"{name}-1", "DBInstanceClass": "db.r6g.large", **MYSQL}
+    region.rds("CreateDBInstance", DBClusterIdentifier=name, **instance)
+    region.wait_for_status(name)
+    return region.describe_cluster(name)
+
+
+def expect_error(call: RdsClient, operation: str, **parameters: Any) -> tuple[str, int, str]:
+    """Call an operation that must fail, and return the error's code, HTTP status and message."""
+    with pytest.raises(AwsError) as caught:
+        call(operation, **parameters)
+    return caught.value.code, caught.value.status, caught.value.message
+
+
+def parameter_documentation(call: RdsClient, operation: str, member: str) -> str:
+    """Return the API model's documentation of a parameter, without markup."""
+    shape: Any = call.model.operation_model(operation).input_shape
+    return re.sub(r"\s+", " ", re.sub(r"<[^>]+>", " ", shape.members[member].documentation))

@@ -10,7 +10,7 @@ from urllib.parse import urlsplit
 
 from botocore.exceptions import ClientError
 
-from support.fakes.restartable_region import RestartableRegion
+from support.fakes.served_region import RestartableRegion
 
 ROLE = "arn:aws:iam::123456789012:role/app"
 TEXTS: Final = ("tea", "Zoë's <b> & co", "two words")

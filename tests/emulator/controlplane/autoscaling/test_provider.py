@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -16,26 +15,26 @@ from support.api.random_values import random_value
 from support.api.stub_server import boto_client, expect_client_error, serve_providers
 from support.fakes.autoscaling import (
     TARGET_PARAMS,
-    FakeScalingRegion,
-    make_scaling_region,
+    AutoScaling,
     scalable_target,
     tracking_policy,
 )
+from support.fakes.region import FakeRegion
 from support.random_seed import seeded_random
 
 pytestmark = pytest.mark.extended
 
 
 @pytest.fixture
-def region(tmp_path: Path) -> Iterator[FakeScalingRegion]:
-    with make_scaling_region(tmp_path) as opened:
-        opened.add_cluster("shop", readers=1)
-        yield opened
+def scaling(idle_region: FakeRegion) -> AutoScaling:
+    driver = AutoScaling(idle_region)
+    driver.add_cluster("shop", readers=1)
+    return driver
 
 
 @pytest.fixture
-def client(region: FakeScalingRegion) -> Iterator[Any]:
-    with serve_providers({"application-autoscaling": region.provider}) as server:
+def client(scaling: AutoScaling) -> Iterator[Any]:
+    with serve_providers({"application-autoscaling": scaling.provider}) as server:
         yield boto_client(server, "application-autoscaling", parameter_validation=False)
 
 
@@ -101,9 +100,7 @@ def test_invalid_or_unsupported_target_request_is_rejected(client: Any) -> None:
 
 
 @pytest.mark.essential
-def test_policy_is_created_with_two_alarms_updated_and_deleted(
-    client: Any, region: FakeScalingRegion
-) -> None:
+def test_policy_is_created_with_two_alarms_updated_and_deleted(client: Any, scaling: AutoScaling) -> None:
     put = client.put_scaling_policy
     assert (
         expect_client_error(put, PolicyName="p", **scalable_target("shop"), **tracking_policy(50))[0]
@@ -145,7 +142,7 @@ def test_policy_is_created_with_two_alarms_updated_and_deleted(
     assert code == "ObjectNotFoundException" and message.endswith("policy name: p")
     client.deregister_scalable_target(**scalable_target("shop"))
     assert client.describe_scaling_policies(ServiceNamespace="rds")["ScalingPolicies"] == []
-    assert region.store.all("ScalingPolicy") == []
+    assert scaling.store.all("ScalingPolicy") == []
 
 
 def test_invalid_or_unsupported_policy_is_rejected(client: Any) -> None:
@@ -264,7 +261,7 @@ def test_policies_are_limited_to_fifty_and_paginated(client: Any) -> None:
     )
 
 
-def test_random_valid_requests_never_cause_internal_failure(client: Any, region: FakeScalingRegion) -> None:
+def test_random_valid_requests_never_cause_internal_failure(client: Any, scaling: AutoScaling) -> None:
     """Each request succeeds or is rejected, and the controller can reconcile the resulting state."""
     rng = seeded_random()
     model = service_model("application-autoscaling")
@@ -289,5 +286,5 @@ def test_random_valid_requests_never_cause_internal_failure(client: Any, region:
             outcomes.add("done")
         except ClientError as error:
             outcomes.add(error.response["Error"]["Code"])
-        region.reader_scaling.reconcile()
+        scaling.reconcile()
     assert "InternalFailure" not in outcomes and {"done", "ValidationException"} <= outcomes, outcomes

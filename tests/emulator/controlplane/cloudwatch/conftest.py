@@ -1,8 +1,7 @@
 import pytest
 import time_machine
 
-from aurora_lab.emulator.controlplane.store import Store
-from support.fakes.alarm_region import START, AlarmRegion
+from support.fakes.alarms import START, Alarms
 
 
 @pytest.fixture
@@ -11,8 +10,6 @@ def cloudwatch(served_region):
 
 
 @pytest.fixture
-def alarms(tmp_path):
-    store = Store(tmp_path / "region.sqlite3", flush=False)
+def alarms(idle_region):
     with time_machine.travel(START, tick=False) as traveller:
-        yield AlarmRegion(store, traveller)
-    store.close()
+        yield Alarms(idle_region, traveller)

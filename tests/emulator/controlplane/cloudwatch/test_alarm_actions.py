@@ -6,7 +6,7 @@ import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.cloudwatch import alarm_actions, alarm_controller, alarm_documents
-from support.fakes.alarm_region import ARN, SETTINGS, START, TILL, TOPIC
+from support.fakes.alarms import ARN, SETTINGS, START, TILL, TOPIC
 
 OPTIONAL = {
     "AlarmDescription": "Too many orders wait.",

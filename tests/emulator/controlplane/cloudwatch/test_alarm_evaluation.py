@@ -9,7 +9,7 @@ import pytest
 from aurora_lab.emulator.controlplane.cloudwatch import alarm_controller, alarm_evaluation
 from aurora_lab.emulator.controlplane.cloudwatch.alarm_documents import ALARM
 from aurora_lab.emulator.controlplane.state.metrics import MetricSample, StatisticSet
-from support.fakes.alarm_region import TILL
+from support.fakes.alarms import TILL
 from support.waiting import eventually
 
 NO_DATA = "INSUFFICIENT_DATA"
@@ -208,7 +208,7 @@ def test_reason_and_its_data_have_the_newest_fifteen_datapoints(alarms):
 
 @pytest.mark.parametrize(("scale", "seconds"), [(1, 5), (30, 2), (1000, 1)])
 def test_controller_sleeps_for_a_lab_minute_within_limits_or_until_there_is_an_alarm(alarms, scale, seconds):
-    alarms.clock.scale = scale
+    alarms.region.clock.scale = scale
     assert alarms.controller.reconcile() is None
     alarms.put_alarm()
     assert alarms.controller.reconcile() == seconds

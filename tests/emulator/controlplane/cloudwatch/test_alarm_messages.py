@@ -7,7 +7,7 @@ from unittest.mock import ANY
 import pytest
 
 from aurora_lab.emulator.controlplane.notifications.subscriptions import SNS_TOPIC
-from support.fakes.alarm_region import ARN, START, TILL, TOPIC
+from support.fakes.alarms import ARN, START, TILL, TOPIC
 
 CREATED_AT = "2026-11-23T12:00:00.000+0000"
 FIRED_AT = "2026-11-23T12:00:05.000+0000"

@@ -8,7 +8,7 @@ import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.cloudwatch.metric_actions import MetricActions
-from support.fakes.alarm_region import START
+from support.fakes.alarms import START
 
 METRIC = {"Namespace": "Shop", "MetricName": "Waiting"}
 SECOND = timedelta(seconds=1)
@@ -59,7 +59,7 @@ def queries(count=1, metric=METRIC):
     ],
 )
 def test_data_is_published_up_to_each_limit(alarms, accepted, refused, error):
-    api = MetricActions(alarms)
+    api = MetricActions(alarms.region)
     with pytest.raises(AwsError, match=f"^{error}"):
         api.put_metric_data(Namespace="Shop", **refused)
     assert api.list_metrics() == {"Metrics": []}
@@ -83,7 +83,7 @@ def test_data_is_published_up_to_each_limit(alarms, accepted, refused, error):
     ],
 )
 def test_data_is_read_up_to_each_limit(alarms, accepted, refused, error):
-    api = MetricActions(alarms)
+    api = MetricActions(alarms.region)
     request = {"StartTime": START, "EndTime": START + 60 * SECOND, **queries()}
     assert api.get_metric_data(**request | accepted)["MetricDataResults"][0]["StatusCode"] == "Complete"
     with pytest.raises(AwsError, match=f"^{error}"):
@@ -92,6 +92,6 @@ def test_data_is_read_up_to_each_limit(alarms, accepted, refused, error):
 
 def test_statistics_must_be_named(alarms):
     with pytest.raises(AwsError, match=r"^InvalidParameterCombination: Must specify either Statistics"):
-        MetricActions(alarms).get_metric_statistics(
+        MetricActions(alarms.region).get_metric_statistics(
             **METRIC, StartTime=START, EndTime=START + SECOND, Period=60
         )

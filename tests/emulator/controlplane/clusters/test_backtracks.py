@@ -9,8 +9,7 @@ import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.clusters import steps
-from support.fakes.mysql_clusters import create_mysql_with_writer
-from support.fakes.region import FakeRegion
+from support.fakes.region import FakeRegion, create_mysql_with_writer
 from support.waiting import eventually
 
 SHOP = {"DBClusterIdentifier": "shop"}

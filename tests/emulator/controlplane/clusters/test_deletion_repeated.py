@@ -10,18 +10,18 @@ from typing import Any
 import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
-from support.fakes.rds_instances import FakeRdsRegion, start_fake_rds_region
-from support.fakes.region import FakePlane
+from support.fakes.planes import FakePlane
+from support.fakes.region import FakeRegion, start_fake_region
 
 
 @pytest.fixture
-def region(tmp_path: Path) -> Iterator[FakeRdsRegion]:
-    with start_fake_rds_region(tmp_path) as region:
+def region(tmp_path: Path) -> Iterator[FakeRegion]:
+    with start_fake_region(tmp_path) as region:
         yield region
 
 
 @pytest.fixture
-def blocked_deletions(monkeypatch: pytest.MonkeyPatch, region: FakeRdsRegion) -> Iterator[None]:
+def blocked_deletions(monkeypatch: pytest.MonkeyPatch, region: FakeRegion) -> Iterator[None]:
     """Keep deletions in progress until the test ends."""
     del region  # Requested so that it is closed after this fixture.
     test_finished = threading.Event()
@@ -38,7 +38,7 @@ def blocked_deletions(monkeypatch: pytest.MonkeyPatch, region: FakeRdsRegion) ->
 
 
 @pytest.mark.usefixtures("blocked_deletions")
-def test_deleting_instance_twice_fails_with_already_being_deleted(region: FakeRdsRegion) -> None:
+def test_deleting_instance_twice_fails_with_already_being_deleted(region: FakeRegion) -> None:
     region.create_cluster("shop")
     region.create_rds_instance("pg")
     for name in ("shop-1", "pg"):
@@ -49,7 +49,7 @@ def test_deleting_instance_twice_fails_with_already_being_deleted(region: FakeRd
 
 
 @pytest.mark.usefixtures("blocked_deletions")
-def test_final_snapshot_of_deleting_cluster_is_rejected(region: FakeRdsRegion) -> None:
+def test_final_snapshot_of_deleting_cluster_is_rejected(region: FakeRegion) -> None:
     region.create_cluster("shop", instances=0)
     region.rds("DeleteDBCluster", DBClusterIdentifier="shop", SkipFinalSnapshot=True)
     with pytest.raises(AwsError, match="is not currently in the available state: it is deleting") as caught:

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from support.fakes.multi_region import start_two_fake_regions
-from support.fakes.region import FakeRegion
+from support.fakes.region import FakeRegion, start_two_fake_regions
 
 
 def endpoint_statuses(region: FakeRegion, cluster: str) -> dict[str, str]:

@@ -9,7 +9,8 @@ import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.state.common import QUOTAS
-from support.fakes.region import FakePlane, FakeRegion, start_fake_region
+from support.fakes.planes import FakePlane
+from support.fakes.region import FakeRegion, start_fake_region
 from support.waiting import eventually
 
 EXPRESS = {"DBClusterIdentifier": "shop", "Engine": "aurora-postgresql", "WithExpressConfiguration": True}

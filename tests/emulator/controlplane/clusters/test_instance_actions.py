@@ -13,8 +13,7 @@ from cryptography import x509
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.clusters.maintenance import is_maintenance_window_open
 from aurora_lab.emulator.dataplane.types import ClusterError
-from support.fakes.rds_instances import start_fake_rds_region
-from support.fakes.region import FakeRegion
+from support.fakes.region import FakeRegion, start_fake_region
 from support.waiting import eventually
 
 pytestmark = pytest.mark.extended
@@ -332,7 +331,7 @@ def test_instance_storage_encrypted_must_match_cluster(fake_region: FakeRegion, 
 
 
 def test_certificate_details_report_server_certificate_expiry(tmp_path: Path) -> None:
-    with start_fake_rds_region(tmp_path) as region:
+    with start_fake_region(tmp_path) as region:
         region.create_cluster("shop")
         region.create_rds_instance("pg")
         expiry = x509.load_pem_x509_certificate(region.certificate.read_bytes()).not_valid_after_utc

@@ -4,25 +4,20 @@ from __future__ import annotations
 
 from aurora_lab.emulator.controlplane.clusters.maintenance_actions import MAINTENANCE_ACTIONS, OPT_IN_TYPES
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, LEGACY_VERSION, MYSQL_VERSIONS
-from support.fakes.bare_region import (
-    BareRegion,
-    BareRegionClient,
-    expect_error,
-    parameter_documentation,
-    store_cluster,
-)
+from support.fakes.documents import store_cluster
+from support.fakes.region import FakeRegion, RdsClient, expect_error, parameter_documentation
 
 
 def test_newest_version_has_no_pending_maintenance_to_describe_or_apply(
-    call_rds: BareRegionClient, bare_region: BareRegion
+    call_rds: RdsClient, idle_region: FakeRegion
 ) -> None:
-    newest = {"Engine": "aurora-postgresql", "EngineVersion": bare_region.engines.offered_versions()[-1]}
-    arn = store_cluster(bare_region, **newest)["DBClusterArn"]
+    newest = {"Engine": "aurora-postgresql", "EngineVersion": idle_region.engines.offered_versions()[-1]}
+    arn = store_cluster(idle_region, **newest)["DBClusterArn"]
     assert call_rds("DescribePendingMaintenanceActions")["PendingMaintenanceActions"] == []
     filters = [{"Name": "db-cluster-id", "Values": ["c1"]}]
     params = {"ResourceIdentifier": arn, "Filters": filters}
     assert call_rds("DescribePendingMaintenanceActions", **params)["PendingMaintenanceActions"] == []
-    gone = bare_region.arn("db", "nobody")
+    gone = idle_region.arn("db", "nobody")
     not_found = ("ResourceNotFoundFault", 404)
     assert (
         expect_error(call_rds, "DescribePendingMaintenanceActions", ResourceIdentifier=gone)[:2] == not_found
@@ -38,11 +33,11 @@ def test_newest_version_has_no_pending_maintenance_to_describe_or_apply(
 
 
 def test_mysql_cluster_is_offered_only_a_newer_minor_version(
-    call_rds: BareRegionClient, bare_region: BareRegion
+    call_rds: RdsClient, idle_region: FakeRegion
 ) -> None:
     fields = {"Engine": "aurora-mysql", "Status": "available", "PendingModifiedValues": {}, "_lab": {}}
     arns = {
-        version: store_cluster(bare_region, f"c{number}", EngineVersion=version, **fields)["DBClusterArn"]
+        version: store_cluster(idle_region, f"c{number}", EngineVersion=version, **fields)["DBClusterArn"]
         for number, version in enumerate(MYSQL_VERSIONS)
     }
     action = {"Action": "db-upgrade", "Description": f"Upgrade to Aurora MySQL {DEFAULT_VERSION}"}

@@ -11,8 +11,13 @@ import pytest
 from aurora_lab.common.ports import find_free_port
 from aurora_lab.emulator.controlplane.clusters.snapshot_controller import ClusterSnapshotController
 from aurora_lab.emulator.controlplane.state.kms_keys import default_kms_key_arn
-from support.fakes.multi_region import OTHER_REGION, open_other_region, start_two_fake_regions
-from support.fakes.region import FakeRegion, start_fake_region
+from support.fakes.region import (
+    OTHER_REGION,
+    FakeRegion,
+    open_other_region,
+    start_fake_region,
+    start_two_fake_regions,
+)
 from support.waiting import eventually
 
 pytestmark = pytest.mark.extended

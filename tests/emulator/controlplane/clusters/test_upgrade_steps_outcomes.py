@@ -11,7 +11,8 @@ from aurora_lab.emulator.controlplane.clusters import upgrade_steps
 from aurora_lab.emulator.controlplane.engines.versions import InstalledVersion
 from aurora_lab.emulator.dataplane.types import ClusterError
 from support.fakes.health_checks import speed_up_health_checks
-from support.fakes.region import FakePlane, FakeRuntime
+from support.fakes.planes import FakePlane
+from support.fakes.runtime import FakeRuntime
 from support.waiting import eventually
 
 STARTED = "Database cluster upgrade is in progress."

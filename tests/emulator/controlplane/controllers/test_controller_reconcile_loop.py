@@ -17,7 +17,8 @@ from aurora_lab.emulator.controlplane.controllers import controller as controlle
 from aurora_lab.emulator.controlplane.controllers.background import BackgroundSteps
 from aurora_lab.emulator.dataplane.health_check import WalSample
 from aurora_lab.emulator.dataplane.quorum_commit import NODE_NAMES
-from support.fakes.region import FakePlane, FakeRegion
+from support.fakes.planes import FakePlane
+from support.fakes.region import FakeRegion
 from support.waiting import eventually
 
 pytestmark = pytest.mark.extended

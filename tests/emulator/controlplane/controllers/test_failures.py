@@ -13,8 +13,8 @@ from aurora_lab.emulator.dataplane.quorum_commit import NoReadQuorumError
 from aurora_lab.emulator.dataplane.types import VersionMismatchError
 from aurora_lab.emulator.runtime.base import ServerStartError, ToolError
 from aurora_lab.emulator.runtime.errors import PermanentStartError
-from support.fakes.mysql_clusters import MYSQL, create_mysql_cluster
-from support.fakes.region import FakePlane, FakeRegion
+from support.fakes.planes import FakePlane
+from support.fakes.region import MYSQL, FakeRegion, create_mysql_cluster
 from support.waiting import eventually
 
 CAUSE = "the option is not supported"

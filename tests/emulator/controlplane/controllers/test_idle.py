@@ -16,8 +16,8 @@ from aurora_lab.emulator.controlplane.controllers.controller import Controller
 from aurora_lab.emulator.controlplane.controllers.idle import IdleDetector
 from aurora_lab.emulator.controlplane.controllers.metrics_collector import MetricsCollector
 from aurora_lab.emulator.dataplane.health_check import WalSample
-from support.fakes.rds_instances import start_fake_rds_region
-from support.fakes.region import FakePlane, FakeRegion
+from support.fakes.planes import FakePlane
+from support.fakes.region import FakeRegion, start_fake_region
 from support.waiting import eventually
 
 HOUR = 3600.0
@@ -84,7 +84,7 @@ def test_idle_cluster_is_measured_on_connection_or_api_request(
 
 def test_idle_rds_instance_sleeps_until_connection_arrives(counter: IdleSleepCounter, tmp_path: Path) -> None:
     (home := tmp_path / "rds").mkdir()
-    with start_fake_rds_region(home) as region:
+    with start_fake_region(home) as region:
         region.create_rds_instance("pg", MultiAZ=True)
         (plane,) = region.planes.values()
         plane.lag_ms = 0.0

@@ -14,7 +14,7 @@ from aurora_lab.emulator.controlplane.controllers.metrics_collector import Metri
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE
 from aurora_lab.emulator.controlplane.state.metrics import MetricStore
 from aurora_lab.emulator.dataplane.types import HealthReadings, Measurement
-from support.fakes.rds_instances import FakeRdsRegion, start_fake_rds_region
+from support.fakes.region import FakeRegion, start_fake_region
 from support.fakes.script import patch_imports
 
 GIB = 2**30
@@ -26,9 +26,9 @@ READER = replace(WRITER, in_recovery=True, lag_ms=2500.0, connections=1)
 
 
 @pytest.fixture(scope="module")
-def region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[FakeRdsRegion]:
+def region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[FakeRegion]:
     """Each instance is a db.r6g.large, with 2 vCPUs and 16 GiB."""
-    with start_fake_rds_region(tmp_path_factory.mktemp("metrics")) as region:
+    with start_fake_region(tmp_path_factory.mktemp("metrics")) as region:
         region.create_cluster("shop", instances=2)
         region.create_rds_instance(DBInstanceClass="db.r6g.large")
         region.stop_controllers()
@@ -37,7 +37,7 @@ def region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[FakeRdsRegion]:
 
 
 class Samples:
-    def __init__(self, region: FakeRdsRegion, name: str) -> None:
+    def __init__(self, region: FakeRegion, name: str) -> None:
         self.region, self.now = region, 1000.0
         self._collector = MetricsCollector(region, name)
 
@@ -54,9 +54,7 @@ class Samples:
 
 
 @pytest.fixture
-def samples(
-    region: FakeRdsRegion, monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest
-) -> Samples:
+def samples(region: FakeRegion, monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest) -> Samples:
     samples = Samples(region, request.node.name)
     monkeypatch.setattr(region, "metrics", MetricStore())
     patch_imports(monkeypatch, metrics_collector, time, monotonic=lambda: samples.now)

@@ -7,7 +7,7 @@ import pytest
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.data_api.connect import open_data_api_session
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER
-from support.fakes.frozen_region import ARN, change_document
+from support.fakes.documents import ARN, change_document
 
 
 @pytest.mark.parametrize(

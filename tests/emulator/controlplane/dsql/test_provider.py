@@ -13,7 +13,7 @@ from aurora_lab.emulator.controlplane.dsql.controller import DsqlComponent
 from aurora_lab.emulator.controlplane.dsql.documents import DSQL_CLUSTER
 from aurora_lab.emulator.controlplane.dsql.provider import DsqlProvider
 from support.fakes.health_checks import inject
-from support.fakes.multi_region import OTHER_REGION, start_two_fake_regions
+from support.fakes.region import OTHER_REGION, start_two_fake_regions
 
 WITNESS = {"witnessRegion": "us-east-2"}
 INVALID = "ValidationException"

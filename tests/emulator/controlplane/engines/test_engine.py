@@ -14,7 +14,7 @@ from aurora_lab.emulator.controlplane.engines.registry import ENGINES, get_engin
 from aurora_lab.emulator.controlplane.engines.versions import VersionManager
 from aurora_lab.emulator.dataplane.template import PostgreSqlTemplate
 from aurora_lab.emulator.runtime.base import Runtime
-from support.fakes.region import FakeRuntime
+from support.fakes.runtime import FakeRuntime
 
 
 @pytest.mark.parametrize("name", ENGINES)

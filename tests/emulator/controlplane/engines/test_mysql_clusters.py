@@ -8,8 +8,7 @@ from typing import Any
 import pytest
 
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
-from support.fakes.mysql_clusters import MYSQL, create_mysql_cluster, create_mysql_with_writer
-from support.fakes.region import FakeRegion
+from support.fakes.region import MYSQL, FakeRegion, create_mysql_cluster, create_mysql_with_writer
 from support.waiting import eventually
 
 pytestmark = pytest.mark.extended

@@ -13,8 +13,7 @@ from aurora_lab.emulator.controlplane.lab_api.lookups import LabError
 from aurora_lab.emulator.controlplane.lab_api.status import DirectMetrics, summarize_clusters
 from aurora_lab.emulator.controlplane.state.events import emit_rds_event
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
-from support.fakes.mysql_clusters import create_mysql_cluster, create_mysql_with_writer
-from support.fakes.region import FakeRegion
+from support.fakes.region import FakeRegion, create_mysql_cluster, create_mysql_with_writer
 from support.fakes.served_region import ServedRegion
 from support.waiting import eventually
 

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 from aurora_lab.emulator.controlplane.engines import versions
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from support.fakes.clock import FakeClock
-from support.fakes.region import FakeRuntime
+from support.fakes.runtime import FakeRuntime
 
 
 def test_default_version_stands_in_until_a_later_installation_succeeds(tmp_path, monkeypatch, caplog):

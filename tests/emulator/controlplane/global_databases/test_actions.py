@@ -8,8 +8,7 @@ from typing import Any
 
 import pytest
 
-from support.fakes.multi_region import start_two_fake_regions
-from support.fakes.region import MASTER_LOGIN, FakeRegion
+from support.fakes.region import MASTER_LOGIN, FakeRegion, start_two_fake_regions
 
 pytestmark = pytest.mark.extended
 

@@ -10,9 +10,8 @@ import pytest
 
 from aurora_lab.emulator.controlplane.global_databases import lag_monitor
 from support.fakes.health_checks import inject, speed_up_health_checks, wait_for_health_checks
-from support.fakes.multi_region import OTHER_REGION, start_two_fake_regions
 from support.fakes.physical_replication import END_OF_WAL, FakeGlobalPlane
-from support.fakes.region import FakeRegion
+from support.fakes.region import OTHER_REGION, FakeRegion, start_two_fake_regions
 from support.waiting import eventually
 
 pytestmark = pytest.mark.extended

@@ -7,7 +7,7 @@ import pytest
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.insights.provider import InsightsProvider
 from aurora_lab.emulator.controlplane.schema.documents import INSTANCE
-from support.fakes.frozen_region import change_document
+from support.fakes.documents import change_document
 
 DETAILS = {"Group": "db.sql_tokenized", "GroupIdentifier": "ABC"}
 

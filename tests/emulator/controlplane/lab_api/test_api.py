@@ -12,13 +12,12 @@ from werkzeug.test import Client
 from aurora_lab.common.home import TOKEN_HEADER
 from aurora_lab.emulator.controlplane.lab_api.api import LabApi
 from support.fakes.health_checks import speed_up_health_checks
-from support.fakes.rds_instances import FakeRdsRegion, start_fake_rds_region
-from support.fakes.region import MASTER_LOGIN
+from support.fakes.region import MASTER_LOGIN, FakeRegion, start_fake_region
 from support.waiting import eventually
 
 
 class Lab:
-    def __init__(self, region: FakeRdsRegion) -> None:
+    def __init__(self, region: FakeRegion) -> None:
         self.region = region
         self.http = Client(LabApi(region, "fake", lambda: "1.0", lambda: None))
 
@@ -35,7 +34,7 @@ class Lab:
 @pytest.fixture
 def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Lab]:
     speed_up_health_checks(monkeypatch)
-    with start_fake_rds_region(tmp_path) as region:
+    with start_fake_region(tmp_path) as region:
         yield Lab(region)
 
 

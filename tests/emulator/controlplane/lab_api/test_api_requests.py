@@ -14,8 +14,8 @@ from aurora_lab.emulator.controlplane.lab_api.api import LabApi
 from aurora_lab.emulator.controlplane.schema.documents import INSTANCE
 from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
-from support.fakes.frozen_region import change_document
-from support.fakes.region import FakePlane
+from support.fakes.documents import change_document
+from support.fakes.planes import FakePlane
 
 
 def post(region, route, body=None, *, token=None, handler=lambda _body: {}, **options):

@@ -4,7 +4,7 @@ import pytest
 
 from aurora_lab.emulator.controlplane.lab_api.faults import FAULT_KINDS, apply_fault
 from aurora_lab.emulator.controlplane.state.outages import failed_regions, isolated_regions, zone_outages
-from support.fakes.multi_region import OTHER_REGION, start_two_fake_regions
+from support.fakes.region import OTHER_REGION, start_two_fake_regions
 
 CLUSTERS = ("one", "two")
 REGIONS = ("us-west-2", OTHER_REGION)

@@ -10,7 +10,8 @@ from werkzeug.test import Client
 
 from aurora_lab.emulator.controlplane.lab_api.api import LabApi
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE, PROXY
-from support.fakes.frozen_region import EC2_SECURITY_GROUP, change_document
+from aurora_lab.emulator.controlplane.simple_resources.subnets import EC2_SECURITY_GROUP
+from support.fakes.documents import change_document
 
 RUNNING = {"server": "running", "lsn": 1000, "connections": 0, "memory_bytes": 2**20}
 HEALTHY = {"status": "available", "problem": ""}

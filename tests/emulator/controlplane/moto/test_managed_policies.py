@@ -9,7 +9,7 @@ from botocore.exceptions import ClientError
 from moto.iam.models import iam_backends
 
 from aurora_lab.emulator.controlplane.moto.managed_policies import get_attached_policy
-from support.fakes.restartable_region import RestartableRegion
+from support.fakes.served_region import RestartableRegion
 
 MONITORING = "arn:aws:iam::aws:policy/service-role/AmazonRDSEnhancedMonitoringRole"
 

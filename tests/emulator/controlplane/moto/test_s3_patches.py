@@ -12,7 +12,7 @@ from botocore.exceptions import ClientError
 from aurora_lab.emulator.controlplane.moto.persistence import s3_objects
 from aurora_lab.emulator.controlplane.moto.persistence.s3 import OBJECT_VERSION
 from aurora_lab.emulator.controlplane.moto.s3_content import LazyContent
-from support.fakes.restartable_region import RestartableRegion
+from support.fakes.served_region import RestartableRegion
 
 pytestmark = pytest.mark.extended
 

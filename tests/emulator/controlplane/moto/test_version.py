@@ -9,7 +9,7 @@ import pytest
 from botocore.exceptions import ClientError
 
 from aurora_lab.emulator.controlplane.moto.version import REQUIREMENT
-from support.fakes.restartable_region import RestartableRegion
+from support.fakes.served_region import RestartableRegion
 
 
 @pytest.mark.parametrize("project", ["pyproject.toml", "docker/region/pyproject.toml"])

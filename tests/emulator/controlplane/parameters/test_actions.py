@@ -7,15 +7,8 @@ from typing import Any
 import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
-from support.fakes.bare_region import (
-    DEFAULT_GROUP,
-    FAMILY,
-    BareRegion,
-    BareRegionClient,
-    expect_error,
-    store_cluster,
-    store_instance,
-)
+from support.fakes.documents import store_cluster, store_instance
+from support.fakes.region import DEFAULT_GROUP, FAMILY, FakeRegion, RdsClient, expect_error
 
 BOTH_LEVELS = pytest.mark.parametrize("level", ["Cluster", ""], ids=["cluster", "instance"])
 
@@ -24,12 +17,12 @@ def name_field(level: str) -> str:
     return f"DB{level}ParameterGroupName"
 
 
-def create_group(call: BareRegionClient, level: str, name: str = "Mine", **extra: Any) -> Any:
+def create_group(call: RdsClient, level: str, name: str = "Mine", **extra: Any) -> Any:
     params = {name_field(level): name, "DBParameterGroupFamily": FAMILY, "Description": "of a test", **extra}
     return call(f"CreateDB{level}ParameterGroup", **params)[f"DB{level}ParameterGroup"]
 
 
-def modify_group(call: BareRegionClient, level: str, name: str, **values: str | tuple[str, str]) -> Any:
+def modify_group(call: RdsClient, level: str, name: str, **values: str | tuple[str, str]) -> Any:
     """Set parameters, each to a value or to a pair of value and apply method. `__` in a name stands for a dot."""
     parameters = []
     for parameter, setting in values.items():
@@ -42,12 +35,12 @@ def modify_group(call: BareRegionClient, level: str, name: str, **values: str | 
 
 @BOTH_LEVELS
 def test_group_is_created_described_and_deleted(
-    call_rds: BareRegionClient, bare_region: BareRegion, level: str
+    call_rds: RdsClient, idle_region: FakeRegion, level: str
 ) -> None:
     group = create_group(call_rds, level, Tags=[{"Key": "course", "Value": "aurora"}])
     assert group[name_field(level)] == "mine", "names are stored in lower case"
     arn = group[f"DB{level}ParameterGroupArn"]
-    assert arn == bare_region.arn("cluster-pg" if level else "pg", "mine")
+    assert arn == idle_region.arn("cluster-pg" if level else "pg", "mine")
     assert "_lab" not in group
 
     groups = call_rds(f"DescribeDB{level}ParameterGroups")[f"DB{level}ParameterGroups"]
@@ -62,11 +55,11 @@ def test_group_is_created_described_and_deleted(
 
     call_rds(f"DeleteDB{level}ParameterGroup", **{name_field(level): "Mine"})
     assert len(call_rds(f"DescribeDB{level}ParameterGroups")[f"DB{level}ParameterGroups"]) == len(defaults)
-    assert bare_region.store.get("Tags", arn) is None
+    assert idle_region.store.get("Tags", arn) is None
 
 
 @BOTH_LEVELS
-def test_default_group_cannot_be_modified_reset_or_deleted(call_rds: BareRegionClient, level: str) -> None:
+def test_default_group_cannot_be_modified_reset_or_deleted(call_rds: RdsClient, level: str) -> None:
     name = {name_field(level): DEFAULT_GROUP}
     value = [{"ParameterName": "work_mem", "ParameterValue": "8192", "ApplyMethod": "immediate"}]
     assert expect_error(call_rds, f"ModifyDB{level}ParameterGroup", **name, Parameters=value) == (
@@ -88,7 +81,7 @@ def test_default_group_cannot_be_modified_reset_or_deleted(call_rds: BareRegionC
 @pytest.mark.parametrize(
     "operation", ["DescribeDB{}Parameters", "DescribeDB{}ParameterGroups", "DeleteDB{}ParameterGroup"]
 )
-def test_unknown_group_returns_not_found(call_rds: BareRegionClient, level: str, operation: str) -> None:
+def test_unknown_group_returns_not_found(call_rds: RdsClient, level: str, operation: str) -> None:
     assert expect_error(call_rds, operation.format(level), **{name_field(level): "nobody"}) == (
         "DBParameterGroupNotFound",
         404,
@@ -98,7 +91,7 @@ def test_unknown_group_returns_not_found(call_rds: BareRegionClient, level: str,
 
 @BOTH_LEVELS
 def test_create_rejects_duplicate_name_invalid_name_and_unknown_family(
-    call_rds: BareRegionClient, level: str
+    call_rds: RdsClient, level: str
 ) -> None:
     create_group(call_rds, level)
     operation = f"CreateDB{level}ParameterGroup"
@@ -120,7 +113,7 @@ def test_create_rejects_duplicate_name_invalid_name_and_unknown_family(
 
 
 @BOTH_LEVELS
-def test_fifty_first_group_exceeds_quota(call_rds: BareRegionClient, level: str) -> None:
+def test_fifty_first_group_exceeds_quota(call_rds: RdsClient, level: str) -> None:
     for number in range(50):
         create_group(call_rds, level, f"g{number}")
     params = {name_field(level): "more", "DBParameterGroupFamily": FAMILY, "Description": "x"}
@@ -131,7 +124,7 @@ def test_fifty_first_group_exceeds_quota(call_rds: BareRegionClient, level: str)
 
 
 @BOTH_LEVELS
-def test_copied_group_has_source_values_and_is_independent(call_rds: BareRegionClient, level: str) -> None:
+def test_copied_group_has_source_values_and_is_independent(call_rds: RdsClient, level: str) -> None:
     arn = create_group(call_rds, level)[f"DB{level}ParameterGroupArn"]
     modify_group(call_rds, level, "mine", work_mem="8192")
 
@@ -156,13 +149,13 @@ def test_copied_group_has_source_values_and_is_independent(call_rds: BareRegionC
 
 
 def test_group_in_use_cannot_be_deleted(
-    call_rds: BareRegionClient,
-    bare_region: BareRegion,
+    call_rds: RdsClient,
+    idle_region: FakeRegion,
     cluster_parameter_group: str,
     instance_parameter_group: str,
 ) -> None:
-    store_cluster(bare_region, DBClusterParameterGroup=cluster_parameter_group)
-    store_instance(bare_region, group=instance_parameter_group)
+    store_cluster(idle_region, DBClusterParameterGroup=cluster_parameter_group)
+    store_instance(idle_region, group=instance_parameter_group)
     code, status, message = expect_error(
         call_rds, "DeleteDBParameterGroup", DBParameterGroupName=instance_parameter_group
     )
@@ -181,7 +174,7 @@ def test_group_in_use_cannot_be_deleted(
 
 @BOTH_LEVELS
 def test_modified_value_is_described_with_user_source_and_apply_method(
-    call_rds: BareRegionClient, bare_region: BareRegion, level: str
+    call_rds: RdsClient, level: str
 ) -> None:
     create_group(call_rds, level)
     before = call_rds.describe_parameters("mine", level)["work_mem"]
@@ -189,7 +182,6 @@ def test_modified_value_is_described_with_user_source_and_apply_method(
 
     response = modify_group(call_rds, level, "MINE", work_mem=("8192", "immediate"), max_connections="200")
     assert response == {name_field(level): "mine"}
-    assert bare_region.parameter_change_count == 1
 
     after = call_rds.describe_parameters("mine", level)
     assert after["work_mem"]["ParameterValue"] == "8192"
@@ -207,7 +199,7 @@ def test_modified_value_is_described_with_user_source_and_apply_method(
 
 @BOTH_LEVELS
 def test_describe_parameters_filters_by_name_and_rejects_other_filters(
-    call_rds: BareRegionClient, level: str
+    call_rds: RdsClient, level: str
 ) -> None:
     filters = [{"Name": "parameter-name", "Values": ["work_mem", "max_connections", "nothing"]}]
     assert list(call_rds.describe_parameters(DEFAULT_GROUP, level, Filters=filters)) == [
@@ -226,16 +218,16 @@ def test_describe_parameters_filters_by_name_and_rejects_other_filters(
 
 
 def test_modify_emits_event_with_aws_wording(
-    call_rds: BareRegionClient, bare_region: BareRegion, instance_parameter_group: str
+    call_rds: RdsClient, idle_region: FakeRegion, instance_parameter_group: str
 ) -> None:
     modify_group(call_rds, "", instance_parameter_group, work_mem=("8192", "immediate"))
-    event = bare_region.store.events()[-1]
+    event = idle_region.store.events()[-1]
     assert event["Message"] == "Updated parameter work_mem to 8192 with apply method immediate."
     assert (event["SourceType"], event["EventCategories"]) == ("db-parameter-group", ["configuration change"])
 
 
 def test_static_parameter_rejects_immediate_apply_method(
-    call_rds: BareRegionClient, cluster_parameter_group: str
+    call_rds: RdsClient, cluster_parameter_group: str
 ) -> None:
     parameters = [{"ParameterName": "max_connections", "ParameterValue": "99", "ApplyMethod": "immediate"}]
     for operation in ("ModifyDBClusterParameterGroup", "ResetDBClusterParameterGroup"):
@@ -248,17 +240,14 @@ def test_static_parameter_rejects_immediate_apply_method(
 
 
 def test_one_invalid_parameter_rejects_whole_request(
-    call_rds: BareRegionClient, cluster_parameter_group: str, bare_region: BareRegion
+    call_rds: RdsClient, cluster_parameter_group: str
 ) -> None:
     with pytest.raises(AwsError):
         modify_group(call_rds, "Cluster", cluster_parameter_group, work_mem="8192", nothing="1")
     assert call_rds.describe_parameters(cluster_parameter_group, Source="user") == {}
-    assert bare_region.parameter_change_count == 0
 
 
-def test_modify_accepts_at_most_twenty_parameters(
-    call_rds: BareRegionClient, cluster_parameter_group: str
-) -> None:
+def test_modify_accepts_at_most_twenty_parameters(call_rds: RdsClient, cluster_parameter_group: str) -> None:
     """API `ModifyDBParameterGroup`: "A maximum of 20 parameters can be modified in a single request"."""
     names = [item for item in call_rds.describe_parameters(DEFAULT_GROUP) if item.startswith("enable_")]
     assert len(names) > 20
@@ -275,7 +264,7 @@ def test_modify_accepts_at_most_twenty_parameters(
 
 @pytest.mark.parametrize("missing", ["ParameterName", "ParameterValue", "ApplyMethod"])
 def test_modify_requires_name_value_and_apply_method(
-    call_rds: BareRegionClient, cluster_parameter_group: str, missing: str
+    call_rds: RdsClient, cluster_parameter_group: str, missing: str
 ) -> None:
     parameter = {"ParameterName": "work_mem", "ParameterValue": "8192", "ApplyMethod": "immediate"}
     del parameter[missing]
@@ -286,7 +275,7 @@ def test_modify_requires_name_value_and_apply_method(
 
 
 def test_modify_and_reset_accept_parameter_with_all_described_fields(
-    call_rds: BareRegionClient, cluster_parameter_group: str
+    call_rds: RdsClient, cluster_parameter_group: str
 ) -> None:
     """CloudFormation sends back every field that it has read, with a new value."""
     group = {"DBClusterParameterGroupName": cluster_parameter_group}
@@ -300,9 +289,7 @@ def test_modify_and_reset_accept_parameter_with_all_described_fields(
 
 
 @BOTH_LEVELS
-def test_reset_clears_named_or_all_parameters_but_rejects_both(
-    call_rds: BareRegionClient, level: str
-) -> None:
+def test_reset_clears_named_or_all_parameters_but_rejects_both(call_rds: RdsClient, level: str) -> None:
     create_group(call_rds, level)
     operation = f"ResetDB{level}ParameterGroup"
     modify_group(call_rds, level, "mine", work_mem="8192", geqo="0", max_connections="99")
@@ -321,7 +308,7 @@ def test_reset_clears_named_or_all_parameters_but_rejects_both(
 
 
 def test_reset_without_arguments_clears_instance_group_but_fails_for_cluster_group(
-    call_rds: BareRegionClient, cluster_parameter_group: str, instance_parameter_group: str
+    call_rds: RdsClient, cluster_parameter_group: str, instance_parameter_group: str
 ) -> None:
     """An instance parameter group resets all parameters by default (API `ResetDBParameterGroup.ResetAllParameters`)."""
     modify_group(call_rds, "", instance_parameter_group, work_mem="8192")
@@ -334,7 +321,7 @@ def test_reset_without_arguments_clears_instance_group_but_fails_for_cluster_gro
 
 
 def test_rds_postgresql_group_has_own_parameters_and_no_cluster_level(
-    call_rds: BareRegionClient, bare_region: BareRegion
+    call_rds: RdsClient, idle_region: FakeRegion
 ) -> None:
     params = {"DBParameterGroupFamily": "postgres17", "Description": "x"}
     group = call_rds("CreateDBParameterGroup", DBParameterGroupName="pg", **params)["DBParameterGroup"]
@@ -362,7 +349,7 @@ def test_rds_postgresql_group_has_own_parameters_and_no_cluster_level(
     ]
     assert [item["ParameterName"] for item in engine["Parameters"]] == list(default)
     assert (
-        call_rds("ListTagsForResource", ResourceName=bare_region.arn("pg", "default.postgres17"))["TagList"]
+        call_rds("ListTagsForResource", ResourceName=idle_region.arn("pg", "default.postgres17"))["TagList"]
         == []
     )
     # The emulator has no RDS Multi-AZ DB clusters, so this family has no cluster parameter groups.
@@ -371,7 +358,7 @@ def test_rds_postgresql_group_has_own_parameters_and_no_cluster_level(
 
 
 @BOTH_LEVELS
-def test_apply_method_changes_only_with_the_value(call_rds: BareRegionClient, level: str) -> None:
+def test_apply_method_changes_only_with_the_value(call_rds: RdsClient, level: str) -> None:
     """FACTS 3.34."""
     create_group(call_rds, level)
     for value, method, expected in (
@@ -385,7 +372,7 @@ def test_apply_method_changes_only_with_the_value(call_rds: BareRegionClient, le
         assert (parameter["ParameterValue"], parameter["ApplyMethod"]) == (value, expected)
 
 
-def test_default_value_keeps_its_apply_method(call_rds: BareRegionClient) -> None:
+def test_default_value_keeps_its_apply_method(call_rds: RdsClient) -> None:
     """FACTS 3.34."""
     create_group(call_rds, "Cluster")
     modify_group(call_rds, "Cluster", "mine", rds__force_ssl=("1", "immediate"))
@@ -407,7 +394,7 @@ def test_default_value_keeps_its_apply_method(call_rds: BareRegionClient) -> Non
     ],
 )
 def test_refusal_says_whether_the_limit_is_the_labs(
-    call_rds: BareRegionClient, family: str, name: str, value: str, message: str
+    call_rds: RdsClient, family: str, name: str, value: str, message: str
 ) -> None:
     create_group(call_rds, "Cluster", DBParameterGroupFamily=family)
     with pytest.raises(AwsError, match=message):

@@ -6,14 +6,7 @@ import pytest
 
 from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue
 from aurora_lab.emulator.controlplane.parameters.catalogue import RDS_LEVEL, postgresql_parameters
-from support.fakes.bare_region import (
-    DEFAULT_GROUP,
-    FAMILY,
-    PG_SETTINGS,
-    BareRegion,
-    BareRegionClient,
-    expect_error,
-)
+from support.fakes.region import DEFAULT_GROUP, FAMILY, PG_SETTINGS, FakeRegion, RdsClient, expect_error
 
 pytestmark = pytest.mark.extended
 
@@ -60,7 +53,7 @@ pytestmark = pytest.mark.extended
     ],
 )
 def test_invalid_unmodifiable_or_unknown_parameter_is_rejected(
-    call_rds: BareRegionClient, cluster_parameter_group: str, name: str, value: str, message: str
+    call_rds: RdsClient, cluster_parameter_group: str, name: str, value: str, message: str
 ) -> None:
     parameters = [{"ParameterName": name, "ParameterValue": value, "ApplyMethod": "pending-reboot"}]
     params = {"DBClusterParameterGroupName": cluster_parameter_group, "Parameters": parameters}
@@ -94,7 +87,7 @@ def test_invalid_unmodifiable_or_unknown_parameter_is_rejected(
     ],
 )
 def test_valid_value_is_accepted_and_read_back(
-    call_rds: BareRegionClient, cluster_parameter_group: str, name: str, value: str
+    call_rds: RdsClient, cluster_parameter_group: str, name: str, value: str
 ) -> None:
     parameters = [{"ParameterName": name, "ParameterValue": value, "ApplyMethod": "pending-reboot"}]
     call_rds(
@@ -107,7 +100,7 @@ def test_valid_value_is_accepted_and_read_back(
     )
 
 
-def test_engine_defaults_match_default_group_and_can_be_filtered(call_rds: BareRegionClient) -> None:
+def test_engine_defaults_match_default_group_and_can_be_filtered(call_rds: RdsClient) -> None:
     for level, operation in (
         ("Cluster", "DescribeEngineDefaultClusterParameters"),
         ("", "DescribeEngineDefaultParameters"),
@@ -125,7 +118,7 @@ def test_engine_defaults_match_default_group_and_can_be_filtered(call_rds: BareR
         assert [item["ParameterName"] for item in filtered["EngineDefaults"]["Parameters"]] == ["work_mem"]
 
 
-def test_parameter_types_and_ranges_agree_with_pg_settings(call_rds: BareRegionClient) -> None:
+def test_parameter_types_and_ranges_agree_with_pg_settings(call_rds: RdsClient) -> None:
     settings = {row["name"].lower(): row for row in PG_SETTINGS}
     offered = call_rds.describe_parameters(DEFAULT_GROUP)
     assert set(call_rds.describe_parameters(DEFAULT_GROUP, "")) < set(offered)
@@ -146,7 +139,7 @@ def test_parameter_types_and_ranges_agree_with_pg_settings(call_rds: BareRegionC
             assert set(item["AllowedValues"].split(",")) <= set(row["enumvals"]), name
 
 
-def test_storage_and_replication_settings_are_not_offered_for_aurora(call_rds: BareRegionClient) -> None:
+def test_storage_and_replication_settings_are_not_offered_for_aurora(call_rds: RdsClient) -> None:
     offered = call_rds.describe_parameters(DEFAULT_GROUP)
     storage = [
         name for name in offered if name.startswith(("checkpoint", "archive", "recovery_target", "bgwriter"))
@@ -157,9 +150,7 @@ def test_storage_and_replication_settings_are_not_offered_for_aurora(call_rds: B
     )
 
 
-def test_default_values_that_lessons_quote_are_correct(
-    call_rds: BareRegionClient, bare_region: BareRegion
-) -> None:
+def test_default_values_that_lessons_quote_are_correct(call_rds: RdsClient, idle_region: FakeRegion) -> None:
     offered = call_rds.describe_parameters(DEFAULT_GROUP)
     assert offered["max_connections"]["ParameterValue"] == "LEAST({DBInstanceClassMemory/9531392},5000)"
     assert offered["rds.force_ssl"]["ParameterValue"] == "1"
@@ -167,7 +158,7 @@ def test_default_values_that_lessons_quote_are_correct(
     assert "apg_ccm_enabled" not in call_rds.describe_parameters(DEFAULT_GROUP, ""), (
         "a cluster-level parameter (FACTS 7.21)"
     )
-    bare_region.catalogue.engine_version = "16.14"
+    idle_region.set_default_version("16.14")
     older = call_rds.describe_parameters("default.aurora-postgresql16")
     assert older["rds.force_ssl"]["ParameterValue"] == "0"
 
@@ -178,7 +169,7 @@ def _bounds(text: str) -> tuple[int, int]:
 
 
 def test_unknown_string_setting_is_hidden_but_unknown_integer_is_offered(
-    call_rds: BareRegionClient, bare_region: BareRegion
+    call_rds: RdsClient, idle_region: FakeRegion
 ) -> None:
     """A later PostgreSQL may add settings. An arbitrary value for a string setting could keep the server from
     starting, whereas a number has a known range.
@@ -188,7 +179,7 @@ def test_unknown_string_setting_is_hidden_but_unknown_integer_is_offered(
         for row in PG_SETTINGS
         if row["name"] in ("search_path", "work_mem")
     )
-    bare_region.catalogue.settings = [*PG_SETTINGS, text, number]
+    idle_region.set_default_version("17.10", [*PG_SETTINGS, text, number])
     offered = call_rds.describe_parameters(DEFAULT_GROUP)
     assert "brand_new_string" not in offered
     assert offered["brand_new_integer"]["AllowedValues"] == "64-2147483647"
@@ -199,15 +190,16 @@ def test_unknown_string_setting_is_hidden_but_unknown_integer_is_offered(
     [("all", True), ("receipt, authorization", True), ("1", True), ("", False), ("some", False)],
 )
 def test_postgresql_18_log_connections_accepts_lists_and_rejects_invalid(
-    call_rds: BareRegionClient,
-    bare_region: BareRegion,
+    call_rds: RdsClient,
+    idle_region: FakeRegion,
     cluster_parameter_group: str,
     value: str,
     is_valid: bool,
 ) -> None:
-    bare_region.catalogue.settings = [
+    settings = [
         {**row, "vartype": "string"} if row["name"] == "log_connections" else row for row in PG_SETTINGS
     ]
+    idle_region.set_default_version("17.10", settings)
     parameters = [{"ParameterName": "log_connections", "ParameterValue": value, "ApplyMethod": "immediate"}]
     params = {"DBClusterParameterGroupName": cluster_parameter_group, "Parameters": parameters}
     if is_valid:

@@ -7,8 +7,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+import time_machine
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
+from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue
 from aurora_lab.emulator.controlplane.parameters.catalogue import postgresql_parameters
 from aurora_lab.emulator.controlplane.parameters.effects import effective_parameters
 from aurora_lab.emulator.controlplane.simple_resources.instance_classes import (
@@ -19,34 +21,26 @@ from aurora_lab.emulator.controlplane.store import Document
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.binaries import find_binaries
 from support.commands import run_command
-from support.fakes.bare_region import (
-    DEFAULT_GROUP,
-    PG_SETTINGS,
-    BareRegion,
-    BareRegionClient,
-    store_cluster,
-    store_instance,
-)
+from support.fakes.documents import store_cluster, store_instance
+from support.fakes.region import DEFAULT_GROUP, PG_SETTINGS, FakeRegion, RdsClient
 
 Settings = dict[str, str]
 PG_SETTING_NAMES = {row["name"] for row in PG_SETTINGS}
 
 
 @pytest.fixture
-def settings(bare_region: BareRegion) -> Callable[..., Settings]:
+def settings(idle_region: FakeRegion) -> Callable[..., Settings]:
     """A function that returns the server settings of an instance with the groups `mine` and `its`."""
 
     def compute(cluster: Document | None = None, **instance: Any) -> Settings:
-        cluster = cluster or store_cluster(bare_region, DBClusterParameterGroup="mine")
-        document = store_instance(bare_region, group="its", **instance)
-        return effective_parameters(bare_region.store, bare_region.catalogue, cluster, document)
+        cluster = cluster or store_cluster(idle_region, DBClusterParameterGroup="mine")
+        document = store_instance(idle_region, group="its", **instance)
+        return effective_parameters(idle_region.store, idle_region.catalogue, cluster, document)
 
     return compute
 
 
-def set_values(
-    call: BareRegionClient, level: str, name: str, method: str = "pending-reboot", **values: str
-) -> None:
+def set_values(call: RdsClient, level: str, name: str, method: str = "pending-reboot", **values: str) -> None:
     listed = [
         {"ParameterName": key.replace("__", "."), "ParameterValue": value, "ApplyMethod": method}
         for key, value in values.items()
@@ -84,7 +78,7 @@ def test_server_gets_only_postgresql_settings_that_lab_does_not_manage(
 
 
 def test_boolean_rds_parameters_become_on_or_off(
-    call_rds: BareRegionClient, cluster_parameter_group: str, settings: Callable[..., Settings]
+    call_rds: RdsClient, cluster_parameter_group: str, settings: Callable[..., Settings]
 ) -> None:
     assert settings()["rds.logical_replication"] == "off"
     set_values(
@@ -100,7 +94,7 @@ def test_boolean_rds_parameters_become_on_or_off(
 
 
 def test_tls_versions_and_ciphers_apply_and_inverted_range_is_rejected(
-    call_rds: BareRegionClient, cluster_parameter_group: str, settings: Callable[..., Settings]
+    call_rds: RdsClient, cluster_parameter_group: str, settings: Callable[..., Settings]
 ) -> None:
     assert settings()["ssl_min_protocol_version"] == "TLSv1.2"
     set_values(
@@ -126,7 +120,7 @@ def test_tls_versions_and_ciphers_apply_and_inverted_range_is_rejected(
 
 @pytest.mark.parametrize("level", ["Cluster", ""], ids=["cluster", "instance"])
 def test_user_values_apply_in_normalized_form(
-    call_rds: BareRegionClient,
+    call_rds: RdsClient,
     cluster_parameter_group: str,
     instance_parameter_group: str,
     settings: Callable[..., Settings],
@@ -142,7 +136,7 @@ def test_user_values_apply_in_normalized_form(
 
 
 def test_instance_group_overrides_cluster_group(
-    call_rds: BareRegionClient,
+    call_rds: RdsClient,
     cluster_parameter_group: str,
     instance_parameter_group: str,
     settings: Callable[..., Settings],
@@ -154,7 +148,7 @@ def test_instance_group_overrides_cluster_group(
 
 
 def test_formula_is_evaluated_for_instance_class(
-    call_rds: BareRegionClient,
+    call_rds: RdsClient,
     cluster_parameter_group: str,
     instance_parameter_group: str,
     settings: Callable[..., Settings],
@@ -182,7 +176,7 @@ def test_formula_is_evaluated_for_instance_class(
     ],
 )
 def test_serverless_max_connections_depends_on_capacity_range(
-    bare_region: BareRegion,
+    idle_region: FakeRegion,
     settings: Callable[..., Settings],
     minimum: float,
     maximum: float,
@@ -190,28 +184,27 @@ def test_serverless_max_connections_depends_on_capacity_range(
 ) -> None:
     """FACTS 5.11."""
     capacity = {"MinCapacity": minimum, "MaxCapacity": maximum}
-    cluster = store_cluster(bare_region, ServerlessV2ScalingConfiguration=capacity)
+    cluster = store_cluster(idle_region, ServerlessV2ScalingConfiguration=capacity)
     assert settings(cluster, DBInstanceClass="db.serverless")["max_connections"] == str(connections)
 
 
 def test_dynamic_value_with_pending_reboot_applies_only_after_reboot(
-    call_rds: BareRegionClient,
-    bare_region: BareRegion,
+    call_rds: RdsClient,
     instance_parameter_group: str,
     settings: Callable[..., Settings],
 ) -> None:
     before, now, later = (f"2026-11-23T12:0{minute}:00.000Z" for minute in (0, 1, 2))
-    bare_region.time = before
-    set_values(call_rds, "", instance_parameter_group, "immediate", work_mem="1000")
-    bare_region.time = later
-    set_values(call_rds, "", instance_parameter_group, work_mem="2000")
+    with time_machine.travel(before):
+        set_values(call_rds, "", instance_parameter_group, "immediate", work_mem="1000")
+    with time_machine.travel(later):
+        set_values(call_rds, "", instance_parameter_group, work_mem="2000")
     assert settings(_lab={"booted_at": now})["work_mem"] == "1000"
     assert settings(_lab={"booted_at": "2026-11-23T12:03:00.000Z"})["work_mem"] == "2000"
     assert settings(_lab={})["work_mem"] == "2000"
 
 
 def test_reset_parameter_returns_to_default(
-    call_rds: BareRegionClient,
+    call_rds: RdsClient,
     cluster_parameter_group: str,
     instance_parameter_group: str,
     settings: Callable[..., Settings],
@@ -231,7 +224,7 @@ def test_reset_parameter_returns_to_default(
 
 
 def test_logical_replication_sets_wal_level_logical(
-    call_rds: BareRegionClient, cluster_parameter_group: str, settings: Callable[..., Settings]
+    call_rds: RdsClient, cluster_parameter_group: str, settings: Callable[..., Settings]
 ) -> None:
     assert "wal_level" not in settings()
     set_values(call_rds, "Cluster", cluster_parameter_group, rds__logical_replication="1")
@@ -239,15 +232,15 @@ def test_logical_replication_sets_wal_level_logical(
 
 
 def test_force_ssl_defaults_to_on_from_postgresql_17(
-    call_rds: BareRegionClient, bare_region: BareRegion, cluster_parameter_group: str
+    call_rds: RdsClient, idle_region: FakeRegion, cluster_parameter_group: str
 ) -> None:
     """FACTS 3.27."""
-    cluster = store_cluster(bare_region, DBClusterParameterGroup=cluster_parameter_group)
-    instance = store_instance(bare_region, group="its")
+    cluster = store_cluster(idle_region, DBClusterParameterGroup=cluster_parameter_group)
+    instance = store_instance(idle_region, group="its")
 
     def forced(version: str) -> str:
-        catalogue = bare_region.engines.get_or_install(version).catalogue
-        return effective_parameters(bare_region.store, catalogue, cluster, instance)["rds.force_ssl"]
+        catalogue = ParameterCatalogue(version, PG_SETTINGS)
+        return effective_parameters(idle_region.store, catalogue, cluster, instance)["rds.force_ssl"]
 
     assert (forced("17.10"), forced("16.14")) == ("on", "off")
     set_values(call_rds, "Cluster", cluster_parameter_group, rds__force_ssl="off")
@@ -255,7 +248,7 @@ def test_force_ssl_defaults_to_on_from_postgresql_17(
 
 
 def test_library_parameters_apply_only_when_library_is_preloaded(
-    call_rds: BareRegionClient, cluster_parameter_group: str, settings: Callable[..., Settings]
+    call_rds: RdsClient, cluster_parameter_group: str, settings: Callable[..., Settings]
 ) -> None:
     set_values(call_rds, "Cluster", cluster_parameter_group, auto_explain__log_min_duration="100")
     assert "auto_explain.log_min_duration" not in settings()
@@ -269,7 +262,7 @@ def test_library_parameters_apply_only_when_library_is_preloaded(
 
 
 def test_locks_per_transaction_shrink_as_max_connections_grows(
-    call_rds: BareRegionClient, cluster_parameter_group: str, settings: Callable[..., Settings]
+    call_rds: RdsClient, cluster_parameter_group: str, settings: Callable[..., Settings]
 ) -> None:
     locks = {name: settings(DBInstanceClass=name) for name in ("db.t4g.medium", "db.r8g.48xlarge")}
     for effective in locks.values():
@@ -286,10 +279,10 @@ def test_locks_per_transaction_shrink_as_max_connections_grows(
 
 
 def test_every_aurora_class_has_vcpus_memory_and_valid_max_connections(
-    bare_region: BareRegion, settings: Callable[..., Settings]
+    idle_region: FakeRegion, settings: Callable[..., Settings]
 ) -> None:
     cluster = store_cluster(
-        bare_region, ServerlessV2ScalingConfiguration={"MinCapacity": 1.0, "MaxCapacity": 2.0}
+        idle_region, ServerlessV2ScalingConfiguration={"MinCapacity": 1.0, "MaxCapacity": 2.0}
     )
     for name in aurora_class_names():
         assert vcpus_and_memory(name) is not None
@@ -299,16 +292,16 @@ def test_every_aurora_class_has_vcpus_memory_and_valid_max_connections(
 
 
 def test_missing_group_behaves_like_default_group(
-    bare_region: BareRegion, settings: Callable[..., Settings]
+    idle_region: FakeRegion, settings: Callable[..., Settings]
 ) -> None:
-    cluster = store_cluster(bare_region, DBClusterParameterGroup="gone")
-    assert settings(cluster) == settings(store_cluster(bare_region, DBClusterParameterGroup=DEFAULT_GROUP))
+    cluster = store_cluster(idle_region, DBClusterParameterGroup="gone")
+    assert settings(cluster) == settings(store_cluster(idle_region, DBClusterParameterGroup=DEFAULT_GROUP))
 
 
-def extreme_values(call: BareRegionClient, which: str) -> dict[str, str]:
+def extreme_values(call: RdsClient, which: str) -> dict[str, str]:
     """Return the least or greatest value of each modifiable parameter; for strings, the first or last choice."""
     values = {}
-    for name, parameter in postgresql_parameters(call.region.catalogue, "cluster").items():
+    for name, parameter in postgresql_parameters(ParameterCatalogue("17.10", PG_SETTINGS), "cluster").items():
         if not parameter.modifiable:
             continue
         texts = parameter.allowed_strings
@@ -326,7 +319,7 @@ def extreme_values(call: BareRegionClient, which: str) -> dict[str, str]:
 
 @pytest.mark.parametrize("which", ["least", "greatest"])
 def test_real_postgresql_accepts_extreme_values_of_all_parameters(
-    call_rds: BareRegionClient,
+    call_rds: RdsClient,
     cluster_parameter_group: str,
     settings: Callable[..., Settings],
     tmp_path: Path,

@@ -5,22 +5,22 @@ from __future__ import annotations
 import pytest
 
 from aurora_lab.emulator.controlplane.parameters import warnings
-from support.fakes.bare_region import store_cluster, store_instance
+from support.fakes.documents import store_cluster, store_instance
 
 NO_START = "incompatible-parameters"
 RISK = "risks running out of memory"
 
 
 @pytest.fixture
-def report(bare_region, monkeypatch):
+def report(idle_region, monkeypatch):
     """A function that returns the messages about some values, for a db.r6g.large."""
 
     def messages(values, applied=None, previous=None, **fields):
         monkeypatch.setattr(warnings, "user_parameter_values", lambda *_: values)
         defaults = {"DBInstanceClass": "db.r6g.large", "Engine": "aurora-postgresql"}
-        instance = store_instance(bare_region) | defaults | fields
-        warnings.report_parameters(bare_region, store_cluster(bare_region), instance, applied or {}, previous)
-        return [event["Message"] for event in bare_region.store.events()]
+        instance = store_instance(idle_region) | defaults | fields
+        warnings.report_parameters(idle_region, store_cluster(idle_region), instance, applied or {}, previous)
+        return [event["Message"] for event in idle_region.store.events()]
 
     return messages
 

@@ -11,8 +11,8 @@ import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.proxies import controller
-from support.fakes.rds_instances import FakeRdsRegion, start_fake_rds_region
 from support.fakes.read_back import PROXY, ROLE_ARN, SECRET_ARN, SUBNETS
+from support.fakes.region import FakeRegion, start_fake_region
 from support.waiting import eventually
 
 PX = {"DBProxyName": "px"}
@@ -21,27 +21,27 @@ VALUE, COMBINATION = "InvalidParameterValue", "InvalidParameterCombination"
 
 
 @pytest.fixture
-def region(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[FakeRdsRegion]:
+def region(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[FakeRegion]:
     """It has the proxy `px`, with default settings."""
     monkeypatch.setattr(controller, "POLL_SECONDS", 0.02)
-    with start_fake_rds_region(tmp_path) as region:
+    with start_fake_region(tmp_path) as region:
         created = region.rds("CreateDBProxy", **PX, **REQUIRED, Auth=[{"SecretArn": SECRET_ARN}])
         assert created["DBProxy"]["Status"] == "creating"
         region.wait_for_event("px", "RDS created DB proxy px.", "db-proxy")
         yield region
 
 
-def targets(region: FakeRdsRegion) -> dict[str, str]:
+def targets(region: FakeRegion) -> dict[str, str]:
     found = region.rds("DescribeDBProxyTargets", **PX)["Targets"]
     return {item["RdsResourceId"]: item.get("Role", item["Type"]) for item in found}
 
 
-def change_pool(region: FakeRdsRegion, **config: Any) -> dict[str, Any]:
+def change_pool(region: FakeRegion, **config: Any) -> dict[str, Any]:
     region.rds("ModifyDBProxyTargetGroup", **PX, TargetGroupName="default", ConnectionPoolConfig=config)
     return region.rds("DescribeDBProxyTargetGroups", **PX)["TargetGroups"][0]["ConnectionPoolConfig"]
 
 
-def test_new_proxy_has_the_documented_defaults(region: FakeRdsRegion) -> None:
+def test_new_proxy_has_the_documented_defaults(region: FakeRegion) -> None:
     (proxy,) = region.rds("DescribeDBProxies", DBProxyName="PX")["DBProxies"]
     defaults = {"Status": "available", "IdleClientTimeout": 1800, "RequireTLS": False, "DebugLogging": False}
     assert proxy == {**proxy, **REQUIRED, **defaults}
@@ -58,13 +58,13 @@ def test_new_proxy_has_the_documented_defaults(region: FakeRdsRegion) -> None:
     assert pool["ConnectionBorrowTimeout"] == 120
 
 
-def test_idle_connections_default_to_half_of_the_maximum(region: FakeRdsRegion) -> None:
+def test_idle_connections_default_to_half_of_the_maximum(region: FakeRegion) -> None:
     assert change_pool(region, MaxConnectionsPercent=80)["MaxIdleConnectionsPercent"] == 40
     pool = change_pool(region, InitQuery="SET x = 1")
     assert (pool["MaxConnectionsPercent"], pool["MaxIdleConnectionsPercent"]) == (80, 40)
 
 
-def test_endpoints_follow_a_renamed_proxy_and_go_with_it(region: FakeRdsRegion) -> None:
+def test_endpoints_follow_a_renamed_proxy_and_go_with_it(region: FakeRegion) -> None:
     endpoint = {"DBProxyEndpointName": "ro"}
     created = region.rds("CreateDBProxyEndpoint", **PX, **endpoint, VpcSubnetIds=SUBNETS)["DBProxyEndpoint"]
     assert (created["IsDefault"], created["TargetRole"]) == (False, "READ_WRITE")
@@ -83,7 +83,7 @@ def test_endpoints_follow_a_renamed_proxy_and_go_with_it(region: FakeRdsRegion) 
     assert region.event_messages("ro", "db-proxy") == ["RDS created endpoint ro for DB proxy px."]
 
 
-def test_targets_follow_the_cluster_until_it_is_deleted(region: FakeRdsRegion) -> None:
+def test_targets_follow_the_cluster_until_it_is_deleted(region: FakeRegion) -> None:
     region.create_cluster("shop", instances=2)
     first = region.rds("RegisterDBProxyTargets", **PX, DBClusterIdentifiers=["shop"])["DBProxyTargets"][0]
     assert (first["Type"], first["RdsResourceId"]) == ("TRACKED_CLUSTER", "shop")
@@ -109,7 +109,7 @@ def test_targets_follow_the_cluster_until_it_is_deleted(region: FakeRdsRegion) -
     assert targets(region) == {}
 
 
-def test_target_health_names_a_missing_secret_and_a_stopped_instance(region: FakeRdsRegion) -> None:
+def test_target_health_names_a_missing_secret_and_a_stopped_instance(region: FakeRegion) -> None:
     def health() -> tuple[str, str]:
         found = region.rds("DescribeDBProxyTargets", **PX)["Targets"][0]["TargetHealth"]
         return found["State"], found["Reason"]
@@ -121,7 +121,7 @@ def test_target_health_names_a_missing_secret_and_a_stopped_instance(region: Fak
     assert health() == ("UNAVAILABLE", "UNREACHABLE")
 
 
-def test_invalid_requests_get_the_documented_errors(region: FakeRdsRegion) -> None:
+def test_invalid_requests_get_the_documented_errors(region: FakeRegion) -> None:
     for name in ("shop", "other"):
         region.create_cluster(name)
     region.rds("RegisterDBProxyTargets", **PX, DBClusterIdentifiers=["shop"])

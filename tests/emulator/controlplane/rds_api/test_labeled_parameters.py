@@ -41,10 +41,10 @@ from support.fakes.parameter_cases import (
     Scenario,
     labeled_params,
 )
+from support.fakes.planes import FakePlane
 from support.fakes.read_back import (
     ReadBackRegion,
 )
-from support.fakes.region import FakePlane
 
 pytestmark = pytest.mark.extended
 

@@ -15,9 +15,8 @@ from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.global_databases.links import get_replication_links
 from aurora_lab.emulator.controlplane.store import Store
 from support.api.operations import documented_model
-from support.fakes.multi_region import open_other_region
-from support.fakes.rds_instances import start_fake_rds_region
 from support.fakes.read_back import AURORA, TAGS
+from support.fakes.region import open_other_region, start_fake_region
 from support.waiting import eventually
 
 ARN = "arn:aws:rds:us-west-2:123456789012"
@@ -107,7 +106,7 @@ class Undo(Exception):  # noqa: N818 - not an error
 @pytest.fixture(scope="module")
 def regions(tmp_path_factory):
     """Two Regions in which only requests change anything."""
-    with start_fake_rds_region(tmp_path_factory.mktemp("flags")) as first:
+    with start_fake_region(tmp_path_factory.mktemp("flags")) as first:
         other = open_other_region(first)
         first.create_cluster("shop")
         first.create_cluster("empty", instances=0)

@@ -11,9 +11,8 @@ from typing import Any
 
 import pytest
 
-from support.fakes.rds_instances import FakeRdsRegion, start_fake_rds_region
 from support.fakes.read_back import AURORA, OPTION_GROUP, PROXY, ROLE_ARN, SUBNET_GROUP, SUBNETS
-from support.fakes.region import MASTER_LOGIN
+from support.fakes.region import MASTER_LOGIN, FakeRegion, start_fake_region
 from support.waiting import eventually
 
 pytestmark = pytest.mark.extended
@@ -162,9 +161,9 @@ class RollbackError(Exception):
 
 
 @pytest.fixture(scope="module")
-def region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[FakeRdsRegion]:
+def region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[FakeRegion]:
     """Its controllers are stopped, and each test undoes its requests."""
-    with start_fake_rds_region(tmp_path_factory.mktemp("limits")) as region:
+    with start_fake_region(tmp_path_factory.mktemp("limits")) as region:
         region.create_cluster("shop")
         region.create_rds_instance(AllocatedStorage=50)
         region.rds("CreateDBSnapshot", DBInstanceIdentifier="pg", DBSnapshotIdentifier="of-50-gib")
@@ -179,7 +178,7 @@ def region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[FakeRdsRegion]:
 
 
 @contextmanager
-def undone(region: FakeRdsRegion) -> Iterator[None]:
+def undone(region: FakeRegion) -> Iterator[None]:
     with suppress(RollbackError), region.store.transaction():
         yield
         raise RollbackError
@@ -187,7 +186,7 @@ def undone(region: FakeRdsRegion) -> Iterator[None]:
 
 @pytest.mark.parametrize(("action", "name"), LIMITS)
 def test_value_at_the_limit_is_accepted_and_the_next_is_refused(
-    region: FakeRdsRegion, action: str, name: str
+    region: FakeRegion, action: str, name: str
 ) -> None:
     operation, defaults = ACTIONS[action]
     build, accepted, refused = LIMITS[action, name]
@@ -201,7 +200,7 @@ def test_value_at_the_limit_is_accepted_and_the_next_is_refused(
 
 
 @pytest.mark.parametrize(("requested", "stored"), [(51, 55), (55, 55), (56, 56)])
-def test_storage_grows_by_at_least_a_tenth(region: FakeRdsRegion, requested: int, stored: int) -> None:
+def test_storage_grows_by_at_least_a_tenth(region: FakeRegion, requested: int, stored: int) -> None:
     with undone(region):
         response = region.rds("ModifyDBInstance", DBInstanceIdentifier="pg", AllocatedStorage=requested)
     assert response["DBInstance"]["PendingModifiedValues"] == {"AllocatedStorage": stored}
@@ -246,7 +245,7 @@ def test_storage_grows_by_at_least_a_tenth(region: FakeRdsRegion, requested: int
     ],
 )
 def test_quota_is_reached_exactly(  # noqa: PLR0917
-    region: FakeRdsRegion, operation: str, identifier: str, params: dict[str, Any], room: int, code: str
+    region: FakeRegion, operation: str, identifier: str, params: dict[str, Any], room: int, code: str
 ) -> None:
     """`room` is the quota, less what the region has already."""
     with undone(region):

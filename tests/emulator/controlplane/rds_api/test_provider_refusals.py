@@ -12,7 +12,7 @@ from aurora_lab.emulator.controlplane.schema.documents import (
     INSTANCE,
     INSTANCE_SNAPSHOT,
 )
-from support.fakes.frozen_region import ARN, change_document
+from support.fakes.documents import ARN, change_document
 from support.fakes.region import MASTER_LOGIN
 
 VALUE, COMBINATION = "InvalidParameterValue", "InvalidParameterCombination"

@@ -7,7 +7,7 @@ from unittest.mock import ANY
 import pytest
 
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, INSTANCE
-from support.fakes.frozen_region import ARN, change_document
+from support.fakes.documents import ARN, change_document
 
 VPC, SECURITY_GROUP = "vpc-0a0b0c0d0e0f0a0b0", "sg-0a0b0c0d0e0f0a0b0"
 HOSTED_ZONE = "ZD8C0D0637775D"

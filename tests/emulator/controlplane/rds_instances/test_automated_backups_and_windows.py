@@ -12,23 +12,24 @@ import pytest
 
 from aurora_lab.emulator.controlplane.clusters.backups import DAY_SECONDS, is_automated_snapshot_due
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
-from support.fakes.rds_instances import FakeRdsPlane, FakeRdsRegion, start_fake_rds_region
+from support.fakes.planes import FakeRdsPlane
+from support.fakes.region import FakeRegion, start_fake_region
 from support.waiting import eventually
 
 
 @pytest.fixture
-def region(tmp_path: Path) -> Iterator[FakeRdsRegion]:
-    with start_fake_rds_region(tmp_path) as region:
+def region(tmp_path: Path) -> Iterator[FakeRegion]:
+    with start_fake_region(tmp_path) as region:
         yield region
 
 
-def automated_snapshots(region: FakeRdsRegion, status: str = "available") -> list[dict[str, Any]]:
+def automated_snapshots(region: FakeRegion, status: str = "available") -> list[dict[str, Any]]:
     snapshots = region.rds("DescribeDBSnapshots", SnapshotType="automated")["DBSnapshots"]
     return [item for item in snapshots if item["Status"] == status]
 
 
 @pytest.mark.slow
-def test_automated_snapshot_is_restorable_copyable_and_deleted_with_instance(region: FakeRdsRegion) -> None:
+def test_automated_snapshot_is_restorable_copyable_and_deleted_with_instance(region: FakeRegion) -> None:
     region.create_rds_instance(CopyTagsToSnapshot=True, Tags=[{"Key": "course", "Value": "aurora"}])
     region.create_rds_instance("without", BackupRetentionPeriod=0)
     region.rds("CreateDBInstanceReadReplica", DBInstanceIdentifier="copy", SourceDBInstanceIdentifier="pg")
@@ -69,7 +70,7 @@ def test_automated_snapshot_is_restorable_copyable_and_deleted_with_instance(reg
 
 
 @pytest.mark.slow
-def test_automated_snapshot_is_deleted_after_retention_period(region: FakeRdsRegion) -> None:
+def test_automated_snapshot_is_deleted_after_retention_period(region: FakeRegion) -> None:
     region.create_rds_instance()
     (snapshot,) = eventually(lambda: automated_snapshots(region), "a snapshot is available")
     # A creation time before the retention period of one day.
@@ -96,7 +97,7 @@ def test_automated_snapshot_is_deleted_after_retention_period(region: FakeRdsReg
 
 
 @pytest.mark.slow
-def test_automated_snapshot_is_due_once_per_backup_window(region: FakeRdsRegion) -> None:
+def test_automated_snapshot_is_due_once_per_backup_window(region: FakeRegion) -> None:
     now = datetime.now(UTC).replace(second=0, microsecond=0)
     begin = now - timedelta(minutes=10)
     window = f"{begin:%H:%M}-{begin + timedelta(minutes=40):%H:%M}"
@@ -119,7 +120,7 @@ def test_automated_snapshot_is_due_once_per_backup_window(region: FakeRdsRegion)
     assert is_automated_snapshot_due(real_time_region, created, closed_window, [opened - DAY_SECONDS])  # type: ignore[arg-type]
 
 
-def test_pending_modifications_are_applied_in_maintenance_window(region: FakeRdsRegion) -> None:
+def test_pending_modifications_are_applied_in_maintenance_window(region: FakeRegion) -> None:
     region.create_rds_instance()
     params = {
         "DBInstanceIdentifier": "pg",

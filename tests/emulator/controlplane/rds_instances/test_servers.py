@@ -8,14 +8,15 @@ from aurora_lab.emulator.controlplane.schema.documents import INSTANCE
 from aurora_lab.emulator.dataplane.types import ParameterError
 from aurora_lab.emulator.runtime.base import ServerStartError
 from support.fakes.health_checks import speed_up_health_checks
-from support.fakes.rds_instances import FakeRdsPlane, start_fake_rds_region
+from support.fakes.planes import FakeRdsPlane
+from support.fakes.region import start_fake_region
 from support.waiting import eventually
 
 
 @pytest.fixture
 def region(tmp_path, monkeypatch):
     speed_up_health_checks(monkeypatch)
-    with start_fake_rds_region(tmp_path) as region:
+    with start_fake_region(tmp_path) as region:
         yield region
 
 

@@ -8,20 +8,20 @@ from pathlib import Path
 
 import pytest
 
-from support.fakes.rds_instances import FakeRdsPlane, FakeRdsRegion, start_fake_rds_region
-from support.fakes.region import FakePlane
+from support.fakes.planes import FakePlane, FakeRdsPlane
+from support.fakes.region import FakeRegion, start_fake_region
 from support.waiting import eventually
 
 pytestmark = pytest.mark.extended
 
 
 @pytest.fixture
-def region(tmp_path: Path) -> Iterator[FakeRdsRegion]:
-    with start_fake_rds_region(tmp_path) as region:
+def region(tmp_path: Path) -> Iterator[FakeRegion]:
+    with start_fake_region(tmp_path) as region:
         yield region
 
 
-def test_manual_snapshot_is_created_copied_shared_listed_and_deleted(region: FakeRdsRegion) -> None:
+def test_manual_snapshot_is_created_copied_shared_listed_and_deleted(region: FakeRegion) -> None:
     region.create_rds_instance(CopyTagsToSnapshot=True, Tags=[{"Key": "course", "Value": "aurora"}])
     created = region.rds("CreateDBSnapshot", DBSnapshotIdentifier="One", DBInstanceIdentifier="pg")[
         "DBSnapshot"
@@ -89,7 +89,7 @@ def test_manual_snapshot_is_created_copied_shared_listed_and_deleted(region: Fak
     ]
 
 
-def test_snapshot_with_duplicate_name_or_invalid_source_is_rejected(region: FakeRdsRegion) -> None:
+def test_snapshot_with_duplicate_name_or_invalid_source_is_rejected(region: FakeRegion) -> None:
     region.create_rds_instance()
     region.create_cluster("aurora")
     params = {"DBSnapshotIdentifier": "one", "DBInstanceIdentifier": "pg"}
@@ -117,7 +117,7 @@ def test_snapshot_with_duplicate_name_or_invalid_source_is_rejected(region: Fake
 
 
 @pytest.mark.slow
-def test_instance_restored_from_final_snapshot_keeps_its_settings(region: FakeRdsRegion) -> None:
+def test_instance_restored_from_final_snapshot_keeps_its_settings(region: FakeRegion) -> None:
     region.create_rds_instance(DBName="shop", AllocatedStorage=30, DBInstanceClass="db.m6g.large")
     assert (
         region.rds.expect_error("DeleteDBInstance", DBInstanceIdentifier="pg")[0]
@@ -146,7 +146,7 @@ def test_instance_restored_from_final_snapshot_keeps_its_settings(region: FakeRd
     region.rds("DeleteDBSnapshot", DBSnapshotIdentifier="last")
 
 
-def test_point_in_time_restore_validates_request_and_keeps_settings(region: FakeRdsRegion) -> None:
+def test_point_in_time_restore_validates_request_and_keeps_settings(region: FakeRegion) -> None:
     region.create_rds_instance(DBName="shop")
     region.create_rds_instance("without", BackupRetentionPeriod=0)
     eventually(lambda: "LatestRestorableTime" in region.describe_instance(), "the instance has a backup")
@@ -186,7 +186,7 @@ def test_point_in_time_restore_validates_request_and_keeps_settings(region: Fake
 
 def test_unfinished_snapshot_completes_after_region_restart(tmp_path: Path) -> None:
     planes: dict[str, FakePlane] = {}
-    with start_fake_rds_region(tmp_path, planes) as region:
+    with start_fake_region(tmp_path, planes) as region:
         region.create_rds_instance()
         region.rds("CreateDBSnapshot", DBSnapshotIdentifier="one", DBInstanceIdentifier="pg")
         region.wait_for_snapshot("one")
@@ -196,14 +196,14 @@ def test_unfinished_snapshot_completes_after_region_restart(tmp_path: Path) -> N
             item["Status"] = "creating"
 
         region.update_document("DBSnapshot", "one", mark_creating)
-    with start_fake_rds_region(tmp_path, planes) as region:
+    with start_fake_region(tmp_path, planes) as region:
         assert region.wait_for_snapshot("one")["Status"] == "available"
         region.rds("RestoreDBInstanceFromDBSnapshot", DBInstanceIdentifier="two", DBSnapshotIdentifier="one")
         region.wait_for_instance("two")
 
 
 @pytest.mark.slow
-def test_stop_with_snapshot_identifier_creates_snapshot(region: FakeRdsRegion) -> None:
+def test_stop_with_snapshot_identifier_creates_snapshot(region: FakeRegion) -> None:
     region.create_rds_instance()
     region.rds("StopDBInstance", DBInstanceIdentifier="pg", DBSnapshotIdentifier="before")
     region.wait_for_instance(status="stopped")
@@ -211,7 +211,7 @@ def test_stop_with_snapshot_identifier_creates_snapshot(region: FakeRdsRegion) -
 
 
 @pytest.mark.slow
-def test_class_change_password_reset_stop_and_start_emit_events(region: FakeRdsRegion) -> None:
+def test_class_change_password_reset_stop_and_start_emit_events(region: FakeRegion) -> None:
     region.create_rds_instance(BackupRetentionPeriod=0)
     change = {"DBInstanceIdentifier": "pg", "ApplyImmediately": True}
     region.rds("ModifyDBInstance", **change, DBInstanceClass="db.t4g.small")
@@ -234,7 +234,7 @@ def test_class_change_password_reset_stop_and_start_emit_events(region: FakeRdsR
 
 
 @pytest.mark.slow
-def test_storage_multi_az_and_backup_changes_emit_events(region: FakeRdsRegion) -> None:
+def test_storage_multi_az_and_backup_changes_emit_events(region: FakeRegion) -> None:
     """The messages are those on the page `USER_Events.Messages` of the RDS User Guide."""
     region.create_rds_instance(BackupRetentionPeriod=0)
     for params in (
@@ -267,7 +267,7 @@ def test_storage_multi_az_and_backup_changes_emit_events(region: FakeRdsRegion) 
 
 
 @pytest.mark.slow
-def test_instance_publishes_database_connections_metric(region: FakeRdsRegion) -> None:
+def test_instance_publishes_database_connections_metric(region: FakeRegion) -> None:
     region.create_rds_instance()
     dimensions = {"DBInstanceIdentifier": "pg"}
     eventually(
@@ -278,7 +278,7 @@ def test_instance_publishes_database_connections_metric(region: FakeRdsRegion) -
 
 
 @pytest.mark.slow
-def test_dynamic_parameters_apply_immediately_and_static_ones_after_reboot(region: FakeRdsRegion) -> None:
+def test_dynamic_parameters_apply_immediately_and_static_ones_after_reboot(region: FakeRegion) -> None:
     family = region.rds("DescribeDBEngineVersions", Engine="postgres")["DBEngineVersions"][0][
         "DBParameterGroupFamily"
     ]

@@ -14,7 +14,8 @@ from support.fakes.health_checks import (
     speed_up_health_checks,
     wait_for_health_checks,
 )
-from support.fakes.rds_instances import FakeRdsPlane, FakeRdsRegion, start_fake_rds_region
+from support.fakes.planes import FakeRdsPlane
+from support.fakes.region import FakeRegion, start_fake_region
 from support.waiting import eventually
 
 pytestmark = pytest.mark.extended
@@ -24,26 +25,26 @@ RESTARTED = "DB instance restarted."
 
 
 @pytest.fixture
-def region(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[FakeRdsRegion]:
+def region(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[FakeRegion]:
     speed_up_health_checks(monkeypatch)
-    with start_fake_rds_region(tmp_path) as region:
+    with start_fake_region(tmp_path) as region:
         yield region
 
 
-def plane_of(region: FakeRdsRegion, name: str = "pg") -> FakeRdsPlane:
+def plane_of(region: FakeRegion, name: str = "pg") -> FakeRdsPlane:
     return region.planes[region.describe_instance(name)["DbiResourceId"]]
 
 
-def zones(region: FakeRdsRegion) -> tuple[str, str | None]:
+def zones(region: FakeRegion) -> tuple[str, str | None]:
     instance = region.describe_instance()
     return instance["AvailabilityZone"], instance.get("SecondaryAvailabilityZone")
 
 
-def recovery_events(region: FakeRdsRegion) -> list[str]:
+def recovery_events(region: FakeRegion) -> list[str]:
     return [text for text in region.event_messages("pg") if text in (*FAILOVER, RESTARTED)]
 
 
-def create_replica(region: FakeRdsRegion, **params: str) -> None:
+def create_replica(region: FakeRegion, **params: str) -> None:
     region.rds(
         "CreateDBInstanceReadReplica", DBInstanceIdentifier="ro", SourceDBInstanceIdentifier="pg", **params
     )
@@ -51,9 +52,7 @@ def create_replica(region: FakeRdsRegion, **params: str) -> None:
 
 
 @pytest.mark.parametrize("failure", ["kill", "pause", "reboot"])
-def test_standby_takes_over_and_the_old_primary_becomes_the_standby(
-    region: FakeRdsRegion, failure: str
-) -> None:
+def test_standby_takes_over_and_the_old_primary_becomes_the_standby(region: FakeRegion, failure: str) -> None:
     endpoint = region.create_rds_instance(MultiAZ=True)["Endpoint"]
     plane = plane_of(region)
     primary_zone, standby_zone = zones(region)
@@ -69,7 +68,7 @@ def test_standby_takes_over_and_the_old_primary_becomes_the_standby(
     assert (region.wait_for_instance()["Endpoint"], recovery_events(region)) == (endpoint, FAILOVER)
 
 
-def test_primary_that_answers_again_within_30_seconds_causes_no_failover(region: FakeRdsRegion) -> None:
+def test_primary_that_answers_again_within_30_seconds_causes_no_failover(region: FakeRegion) -> None:
     region.create_rds_instance(MultiAZ=True)
     primary = region.server("pg")
     region.clock.scale = SLOWEST_CLOCK
@@ -83,7 +82,7 @@ def test_primary_that_answers_again_within_30_seconds_causes_no_failover(region:
 
 
 @pytest.mark.parametrize("failure", ["kill", "pause"])
-def test_primary_without_a_standby_is_restarted_once(region: FakeRdsRegion, failure: str) -> None:
+def test_primary_without_a_standby_is_restarted_once(region: FakeRegion, failure: str) -> None:
     region.create_rds_instance()
     failed = region.server("pg")
     inject(region, "instance", "pg", failure)
@@ -92,7 +91,7 @@ def test_primary_without_a_standby_is_restarted_once(region: FakeRdsRegion, fail
     assert (failed.is_running(), recovery_events(region)) == (False, [RESTARTED])
 
 
-def test_commits_do_not_wait_for_a_lost_standby_which_returns_with_its_zone(region: FakeRdsRegion) -> None:
+def test_commits_do_not_wait_for_a_lost_standby_which_returns_with_its_zone(region: FakeRegion) -> None:
     region.create_rds_instance(MultiAZ=True)
     plane, primary, before = plane_of(region), region.server("pg"), zones(region)
     standby = plane.synchronous_standby
@@ -108,7 +107,7 @@ def test_commits_do_not_wait_for_a_lost_standby_which_returns_with_its_zone(regi
     assert (region.server("pg"), zones(region), recovery_events(region)) == (primary, before, [])
 
 
-def test_single_zone_instance_waits_for_its_zone_while_its_replica_serves(region: FakeRdsRegion) -> None:
+def test_single_zone_instance_waits_for_its_zone_while_its_replica_serves(region: FakeRegion) -> None:
     region.create_rds_instance(AvailabilityZone="us-west-2a")
     create_replica(region, AvailabilityZone="us-west-2b")
     inject(region, "az", "a", "kill")
@@ -120,7 +119,7 @@ def test_single_zone_instance_waits_for_its_zone_while_its_replica_serves(region
     assert region.server("pg") is not None
 
 
-def test_dead_replica_is_restarted_once_its_zone_is_back(region: FakeRdsRegion) -> None:
+def test_dead_replica_is_restarted_once_its_zone_is_back(region: FakeRegion) -> None:
     region.create_rds_instance(AvailabilityZone="us-west-2a")
     create_replica(region, AvailabilityZone="us-west-2b")
     inject(region, "az", "b", "kill")
@@ -130,7 +129,7 @@ def test_dead_replica_is_restarted_once_its_zone_is_back(region: FakeRdsRegion) 
     eventually(lambda: region.server("ro"), "the replica runs")
 
 
-def test_replica_follows_the_new_primary_after_a_failover(region: FakeRdsRegion) -> None:
+def test_replica_follows_the_new_primary_after_a_failover(region: FakeRegion) -> None:
     region.create_rds_instance(MultiAZ=True)
     create_replica(region)
     plane = plane_of(region)
@@ -147,7 +146,7 @@ def test_replica_follows_the_new_primary_after_a_failover(region: FakeRdsRegion)
     assert set(followed) == {standby}
 
 
-def test_standby_is_added_and_removed_without_a_restart(region: FakeRdsRegion) -> None:
+def test_standby_is_added_and_removed_without_a_restart(region: FakeRegion) -> None:
     region.create_rds_instance()
     plane, primary = plane_of(region), region.server("pg")
     for multi_az, servers in ((True, 2), (False, 1)):
@@ -159,7 +158,7 @@ def test_standby_is_added_and_removed_without_a_restart(region: FakeRdsRegion) -
         assert (region.server("pg"), len(plane.started_servers)) == (primary, servers)
 
 
-def test_stop_ends_both_servers_and_start_brings_them_back(region: FakeRdsRegion) -> None:
+def test_stop_ends_both_servers_and_start_brings_them_back(region: FakeRegion) -> None:
     host = region.create_rds_instance(MultiAZ=True)["Endpoint"]["Address"]
     plane, before = plane_of(region), zones(region)
     region.rds("StopDBInstance", DBInstanceIdentifier="pg")

@@ -8,7 +8,7 @@ from aurora_lab.emulator.controlplane.clusters.stopping import wake_encrypted_da
 from aurora_lab.emulator.controlplane.schema.documents import INSTANCE
 from aurora_lab.emulator.controlplane.state.kms_keys import KMS_KEY
 from aurora_lab.emulator.controlplane.state.statuses import KEY_INACCESSIBLE, KEY_INACCESSIBLE_RECOVERABLE
-from support.fakes.rds_instances import start_fake_rds_region
+from support.fakes.region import start_fake_region
 
 KEY = "arn:aws:kms:us-west-2:123456789012:key/k"
 PG = {"DBInstanceIdentifier": "pg"}
@@ -23,7 +23,7 @@ def set_key_state(region, state):
 
 @pytest.fixture
 def region(tmp_path):
-    with start_fake_rds_region(tmp_path) as region:
+    with start_fake_region(tmp_path) as region:
         set_key_state(region, "Enabled")
         region.create_rds_instance(StorageEncrypted=True, KmsKeyId=KEY, DeletionProtection=True)
         yield region

@@ -10,7 +10,7 @@ import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.state.validation import windows_overlap
-from support.fakes.rds_instances import FakeRdsRegion, start_fake_rds_region
+from support.fakes.region import FakeRegion, start_fake_region
 from support.waiting import eventually
 
 pytestmark = pytest.mark.extended
@@ -20,19 +20,19 @@ INVALID_VALUE, INVALID_COMBINATION = "InvalidParameterValue", "InvalidParameterC
 
 
 @pytest.fixture
-def region(tmp_path: Path) -> Iterator[FakeRdsRegion]:
-    with start_fake_rds_region(tmp_path) as region:
+def region(tmp_path: Path) -> Iterator[FakeRegion]:
+    with start_fake_region(tmp_path) as region:
         yield region
 
 
 @pytest.fixture(scope="module")
-def shared_region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[FakeRdsRegion]:
+def shared_region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[FakeRegion]:
     """A region for tests that create no resources."""
-    with start_fake_rds_region(tmp_path_factory.mktemp("shared")) as region:
+    with start_fake_region(tmp_path_factory.mktemp("shared")) as region:
         yield region
 
 
-def test_new_instance_has_aws_default_storage_and_groups(region: FakeRdsRegion) -> None:
+def test_new_instance_has_aws_default_storage_and_groups(region: FakeRegion) -> None:
     instance = region.create_rds_instance("pg-1")
     assert (instance["StorageType"], instance["Iops"], instance["StorageThroughput"]) == ("gp3", 3000, 125)
     assert instance["PubliclyAccessible"] is True
@@ -51,14 +51,14 @@ def test_new_instance_has_aws_default_storage_and_groups(region: FakeRdsRegion) 
 @pytest.mark.parametrize(
     "instance_class", ["db.t3.micro", "db.t4g.micro", "db.m6g.large", "db.t3.small", "db.m7g.xlarge"]
 )
-def test_common_instance_classes_are_accepted(region: FakeRdsRegion, instance_class: str) -> None:
+def test_common_instance_classes_are_accepted(region: FakeRegion, instance_class: str) -> None:
     assert (
         region.create_rds_instance(DBInstanceClass=instance_class, wait=False)["DBInstanceClass"]
         == instance_class
     )
 
 
-def test_document_of_older_release_gets_defaults_for_missing_fields(region: FakeRdsRegion) -> None:
+def test_document_of_older_release_gets_defaults_for_missing_fields(region: FakeRegion) -> None:
     region.create_rds_instance()
 
     def remove_newer_fields(item: dict[str, Any]) -> None:
@@ -120,7 +120,7 @@ def test_document_of_older_release_gets_defaults_for_missing_fields(region: Fake
     ids=str,
 )
 def test_create_instance_rejects_invalid_parameters(
-    shared_region: FakeRdsRegion, params: dict[str, Any], code: str, message: str
+    shared_region: FakeRegion, params: dict[str, Any], code: str, message: str
 ) -> None:
     defaults = {"Engine": "postgres", "DBInstanceClass": "db.t4g.micro", "AllocatedStorage": 20}
     login = {"MasterUsername": "teacher", "MasterUserPassword": "correct-horse-9"}
@@ -131,11 +131,11 @@ def test_create_instance_rejects_invalid_parameters(
     assert message in error[1]
 
 
-def test_password_of_128_characters_with_single_quote_is_accepted(region: FakeRdsRegion) -> None:
+def test_password_of_128_characters_with_single_quote_is_accepted(region: FakeRegion) -> None:
     region.create_rds_instance(MasterUserPassword="it's-" + "a" * 123, wait=False)
 
 
-def test_gp3_from_400_gib_has_higher_baseline_and_accepts_custom_iops(region: FakeRdsRegion) -> None:
+def test_gp3_from_400_gib_has_higher_baseline_and_accepts_custom_iops(region: FakeRegion) -> None:
     instance = region.create_rds_instance(AllocatedStorage=400, wait=False)
     assert (instance["Iops"], instance["StorageThroughput"]) == (12_000, 500)
     instance = region.create_rds_instance(
@@ -144,7 +144,7 @@ def test_gp3_from_400_gib_has_higher_baseline_and_accepts_custom_iops(region: Fa
     assert (instance["Iops"], instance["StorageThroughput"]) == (20_000, 600)
 
 
-def test_second_storage_change_within_six_hours_is_rejected(region: FakeRdsRegion) -> None:
+def test_second_storage_change_within_six_hours_is_rejected(region: FakeRegion) -> None:
     region.create_rds_instance()
     grow = {"DBInstanceIdentifier": "pg", "ApplyImmediately": True}
     region.clock.scale = 10.0  # Slow enough that a busy machine doesn't miss the status.
@@ -162,7 +162,7 @@ def test_second_storage_change_within_six_hours_is_rejected(region: FakeRdsRegio
     region.rds("ModifyDBInstance", **grow, AllocatedStorage=30, MonitoringInterval=0)
 
 
-def test_online_modifications_take_effect_without_apply_immediately(region: FakeRdsRegion) -> None:
+def test_online_modifications_take_effect_without_apply_immediately(region: FakeRegion) -> None:
     region.create_rds_instance()
     groups = [{"VpcSecurityGroupId": "sg-11111111", "Status": "active"}]
     for params, expected in (
@@ -195,7 +195,7 @@ def test_online_modifications_take_effect_without_apply_immediately(region: Fake
     )
 
 
-def test_disruptive_modifications_stay_pending_until_apply_immediately(region: FakeRdsRegion) -> None:
+def test_disruptive_modifications_stay_pending_until_apply_immediately(region: FakeRegion) -> None:
     region.create_rds_instance()
     for params, name, value in (
         ({"BackupRetentionPeriod": 0}, "BackupRetentionPeriod", 0),
@@ -218,7 +218,7 @@ def test_disruptive_modifications_stay_pending_until_apply_immediately(region: F
     assert instance["DBInstanceClass"] == "db.t4g.small"
 
 
-def test_renamed_instance_keeps_tags_and_replicas(region: FakeRdsRegion) -> None:
+def test_renamed_instance_keeps_tags_and_replicas(region: FakeRegion) -> None:
     region.create_rds_instance(Tags=[{"Key": "course", "Value": "aurora"}])
     region.rds("CreateDBInstanceReadReplica", DBInstanceIdentifier="rr", SourceDBInstanceIdentifier="pg")
     region.wait_for_instance("rr")
@@ -237,7 +237,7 @@ def test_renamed_instance_keeps_tags_and_replicas(region: FakeRdsRegion) -> None
     )
 
 
-def test_modify_instance_rejects_invalid_parameters(region: FakeRdsRegion) -> None:
+def test_modify_instance_rejects_invalid_parameters(region: FakeRegion) -> None:
     region.create_rds_instance(StorageType="io1", AllocatedStorage=100, Iops=1000)
     subnets = ["subnet-0123456789abcdef0", "subnet-0123456789abcdef1"]
     region.rds(
@@ -256,7 +256,7 @@ def test_modify_instance_rejects_invalid_parameters(region: FakeRdsRegion) -> No
         )
 
 
-def test_actions_invalid_for_instance_state_or_kind_are_rejected(region: FakeRdsRegion) -> None:
+def test_actions_invalid_for_instance_state_or_kind_are_rejected(region: FakeRegion) -> None:
     region.create_rds_instance(DeletionProtection=True, BackupRetentionPeriod=0)
     region.create_cluster("shop")
     rds_instance, member = {"DBInstanceIdentifier": "pg"}, {"DBInstanceIdentifier": "shop-1"}
@@ -293,7 +293,7 @@ def test_actions_invalid_for_instance_state_or_kind_are_rejected(region: FakeRds
         assert [item["DBInstanceIdentifier"] for item in instances] == [expected_id]
 
 
-def test_read_replica_inherits_settings_but_has_no_backups(region: FakeRdsRegion) -> None:
+def test_read_replica_inherits_settings_but_has_no_backups(region: FakeRegion) -> None:
     region.create_rds_instance(
         AutoMinorVersionUpgrade=False, AllocatedStorage=30, PreferredBackupWindow="01:00-01:30"
     )
@@ -314,7 +314,7 @@ def test_read_replica_inherits_settings_but_has_no_backups(region: FakeRdsRegion
     assert error[0] == INVALID_COMBINATION
 
 
-def test_deleting_source_triggers_replica_promotion(region: FakeRdsRegion) -> None:
+def test_deleting_source_triggers_replica_promotion(region: FakeRegion) -> None:
     region.create_rds_instance()
     region.rds("CreateDBInstanceReadReplica", DBInstanceIdentifier="rr", SourceDBInstanceIdentifier="pg")
     region.wait_for_instance("rr")
@@ -323,7 +323,7 @@ def test_deleting_source_triggers_replica_promotion(region: FakeRdsRegion) -> No
     assert "ReadReplicaSourceDBInstanceIdentifier" not in region.wait_for_instance("rr")
 
 
-def test_subnet_group_cannot_be_deleted_while_instance_uses_it(region: FakeRdsRegion) -> None:
+def test_subnet_group_cannot_be_deleted_while_instance_uses_it(region: FakeRegion) -> None:
     subnets = ["subnet-0123456789abcdef0", "subnet-0123456789abcdef1"]
     region.rds(
         "CreateDBSubnetGroup", DBSubnetGroupName="net", DBSubnetGroupDescription="x", SubnetIds=subnets
@@ -339,7 +339,7 @@ def test_subnet_group_cannot_be_deleted_while_instance_uses_it(region: FakeRdsRe
     region.rds("DeleteDBSubnetGroup", DBSubnetGroupName="net")
 
 
-def test_option_group_can_be_created_and_attached_but_not_deleted_in_use(region: FakeRdsRegion) -> None:
+def test_option_group_can_be_created_and_attached_but_not_deleted_in_use(region: FakeRegion) -> None:
     params = {"EngineName": "postgres", "MajorEngineVersion": "17", "OptionGroupDescription": "of a test"}
     group = region.rds("CreateOptionGroup", OptionGroupName="Mine", **params)["OptionGroup"]
     assert (group["OptionGroupName"], group["Options"]) == ("mine", [])

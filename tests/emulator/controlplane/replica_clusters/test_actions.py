@@ -10,7 +10,7 @@ import pytest
 
 from aurora_lab.emulator.controlplane.controllers.controller import complete_transition
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER
-from support.fakes.rds_instances import FakeRdsRegion, start_fake_rds_region
+from support.fakes.region import FakeRegion, start_fake_region
 
 pytestmark = pytest.mark.extended
 
@@ -25,23 +25,23 @@ REPLICA = {
 
 
 @pytest.fixture
-def region(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[FakeRdsRegion]:
+def region(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[FakeRegion]:
     """A region with the RDS instance `pg`. Fake servers don't replicate, so the replica's steps don't run."""
     monkeypatch.setattr(
         "aurora_lab.emulator.controlplane.replica_clusters.steps.reconcile_replica_cluster", lambda *_: False
     )
-    with start_fake_rds_region(tmp_path) as region:
+    with start_fake_region(tmp_path) as region:
         region.create_rds_instance(DBName="shop")
         yield region
 
 
-def create_available_replica(region: FakeRdsRegion, **params: Any) -> dict[str, Any]:
+def create_available_replica(region: FakeRegion, **params: Any) -> dict[str, Any]:
     region.rds("CreateDBCluster", **{**REPLICA, **params})
     region.update_document(CLUSTER, "new", complete_transition)
     return region.describe_cluster("new")
 
 
-def test_replica_inherits_from_its_source_and_both_name_each_other(region: FakeRdsRegion) -> None:
+def test_replica_inherits_from_its_source_and_both_name_each_other(region: FakeRegion) -> None:
     cluster, source = create_available_replica(region), region.describe_instance()
     assert cluster["ReplicationSourceIdentifier"] == source["DBInstanceArn"]
     assert source["ReadReplicaDBClusterIdentifiers"] == ["new"]
@@ -51,7 +51,7 @@ def test_replica_inherits_from_its_source_and_both_name_each_other(region: FakeR
     assert [item["IsClusterWriter"] for item in region.describe_cluster("new")["DBClusterMembers"]] == [False]
 
 
-def test_link_survives_renaming_the_source(region: FakeRdsRegion) -> None:
+def test_link_survives_renaming_the_source(region: FakeRegion) -> None:
     create_available_replica(region)
     region.rds(
         "ModifyDBInstance", DBInstanceIdentifier="pg", NewDBInstanceIdentifier="old", ApplyImmediately=True
@@ -84,7 +84,7 @@ def test_link_survives_renaming_the_source(region: FakeRdsRegion) -> None:
     ],
 )
 def test_invalid_request_creates_nothing(
-    region: FakeRdsRegion, params: dict[str, Any], code: str, text: str
+    region: FakeRegion, params: dict[str, Any], code: str, text: str
 ) -> None:
     actual_code, message = region.rds.expect_error("CreateDBCluster", **{**REPLICA, **params})
     assert actual_code == code
@@ -93,7 +93,7 @@ def test_invalid_request_creates_nothing(
 
 
 def test_source_must_be_a_standalone_instance_with_backups_and_no_other_aurora_replica(
-    region: FakeRdsRegion,
+    region: FakeRegion,
 ) -> None:
     region.create_rds_instance("unsaved", BackupRetentionPeriod=0)
     region.create_cluster("aurora")
@@ -109,7 +109,7 @@ def test_source_must_be_a_standalone_instance_with_backups_and_no_other_aurora_r
         assert text in region.rds.expect_error("CreateDBCluster", **{**REPLICA, **params})[1]
 
 
-def test_replica_of_encrypted_source_must_be_encrypted_and_gets_its_key(region: FakeRdsRegion) -> None:
+def test_replica_of_encrypted_source_must_be_encrypted_and_gets_its_key(region: FakeRegion) -> None:
     source = region.create_rds_instance("safe", StorageEncrypted=True)
     params = {"ReplicationSourceIdentifier": source["DBInstanceArn"]}
     assert (
@@ -118,7 +118,7 @@ def test_replica_of_encrypted_source_must_be_encrypted_and_gets_its_key(region: 
     assert create_available_replica(region, **params, StorageEncrypted=True)["KmsKeyId"] == source["KmsKeyId"]
 
 
-def test_features_that_need_a_writer_or_volume_say_to_promote_first(region: FakeRdsRegion) -> None:
+def test_features_that_need_a_writer_or_volume_say_to_promote_first(region: FakeRegion) -> None:
     arn, name = create_available_replica(region)["DBClusterArn"], {"DBClusterIdentifier": "new"}
     requests: dict[str, dict[str, Any]] = {
         "CreateDBClusterSnapshot": {**name, "DBClusterSnapshotIdentifier": "snap"},
@@ -139,7 +139,7 @@ def test_features_that_need_a_writer_or_volume_say_to_promote_first(region: Fake
         assert (code, "Promote it first" in message) == ("InvalidDBClusterStateFault", True), operation
 
 
-def test_source_cannot_be_stopped_or_lose_its_backups(region: FakeRdsRegion) -> None:
+def test_source_cannot_be_stopped_or_lose_its_backups(region: FakeRegion) -> None:
     create_available_replica(region)
     assert "has read replicas" in region.rds.expect_error("StopDBInstance", DBInstanceIdentifier="pg")[1]
     _, message = region.rds.expect_error(
@@ -148,7 +148,7 @@ def test_source_cannot_be_stopped_or_lose_its_backups(region: FakeRdsRegion) -> 
     assert "has read replicas" in message
 
 
-def test_only_an_available_replica_can_be_promoted(region: FakeRdsRegion) -> None:
+def test_only_an_available_replica_can_be_promoted(region: FakeRegion) -> None:
     def error(name: str) -> tuple[str, str]:
         return region.rds.expect_error("PromoteReadReplicaDBCluster", DBClusterIdentifier=name)
 
@@ -163,6 +163,6 @@ def test_only_an_available_replica_can_be_promoted(region: FakeRdsRegion) -> Non
     assert "is in promoting state" in error("new")[1]
 
 
-def test_major_version_alone_means_the_version_of_the_source(region: FakeRdsRegion) -> None:
+def test_major_version_alone_means_the_version_of_the_source(region: FakeRegion) -> None:
     version = region.describe_instance()["EngineVersion"]
     assert create_available_replica(region, EngineVersion=version.split(".")[0])["EngineVersion"] == version

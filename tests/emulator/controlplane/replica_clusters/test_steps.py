@@ -11,7 +11,7 @@ import pytest
 from aurora_lab.emulator.controlplane.replica_clusters import steps
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER
 from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError
-from support.fakes.rds_instances import FakeRdsRegion, start_fake_rds_region
+from support.fakes.region import FakeRegion, start_fake_region
 from support.waiting import eventually
 
 
@@ -33,13 +33,13 @@ def source(monkeypatch: pytest.MonkeyPatch) -> Mock:
 
 
 @pytest.fixture
-def region(tmp_path: Path) -> Iterator[FakeRdsRegion]:
-    with start_fake_rds_region(tmp_path) as region:
+def region(tmp_path: Path) -> Iterator[FakeRegion]:
+    with start_fake_region(tmp_path) as region:
         region.create_rds_instance()
         yield region
 
 
-def create_replica(region: FakeRdsRegion) -> None:
+def create_replica(region: FakeRegion) -> None:
     arn = region.describe_instance()["DBInstanceArn"]
     region.rds(
         "CreateDBCluster",
@@ -49,12 +49,12 @@ def create_replica(region: FakeRdsRegion) -> None:
     )
 
 
-def wait_for_status(region: FakeRdsRegion, status: str) -> None:
+def wait_for_status(region: FakeRegion, status: str) -> None:
     eventually(lambda: region.describe_cluster("new")["Status"] == status, f"the replica is {status}")
 
 
 def test_creation_that_keeps_failing_ends_and_releases_the_source(
-    region: FakeRdsRegion, source: Mock, monkeypatch: pytest.MonkeyPatch
+    region: FakeRegion, source: Mock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(steps, "VOLUME_RETRY_LIMIT_SECONDS", 0.0)
     source.ensure_slot.side_effect = ClusterError("all replication slots are in use")
@@ -68,7 +68,7 @@ def test_creation_that_keeps_failing_ends_and_releases_the_source(
 
 
 def test_promotion_without_data_or_source_is_canceled(
-    region: FakeRdsRegion, source: Mock, monkeypatch: pytest.MonkeyPatch
+    region: FakeRegion, source: Mock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(steps, "CATCH_UP_TIMEOUT_SECONDS", 0.0)
     create_replica(region)

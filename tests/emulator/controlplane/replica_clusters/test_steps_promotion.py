@@ -12,7 +12,7 @@ from aurora_lab.emulator.controlplane.rds_instances import aurora_replicas
 from aurora_lab.emulator.controlplane.replica_clusters import steps
 from support.fakes.health_checks import inject, speed_up_health_checks, wait_for_health_checks
 from support.fakes.physical_replication import FakeGlobalPlane, FakeRdsSource
-from support.fakes.rds_instances import FakeRdsRegion, start_fake_rds_region
+from support.fakes.region import FakeRegion, start_fake_region
 from support.waiting import eventually
 
 PROMOTED = "Promoted Read Replica cluster to a stand-alone database cluster."
@@ -25,16 +25,16 @@ def slots() -> set[str]:
 
 
 @pytest.fixture
-def region(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, slots: set[str]) -> Iterator[FakeRdsRegion]:
+def region(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, slots: set[str]) -> Iterator[FakeRegion]:
     speed_up_health_checks(monkeypatch)
     monkeypatch.setattr(steps, "POLL_SECONDS", 0.05)
     monkeypatch.setattr(aurora_replicas, "RdsSource", partial(FakeRdsSource, slots))
-    monkeypatch.setattr(FakeRdsRegion, "cluster_plane_class", FakeGlobalPlane)
-    with start_fake_rds_region(tmp_path) as region:
+    monkeypatch.setattr(FakeRegion, "cluster_plane_class", FakeGlobalPlane)
+    with start_fake_region(tmp_path) as region:
         yield region
 
 
-def create_replica(region: FakeRdsRegion, instances: int, **source_params: object) -> FakeGlobalPlane:
+def create_replica(region: FakeRegion, instances: int, **source_params: object) -> FakeGlobalPlane:
     source = region.create_rds_instance(**source_params)["DBInstanceArn"]
     region.rds(
         "CreateDBCluster",
@@ -49,7 +49,7 @@ def create_replica(region: FakeRdsRegion, instances: int, **source_params: objec
 
 
 def test_promotion_keeps_the_endpoints_instance_and_releases_the_source(
-    region: FakeRdsRegion, slots: set[str]
+    region: FakeRegion, slots: set[str]
 ) -> None:
     plane = create_replica(region, 2)
     host = region.describe_cluster("new")["Endpoint"]
@@ -65,7 +65,7 @@ def test_promotion_keeps_the_endpoints_instance_and_releases_the_source(
     assert (slots, plane.upstream) == (set(), None)
 
 
-def test_deleting_the_source_promotes_the_replica(region: FakeRdsRegion) -> None:
+def test_deleting_the_source_promotes_the_replica(region: FakeRegion) -> None:
     create_replica(region, 1)
     region.rds("DeleteDBInstance", DBInstanceIdentifier="pg", SkipFinalSnapshot=True)
     region.wait_until_deleted()
@@ -73,14 +73,14 @@ def test_deleting_the_source_promotes_the_replica(region: FakeRdsRegion) -> None
     assert region.writer_id("new") == "new-1"
 
 
-def test_deleting_the_replica_releases_the_source(region: FakeRdsRegion, slots: set[str]) -> None:
+def test_deleting_the_replica_releases_the_source(region: FakeRegion, slots: set[str]) -> None:
     plane = create_replica(region, 0)
     region.rds("DeleteDBCluster", DBClusterIdentifier="new", SkipFinalSnapshot=True)
     eventually(lambda: not region.rds("DescribeDBClusters")["DBClusters"], "the replica is deleted")
     assert (slots, plane.started_servers) == (set(), {})
 
 
-def test_replica_and_its_slot_move_to_the_sources_new_primary(region: FakeRdsRegion, slots: set[str]) -> None:
+def test_replica_and_its_slot_move_to_the_sources_new_primary(region: FakeRegion, slots: set[str]) -> None:
     plane = create_replica(region, 1, MultiAZ=True)
     standby = region.planes[region.describe_instance()["DbiResourceId"]].synchronous_standby
     inject(region, "instance", "pg", "kill")
@@ -88,7 +88,7 @@ def test_replica_and_its_slot_move_to_the_sources_new_primary(region: FakeRdsReg
     assert plane.copies == 1
 
 
-def test_replica_that_cannot_follow_is_copied_again(region: FakeRdsRegion) -> None:
+def test_replica_that_cannot_follow_is_copied_again(region: FakeRegion) -> None:
     plane = create_replica(region, 1)
     plane.is_broken = True
     eventually(lambda: plane.copies == 2, "the replica is copied again")
@@ -96,7 +96,7 @@ def test_replica_that_cannot_follow_is_copied_again(region: FakeRdsRegion) -> No
 
 
 def test_promotion_without_the_source_warns_and_the_source_drops_the_slot_later(
-    region: FakeRdsRegion, slots: set[str], monkeypatch: pytest.MonkeyPatch
+    region: FakeRegion, slots: set[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(steps, "SOURCE_TIMEOUT_SECONDS", 0.0)
     create_replica(region, 1, AvailabilityZone="us-west-2a")

@@ -3,32 +3,24 @@
 from __future__ import annotations
 
 import re
-from types import SimpleNamespace
-
-import pytest
 
 from aurora_lab.emulator.controlplane.simple_resources.account import QUOTAS
-from support.fakes.bare_region import (
-    BareRegion,
-    BareRegionClient,
-    expect_error,
-    store_cluster,
-    store_instance,
-)
+from support.fakes.documents import store_cluster, store_instance
+from support.fakes.region import FakeRegion, RdsClient, expect_error
 
 
 def test_account_quotas_count_existing_resources(
-    call_rds: BareRegionClient,
-    bare_region: BareRegion,
+    call_rds: RdsClient,
+    idle_region: FakeRegion,
     cluster_parameter_group: str,
     instance_parameter_group: str,
 ) -> None:
     """FACTS 1.24."""
-    store_cluster(bare_region, "c1")
-    store_cluster(bare_region, "c2")
-    store_instance(bare_region)
+    store_cluster(idle_region, "c1")
+    store_cluster(idle_region, "c2")
+    store_instance(idle_region)
     for number, cluster in enumerate(("c1", "c2", "c2")):
-        bare_region.store.put("DBClusterEndpoint", f"e{number}", {"DBClusterIdentifier": cluster})
+        idle_region.store.put("DBClusterEndpoint", f"e{number}", {"DBClusterIdentifier": cluster})
     subnets = ["subnet-0123456789abcdef0", "subnet-0123456789abcdef1"]
     call_rds(
         "CreateDBSubnetGroup",
@@ -38,7 +30,9 @@ def test_account_quotas_count_existing_resources(
     )
     assert (cluster_parameter_group, instance_parameter_group) == ("mine", "its")
     for kind in ("manual", "automated"):
-        bare_region.store.put("DBClusterSnapshot", kind, {"SnapshotType": kind})
+        idle_region.store.put(
+            "DBClusterSnapshot", kind, {"SnapshotType": kind, "Status": "creating", "_lab": {}}
+        )
     quotas = call_rds("DescribeAccountAttributes")["AccountQuotas"]
     used = {item["AccountQuotaName"]: (item["Used"], item["Max"]) for item in quotas}
     assert used["DBClusters"] == (2, 40)
@@ -54,10 +48,10 @@ def test_account_quotas_count_existing_resources(
 
 
 def test_describe_source_regions_lists_other_regions_of_lab(
-    call_rds: BareRegionClient, bare_region: BareRegion, monkeypatch: pytest.MonkeyPatch
+    call_rds: RdsClient, idle_region: FakeRegion
 ) -> None:
-    regions = [bare_region, SimpleNamespace(name="eu-west-1"), SimpleNamespace(name="ap-south-1")]
-    monkeypatch.setattr(bare_region, "regions", SimpleNamespace(all=lambda: regions), raising=False)
+    for name in ("eu-west-1", "ap-south-1"):
+        idle_region.regions.open(name)
 
     def source_regions(**params: str) -> list[str]:
         return [item["RegionName"] for item in call_rds("DescribeSourceRegions", **params)["SourceRegions"]]

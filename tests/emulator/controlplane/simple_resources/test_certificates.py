@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from support.fakes.bare_region import BareRegionClient, expect_error
+from support.fakes.region import RdsClient, expect_error
 
 
 def test_describe_certificates_lists_three_authorities_and_rejects_unknown(
-    call_rds: BareRegionClient,
+    call_rds: RdsClient,
 ) -> None:
     """FACTS 3.23."""
     response = call_rds("DescribeCertificates")
@@ -21,7 +21,7 @@ def test_describe_certificates_lists_three_authorities_and_rejects_unknown(
         assert expect_error(call_rds, operation, **params)[:2] == ("CertificateNotFound", 404)
 
 
-def test_default_certificate_authority_can_be_overridden_and_reset(call_rds: BareRegionClient) -> None:
+def test_default_certificate_authority_can_be_overridden_and_reset(call_rds: RdsClient) -> None:
     changed = call_rds("ModifyCertificates", CertificateIdentifier="rds-ca-rsa4096-g1")["Certificate"]
     assert changed["CustomerOverride"]
     assert call_rds("DescribeCertificates")["DefaultCertificateForNewLaunches"] == "rds-ca-rsa4096-g1"

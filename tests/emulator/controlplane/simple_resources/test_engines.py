@@ -12,13 +12,7 @@ from aurora_lab.emulator.controlplane.simple_resources.engines import (
     UNSUPPORTED_ENGINES,
     resolve_engine_version,
 )
-from support.fakes.bare_region import (
-    FAMILY,
-    BareRegion,
-    BareRegionClient,
-    expect_error,
-    parameter_documentation,
-)
+from support.fakes.region import FAMILY, FakeRegion, RdsClient, expect_error, parameter_documentation
 
 TERRAFORM_OPTION_FIELDS = {
     *("AvailabilityZones", "DBInstanceClass", "Engine", "EngineVersion", "LicenseModel", "MultiAZCapable"),
@@ -29,7 +23,7 @@ TERRAFORM_OPTION_FIELDS = {
 }
 
 
-def test_default_only_returns_postgresql_17_10_with_its_features(call_rds: BareRegionClient) -> None:
+def test_default_only_returns_postgresql_17_10_with_its_features(call_rds: RdsClient) -> None:
     version, rds_version, _ = call_rds("DescribeDBEngineVersions", DefaultOnly=True)["DBEngineVersions"]
     assert (rds_version["Engine"], rds_version["EngineVersion"]) == ("postgres", "17.10")
     assert (version["SupportsReadReplica"], rds_version["SupportsReadReplica"]) == (False, True)
@@ -40,7 +34,7 @@ def test_default_only_returns_postgresql_17_10_with_its_features(call_rds: BareR
     assert "SupportedCharacterSets" not in version
 
 
-def test_upgrade_targets_are_all_later_versions(call_rds: BareRegionClient) -> None:
+def test_upgrade_targets_are_all_later_versions(call_rds: RdsClient) -> None:
     versions = call_rds("DescribeDBEngineVersions", Engine="aurora-postgresql")["DBEngineVersions"]
     targets = {
         item["EngineVersion"]: {
@@ -77,12 +71,12 @@ def test_upgrade_targets_are_all_later_versions(call_rds: BareRegionClient) -> N
     ],
 )
 def test_describe_engine_versions_filters_by_engine_version_and_family(
-    call_rds: BareRegionClient, params: dict[str, Any], count: int
+    call_rds: RdsClient, params: dict[str, Any], count: int
 ) -> None:
     assert len(call_rds("DescribeDBEngineVersions", **params)["DBEngineVersions"]) == count
 
 
-def test_supported_character_sets_are_listed_on_request(call_rds: BareRegionClient) -> None:
+def test_supported_character_sets_are_listed_on_request(call_rds: RdsClient) -> None:
     params = {"ListSupportedCharacterSets": True, "ListSupportedTimezones": True}
     for version in call_rds("DescribeDBEngineVersions", **params)["DBEngineVersions"]:
         expected = "utf8mb4" if version["Engine"] == "aurora-mysql" else "UTF8"
@@ -103,29 +97,29 @@ def test_supported_character_sets_are_listed_on_request(call_rds: BareRegionClie
     ],
 )
 def test_serverless_capacity_range_depends_on_engine_version(
-    call_rds: BareRegionClient, bare_region: BareRegion, version: str, capacity: tuple[float, float]
+    call_rds: RdsClient, idle_region: FakeRegion, version: str, capacity: tuple[float, float]
 ) -> None:
     """FACTS 5.2."""
-    bare_region.catalogue.engine_version = version
+    idle_region.set_default_version(version)
     params = {"Engine": "aurora-postgresql", "EngineVersion": version}
     [description] = call_rds("DescribeDBEngineVersions", **params)["DBEngineVersions"]
     assert tuple(description["ServerlessV2FeaturesSupport"].values()) == capacity
 
 
-def test_resolve_engine_version_defaults_to_17_10_and_rejects_unknown(bare_region: BareRegion) -> None:
+def test_resolve_engine_version_defaults_to_17_10_and_rejects_unknown(idle_region: FakeRegion) -> None:
     for version in (None, "17", "17.10"):
-        assert resolve_engine_version(bare_region, "aurora-postgresql", version) == "17.10"
+        assert resolve_engine_version(idle_region, "aurora-postgresql", version) == "17.10"
     with pytest.raises(AwsError) as caught:
-        resolve_engine_version(bare_region, "aurora-postgresql", "14.4")
+        resolve_engine_version(idle_region, "aurora-postgresql", "14.4")
     assert caught.value.code == "InvalidParameterCombination"
     assert caught.value.message.startswith("Cannot find version 14.4 for aurora-postgresql")
     for engine in ("postgres", "mysql", "cobol"):
         with pytest.raises(AwsError) as caught:
-            resolve_engine_version(bare_region, engine, None)
+            resolve_engine_version(idle_region, engine, None)
         assert caught.value.code == "InvalidParameterValue"
 
 
-def test_every_engine_in_api_model_is_supported_or_listed_as_unsupported(call_rds: BareRegionClient) -> None:
+def test_every_engine_in_api_model_is_supported_or_listed_as_unsupported(call_rds: RdsClient) -> None:
     listed = (
         parameter_documentation(call_rds, "DescribeDBEngineVersions", "Engine")
         .partition("Valid Values:")[2]
@@ -135,7 +129,7 @@ def test_every_engine_in_api_model_is_supported_or_listed_as_unsupported(call_rd
     assert len(listed) > 15
 
 
-def test_major_versions_are_listed_with_support_dates(call_rds: BareRegionClient) -> None:
+def test_major_versions_are_listed_with_support_dates(call_rds: RdsClient) -> None:
     """FACTS 1.21."""
     params = {"Engine": "aurora-postgresql", "MajorEngineVersion": "17"}
     [version] = call_rds("DescribeDBMajorEngineVersions", **params)["DBMajorEngineVersions"]
@@ -158,7 +152,7 @@ def test_major_versions_are_listed_with_support_dates(call_rds: BareRegionClient
     assert call_rds("DescribeDBMajorEngineVersions", MajorEngineVersion="9")["DBMajorEngineVersions"] == []
 
 
-def test_serverless_platform_versions_are_listed_with_newest_as_default(call_rds: BareRegionClient) -> None:
+def test_serverless_platform_versions_are_listed_with_newest_as_default(call_rds: RdsClient) -> None:
     """FACTS 5.4."""
     engine = {"Engine": "aurora-postgresql"}
     versions = call_rds("DescribeServerlessV2PlatformVersions", **engine)["ServerlessV2PlatformVersions"]
@@ -175,16 +169,14 @@ def test_serverless_platform_versions_are_listed_with_newest_as_default(call_rds
 
 
 @pytest.mark.parametrize("engine", ["aurora-postgresql", "postgres"])
-def test_orderable_options_have_fields_that_terraform_filters_by(
-    call_rds: BareRegionClient, engine: str
-) -> None:
+def test_orderable_options_have_fields_that_terraform_filters_by(call_rds: RdsClient, engine: str) -> None:
     params = {"Engine": engine, "LicenseModel": "postgresql-license", "Vpc": True}
     options = call_rds("DescribeOrderableDBInstanceOptions", **params)["OrderableDBInstanceOptions"]
     assert options
     assert all(item.keys() >= TERRAFORM_OPTION_FIELDS for item in options)
 
 
-def test_aurora_orderable_options_list_classes_and_honor_filters(call_rds: BareRegionClient) -> None:
+def test_aurora_orderable_options_list_classes_and_honor_filters(call_rds: RdsClient) -> None:
     response = call_rds("DescribeOrderableDBInstanceOptions", Engine="aurora-postgresql")
     options = response["OrderableDBInstanceOptions"]
     classes = {item["DBInstanceClass"] for item in options}
@@ -209,7 +201,7 @@ def test_aurora_orderable_options_list_classes_and_honor_filters(call_rds: BareR
     assert call_rds("DescribeOrderableDBInstanceOptions", Engine="mysql")["OrderableDBInstanceOptions"] == []
 
 
-def test_rds_orderable_options_list_storage_types_and_honor_filters(call_rds: BareRegionClient) -> None:
+def test_rds_orderable_options_list_storage_types_and_honor_filters(call_rds: RdsClient) -> None:
     """FACTS 4.1, 4.5, 4.6."""
     params = {"Engine": "postgres", "EngineVersion": "17.10", "DBInstanceClass": "db.r6g.large"}
     options = call_rds("DescribeOrderableDBInstanceOptions", **params)["OrderableDBInstanceOptions"]
@@ -228,7 +220,7 @@ def test_rds_orderable_options_list_storage_types_and_honor_filters(call_rds: Ba
         assert none["OrderableDBInstanceOptions"] == []
 
 
-def test_orderable_options_reject_nonexistent_version(call_rds: BareRegionClient) -> None:
+def test_orderable_options_reject_nonexistent_version(call_rds: RdsClient) -> None:
     for engine in ("aurora-postgresql", "postgres"):
         for version in ("16.99", "16.123", "latest"):
             code, _, message = expect_error(

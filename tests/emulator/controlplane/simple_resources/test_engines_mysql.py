@@ -8,14 +8,14 @@ import pytest
 
 from aurora_lab.emulator.controlplane.simple_resources.engines import resolve_engine_version
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION, LEGACY_VERSION
-from support.fakes.bare_region import BareRegion, BareRegionClient, expect_error
+from support.fakes.region import FakeRegion, RdsClient, expect_error
 
 MYSQL = {"Engine": "aurora-mysql"}
 VERSION_8_0 = "8.0.mysql_aurora.3.05.2"
 
 
 def test_versions_8_0_and_8_4_are_listed_with_features_and_upgrade_targets(
-    call_rds: BareRegionClient,
+    call_rds: RdsClient,
 ) -> None:
     older, _, newer = call_rds("DescribeDBEngineVersions", **MYSQL)["DBEngineVersions"]
     assert (older["EngineVersion"], newer["EngineVersion"]) == (VERSION_8_0, DEFAULT_VERSION)
@@ -47,13 +47,13 @@ def test_versions_8_0_and_8_4_are_listed_with_features_and_upgrade_targets(
     ],
 )
 def test_describe_engine_versions_filters_by_version_and_family(
-    call_rds: BareRegionClient, params: dict[str, Any], expected: list[str]
+    call_rds: RdsClient, params: dict[str, Any], expected: list[str]
 ) -> None:
     versions = call_rds("DescribeDBEngineVersions", **MYSQL, **params)["DBEngineVersions"]
     assert [item["EngineVersion"] for item in versions] == expected
 
 
-def test_resolve_engine_version_expands_default_and_short_versions(bare_region: BareRegion) -> None:
+def test_resolve_engine_version_expands_default_and_short_versions(idle_region: FakeRegion) -> None:
     as_on_aws = "8.4.mysql_aurora.8.4.7"
     cases = (
         (None, DEFAULT_VERSION),
@@ -63,10 +63,10 @@ def test_resolve_engine_version_expands_default_and_short_versions(bare_region: 
         (VERSION_8_0, VERSION_8_0),
     )
     for requested, expected in (*cases, (LEGACY_VERSION, LEGACY_VERSION)):
-        assert resolve_engine_version(bare_region, "aurora-mysql", requested) == expected  # type: ignore[arg-type]
+        assert resolve_engine_version(idle_region, "aurora-mysql", requested) == expected  # type: ignore[arg-type]
 
 
-def test_major_versions_are_listed_with_support_end_dates(call_rds: BareRegionClient) -> None:
+def test_major_versions_are_listed_with_support_end_dates(call_rds: RdsClient) -> None:
     """FACTS 12.8."""
     older, newer = call_rds("DescribeDBMajorEngineVersions", **MYSQL)["DBMajorEngineVersions"]
     standard, extended = older["SupportedEngineLifecycles"]
@@ -76,7 +76,7 @@ def test_major_versions_are_listed_with_support_end_dates(call_rds: BareRegionCl
     assert standard["LifecycleSupportEndDate"] == "2032-04-30T23:59:59Z"
 
 
-def test_orderable_options_list_classes_only_for_gpl_license_model(call_rds: BareRegionClient) -> None:
+def test_orderable_options_list_classes_only_for_gpl_license_model(call_rds: RdsClient) -> None:
     params = {**MYSQL, "EngineVersion": DEFAULT_VERSION, "LicenseModel": "general-public-license"}
     options = call_rds("DescribeOrderableDBInstanceOptions", **params)["OrderableDBInstanceOptions"]
     assert {"db.r6g.large", "db.serverless", "db.t4g.medium"} <= {item["DBInstanceClass"] for item in options}
@@ -88,9 +88,9 @@ def test_orderable_options_list_classes_only_for_gpl_license_model(call_rds: Bar
 
 
 def test_default_groups_are_found_by_name_but_not_listed_without_cluster(
-    call_rds: BareRegionClient, bare_region: BareRegion
+    call_rds: RdsClient, idle_region: FakeRegion
 ) -> None:
-    arn = bare_region.arn("cluster-pg", "default.aurora-mysql8.4")
+    arn = idle_region.arn("cluster-pg", "default.aurora-mysql8.4")
     assert call_rds("ListTagsForResource", ResourceName=arn)["TagList"] == []
     names = {item["OptionGroupName"] for item in call_rds("DescribeOptionGroups")["OptionGroupsList"]}
     assert not any("mysql" in name for name in names)

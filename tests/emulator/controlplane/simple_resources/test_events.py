@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import pytest
+import time_machine
 
 from aurora_lab.emulator.controlplane.state.events import (
     AURORA_EVENTS,
@@ -14,7 +16,7 @@ from aurora_lab.emulator.controlplane.state.events import (
     MULTI_AZ_EVENTS,
     RDS_INSTANCE_EVENTS,
 )
-from support.fakes.bare_region import BareRegion, BareRegionClient, expect_error, parameter_documentation
+from support.fakes.region import FakeRegion, RdsClient, expect_error, parameter_documentation
 
 NOW = datetime(2026, 11, 23, 12, 0, tzinfo=UTC)
 
@@ -30,7 +32,7 @@ def ago(**delta: float) -> datetime:
 
 
 @pytest.fixture
-def history(bare_region: BareRegion) -> BareRegion:
+def history(idle_region: FakeRegion) -> Iterator[FakeRegion]:
     """A region with events from 15 days, 2 days, 30 minutes and 1 minute ago."""
     for moment, event_id, name in (
         (ago(days=15), "RDS-EVENT-0170", "old"),
@@ -39,14 +41,14 @@ def history(bare_region: BareRegion) -> BareRegion:
         (ago(minutes=1), "RDS-EVENT-0071", "c1"),
     ):
         event = AURORA_EVENTS[event_id]
-        bare_region.time = moment.isoformat(timespec="milliseconds").replace("+00:00", "Z")
         text = event.text.format(name="i1")
-        bare_region.add_event(event.source_type, name, list(event.categories), text, event_id)
-    bare_region.time = NOW.isoformat().replace("+00:00", "Z")
-    return bare_region
+        with time_machine.travel(moment, tick=False):
+            idle_region.add_event(event.source_type, name, list(event.categories), text, event_id)
+    with time_machine.travel(NOW, tick=False):
+        yield idle_region
 
 
-def messages(call: BareRegionClient, **params: Any) -> list[str]:
+def messages(call: RdsClient, **params: Any) -> list[str]:
     return [item["Message"] for item in call("DescribeEvents", **params)["Events"]]
 
 
@@ -79,7 +81,7 @@ def messages(call: BareRegionClient, **params: Any) -> list[str]:
     ],
 )
 def test_describe_events_filters_by_time_source_and_category(
-    call_rds: BareRegionClient, params: dict[str, Any], expected: list[str]
+    call_rds: RdsClient, params: dict[str, Any], expected: list[str]
 ) -> None:
     assert messages(call_rds, **params) == expected
 
@@ -95,13 +97,13 @@ def test_describe_events_filters_by_time_source_and_category(
     ],
 )
 def test_describe_events_rejects_invalid_parameters(
-    call_rds: BareRegionClient, params: dict[str, Any], code: str
+    call_rds: RdsClient, params: dict[str, Any], code: str
 ) -> None:
     assert expect_error(call_rds, "DescribeEvents", **params)[0] == code
 
 
 @pytest.mark.usefixtures("history")
-def test_event_has_its_source_categories_and_date(call_rds: BareRegionClient) -> None:
+def test_event_has_its_source_categories_and_date(call_rds: RdsClient) -> None:
     (event,) = call_rds("DescribeEvents", Duration=5)["Events"]
     assert event.pop("SourceArn").endswith(":c1")
     assert datetime.fromisoformat(str(event.pop("Date"))) == ago(minutes=1)
@@ -113,7 +115,7 @@ def test_event_has_its_source_categories_and_date(call_rds: BareRegionClient) ->
     }
 
 
-def test_api_model_documents_default_duration_of_60_minutes(call_rds: BareRegionClient) -> None:
+def test_api_model_documents_default_duration_of_60_minutes(call_rds: RdsClient) -> None:
     assert "Default: 60" in parameter_documentation(call_rds, "DescribeEvents", "Duration")
 
 
@@ -156,7 +158,7 @@ def test_multi_az_events_match_aws_wording_and_are_separate_from_aurora_events()
     assert not AURORA_EVENTS.keys() & MULTI_AZ_EVENTS.keys()
 
 
-def test_every_event_has_valid_id_source_type_and_categories(call_rds: BareRegionClient) -> None:
+def test_every_event_has_valid_id_source_type_and_categories(call_rds: RdsClient) -> None:
     sources = call_rds.model.shape_for("SourceType").enum
     for event_id, event in (*AURORA_EVENTS.items(), *MULTI_AZ_EVENTS.items(), *RDS_INSTANCE_EVENTS.items()):
         assert re.fullmatch(r"RDS-EVENT-\d{4}", event_id)
@@ -165,7 +167,7 @@ def test_every_event_has_valid_id_source_type_and_categories(call_rds: BareRegio
     assert set(EVENT_CATEGORIES) <= set(sources)
 
 
-def test_describe_event_categories_lists_all_and_filters_by_source_type(call_rds: BareRegionClient) -> None:
+def test_describe_event_categories_lists_all_and_filters_by_source_type(call_rds: RdsClient) -> None:
     all_types = call_rds("DescribeEventCategories")["EventCategoriesMapList"]
     assert {item["SourceType"] for item in all_types} == set(EVENT_CATEGORIES)
     [cluster_type] = call_rds("DescribeEventCategories", SourceType="db-cluster")["EventCategoriesMapList"]

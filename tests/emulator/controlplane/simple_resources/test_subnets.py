@@ -9,12 +9,13 @@ import pytest
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.simple_resources.subnets import DEFAULT_SUBNETS
 from aurora_lab.emulator.controlplane.simple_resources.tags import list_tags
-from support.fakes.bare_region import BareRegion, BareRegionClient, expect_error, store_cluster
+from support.fakes.documents import store_cluster
+from support.fakes.region import FakeRegion, RdsClient, expect_error
 
 SUBNETS = ["subnet-0123456789abcdef0", "subnet-0123456789abcdef1"]
 
 
-def create_subnet_group(call: BareRegionClient, name: str = "Mine", **extra: Any) -> Any:
+def create_subnet_group(call: RdsClient, name: str = "Mine", **extra: Any) -> Any:
     params = {
         "DBSubnetGroupName": name,
         "DBSubnetGroupDescription": "of a test",
@@ -24,7 +25,7 @@ def create_subnet_group(call: BareRegionClient, name: str = "Mine", **extra: Any
     return call("CreateDBSubnetGroup", **params)["DBSubnetGroup"]
 
 
-def test_default_subnet_group_covers_three_zones_and_is_immutable(call_rds: BareRegionClient) -> None:
+def test_default_subnet_group_covers_three_zones_and_is_immutable(call_rds: RdsClient) -> None:
     [group] = call_rds("DescribeDBSubnetGroups")["DBSubnetGroups"]
     assert group["DBSubnetGroupName"] == "default"
     zones = [item["SubnetAvailabilityZone"]["Name"] for item in group["Subnets"]]
@@ -38,11 +39,11 @@ def test_default_subnet_group_covers_three_zones_and_is_immutable(call_rds: Bare
 
 
 def test_subnet_group_is_created_modified_and_deleted_only_when_unused(
-    call_rds: BareRegionClient, bare_region: BareRegion
+    call_rds: RdsClient, idle_region: FakeRegion
 ) -> None:
     group = create_subnet_group(call_rds, Tags=[{"Key": "a", "Value": "b"}])
     assert (group["DBSubnetGroupName"], group["SubnetGroupStatus"]) == ("mine", "Complete")
-    assert list_tags(bare_region, group["DBSubnetGroupArn"]) == [{"Key": "a", "Value": "b"}]
+    assert list_tags(idle_region, group["DBSubnetGroupArn"]) == [{"Key": "a", "Value": "b"}]
     assert len(call_rds("DescribeDBSubnetGroups")["DBSubnetGroups"]) == 2
     changed = call_rds(
         "ModifyDBSubnetGroup", DBSubnetGroupName="mine", SubnetIds=[*SUBNETS, DEFAULT_SUBNETS[2]]
@@ -50,18 +51,18 @@ def test_subnet_group_is_created_modified_and_deleted_only_when_unused(
     assert changed["DBSubnetGroup"]["DBSubnetGroupDescription"] == "of a test"
     assert len(changed["DBSubnetGroup"]["Subnets"]) == 3
 
-    store_cluster(bare_region, DBSubnetGroup="mine")
+    store_cluster(idle_region, DBSubnetGroup="mine")
     assert expect_error(call_rds, "DeleteDBSubnetGroup", DBSubnetGroupName="mine")[:2] == (
         "InvalidDBSubnetGroupStateFault",
         400,
     )
-    bare_region.store.delete("DBCluster", "c1")
+    idle_region.store.delete("DBCluster", "c1")
     call_rds("DeleteDBSubnetGroup", DBSubnetGroupName="MINE")
     assert expect_error(call_rds, "DescribeDBSubnetGroups", DBSubnetGroupName="mine")[:2] == (
         "DBSubnetGroupNotFoundFault",
         404,
     )
-    assert list_tags(bare_region, group["DBSubnetGroupArn"]) == []
+    assert list_tags(idle_region, group["DBSubnetGroupArn"]) == []
 
 
 @pytest.mark.parametrize(
@@ -78,14 +79,14 @@ def test_subnet_group_is_created_modified_and_deleted_only_when_unused(
     ],
 )
 def test_subnet_group_with_invalid_subnets_or_name_is_rejected(
-    call_rds: BareRegionClient, extra: dict[str, Any], code: str
+    call_rds: RdsClient, extra: dict[str, Any], code: str
 ) -> None:
     with pytest.raises(AwsError) as caught:
         create_subnet_group(call_rds, **extra)
     assert (caught.value.code, caught.value.status) == (code, 400)
 
 
-def test_duplicate_subnet_group_and_more_than_fifty_are_rejected(call_rds: BareRegionClient) -> None:
+def test_duplicate_subnet_group_and_more_than_fifty_are_rejected(call_rds: RdsClient) -> None:
     create_subnet_group(call_rds, "my group.1_a-b")
     with pytest.raises(AwsError) as caught:
         create_subnet_group(call_rds, "My group.1_a-b")

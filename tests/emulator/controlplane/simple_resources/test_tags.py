@@ -6,21 +6,13 @@ import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.simple_resources.tags import list_tags, store_initial_tags
-from support.fakes.bare_region import (
-    DEFAULT_GROUP,
-    BareRegion,
-    BareRegionClient,
-    expect_error,
-    store_cluster,
-    store_instance,
-)
+from support.fakes.documents import store_cluster, store_instance
+from support.fakes.region import DEFAULT_GROUP, FakeRegion, RdsClient, expect_error
 
 
-def test_tags_are_added_overwritten_listed_and_removed(
-    call_rds: BareRegionClient, bare_region: BareRegion
-) -> None:
-    arn = store_cluster(bare_region)["DBClusterArn"]
-    store_initial_tags(bare_region, arn, [{"Key": "b", "Value": "1"}])
+def test_tags_are_added_overwritten_listed_and_removed(call_rds: RdsClient, idle_region: FakeRegion) -> None:
+    arn = store_cluster(idle_region)["DBClusterArn"]
+    store_initial_tags(idle_region, arn, [{"Key": "b", "Value": "1"}])
     call_rds(
         "AddTagsToResource", ResourceName=arn, Tags=[{"Key": "a", "Value": ""}, {"Key": "b", "Value": "2"}]
     )
@@ -29,15 +21,13 @@ def test_tags_are_added_overwritten_listed_and_removed(
         {"Key": "b", "Value": "2"},
     ]
     call_rds("RemoveTagsFromResource", ResourceName=arn, TagKeys=["b", "nothing"])
-    assert list_tags(bare_region, arn) == [{"Key": "a", "Value": ""}]
+    assert list_tags(idle_region, arn) == [{"Key": "a", "Value": ""}]
     call_rds("RemoveTagsFromResource", ResourceName=arn, TagKeys=["a"])
-    assert list_tags(bare_region, arn) == []
+    assert list_tags(idle_region, arn) == []
 
 
-def test_resource_name_in_arn_is_case_insensitive(
-    call_rds: BareRegionClient, bare_region: BareRegion
-) -> None:
-    arn = store_cluster(bare_region, "shop")["DBClusterArn"]
+def test_resource_name_in_arn_is_case_insensitive(call_rds: RdsClient, idle_region: FakeRegion) -> None:
+    arn = store_cluster(idle_region, "shop")["DBClusterArn"]
     tags = [{"Key": "a", "Value": "1"}]
     call_rds("AddTagsToResource", ResourceName=arn.replace("shop", "Shop"), Tags=tags)
     assert call_rds("ListTagsForResource", ResourceName=arn)["TagList"] == tags
@@ -55,9 +45,9 @@ def test_resource_name_in_arn_is_case_insensitive(
     ],
 )
 def test_tag_actions_on_unknown_resource_return_not_found(
-    call_rds: BareRegionClient, bare_region: BareRegion, kind: str, name: str, code: str
+    call_rds: RdsClient, idle_region: FakeRegion, kind: str, name: str, code: str
 ) -> None:
-    arn = bare_region.arn(kind, name)
+    arn = idle_region.arn(kind, name)
     assert expect_error(call_rds, "ListTagsForResource", ResourceName=arn)[0] == code
     tags = [{"Key": "a", "Value": "b"}]
     assert expect_error(call_rds, "AddTagsToResource", ResourceName=arn, Tags=tags)[0] == code
@@ -74,31 +64,31 @@ def test_tag_actions_on_unknown_resource_return_not_found(
         "arn:aws:s3:::bucket",
     ],
 )
-def test_list_tags_rejects_malformed_or_foreign_arn(call_rds: BareRegionClient, arn: str) -> None:
+def test_list_tags_rejects_malformed_or_foreign_arn(call_rds: RdsClient, arn: str) -> None:
     assert expect_error(call_rds, "ListTagsForResource", ResourceName=arn)[:2] == (
         "InvalidParameterValue",
         400,
     )
 
 
-def test_default_groups_have_empty_tag_lists(call_rds: BareRegionClient, bare_region: BareRegion) -> None:
+def test_default_groups_have_empty_tag_lists(call_rds: RdsClient, idle_region: FakeRegion) -> None:
     for arn in (
-        bare_region.arn("pg", DEFAULT_GROUP),
-        bare_region.arn("cluster-pg", DEFAULT_GROUP),
-        bare_region.arn("subgrp", "default"),
+        idle_region.arn("pg", DEFAULT_GROUP),
+        idle_region.arn("cluster-pg", DEFAULT_GROUP),
+        idle_region.arn("subgrp", "default"),
     ):
         assert call_rds("ListTagsForResource", ResourceName=arn)["TagList"] == []
 
 
 def test_invalid_duplicate_or_more_than_fifty_tags_are_rejected(
-    call_rds: BareRegionClient, bare_region: BareRegion
+    call_rds: RdsClient, idle_region: FakeRegion
 ) -> None:
     """The limits are those of `Tag` in the API reference.
 
     Keys have 1–128 characters and values up to 256. Both use a limited set of characters, and may not start with
     `aws:` or `rds:`.
     """
-    arn = store_instance(bare_region)["DBInstanceArn"]
+    arn = store_instance(idle_region)["DBInstanceArn"]
 
     def add(key: str, value: str = "v") -> None:
         call_rds("AddTagsToResource", ResourceName=arn, Tags=[{"Key": key, "Value": value}])

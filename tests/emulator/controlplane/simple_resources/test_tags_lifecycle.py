@@ -10,9 +10,8 @@ import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.tagging import TaggingProvider
-from support.fakes.rds_instances import FakeRdsRegion, start_fake_rds_region
 from support.fakes.read_back import AURORA, OPTION_GROUP, PROXY, SUBNET_GROUP, SUBNETS, TAGS
-from support.fakes.region import MASTER_LOGIN
+from support.fakes.region import MASTER_LOGIN, FakeRegion, start_fake_region
 from support.waiting import eventually
 
 IN_SHOP = {"DBClusterIdentifier": "shop"}
@@ -36,10 +35,10 @@ class Resource:
     rename: dict[str, Any] | None = None
     delete: dict[str, Any] = field(default_factory=dict)
 
-    def call(self, region: FakeRdsRegion, verb: str, name: str, **params: Any) -> Any:
+    def call(self, region: FakeRegion, verb: str, name: str, **params: Any) -> Any:
         return region.rds(f"{verb}{self.kind}", **{self.kind + self.suffix: name}, **params)
 
-    def describe(self, region: FakeRdsRegion, name: str) -> dict[str, Any]:
+    def describe(self, region: FakeRegion, name: str) -> dict[str, Any]:
         """Return {} if it doesn't exist."""
         action = "DescribeDBProxies" if self.kind == "DBProxy" else f"Describe{self.kind}s"
         try:
@@ -50,7 +49,7 @@ class Resource:
         (items,) = (value for value in response.values() if isinstance(value, list))
         return items[0] if items else {}
 
-    def wait_for_tags(self, region: FakeRdsRegion, name: str) -> tuple[str, list[Any]]:
+    def wait_for_tags(self, region: FakeRegion, name: str) -> tuple[str, list[Any]]:
         """Return its ARN and its tags, once it is available."""
 
         def find_available() -> dict[str, Any]:
@@ -83,8 +82,8 @@ RESOURCES = {
 
 
 @pytest.fixture(scope="module")
-def region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[FakeRdsRegion]:
-    with start_fake_rds_region(tmp_path_factory.mktemp("tags")) as region:
+def region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[FakeRegion]:
+    with start_fake_region(tmp_path_factory.mktemp("tags")) as region:
         region.create_cluster("shop")
         region.create_rds_instance()
         region.rds("CreateDBProxy", DBProxyName="px", **PROXY)
@@ -92,7 +91,7 @@ def region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[FakeRdsRegion]:
         yield region
 
 
-def tagged_arns(region: FakeRdsRegion) -> set[str]:
+def tagged_arns(region: FakeRegion) -> set[str]:
     resources = TaggingProvider(region).get_resources(
         ResourceTypeFilters=["rds"], TagFilters=[{"Key": "team"}]
     )
@@ -100,7 +99,7 @@ def tagged_arns(region: FakeRdsRegion) -> set[str]:
 
 
 @pytest.mark.parametrize("label", [label for label, item in RESOURCES.items() if item.rename is not None])
-def test_tags_follow_a_renamed_resource_and_leave_its_old_name(region: FakeRdsRegion, label: str) -> None:
+def test_tags_follow_a_renamed_resource_and_leave_its_old_name(region: FakeRegion, label: str) -> None:
     resource, old, new = RESOURCES[label], f"old-{label}", f"new-{label}"
     others = tagged_arns(region)
     resource.call(region, "Create", old, **resource.create, Tags=TAGS)
@@ -118,7 +117,7 @@ def test_tags_follow_a_renamed_resource_and_leave_its_old_name(region: FakeRdsRe
 
 
 @pytest.mark.parametrize("label", RESOURCES)
-def test_tags_go_with_a_deleted_resource(region: FakeRdsRegion, label: str) -> None:
+def test_tags_go_with_a_deleted_resource(region: FakeRegion, label: str) -> None:
     resource, name = RESOURCES[label], f"gone-{label}"
     others = tagged_arns(region)
     resource.call(region, "Create", name, **resource.create, Tags=TAGS)
@@ -132,7 +131,7 @@ def test_tags_go_with_a_deleted_resource(region: FakeRdsRegion, label: str) -> N
     assert (resource.wait_for_tags(region, name)[1], tagged_arns(region)) == ([], others)
 
 
-def test_custom_endpoints_and_their_tags_go_with_their_cluster(region: FakeRdsRegion) -> None:
+def test_custom_endpoints_and_their_tags_go_with_their_cluster(region: FakeRegion) -> None:
     cluster, endpoint = RESOURCES["cluster"], RESOURCES["endpoint"]
     region.create_cluster("owner", instances=0)
     endpoint.call(region, "Create", "owned", DBClusterIdentifier="owner", EndpointType="ANY", Tags=TAGS)

@@ -8,9 +8,7 @@ import pytest
 
 from aurora_lab.emulator.controlplane.engines.registry import ENGINES
 from aurora_lab.emulator.runtime.mysql.versions import server_version
-from support.fakes.bare_region import BareRegion, BareRegionClient
-from support.fakes.rds_instances import start_fake_rds_region
-from support.fakes.region import FakeRegion, start_fake_region
+from support.fakes.region import FakeRegion, RdsClient, start_fake_region
 from support.waiting import eventually
 
 NOTICE = (
@@ -43,16 +41,16 @@ def messages(region: FakeRegion, source_type: str, name: str) -> list[str]:
     ],
 )
 def test_only_older_minor_versions_have_a_substitute(
-    bare_region: BareRegion, engine: str, version: str, substitute: str | None
+    idle_region: FakeRegion, engine: str, version: str, substitute: str | None
 ) -> None:
-    assert ENGINES[engine].substitute_version(bare_region.engines, version) == substitute
+    assert ENGINES[engine].substitute_version(idle_region.engines, version) == substitute
 
 
 def test_older_aurora_mysql_uses_the_binaries_of_the_offered_version() -> None:
     assert server_version("8.0.mysql_aurora.3.04.1") == "8.0.32"
 
 
-def test_older_minor_version_is_described_only_by_name(call_rds: BareRegionClient) -> None:
+def test_older_minor_version_is_described_only_by_name(call_rds: RdsClient) -> None:
     params = {"Engine": "aurora-postgresql", "EngineVersion": "17.5"}
     [version] = call_rds("DescribeDBEngineVersions", **params)["DBEngineVersions"]
     assert (version["EngineVersion"], version["DBParameterGroupFamily"]) == ("17.5", "aurora-postgresql17")
@@ -98,10 +96,10 @@ def test_cluster_and_its_restored_copy_keep_the_version_across_a_restart(tmp_pat
 
 
 def test_rds_instance_keeps_the_version_across_a_restart(tmp_path: Path) -> None:
-    with start_fake_rds_region(tmp_path) as region:
+    with start_fake_region(tmp_path) as region:
         region.create_rds_instance("pg", EngineVersion="17.5")
         assert NOTICE in messages(region, "db-instance", "pg")
-    with start_fake_rds_region(tmp_path) as region:
+    with start_fake_region(tmp_path) as region:
         assert [item["EngineVersion"] for item in region.rds("DescribeDBInstances")["DBInstances"]] == [
             "17.5"
         ]
@@ -111,9 +109,7 @@ def test_rds_instance_keeps_the_version_across_a_restart(tmp_path: Path) -> None
     "params",
     [{"EngineVersion": "16"}, {"EngineVersion": "16.14"}, {"DBParameterGroupFamily": "aurora-postgresql16"}],
 )
-def test_unlisted_major_version_is_described_by_name(
-    call_rds: BareRegionClient, params: dict[str, str]
-) -> None:
+def test_unlisted_major_version_is_described_by_name(call_rds: RdsClient, params: dict[str, str]) -> None:
     versions = call_rds("DescribeDBEngineVersions", Engine="aurora-postgresql", **params)["DBEngineVersions"]
     assert [item["EngineVersion"] for item in versions] == ["16.14"]
 
@@ -127,7 +123,7 @@ def test_target_of_deferred_upgrade_keeps_its_substitute_across_a_restart(tmp_pa
         assert region.engines.get_or_install("17.5") is region.engines.default
 
 
-def test_option_group_can_be_created_for_unlisted_major_version(call_rds: BareRegionClient) -> None:
+def test_option_group_can_be_created_for_unlisted_major_version(call_rds: RdsClient) -> None:
     params = {"OptionGroupName": "old", "OptionGroupDescription": "old", "EngineName": "postgres"}
     group = call_rds("CreateOptionGroup", **params, MajorEngineVersion="16")["OptionGroup"]
     assert group["MajorEngineVersion"] == "16"

@@ -19,8 +19,8 @@ from aurora_lab.emulator.controlplane.clusters import steps, volume_steps
 from aurora_lab.emulator.controlplane.clusters.snapshot_controller import ClusterSnapshotController
 from aurora_lab.emulator.controlplane.state.retry_limit import RetryLimit
 from aurora_lab.emulator.runtime.base import ToolError
-from support.fakes.rds_instances import start_fake_rds_region
-from support.fakes.region import FakePlane, FakeRegion, start_fake_region
+from support.fakes.planes import FakePlane
+from support.fakes.region import FakeRegion, start_fake_region
 from support.waiting import eventually
 
 pytestmark = pytest.mark.extended
@@ -234,7 +234,7 @@ def test_deleting_cluster_aborts_its_running_restore(
 def test_deleting_rds_instance_aborts_its_running_restore(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    with start_fake_rds_region(tmp_path) as region:
+    with start_fake_region(tmp_path) as region:
         region.create_rds_instance("pg")
         region.rds("CreateDBSnapshot", DBInstanceIdentifier="pg", DBSnapshotIdentifier="kept")
         region.wait_for_snapshot("kept")
@@ -254,7 +254,7 @@ def test_read_replica_that_never_starts_fails_and_can_be_deleted(
     monkeypatch.setattr(
         "aurora_lab.emulator.controlplane.rds_instances.steps.VOLUME_RETRY_LIMIT_SECONDS", 0.5
     )
-    with start_fake_rds_region(tmp_path) as region:
+    with start_fake_region(tmp_path) as region:
         region.create_rds_instance()
         break_plane_methods(monkeypatch, "start_reader")
         region.rds(

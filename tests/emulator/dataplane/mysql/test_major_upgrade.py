@@ -11,14 +11,8 @@ from aurora_lab.emulator.dataplane.mysql import major_upgrade
 from aurora_lab.emulator.dataplane.mysql.backup import MySqlArchive, MySqlBackup
 from aurora_lab.emulator.dataplane.upgrading import UpgradeError
 from aurora_lab.emulator.runtime.base import ServerSpec, ServerStartError
-from support.fakes.dataplane import (
-    FakeRuntime,
-    add_instance,
-    fake_mysql_servers,
-    list_names,
-    read_files,
-    write_files,
-)
+from support.fakes.dataplane import add_instance, fake_mysql_servers, list_names, read_files, write_files
+from support.fakes.runtime import FakeRuntime
 
 VOLUME = {
     "table.ibd": "old",

@@ -129,7 +129,7 @@ def test_restore_replays_each_batch_as_a_relay_log_with_events_and_strict_mode_o
         "OFF",
         "ON",
     ]
-    assert (settings["init-file"], server.running) == (f"{server.spec.data}.sql", False)
+    assert (settings["init-file"], server.is_running()) == (f"{server.spec.data}.sql", False)
     assert [len(plane.servers.sessions.matching(text)) for text in ("START REPLICA", "RESET BINARY")] == [
         2,
         1,
@@ -165,7 +165,7 @@ def test_failed_replay_is_the_backups_fault_unless_the_disk_is_full(
     plane.servers.sessions.answers |= answers
     with pytest.raises(ClusterError, match=message) as raised:
         plane.restore_volume(RestoreSource(image), MasterUser("admin", "secret"))
-    assert (type(raised.value), plane.has_volume(), plane.servers.runtime.started[0].running) == (
+    assert (type(raised.value), plane.has_volume(), plane.servers.runtime.started[0].is_running()) == (
         error_type,
         False,
         False,

@@ -32,7 +32,6 @@ from support.fakes.labeled_parameters.resources import (
     create_source_cluster,
     create_source_instance,
 )
-from support.fakes.mysql_clusters import MYSQL
 from support.fakes.parameter_cases import (
     NoEffect,
     Only,
@@ -50,7 +49,7 @@ from support.fakes.read_back import (
     Params,
     ReadBackRegion,
 )
-from support.fakes.region import MASTER_LOGIN
+from support.fakes.region import MASTER_LOGIN, MYSQL
 
 # Probes
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from functools import partial
 
-from support.fakes.mysql_clusters import create_mysql_with_writer
 from support.fakes.parameter_cases import (
     Resource,
 )
@@ -15,7 +14,7 @@ from support.fakes.read_back import (
     Params,
     ReadBackRegion,
 )
-from support.fakes.region import MASTER_LOGIN
+from support.fakes.region import MASTER_LOGIN, create_mysql_with_writer
 
 ARN = "arn:aws:rds:us-west-2:123456789012"
 KEY = "arn:aws:kms:us-west-2:123456789012:key/own"

@@ -49,7 +49,6 @@ from support.fakes.labeled_parameters.resources import (
     create_pg,
     create_source_instance,
 )
-from support.fakes.mysql_clusters import create_mysql_with_writer
 from support.fakes.parameter_cases import (
     Scenario,
 )
@@ -59,7 +58,7 @@ from support.fakes.read_back import (
     Params,
     ReadBackRegion,
 )
-from support.fakes.region import MASTER_LOGIN
+from support.fakes.region import MASTER_LOGIN, create_mysql_with_writer
 from support.waiting import eventually
 
 SCENARIOS: list[Scenario] = []

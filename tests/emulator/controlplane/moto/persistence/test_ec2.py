@@ -16,7 +16,7 @@ from aurora_lab.emulator.controlplane.simple_resources.subnets import (
     VPC_SUMMARY,
 )
 from support.api.stub_server import expect_client_error
-from support.fakes.restartable_region import RestartableRegion
+from support.fakes.served_region import RestartableRegion
 
 pytestmark = pytest.mark.slow(ci=True)
 

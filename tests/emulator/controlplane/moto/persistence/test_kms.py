@@ -9,7 +9,7 @@ import pytest
 from botocore.exceptions import ClientError
 
 from aurora_lab.emulator.controlplane.state.kms_keys import has_inaccessible_key
-from support.fakes.restartable_region import RestartableRegion
+from support.fakes.served_region import RestartableRegion
 
 pytestmark = pytest.mark.extended
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from support.fakes.restartable_region import RestartableRegion
+from support.fakes.served_region import RestartableRegion
 
 
 def test_groups_keep_their_settings_and_streams(restartable: RestartableRegion) -> None:

@@ -15,7 +15,7 @@ from aurora_lab.emulator.controlplane.moto.persistence.unrestored import REPLACE
 from aurora_lab.emulator.controlplane.secrets_manager import SECRET
 from aurora_lab.emulator.controlplane.startup_notices import pop_startup_notices
 from aurora_lab.emulator.controlplane.store import Document, Kind
-from support.fakes.restartable_region import RestartableRegion
+from support.fakes.served_region import RestartableRegion
 from support.fakes.supporting_resources import MAKERS, Workload
 
 pytestmark = pytest.mark.extended

@@ -13,7 +13,7 @@ from botocore.exceptions import ClientError
 from aurora_lab.emulator.controlplane.moto.persistence import s3_objects
 from aurora_lab.emulator.controlplane.moto.persistence.kinds import BUCKET as BUCKET_RECORD
 from aurora_lab.emulator.controlplane.moto.persistence.s3 import OBJECT_VERSION
-from support.fakes.restartable_region import RestartableRegion
+from support.fakes.served_region import RestartableRegion
 
 pytestmark = pytest.mark.extended
 

@@ -10,20 +10,15 @@ from aurora_lab.emulator.controlplane.engines.versions import ParameterCatalogue
 from aurora_lab.emulator.controlplane.parameters.effects import effective_parameters
 from aurora_lab.emulator.controlplane.parameters.mysql.table import load_parameter_table
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
-from support.fakes.bare_region import (
-    BareRegion,
-    BareRegionClient,
-    expect_error,
-    store_cluster,
-    store_instance,
-)
+from support.fakes.documents import store_cluster, store_instance
+from support.fakes.region import FakeRegion, RdsClient, expect_error
 
 FAMILY = "aurora-mysql8.4"
 GROUP = f"default.{FAMILY}"
 
 
 @pytest.fixture
-def group(call_rds: BareRegionClient) -> str:
+def group(call_rds: RdsClient) -> str:
     for level, name in (("Cluster", "mine"), ("", "its")):
         named = {f"DB{level}ParameterGroupName": name}
         call_rds(
@@ -32,7 +27,7 @@ def group(call_rds: BareRegionClient) -> str:
     return "mine"
 
 
-def set_values(call: BareRegionClient, group: str, level: str = "Cluster", **values: str) -> None:
+def set_values(call: RdsClient, group: str, level: str = "Cluster", **values: str) -> None:
     call(f"ModifyDB{level}ParameterGroup", **modify_params(group, level, **values))
 
 
@@ -44,14 +39,14 @@ def modify_params(group: str, level: str = "Cluster", **values: str) -> dict[str
     return {f"DB{level}ParameterGroupName": group, "Parameters": parameters}
 
 
-def server_settings(region: BareRegion, **extra: Any) -> dict[str, str]:
+def server_settings(region: FakeRegion, **extra: Any) -> dict[str, str]:
     """Return the effective parameters of an instance that uses the groups `mine` and `its`."""
     cluster: Any = store_cluster(region, DBClusterParameterGroup="mine", Port=3306, **extra)
     instance: Any = store_instance(region, group="its", Engine="aurora-mysql")
     return effective_parameters(region.store, ParameterCatalogue(DEFAULT_VERSION, []), cluster, instance)
 
 
-def test_default_groups_differ_by_level_and_version(call_rds: BareRegionClient) -> None:
+def test_default_groups_differ_by_level_and_version(call_rds: RdsClient) -> None:
     cluster_level, instance_level = (
         call_rds.describe_parameters(GROUP),
         call_rds.describe_parameters(GROUP, ""),
@@ -77,9 +72,9 @@ def test_every_default_value_is_valid() -> None:
 
 
 def test_server_gets_only_changed_parameters_and_instance_group_wins(
-    call_rds: BareRegionClient, bare_region: BareRegion, group: str
+    call_rds: RdsClient, idle_region: FakeRegion, group: str
 ) -> None:
-    assert server_settings(bare_region) == {}
+    assert server_settings(idle_region) == {}
     set_values(
         call_rds,
         group,
@@ -91,7 +86,7 @@ def test_server_gets_only_changed_parameters_and_instance_group_wins(
     set_values(
         call_rds, "its", "", max_connections="{DBInstanceClassMemory/171798691}", long_query_time="0.5"
     )
-    assert server_settings(bare_region) == {
+    assert server_settings(idle_region) == {
         "max_connections": "100",  # from the instance's group, for 16 GiB
         "default_time_zone": "Asia/Tokyo",
         "slow_query_log": "ON",
@@ -100,7 +95,7 @@ def test_server_gets_only_changed_parameters_and_instance_group_wins(
 
 
 def test_parameters_of_common_terraform_module_are_accepted_and_applied(
-    call_rds: BareRegionClient, bare_region: BareRegion, group: str
+    call_rds: RdsClient, idle_region: FakeRegion, group: str
 ) -> None:
     """Use the parameters from the example of terraform-aws-modules/rds-aurora, and those that logical replication
     needs.
@@ -118,7 +113,7 @@ def test_parameters_of_common_terraform_module_are_accepted_and_applied(
     set_values(
         call_rds, "its", "", connect_timeout="60", log_bin_trust_function_creators="1", slow_query_log="1"
     )
-    assert server_settings(bare_region) == {
+    assert server_settings(idle_region) == {
         "connect_timeout": "60",
         "log_output": "FILE",
         "tls_version": "TLSv1.2",
@@ -130,15 +125,13 @@ def test_parameters_of_common_terraform_module_are_accepted_and_applied(
     }
 
 
-def test_innodb_buffer_pool_size_is_capped(
-    call_rds: BareRegionClient, bare_region: BareRegion, group: str
-) -> None:
+def test_innodb_buffer_pool_size_is_capped(call_rds: RdsClient, idle_region: FakeRegion, group: str) -> None:
     set_values(call_rds, group, innodb_buffer_pool_size="{DBInstanceClassMemory*3/4}")
-    assert server_settings(bare_region) == {"innodb_buffer_pool_size": str(512 << 20)}
+    assert server_settings(idle_region) == {"innodb_buffer_pool_size": str(512 << 20)}
 
 
 def test_character_set_applies_with_collation_and_mismatch_is_rejected(
-    call_rds: BareRegionClient, bare_region: BareRegion, group: str
+    call_rds: RdsClient, idle_region: FakeRegion, group: str
 ) -> None:
     character_sets = {
         f"character_set_{scope}": "utf8mb4" for scope in ("client", "connection", "results", "server")
@@ -146,7 +139,7 @@ def test_character_set_applies_with_collation_and_mismatch_is_rejected(
     set_values(
         call_rds, group, **character_sets, collation_server="utf8mb4_bin", collation_connection="utf8mb4_bin"
     )
-    assert server_settings(bare_region) == {
+    assert server_settings(idle_region) == {
         "character_set_server": "utf8mb4",
         "collation_server": "utf8mb4_bin",
     }
@@ -157,12 +150,12 @@ def test_character_set_applies_with_collation_and_mismatch_is_rejected(
 
 
 def test_collation_is_not_applied_after_its_character_set_is_reset(
-    call_rds: BareRegionClient, bare_region: BareRegion, group: str
+    call_rds: RdsClient, idle_region: FakeRegion, group: str
 ) -> None:
     set_values(call_rds, group, character_set_server="latin1", collation_server="latin1_general_cs")
     parameters = [{"ParameterName": "character_set_server", "ApplyMethod": "immediate"}]
     call_rds("ResetDBClusterParameterGroup", DBClusterParameterGroupName=group, Parameters=parameters)
-    assert server_settings(bare_region) == {}
+    assert server_settings(idle_region) == {}
 
 
 @pytest.mark.parametrize(
@@ -187,7 +180,7 @@ def test_collation_is_not_applied_after_its_character_set_is_reset(
     ],
 )
 def test_invalid_unmodifiable_or_unknown_parameter_is_rejected(
-    call_rds: BareRegionClient, group: str, name: str, value: str, message: str
+    call_rds: RdsClient, group: str, name: str, value: str, message: str
 ) -> None:
     code, _, text = expect_error(
         call_rds, "ModifyDBClusterParameterGroup", **modify_params(group, **{name: value})

@@ -1,4 +1,4 @@
-"""CloudWatch's alarms without threads or HTTP, on a clock that only the test advances."""
+"""Drives CloudWatch's alarms in an idle fake region, on a clock that only the test advances."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ from datetime import UTC, datetime, timedelta
 from aurora_lab.emulator.controlplane.cloudwatch.alarm_actions import AlarmActions
 from aurora_lab.emulator.controlplane.cloudwatch.alarm_controller import AlarmController
 from aurora_lab.emulator.controlplane.notifications.publisher import EventPublisher
-from aurora_lab.emulator.controlplane.state.clock import LabClock, iso_timestamp
 from aurora_lab.emulator.controlplane.state.metrics import Metric, MetricSample, MetricStore, StatisticSet
 
 START = datetime(2026, 11, 23, 12, tzinfo=UTC)
@@ -26,30 +25,24 @@ SETTINGS = {
 TILL = [{"Name": "Till", "Value": "1"}]
 
 
-class AlarmRegion:
-    """The part of `RegionState` that alarms use. It is its own publisher, and a lab minute takes ten seconds."""
+class Alarms:
+    """Collects the messages and events that alarms would send. A lab minute takes ten seconds."""
 
-    name = "us-west-2"
-    account = "123456789012"
-    now = staticmethod(iso_timestamp)
-
-    def __init__(self, store, traveller):
-        self.store = store
+    def __init__(self, region, traveller):
+        self.region, self.store = region, region.store
         self.wait = traveller.shift
-        self.clock = LabClock(6)
-        self.api = AlarmActions(self)
+        region.clock.scale = 6
+        self.api = AlarmActions(region)
         self.sns_messages = []
         self.events = []
-        self.enqueue = self.sns_messages.append
-        self.enqueue_bus_event = self.events.append
+        publisher = region.component(EventPublisher)
+        publisher.enqueue = self.sns_messages.append
+        publisher.enqueue_bus_event = self.events.append
         self.restart()
 
     def restart(self):
-        self.metrics = MetricStore()
-        self.controller = AlarmController(self)
-
-    def component(self, kind):
-        return {AlarmController: self.controller, EventPublisher: self}[kind]
+        self.region.metrics = MetricStore()
+        self.controller = self.region.add_component(AlarmController(self.region))
 
     def put_alarm(self, **params):
         self.api.put_metric_alarm(**{**SETTINGS, **params})
@@ -57,7 +50,9 @@ class AlarmRegion:
     def publish(self, value, seconds_ago=1, *, namespace="Shop", dimensions=(), unit="Count", **options):
         metrics = (Metric.from_api(namespace, "Waiting", dimensions),)
         at = datetime.now(UTC) - timedelta(seconds=seconds_ago)
-        self.metrics.add(MetricSample(metrics, StatisticSet(value, value, value, 1), unit, at, **options))
+        self.region.metrics.add(
+            MetricSample(metrics, StatisticSet(value, value, value, 1), unit, at, **options)
+        )
 
     def describe(self):
         (alarm,) = self.api.describe_alarms(AlarmNames=["orders"])["MetricAlarms"]
