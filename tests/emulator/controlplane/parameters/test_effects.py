@@ -298,7 +298,7 @@ def test_missing_group_behaves_like_default_group(
     assert settings(cluster) == settings(store_cluster(idle_region, DBClusterParameterGroup=DEFAULT_GROUP))
 
 
-def extreme_values(call: RdsClient, which: str) -> dict[str, str]:
+def extreme_values(which: str) -> dict[str, str]:
     """Return the least or greatest value of each modifiable parameter; for strings, the first or last choice."""
     values = {}
     for name, parameter in postgresql_parameters(ParameterCatalogue("17.10", PG_SETTINGS), "cluster").items():
@@ -333,7 +333,7 @@ def test_real_postgresql_accepts_extreme_values_of_all_parameters(
         pytest.skip(
             f"the settings of these tests are PostgreSQL 17's, the binaries here are {binaries.version}"
         )
-    values = extreme_values(call_rds, which)
+    values = extreme_values(which)
     assert len(values) > 200
     items = list(values.items())
     for begin in range(0, len(items), 20):
