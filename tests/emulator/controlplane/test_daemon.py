@@ -19,6 +19,7 @@ from aurora_lab.emulator.controlplane import daemon
 from aurora_lab.emulator.controlplane.home_lock import HomeLock, HomeLockedError
 from aurora_lab.emulator.controlplane.store import StateFileError
 from aurora_lab.emulator.endpoints.addresses import PublishedPorts
+from support.fakes.dataplane import fail_with
 from support.fakes.runtime import FakeRuntime
 
 DISK_FULL = (
@@ -47,13 +48,6 @@ def run_main(tmp_path, monkeypatch, capsys):
     return run
 
 
-def raising(error):
-    def fail(*_args, **_options):
-        raise error
-
-    return fail
-
-
 @pytest.mark.parametrize(
     ("error", "message"),
     [
@@ -66,18 +60,18 @@ def raising(error):
     ],
 )
 def test_failure_is_reported_as_a_full_disk_only_if_little_space_is_left(run_main, error, message):
-    assert run_main(run_region=raising(error)) == (1, [{"error": message}])
-    assert run_main(run_region=raising(error), free_bytes=64 * 2**20 - 1) == (1, [{"error": DISK_FULL}])
+    assert run_main(run_region=fail_with(error)) == (1, [{"error": message}])
+    assert run_main(run_region=fail_with(error), free_bytes=64 * 2**20 - 1) == (1, [{"error": DISK_FULL}])
 
 
 def test_error_of_a_full_disk_is_believed_although_there_is_space_now(run_main):
     error = OSError(errno.ENOSPC, "No space left on device")
-    assert run_main(run_region=raising(error)) == (1, [{"error": DISK_FULL}])
+    assert run_main(run_region=fail_with(error)) == (1, [{"error": DISK_FULL}])
 
 
 def test_locked_home_has_its_own_exit_code(run_main):
     report = {"error": "A region is already running in HOME.", "running": True}
-    assert run_main(run_region=raising(HomeLockedError())) == (3, [report])
+    assert run_main(run_region=fail_with(HomeLockedError())) == (3, [report])
 
 
 def test_options_reach_the_region(run_main):
@@ -96,7 +90,7 @@ def test_home_is_removed_only_if_its_owner_has_exited(run_main, tmp_path, monkey
         assert run_main(*options) == (0, [])
         assert (tmp_path / "temporary" / "home").is_dir()
     with monkeypatch.context() as patch:
-        patch.setattr(psutil, "Process", raising(psutil.NoSuchProcess(1)))
+        patch.setattr(psutil, "Process", fail_with(psutil.NoSuchProcess(1)))
         assert run_main("--owner", "1") == (0, [])
     assert not (tmp_path / "temporary").exists()
 

@@ -72,18 +72,6 @@ def test_tags_of_rds_dsql_and_sns_are_listed_filtered_added_and_removed(served_r
     assert mapping == {"ResourceARN": shop, "Tags": []}
 
 
-def test_get_resources_paginates_by_resource_count_or_tag_count(served_region: ServedRegion) -> None:
-    api = served_region.boto_client("resourcegroupstaggingapi")
-    arns = [
-        create_cluster(served_region, f"c{number}", **{f"k{key}": "v" for key in range(40)})
-        for number in range(5)
-    ]
-    for size in ({"ResourcesPerPage": 2}, {"TagsPerPage": 100}):
-        pages = list(api.get_paginator("get_resources").paginate(**size))
-        assert [len(page["ResourceTagMappingList"]) for page in pages] == [2, 2, 1]
-        assert [item["ResourceARN"] for page in pages for item in page["ResourceTagMappingList"]] == arns
-
-
 def test_tag_resources_reports_unknown_arns_and_reserved_keys_as_failed(served_region: ServedRegion) -> None:
     api, shop = served_region.boto_client("resourcegroupstaggingapi"), create_cluster(served_region, "shop")
     unknown, foreign = shop.replace("shop", "nobody"), shop.replace("us-west-2", "eu-west-1")

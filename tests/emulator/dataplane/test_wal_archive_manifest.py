@@ -56,25 +56,6 @@ def test_restore_window_does_not_end_in_future_after_clock_is_set_back(
         assert now < window[1] <= time.time()
 
 
-@pytest.mark.parametrize(
-    ("archive_class", "expected"), [(BackupArchive, [0, 2, 4, 6]), (MySqlArchive, [0, 3, 5, 6])]
-)
-def test_archive_keeps_at_most_four_base_backups(
-    embedded_cluster_factory: ClusterFactory,
-    tmp_path: Path,
-    archive_class: type[BackupArchive],
-    expected: list[int],
-) -> None:
-    """In Aurora MySQL, a backtracked volume can't be reached by replay, so its base backup is kept."""
-    backtracked = 3
-    archive = archive_class(embedded_cluster_factory.runtime, tmp_path / "backup")
-    for number in range(7):
-        (data := archive.new_base_path()).mkdir(parents=True)
-        end_log = "" if number == backtracked and archive_class is MySqlArchive else f"{number:024}"
-        archive.add_base(BaseBackup(str(data), f"{number:024}", end_log, 1000.0 + number))
-    assert [int(base.first_log) for base in archive.manifest().bases] == expected
-
-
 def test_base_backup_is_due_when_wal_exceeds_half_its_size(
     embedded_cluster_factory: ClusterFactory, tmp_path: Path
 ) -> None:

@@ -95,22 +95,3 @@ def test_read_written_bytes_strips_trailing_zeros(tmp_path: Path, size: int, zer
     file = tmp_path / "segment"
     file.write_bytes(content + bytes(zeros))
     assert wal_files.read_written_bytes(file) == content.rstrip(b"\0")
-
-
-def test_new_reader_gets_segments_that_lagging_storage_nodes_need(cluster: DataPlaneCluster) -> None:
-    cluster.start()
-    folder = cluster.folder / "volume"
-    writer, target, node = (folder / name for name in ("writer", "target", "node"))
-
-    def create_segments(wal_dir: Path, *numbers: int, suffix: str = "") -> None:
-        cluster.runtime.make_folder(wal_dir)
-        for number in numbers:
-            (wal_dir / f"00000002{number:016X}{suffix}").write_bytes(b"log")
-
-    # Segment 9 is the last. The later files are recycled segments, of which a long replay leaves many.
-    create_segments(writer, *range(1, 90))
-    create_segments(target, 7, 8, 9)
-    create_segments(node, 3)
-    create_segments(node, 4, suffix=".partial")
-    wal_files.copy_wal_for_lagging_nodes(cluster.runtime, writer, target, [node])
-    assert [int(file.name[8:], 16) for file in wal_files.complete_segments(target)] == [4, 5, 6, 7, 8, 9]

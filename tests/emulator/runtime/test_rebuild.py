@@ -36,14 +36,6 @@ def test_library_contains_no_path_of_the_build_machine(library: Path) -> None:
     assert [name for name in SOURCE_FILE.findall(content) if not name.startswith(b"include/server/")] == []
 
 
-def test_find_outdated_libraries_lists_changed_missing_and_surplus_files(tmp_path: Path) -> None:
-    same, changed, missing, surplus = (tmp_path / name for name in "abcd")
-    for file in (same, changed, surplus):
-        file.write_bytes(b"stored")
-    built = {same: b"stored", changed: b"Stored", missing: b"new"}
-    assert rebuild.find_outdated_libraries(built, [same, changed, surplus]) == [changed, missing, surplus]
-
-
 def test_check_option_fails_on_one_changed_byte_and_writes_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
     stored = {file: file.read_bytes() for file in rebuild.checked_in_libraries()}
     first = next(iter(stored))

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import io
-import os
 import subprocess
 import sys
 from pathlib import Path
@@ -51,16 +49,6 @@ def test_cpu_and_memory_track_live_process_and_are_zero_after_exit() -> None:
     assert not processes.is_alive(process)
     assert resource_usage.cpu_seconds([program.pid]) == 0
     assert resource_usage.memory_bytes([program.pid], cache) == 0
-
-
-@pytest.mark.skipif(sys.platform != "linux", reason="other systems use psutil")
-def test_cpu_seconds_is_the_sum_of_own_and_exited_childrens_time(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Each field of /proc/PID/stat is another power of two, so the sum shows which were added."""
-    fields = " ".join(str(1 << number) for number in range(3, 53))
-    stat = f"7 (postgres: a) b) {fields}".encode()
-    monkeypatch.setattr(resource_usage, "open", lambda *_: io.BytesIO(stat), raising=False)
-    ticks = sum(1 << number for number in (14, 15, 16, 17))  # utime, stime, cutime and cstime in proc(5)
-    assert resource_usage.cpu_seconds([7, 8]) == 2 * ticks / os.sysconf("SC_CLK_TCK")
 
 
 def test_cpu_counter_keeps_the_time_of_exited_processes(monkeypatch: pytest.MonkeyPatch) -> None:

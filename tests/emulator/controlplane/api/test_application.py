@@ -227,11 +227,6 @@ def test_wrong_region_error_names_correct_region(app: ApiApplication) -> None:
     )
 
 
-def test_cross_origin_request_gets_access_denied(app: ApiApplication) -> None:
-    assert rds_error(app, "DescribeDBClusters", Origin="http://example.com")[:2] == (403, "AccessDenied")
-    assert rds_error(app, "DescribeDBClusters", Sec_Fetch_Site="cross-site")[:2] == (403, "AccessDenied")
-
-
 def test_provider_aws_error_keeps_status_code_and_message(app: ApiApplication) -> None:
     expected = (404, "DBClusterNotFoundFault", "DBCluster gone not found.")
     assert rds_error(app, "DescribeDBClusters", "DBClusterIdentifier=gone") == expected

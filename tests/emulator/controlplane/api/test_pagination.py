@@ -8,7 +8,6 @@ from typing import Any
 import pytest
 
 from aurora_lab.emulator.controlplane.api.codec.validation import InvalidInputError
-from aurora_lab.emulator.controlplane.api.dispatch import provider_method_name
 from aurora_lab.emulator.controlplane.api.models import paginator_configs, service_model
 from aurora_lab.emulator.controlplane.api.pagination import find_paginator
 from support.api.stub_server import boto_client, serve_providers
@@ -158,8 +157,3 @@ def test_boto3_paginators_read_flat_nested_and_provider_paginated_lists() -> Non
         pages = client.get_paginator("describe_db_log_files").paginate(DBInstanceIdentifier="i")
         names = [file["LogFileName"] for page in pages for file in page["DescribeDBLogFiles"]]
         assert [name for name, _ in itertools.groupby(names)] == ["i0", "i9"]
-
-
-def test_provider_method_names_match_boto3_snake_case() -> None:
-    assert provider_method_name("DescribeDBClusterEndpoints") == "describe_db_cluster_endpoints"
-    assert provider_method_name("CreateDBInstanceReadReplica") == "create_db_instance_read_replica"

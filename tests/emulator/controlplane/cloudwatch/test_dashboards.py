@@ -88,6 +88,7 @@ def test_tagging_api_changes_the_tags_of_a_rule(api, frozen):
             {"DashboardName": "a", "DashboardBody": "{"},
             "InvalidParameterInput: .*JSON object",
         ),
+        ("get_dashboard", {"DashboardName": "gone"}, "ResourceNotFound"),
         ("delete_dashboards", {"DashboardNames": []}, "InvalidParameterValue: .*must name a dashboard"),
         (
             "put_insight_rule",

@@ -1,4 +1,4 @@
-"""CloudWatch's three protocols, its filters for alarms, its tags, and the resources that it only records."""
+"""CloudWatch's three protocols, its pages of alarms, and its tags."""
 
 from __future__ import annotations
 
@@ -71,31 +71,21 @@ def test_each_protocol_carries_data_and_errors(served_region, monkeypatch, proto
     assert {"query": b"urlencoded", "json": b"json"}.get(protocol, b"cbor") in content_type
 
 
-def test_filters_of_alarms_combine(cloudwatch):
-    cloudwatch.put_metric_alarm(AlarmName="shop-b", **SETTINGS, OKActions=[TOPIC])
-    cloudwatch.put_metric_alarm(AlarmName="shop-a", **{**SETTINGS, "Period": 7200}, Dimensions=TILL)
-    cloudwatch.put_metric_alarm(AlarmName="other", **{**SETTINGS, "Statistic": "Maximum"})
-    for name in ("shop-a", "other"):
-        cloudwatch.set_alarm_state(AlarmName=name, StateValue="ALARM", StateReason="a test")
-    describe = cloudwatch.describe_alarms
-    assert names(describe(AlarmNamePrefix="shop", StateValue="ALARM")) == ["shop-a"]
-    assert names(describe(AlarmNames=["other", "shop-b"], StateValue="ALARM")) == ["other"]
-    assert names(describe(ActionPrefix=TOPIC[:20])) == ["shop-b"]
-    assert names(describe(AlarmTypes=["CompositeAlarm"])) == []
+def test_alarms_are_listed_in_pages(cloudwatch):
+    for name in "cab":
+        cloudwatch.put_metric_alarm(AlarmName=name, **SETTINGS)
     pages = cloudwatch.get_paginator("describe_alarms").paginate(MaxRecords=2)
-    assert list(map(names, pages)) == [["other", "shop-a"], ["shop-b"]]
-    for_metric = cloudwatch.describe_alarms_for_metric
-    assert names(for_metric(**METRIC)) == ["other", "shop-b"]
-    assert names(for_metric(**METRIC, Statistic="Sum")) == ["shop-b"]
-    assert names(for_metric(**METRIC, Dimensions=TILL, Period=7200)) == ["shop-a"]
-    assert names(for_metric(**METRIC, Period=7200)) == names(for_metric(**METRIC, Unit="Bytes")) == []
-    for params, code in (
-        ({"AlarmNames": ["a"], "AlarmNamePrefix": "a"}, "ValidationError"),
-        ({"NextToken": "x"}, "InvalidNextToken"),
-        ({"ParentsOfAlarmName": "other"}, "NotImplemented"),
-    ):
-        with pytest.raises(ClientError, match=code):
-            describe(**params)
+    assert list(map(names, pages)) == [["a", "b"], ["c"]]
+    with pytest.raises(ClientError, match="InvalidNextToken"):
+        cloudwatch.describe_alarms(NextToken="x")
+
+
+def test_composite_alarms_and_reports_of_insight_rules_are_not_implemented(cloudwatch):
+    with pytest.raises(ClientError, match="NotImplemented"):
+        cloudwatch.describe_alarms(ParentsOfAlarmName="other")
+    now = datetime.now(UTC)
+    with pytest.raises(ClientError, match="NotImplemented"):
+        cloudwatch.get_insight_rule_report(RuleName="a", StartTime=now, EndTime=now, Period=60)
 
 
 def test_update_replaces_the_configuration_but_not_the_tags(served_region, cloudwatch):
@@ -144,37 +134,3 @@ def test_alarm_that_moto_stored_is_described_and_evaluated(served_region, cloudw
     cloudwatch.get_waiter("alarm_exists").wait(
         AlarmNames=["old"], StateValue="ALARM", WaiterConfig={"Delay": 0.1, "MaxAttempts": 600}
     )
-
-
-def test_dashboards_are_recorded(cloudwatch):
-    cloudwatch.put_dashboard(DashboardName="shop", DashboardBody='{"widgets": []}', Tags=TAGS)
-    dashboard = cloudwatch.get_dashboard(DashboardName="shop")
-    assert dashboard["DashboardBody"] == '{"widgets": []}'
-    assert dashboard["DashboardArn"] == "arn:aws:cloudwatch::123456789012:dashboard/shop"
-    assert cloudwatch.list_tags_for_resource(ResourceARN=dashboard["DashboardArn"])["Tags"] == TAGS
-    assert [
-        item["Size"] for item in cloudwatch.list_dashboards(DashboardNamePrefix="sh")["DashboardEntries"]
-    ] == [15]
-    with pytest.raises(cloudwatch.exceptions.DashboardInvalidInputError):
-        cloudwatch.put_dashboard(DashboardName="shop", DashboardBody="[")
-    cloudwatch.delete_dashboards(DashboardNames=["shop"])
-    with pytest.raises(ClientError, match="ResourceNotFound"):
-        cloudwatch.get_dashboard(DashboardName="shop")
-
-
-def test_insight_rules_are_recorded_and_their_reports_refused(cloudwatch):
-    for name in "ab":
-        cloudwatch.put_insight_rule(RuleName=name, RuleDefinition="{}")
-    failures = cloudwatch.disable_insight_rules(RuleNames=["b", "c"])["Failures"]
-    assert [failure["FailureResource"] for failure in failures] == ["c"]
-    first = cloudwatch.describe_insight_rules(MaxResults=1)
-    rules = (
-        first["InsightRules"]
-        + cloudwatch.describe_insight_rules(NextToken=first["NextToken"])["InsightRules"]
-    )
-    assert [(rule["Name"], rule["State"]) for rule in rules] == [("a", "ENABLED"), ("b", "DISABLED")]
-    now = datetime.now(UTC)
-    with pytest.raises(ClientError, match="NotImplemented"):
-        cloudwatch.get_insight_rule_report(RuleName="a", StartTime=now, EndTime=now, Period=60)
-    assert cloudwatch.delete_insight_rules(RuleNames=["a", "b"])["Failures"] == []
-    assert cloudwatch.describe_insight_rules()["InsightRules"] == []

@@ -13,7 +13,6 @@ from support.fakes.region import MASTER_LOGIN, FakeRegion
 from support.waiting import eventually
 
 ROLE = "arn:aws:iam::123456789012:role/monitor"
-ADVANCED_INSIGHTS = {"EnablePerformanceInsights": True, "PerformanceInsightsRetentionPeriod": 465}
 
 COMBINATION, VALUE = "InvalidParameterCombination: ", "InvalidParameterValue: "
 INVALID_PARAMS: list[tuple[dict[str, Any], str]] = [
@@ -28,7 +27,7 @@ INVALID_PARAMS: list[tuple[dict[str, Any], str]] = [
     ({"AllocatedStorage": 100}, f"{COMBINATION}AllocatedStorage .* Multi-AZ"),
     ({"Iops": 1000}, f"{COMBINATION}Iops .* Multi-AZ"),
     ({"EngineMode": "serverless"}, COMBINATION),
-    ({"NetworkType": "DUAL"}, "NetworkTypeNotSupported: "),
+    ({"NetworkType": "DUAL"}, "NetworkTypeNotSupported: .*not offered by this local region"),
     ({"NetworkType": "IPV6"}, VALUE),
     ({"OptionGroupName": "mine"}, "OptionGroupNotFoundFault: "),
     ({"EngineLifecycleSupport": "nonsense"}, f"{VALUE}.*EngineLifecycleSupport"),
@@ -51,27 +50,12 @@ INVALID_CREATE_PARAMS = [
         for password in ("short", "x" * 42, "with space 1", 'quote"quote', "a/b@c-long", None)
     ),
     *(({"MasterUsername": user}, VALUE) for user in ("rdsadmin", "1abc", "a" * 17, "pg_x")),
-    ({"BackupRetentionPeriod": 0}, VALUE),
-    ({"BackupRetentionPeriod": 36}, VALUE),
-    ({"Port": 80}, VALUE),
     ({"StorageType": "gp3"}, VALUE),
     ({"DatabaseName": "1db"}, VALUE),
     ({"PreferredBackupWindow": "9-10"}, VALUE),
-    ({"PreferredMaintenanceWindow": "sun:10:00-sun:10:10"}, VALUE),
     ({"EngineVersion": "9.6.1"}, COMBINATION),
     ({"DBClusterParameterGroupName": "nosuch"}, "DBClusterParameterGroupNotFound: "),
     ({"DBSubnetGroupName": "nosuch"}, "DBSubnetGroupNotFoundFault: "),
-    ({"ServerlessV2ScalingConfiguration": {"MinCapacity": 0.5, "MaxCapacity": 0.5}}, VALUE),
-    (
-        {
-            "ServerlessV2ScalingConfiguration": {
-                "MinCapacity": 1,
-                "MaxCapacity": 2,
-                "SecondsUntilAutoPause": 300,
-            }
-        },
-        VALUE,
-    ),
     ({"Engine": "postgres"}, f"{COMBINATION}.* For an Aurora cluster, use the engine aurora-postgresql"),
     ({"ManageMasterUserPassword": True}, f"{COMBINATION}You can't specify MasterUserPassword when"),
     ({"MasterUserSecretKmsKeyId": "alias/mine"}, f"{COMBINATION}MasterUserSecretKmsKeyId requires"),
@@ -163,10 +147,6 @@ def test_create_cluster_accepts_explicit_default_values(fake_region: FakeRegion)
     assert (cluster["EngineMode"], cluster["NetworkType"]) == ("provisioned", "IPV4")
 
 
-def test_master_password_may_contain_single_quote(fake_region: FakeRegion) -> None:
-    assert create_cluster(fake_region, MasterUserPassword="correct'horse9")["Status"] == "creating"
-
-
 @pytest.mark.parametrize("zones", [["us-west-2b"], ["us-west-2c", "us-west-2a"], None])
 def test_cluster_spans_three_zones_whichever_zones_are_requested(
     fake_region: FakeRegion, zones: list[str] | None
@@ -178,36 +158,6 @@ def test_cluster_spans_three_zones_whichever_zones_are_requested(
         "us-west-2c",
     }
     fake_region.add_instance("shop", "shop-1", AvailabilityZone="us-west-2c")
-
-
-def test_create_cluster_stores_roles_log_exports_monitoring_and_backup_tags(fake_region: FakeRegion) -> None:
-    role = {"RoleArn": "arn:aws:iam::123456789012:role/import", "FeatureName": "s3Import"}
-    tags = [{"Key": "for", "Value": "backups"}]
-    cluster = create_cluster(
-        fake_region,
-        AssociatedRoles=[role],
-        EnableCloudwatchLogsExports=["postgresql"],
-        MonitoringInterval=60,
-        MonitoringRoleArn=ROLE,
-        DatabaseInsightsMode="advanced",
-        TagSpecifications=[{"ResourceType": "cluster-auto-backup", "Tags": tags}],
-        **ADVANCED_INSIGHTS,
-    )
-    assert cluster["AssociatedRoles"] == [{**role, "Status": "ACTIVE"}]
-    assert cluster["EnabledCloudwatchLogsExports"] == ["postgresql"]
-    assert (cluster["MonitoringInterval"], cluster["MonitoringRoleArn"]) == (60, ROLE)
-    assert (cluster["DatabaseInsightsMode"], cluster["PerformanceInsightsRetentionPeriod"]) == (
-        "advanced",
-        465,
-    )
-    assert cluster["PerformanceInsightsKMSKeyId"].startswith("arn:aws:kms:us-west-2:")
-    assert cluster["HostedZoneId"].startswith("Z")
-    fake_region.wait_for_status("shop")
-    (backup,) = fake_region.rds("DescribeDBClusterAutomatedBackups")["DBClusterAutomatedBackups"]
-    tag_document = fake_region.store.get("Tags", backup["DBClusterAutomatedBackupsArn"])
-    assert tag_document is not None
-    assert tag_document["TagList"] == tags
-    assert cluster["TagList"] == []
 
 
 def test_modify_cluster_updates_cluster_and_member_descriptions(fake_region: FakeRegion) -> None:

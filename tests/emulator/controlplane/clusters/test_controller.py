@@ -45,17 +45,13 @@ def test_stop_and_start_keep_volume_and_writer(fake_region: FakeRegion) -> None:
 def test_modify_stop_start_and_rename_emit_aws_event_messages(fake_region: FakeRegion) -> None:
     """The expected messages are from the Aurora User Guide's page `USER_Events.Messages`."""
 
-    def event_messages(name: str, kind: str) -> list[str]:
-        events = fake_region.rds("DescribeEvents", SourceType=kind, SourceIdentifier=name)["Events"]
-        return [event["Message"] for event in events]
-
     fake_region.create_cluster("shop")
     group = {"DBParameterGroupName": "own", "DBParameterGroupFamily": "aurora-postgresql17"}
     fake_region.rds("CreateDBParameterGroup", **group, Description="of a test")
     params = {"DBInstanceClass": "db.r6g.xlarge", "DBParameterGroupName": "own", "ApplyImmediately": True}
     fake_region.rds("ModifyDBInstance", DBInstanceIdentifier="shop-1", **params)
     fake_region.wait_for_status("shop")
-    assert event_messages("shop-1", "db-instance")[2:] == [
+    assert fake_region.event_messages("shop-1", "db-instance")[2:] == [
         "Updated to use DBParameterGroup own.",
         "Applying modification to database instance class.",
         "DB instance shutdown.",
@@ -65,14 +61,14 @@ def test_modify_stop_start_and_rename_emit_aws_event_messages(fake_region: FakeR
     fake_region.wait_for_status("shop", "stopped")
     fake_region.rds("StartDBCluster", DBClusterIdentifier="shop")
     fake_region.wait_for_status("shop")
-    assert event_messages("shop", "db-cluster") == [
+    assert fake_region.event_messages("shop", "db-cluster") == [
         "DB cluster created.",
         "DB cluster stopped.",
         "DB cluster started.",
     ]
     rename = {"NewDBClusterIdentifier": "store", "ApplyImmediately": True}
     fake_region.rds("ModifyDBCluster", DBClusterIdentifier="shop", **rename)
-    assert event_messages("store", "db-cluster") == ["Renamed cluster from shop to store."]
+    assert fake_region.event_messages("store", "db-cluster") == ["Renamed cluster from shop to store."]
 
 
 def test_cluster_deletion_requires_no_instances_and_keeps_manual_snapshot(fake_region: FakeRegion) -> None:

@@ -4,20 +4,18 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from support.fakes.planes import FakePlane
-from support.fakes.region import FakeRegion, start_fake_region
+from support.fakes.region import FakeRegion
 
 
 @pytest.fixture
-def region(tmp_path: Path) -> Iterator[FakeRegion]:
-    with start_fake_region(tmp_path) as region:
-        yield region
+def region(fake_region: FakeRegion) -> FakeRegion:
+    return fake_region
 
 
 @pytest.fixture

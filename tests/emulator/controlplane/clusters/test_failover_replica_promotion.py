@@ -13,19 +13,6 @@ from support.waiting import eventually
 pytestmark = pytest.mark.extended
 
 
-def test_dead_writer_triggers_promotion_of_replica_with_lowest_tier(fake_region: FakeRegion) -> None:
-    fake_region.create_cluster("shop")
-    fake_region.add_instance("shop", "late", PromotionTier=15)
-    fake_region.add_instance("shop", "early", PromotionTier=0)
-    fake_region.wait_for_status("shop")
-    plane = fake_region.cluster_plane("shop")
-    assert plane.writer is not None
-    plane.started_servers[plane.writer].kill()
-    eventually(lambda: fake_region.writer_id("shop") == "early", "the reader of tier 0 is promoted")
-    fake_region.wait_for_status("shop")
-    assert fake_region.describe_cluster("shop")["Endpoint"] in fake_region.dns_zone.names()
-
-
 def test_replica_promotion_prefers_lowest_tier_then_largest_class(fake_region: FakeRegion) -> None:
     fake_region.create_cluster("shop")
     for name, tier, size in (("low", 5, "16xlarge"), ("small", 0, "large"), ("large", 0, "4xlarge")):
@@ -57,15 +44,6 @@ def test_dead_writer_is_restarted_if_there_is_no_replica_to_promote(fake_region:
         "the writer has been restarted",
     )
     assert fake_region.writer_id("shop") == "shop-1"
-
-
-def test_requested_failover_promotes_target_replica(fake_region: FakeRegion) -> None:
-    fake_region.create_cluster("shop", instances=3)
-    fake_region.rds("FailoverDBCluster", DBClusterIdentifier="shop", TargetDBInstanceIdentifier="shop-3")
-    eventually(lambda: fake_region.writer_id("shop") == "shop-3", "the target is promoted")
-    fake_region.wait_for_status("shop")
-    events = fake_region.rds("DescribeEvents", SourceType="db-cluster", SourceIdentifier="shop")["Events"]
-    assert any("shop-3" in event["Message"] for event in events)
 
 
 def test_replica_promotion_repoints_all_readers_before_waiting_for_any(

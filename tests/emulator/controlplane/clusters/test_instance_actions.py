@@ -71,11 +71,6 @@ INVALID_MODIFY_PARAMS = [
 ]
 
 
-def describe_instance(region: FakeRegion, name: str = "shop-1") -> dict[str, Any]:
-    instance: dict[str, Any] = region.rds("DescribeDBInstances", DBInstanceIdentifier=name)["DBInstances"][0]
-    return instance
-
-
 def modify_instance(region: FakeRegion, **params: Any) -> dict[str, Any]:
     instance: dict[str, Any] = region.rds("ModifyDBInstance", DBInstanceIdentifier="shop-1", **params)[
         "DBInstance"
@@ -103,7 +98,7 @@ def test_invalid_create_instance_returns_aws_error_and_creates_nothing(fake_regi
 
 def test_invalid_modify_or_reboot_returns_aws_error_and_changes_nothing(fake_region: FakeRegion) -> None:
     fake_region.create_cluster("shop")
-    before = describe_instance(fake_region)
+    before = fake_region.describe_instance("shop-1")
     for params, error in INVALID_MODIFY_PARAMS:
         with pytest.raises(AwsError) as caught:
             modify_instance(fake_region, ApplyImmediately=True, **params)
@@ -115,34 +110,13 @@ def test_invalid_modify_or_reboot_returns_aws_error_and_changes_nothing(fake_reg
         ("DBInstanceNotFound", {"DBInstanceIdentifier": "nosuch"}),
     ):
         assert fake_region.rds.expect_error("RebootDBInstance", **params)[0] == code
-    assert describe_instance(fake_region) == before
-
-
-def test_instance_and_cluster_descriptions_have_fields_aws_always_returns(fake_region: FakeRegion) -> None:
-    fake_region.create_cluster("shop")
-    instance = describe_instance(fake_region)
-    assert instance["DBSubnetGroup"]["DBSubnetGroupName"] == "default"
-    assert instance["DBSubnetGroup"]["VpcId"].startswith("vpc-")
-    assert instance["OptionGroupMemberships"] == [
-        {"OptionGroupName": "default:aurora-postgresql-17", "Status": "in-sync"}
-    ]
-    cluster = fake_region.describe_cluster("shop")
-    assert instance["Endpoint"]["HostedZoneId"] == cluster["HostedZoneId"]
-    assert instance.keys() >= {
-        "CACertificateIdentifier",
-        "DBParameterGroups",
-        "DbInstancePort",
-        "DbiResourceId",
-    }
-    assert instance.keys() >= {"DBClusterIdentifier", "StorageType", "VpcSecurityGroups"}
-    assert cluster.keys() >= {"DBClusterParameterGroup", "DBSubnetGroup", "DbClusterResourceId", "Endpoint"}
-    assert cluster.keys() >= {"MasterUsername", "Port", "ReaderEndpoint", "TagList", "VpcSecurityGroups"}
+    assert fake_region.describe_instance("shop-1") == before
 
 
 def test_new_instance_inherits_monitoring_from_cluster(fake_region: FakeRegion) -> None:
     params = {"MonitoringInterval": 30, "MonitoringRoleArn": ROLE, "EnablePerformanceInsights": True}
     fake_region.create_cluster("shop", **params)
-    instance = describe_instance(fake_region)
+    instance = fake_region.describe_instance("shop-1")
     assert (instance["MonitoringInterval"], instance["MonitoringRoleArn"]) == (30, ROLE)
     assert instance["PerformanceInsightsEnabled"]
 
@@ -157,8 +131,8 @@ def test_cluster_monitoring_overrides_instances_and_conflicts_are_rejected(fake_
     )["DBCluster"]
     assert (changed["MonitoringInterval"], changed["MonitoringRoleArn"]) == (60, ROLE)
     assert (
-        describe_instance(fake_region)["MonitoringInterval"],
-        describe_instance(fake_region)["MonitoringRoleArn"],
+        fake_region.describe_instance("shop-1")["MonitoringInterval"],
+        fake_region.describe_instance("shop-1")["MonitoringRoleArn"],
     ) == (60, ROLE)
     conflict = f"{COMBINATION}MonitoringInterval conflicts with cluster level parameter"
     with pytest.raises(AwsError, match=conflict):
@@ -172,8 +146,8 @@ def test_cluster_monitoring_overrides_instances_and_conflicts_are_rejected(fake_
             "ModifyDBCluster", DBClusterIdentifier="shop", MonitoringInterval=60, MonitoringRoleArn=ROLE
         )
     assert (
-        describe_instance(fake_region)["MonitoringInterval"],
-        describe_instance(fake_region).get("MonitoringRoleArn"),
+        fake_region.describe_instance("shop-1")["MonitoringInterval"],
+        fake_region.describe_instance("shop-1").get("MonitoringRoleArn"),
     ) == (
         0,
         None,
@@ -229,11 +203,11 @@ def test_instance_class_change_waits_for_maintenance_window(fake_region: FakeReg
     # Moving the window to the present applies the change.
     modify_instance(fake_region, PreferredMaintenanceWindow=window_in(0))
     eventually(
-        lambda: describe_instance(fake_region)["DBInstanceClass"] == "db.r6g.xlarge",
+        lambda: fake_region.describe_instance("shop-1")["DBInstanceClass"] == "db.r6g.xlarge",
         "the pending class change is applied",
     )
     fake_region.wait_for_status("shop")
-    after = describe_instance(fake_region)
+    after = fake_region.describe_instance("shop-1")
     assert (after["PendingModifiedValues"], after["CACertificateIdentifier"]) == ({}, "rds-ca-ecc384-g1")
 
 
@@ -327,7 +301,7 @@ def test_instance_storage_encrypted_must_match_cluster(fake_region: FakeRegion, 
     with pytest.raises(AwsError, match="Set storage encryption for the DB Cluster"):
         fake_region.add_instance("shop", "shop-1", StorageEncrypted=not encrypted)
     fake_region.add_instance("shop", "shop-1", StorageEncrypted=encrypted)
-    assert describe_instance(fake_region)["StorageEncrypted"] is encrypted
+    assert fake_region.describe_instance("shop-1")["StorageEncrypted"] is encrypted
 
 
 def test_certificate_details_report_server_certificate_expiry(tmp_path: Path) -> None:
@@ -336,7 +310,7 @@ def test_certificate_details_report_server_certificate_expiry(tmp_path: Path) ->
         region.create_rds_instance("pg")
         expiry = x509.load_pem_x509_certificate(region.certificate.read_bytes()).not_valid_after_utc
         for name in ("shop-1", "pg"):
-            details = describe_instance(region, name)["CertificateDetails"]
+            details = region.describe_instance(name)["CertificateDetails"]
             assert details["CAIdentifier"] == "rds-ca-rsa2048-g1"
             assert datetime.fromisoformat(str(details["ValidTill"])) == expiry
 
@@ -372,14 +346,6 @@ def test_instance_is_public_by_default_only_if_it_names_the_default_group(fake_r
     fake_region.create_cluster("shop", 0)
     fake_region.add_instance("shop", "shop-1", **params)
     assert fake_region.rds("DescribeDBInstances")["DBInstances"][0]["PubliclyAccessible"] is is_public
-
-
-def test_dual_stack_is_refused_as_a_limit_of_the_lab(fake_region):
-    fake_region.create_cluster("shop")
-    code, message = fake_region.rds.expect_error(
-        "ModifyDBCluster", DBClusterIdentifier="shop", NetworkType="DUAL"
-    )
-    assert (code, "not offered by this local region" in message) == ("NetworkTypeNotSupported", True)
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,6 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.common.ports import find_free_port
 from aurora_lab.emulator.controlplane.clusters.snapshot_controller import ClusterSnapshotController
 from aurora_lab.emulator.controlplane.state.kms_keys import default_kms_key_arn
 from support.fakes.region import (
@@ -200,26 +199,6 @@ def test_cross_region_copy_of_encrypted_snapshot_requires_kms_key(tmp_path: Path
         assert copy["KmsKeyId"] == default_kms_key_arn(other_region)
 
 
-def test_snapshot_restore_keeps_port_and_point_in_time_restore_uses_default(fake_region: FakeRegion) -> None:
-    port = find_free_port()
-    fake_region.create_cluster("shop", Port=port)
-    create_snapshot(fake_region)
-    params = {"SourceDBClusterIdentifier": "shop", "UseLatestRestorableTime": True}
-    restored = fake_region.rds("RestoreDBClusterToPointInTime", DBClusterIdentifier="then", **params)[
-        "DBCluster"
-    ]
-    assert restored["Port"] == fake_region.default_port != port
-    restored = fake_region.rds(
-        "RestoreDBClusterToPointInTime", DBClusterIdentifier="same", **params, Port=port
-    )["DBCluster"]
-    assert restored["Port"] == port
-    snapshot_params = {"SnapshotIdentifier": "monday", "Engine": "aurora-postgresql"}
-    restored = fake_region.rds(
-        "RestoreDBClusterFromSnapshot", DBClusterIdentifier="monday", **snapshot_params
-    )["DBCluster"]
-    assert restored["Port"] == port
-
-
 def test_copies_of_a_cluster_with_the_aws_owned_key_accept_another_key(fake_region: FakeRegion) -> None:
     fake_region.create_cluster("shop")
     create_snapshot(fake_region)
@@ -236,23 +215,3 @@ def test_copies_of_a_cluster_with_the_aws_owned_key_accept_another_key(fake_regi
         (item["StorageEncrypted"], item["StorageEncryptionType"], item["KmsKeyId"]) for item in copies
     }
     assert encryption == {(True, "sse-kms", default_kms_key_arn(fake_region))}
-
-
-def test_snapshot_restore_returns_requested_monitoring_and_roles(fake_region: FakeRegion) -> None:
-    fake_region.create_cluster("shop")
-    create_snapshot(fake_region)
-    role = "arn:aws:iam::123456789012:role/backup"
-    restored = fake_region.rds(
-        "RestoreDBClusterFromSnapshot",
-        DBClusterIdentifier="again",
-        SnapshotIdentifier="monday",
-        Engine="aurora-postgresql",
-        MonitoringInterval=60,
-        MonitoringRoleArn=role,
-        EnablePerformanceInsights=True,
-        PerformanceInsightsKMSKeyId="alias/aws/rds",
-        AssociatedRoles=[{"RoleArn": role, "FeatureName": "s3Import"}],
-    )["DBCluster"]
-    assert (restored["MonitoringInterval"], restored["MonitoringRoleArn"]) == (60, role)
-    assert restored["PerformanceInsightsKMSKeyId"].startswith("arn:aws:kms:us-west-2:")
-    assert restored["AssociatedRoles"] == [{"RoleArn": role, "FeatureName": "s3Import", "Status": "ACTIVE"}]

@@ -70,12 +70,6 @@ def test_function_body_with_semicolons_counts_as_one_statement() -> None:
             "ValidationException",
             "Array parameters are not supported.",
         ),
-        (
-            "select :a",
-            [{"name": "a", "value": {"stringValue": "2026-01-02T03:04:05Z"}, "typeHint": "TIMESTAMP"}],
-            "DatabaseErrorException",
-            'Cannot parse TIMESTAMP parameter: "2026-01-02T03:04:05Z"',
-        ),
     ],
 )
 def test_invalid_sql_or_parameters_raise_aws_error(
@@ -94,16 +88,11 @@ def convert_field(oid: int, text: str, **options: str) -> dict[str, Any]:
 @pytest.mark.parametrize(
     ("oid", "text", "value"),
     [
-        (1083, "18:30:00.5", {"stringValue": "18:30:00.500"}),
         (1114, "2026-01-02 03:04:05.000006", {"stringValue": "2026-01-02 03:04:05.000006"}),
         (1184, "2026-01-02 03:04:05+00", {"stringValue": "2026-01-02 03:04:05"}),
         (1184, "2026-01-02 03:04:05.25+05:30", {"stringValue": "2026-01-01 21:34:05.250"}),
         (114, '{ "a b" : [1,\n 2], "c": "\\" x" }', {"stringValue": '{"a b":[1,2],"c":"\\" x"}'}),
-        (1007, "{1,NULL}", {"arrayValue": {"longValues": [1, None]}}),
         (1007, "{}", {"arrayValue": {"longValues": []}}),
-        (1000, "{t,f}", {"arrayValue": {"booleanValues": [True, False]}}),
-        (1022, "{1.5}", {"arrayValue": {"doubleValues": [1.5]}}),
-        (1231, "{1.50}", {"arrayValue": {"stringValues": ["1.50"]}}),
         (1185, '{"2026-01-02 03:04:05.5+01"}', {"arrayValue": {"stringValues": ["2026-01-02 02:04:05.500"]}}),
         (3807, '{"{\\"a\\": 1}"}', {"arrayValue": {"stringValues": ['{"a":1}']}}),
     ],

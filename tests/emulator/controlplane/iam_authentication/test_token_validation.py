@@ -12,7 +12,7 @@ import botocore.session
 import pytest
 import time_machine
 
-from aurora_lab.emulator.controlplane.dsql.auth_tokens import validate_auth_token
+from aurora_lab.emulator.controlplane.dsql.auth_tokens import generate_admin_token, validate_auth_token
 from aurora_lab.emulator.controlplane.iam_authentication.token_validation import (
     TokenAudience,
     token_rejection_reason,
@@ -102,3 +102,12 @@ def test_dsql_token_lasts_up_to_a_week(clock: time_machine.Traveller) -> None:
     assert dsql_refusal(week) == ""
     clock.shift(1)
     assert "has expired" in dsql_refusal(week)
+
+
+def test_dsql_token_that_the_lab_generates_lasts_15_minutes(clock: time_machine.Traveller) -> None:
+    token = generate_admin_token(HOST, REGION)
+    assert "no valid expiration time" in dsql_refusal(token.replace("Expires=900", "Expires=soon"))
+    clock.shift(900)
+    assert dsql_refusal(token) == ""
+    clock.shift(1)
+    assert "has expired: it was valid for 900 s" in dsql_refusal(token)

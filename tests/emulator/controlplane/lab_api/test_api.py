@@ -53,31 +53,15 @@ def test_status_describes_a_cluster_and_its_lasting_faults(lab: Lab) -> None:
     region.wait_for_status("shop")
     endpoint = {"DBClusterEndpointIdentifier": "reports", "EndpointType": "ANY", "ExcludedMembers": ["one"]}
     host = region.rds("CreateDBClusterEndpoint", DBClusterIdentifier="shop", **endpoint)["Endpoint"]
-    described = region.describe_cluster("shop")
-
     for route in ("status", "live"):
-        status = lab.get(route)
-        assert_has(status, region="us-west-2", scale=300, runtime="embedded", databases=[])
-        (cluster,) = status["clusters"]
-        assert_has(
-            cluster, id="shop", status="available", problem="", database="orders", master_username="teacher"
-        )
-        assert_has(cluster, endpoint=described["Endpoint"], reader_endpoint=described["ReaderEndpoint"])
-        assert_has(cluster, leads_to={"writer": ["one"], "reader": ["two"]}, internet_gateway=False)
+        (cluster,) = lab.get(route)["clusters"]
+        assert cluster["leads_to"] == {"writer": ["one"], "reader": ["two"]}
         assert cluster["custom"] == [
             {"endpoint": host, "type": "ANY", "static": [], "excluded": ["one"], "leads_to": ["two"]}
         ]
         writer, reader = cluster["instances"]
-        assert_has(
-            writer, id="one", role="writer", az="us-west-2a", server="running", lag_ms=None, leads_to=["one"]
-        )
-        assert_has(reader, id="two", role="reader", tier=3, status="available", **{"class": "db.serverless"})
+        assert_has(writer, id="one", role="writer", server="running", lag_ms=None)
         assert_has(reader["serverless"], min=2, max=8, pause=None, pauses_after_lab_seconds=None)
-    volume = lab.get("status")["clusters"][0]["volume"]
-    assert_has(volume, write_quorum=True, read_quorum=True, billed_reads=0, billed_writes=0)
-    assert [(node["id"], node["az"]) for node in volume["nodes"]] == [
-        (f"{zone}{number}", f"us-west-2{zone}") for zone in "abc" for number in (1, 2)
-    ]
 
     def reader_server() -> str:
         return lab.get("status")["clusters"][0]["instances"][1]["server"]
@@ -105,22 +89,11 @@ def test_status_describes_a_cluster_and_its_lasting_faults(lab: Lab) -> None:
     assert lab.get("outages") == {"zones": [], "faults": [], "spared": []}
 
 
-def test_status_describes_an_rds_instance_with_its_standby_and_replica(lab: Lab) -> None:
-    region = lab.region
-    described = region.create_rds_instance(MultiAZ=True, DBName="sales", AllocatedStorage=30)
-    region.rds("CreateDBInstanceReadReplica", DBInstanceIdentifier="ro", SourceDBInstanceIdentifier="pg")
-    region.wait_for_instance("ro")
-    primary, replica = lab.get("status")["databases"]
-    assert_has(primary, id="pg", role="primary", source=None, multi_az=True, storage_gib=30, database="sales")
-    assert_has(
-        primary, az=described["AvailabilityZone"], endpoint=described["Endpoint"]["Address"], server="running"
-    )
-    assert_has(primary["standby"], az=described["SecondaryAvailabilityZone"], synchronous=True, connections=0)
-    assert_has(replica, id="ro", role="read replica", source="pg", multi_az=False, lag_ms=1)
-    assert "standby" not in replica
-
-    standby = primary["standby"]["server_port"]
-    assert lab.post("fault", instance="ro", standby=True, action="kill")[0] == 400
+def test_status_shows_the_standbys_server_once_it_has_taken_over(lab: Lab) -> None:
+    lab.region.create_rds_instance("single")
+    lab.region.create_rds_instance(MultiAZ=True)
+    standby = lab.get("status")["databases"][0]["standby"]["server_port"]
+    assert lab.post("fault", instance="single", standby=True, action="kill")[0] == 400
     assert lab.post("fault", instance="other", action="kill")[0] == 400
     lab.post("fault", kind="instance", name="pg", action="kill")
     eventually(

@@ -14,6 +14,7 @@ from aurora_lab.emulator.controlplane.lab_api.api import LabApi
 from aurora_lab.emulator.controlplane.schema.documents import INSTANCE
 from aurora_lab.emulator.dataplane.types import ClusterError, NotReachableError
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from support.fakes.dataplane import fail_with
 from support.fakes.documents import change_document
 from support.fakes.planes import FakePlane
 
@@ -25,13 +26,6 @@ def post(region, route, body=None, *, token=None, handler=lambda _body: {}, **op
     return response.status_code, response.json
 
 
-def raising(error):
-    def fail(*_args, **_options):
-        raise error
-
-    return fail
-
-
 @pytest.mark.parametrize(
     ("error", "status", "message"),
     [
@@ -41,7 +35,7 @@ def raising(error):
     ],
 )
 def test_only_an_expected_error_is_shown_to_the_client(frozen, error, status, message):
-    assert post(frozen, "savepoints", {}, handler=raising(error)) == (status, {"error": message})
+    assert post(frozen, "savepoints", {}, handler=fail_with(error)) == (status, {"error": message})
 
 
 @pytest.mark.parametrize("data", [b"", b"[]", b"{", pytest.param(b"[" * 100_000, id="nested")])
@@ -127,7 +121,7 @@ def test_mysql_statement_runs_on_the_named_instance_and_returns_json_values(froz
 
 
 def test_statement_on_a_paused_instance_says_how_to_resume_it(frozen, monkeypatch):
-    connect = raising(NotReachableError("It does not answer."))
+    connect = fail_with(NotReachableError("It does not answer."))
     monkeypatch.setattr(frozen.cluster_plane("shop"), "connect", connect, raising=False)
     assert post(frozen, "sql", {"instance": "shop-1"}) == (400, {"error": "It does not answer."})
     change_document(frozen, INSTANCE, "shop-1", _lab={"pause": {"state": "paused", "at": 0.0}})

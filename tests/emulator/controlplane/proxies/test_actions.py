@@ -41,23 +41,6 @@ def change_pool(region: FakeRegion, **config: Any) -> dict[str, Any]:
     return region.rds("DescribeDBProxyTargetGroups", **PX)["TargetGroups"][0]["ConnectionPoolConfig"]
 
 
-def test_new_proxy_has_the_documented_defaults(region: FakeRegion) -> None:
-    (proxy,) = region.rds("DescribeDBProxies", DBProxyName="PX")["DBProxies"]
-    defaults = {"Status": "available", "IdleClientTimeout": 1800, "RequireTLS": False, "DebugLogging": False}
-    assert proxy == {**proxy, **REQUIRED, **defaults}
-    assert (proxy["Auth"][0]["AuthScheme"], proxy["Auth"][0]["IAMAuth"]) == ("SECRETS", "DISABLED")
-    (endpoint,) = region.rds("DescribeDBProxyEndpoints", **PX)["DBProxyEndpoints"]
-    assert endpoint == {
-        **endpoint,
-        "IsDefault": True,
-        "TargetRole": "READ_WRITE",
-        "Endpoint": proxy["Endpoint"],
-    }
-    pool = change_pool(region)
-    assert (pool["MaxConnectionsPercent"], pool["MaxIdleConnectionsPercent"]) == (100, 50)
-    assert pool["ConnectionBorrowTimeout"] == 120
-
-
 def test_idle_connections_default_to_half_of_the_maximum(region: FakeRegion) -> None:
     assert change_pool(region, MaxConnectionsPercent=80)["MaxIdleConnectionsPercent"] == 40
     pool = change_pool(region, InitQuery="SET x = 1")

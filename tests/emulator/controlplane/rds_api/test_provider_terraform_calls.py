@@ -2,20 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from pathlib import Path
-
 import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.dsql.provider import DsqlProvider
-from support.fakes.region import FakeRegion, start_fake_region
+from support.fakes.region import FakeRegion
 
 
 @pytest.fixture
-def region(tmp_path: Path) -> Iterator[FakeRegion]:
-    with start_fake_region(tmp_path) as region:
-        yield region
+def region(fake_region: FakeRegion) -> FakeRegion:
+    return fake_region
 
 
 def test_apply_immediately_alone_is_accepted_and_changes_nothing(region: FakeRegion) -> None:
@@ -36,12 +32,6 @@ def test_presigned_url_is_accepted(region: FakeRegion) -> None:
         "shop", 0, PreSignedUrl="https://rds.eu-west-1.amazonaws.com/?Action=CreateDBCluster"
     )
     assert region.statuses("shop") == {"available"}
-
-
-def test_database_insights_mode_is_standard_by_default(region: FakeRegion) -> None:
-    cluster = region.describe_cluster(region.create_cluster("shop"))
-    [instance] = region.rds("DescribeDBInstances")["DBInstances"]
-    assert (cluster["DatabaseInsightsMode"], instance["DatabaseInsightsMode"]) == ("standard", "standard")
 
 
 def test_dsql_cluster_has_a_vpc_endpoint_service_name(region: FakeRegion) -> None:

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
-from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
@@ -13,14 +11,13 @@ import pytest
 from aurora_lab.emulator.controlplane.clusters.backups import DAY_SECONDS, is_automated_snapshot_due
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from support.fakes.planes import FakeRdsPlane
-from support.fakes.region import FakeRegion, start_fake_region
+from support.fakes.region import FakeRegion
 from support.waiting import eventually
 
 
 @pytest.fixture
-def region(tmp_path: Path) -> Iterator[FakeRegion]:
-    with start_fake_region(tmp_path) as region:
-        yield region
+def region(fake_region: FakeRegion) -> FakeRegion:
+    return fake_region
 
 
 def automated_snapshots(region: FakeRegion, status: str = "available") -> list[dict[str, Any]]:

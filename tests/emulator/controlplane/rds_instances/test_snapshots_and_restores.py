@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
@@ -16,9 +15,8 @@ pytestmark = pytest.mark.extended
 
 
 @pytest.fixture
-def region(tmp_path: Path) -> Iterator[FakeRegion]:
-    with start_fake_region(tmp_path) as region:
-        yield region
+def region(fake_region: FakeRegion) -> FakeRegion:
+    return fake_region
 
 
 def test_manual_snapshot_is_created_copied_shared_listed_and_deleted(region: FakeRegion) -> None:

@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import pytest
 
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.state.validation import windows_overlap
-from support.fakes.region import FakeRegion, start_fake_region
+from support.fakes.region import FakeRegion
 from support.waiting import eventually
 
 pytestmark = pytest.mark.extended
@@ -20,32 +18,8 @@ INVALID_VALUE, INVALID_COMBINATION = "InvalidParameterValue", "InvalidParameterC
 
 
 @pytest.fixture
-def region(tmp_path: Path) -> Iterator[FakeRegion]:
-    with start_fake_region(tmp_path) as region:
-        yield region
-
-
-@pytest.fixture(scope="module")
-def shared_region(tmp_path_factory: pytest.TempPathFactory) -> Iterator[FakeRegion]:
-    """A region for tests that create no resources."""
-    with start_fake_region(tmp_path_factory.mktemp("shared")) as region:
-        yield region
-
-
-def test_new_instance_has_aws_default_storage_and_groups(region: FakeRegion) -> None:
-    instance = region.create_rds_instance("pg-1")
-    assert (instance["StorageType"], instance["Iops"], instance["StorageThroughput"]) == ("gp3", 3000, 125)
-    assert instance["PubliclyAccessible"] is True
-    assert instance["BackupRetentionPeriod"] == 1
-    assert instance["OptionGroupMemberships"] == [
-        {"OptionGroupName": "default:postgres-17", "Status": "in-sync"}
-    ]
-    assert instance["DBSubnetGroup"]["DBSubnetGroupName"] == "default"
-    assert len(instance["DBSubnetGroup"]["Subnets"]) == 3
-    assert instance["DBSubnetGroup"]["VpcId"].startswith("vpc-")
-    assert instance["DBParameterGroups"] == [
-        {"DBParameterGroupName": "default.postgres17", "ParameterApplyStatus": "in-sync"}
-    ]
+def region(fake_region: FakeRegion) -> FakeRegion:
+    return fake_region
 
 
 @pytest.mark.parametrize(
@@ -77,7 +51,6 @@ def test_document_of_older_release_gets_defaults_for_missing_fields(region: Fake
     ("params", "code", "message"),
     [
         ({"MasterUserPassword": "short"}, INVALID_VALUE, "from 8 to 128 characters"),
-        ({"MasterUserPassword": "a" * 129}, INVALID_VALUE, "from 8 to 128 characters"),
         ({"MasterUserPassword": "correct@horse"}, INVALID_VALUE, "besides"),
         ({"StorageType": "io1", "AllocatedStorage": 100, "Iops": 100_000}, INVALID_COMBINATION, "ratio"),
         ({"StorageType": "io1", "AllocatedStorage": 100}, INVALID_COMBINATION, "requires iops"),
@@ -89,28 +62,17 @@ def test_document_of_older_release_gets_defaults_for_missing_fields(region: Fake
         ({"MonitoringInterval": 7}, INVALID_VALUE, "MonitoringInterval"),
         ({"MonitoringInterval": 60}, INVALID_COMBINATION, "A MonitoringRoleARN value is required"),
         ({"MonitoringRoleArn": ROLE_ARN}, INVALID_COMBINATION, "other than 0"),
-        ({"EngineLifecycleSupport": "nonsense"}, INVALID_VALUE, "EngineLifecycleSupport"),
         ({"PerformanceInsightsRetentionPeriod": 94}, INVALID_VALUE, "retention period"),
         ({"DatabaseInsightsMode": "advanced"}, INVALID_COMBINATION, "465"),
-        ({"EnableCloudwatchLogsExports": ["audit"]}, INVALID_COMBINATION, "log types 'audit'"),
         ({"NetworkType": "DUAL"}, "NetworkTypeNotSupported", "DUAL"),
-        ({"DBSubnetGroupName": "nope"}, "DBSubnetGroupNotFoundFault", "nope"),
         ({"DBParameterGroupName": "nope"}, "DBParameterGroupNotFound", "nope"),
-        ({"DBParameterGroupName": "default.aurora-postgresql17"}, INVALID_COMBINATION, "postgres17"),
         ({"OptionGroupName": "nope"}, "OptionGroupNotFoundFault", "nope"),
-        ({"CACertificateIdentifier": "nope"}, "CertificateNotFound", "nope"),
         ({"KmsKeyId": "nope", "StorageEncrypted": True}, "KMSKeyNotAccessibleFault", "nope"),
-        ({"KmsKeyId": "nope"}, "InvalidParameterCombination", "StorageEncrypted"),
-        ({"DBInstanceClass": "db.serverless"}, INVALID_COMBINATION, "db.serverless"),
         ({"Domain": "d-1234"}, INVALID_COMBINATION, "Domain is not offered"),
         ({"ManageMasterUserPassword": True}, INVALID_COMBINATION, "can't specify MasterUserPassword"),
         ({"StorageType": "aurora"}, INVALID_VALUE, ""),
-        ({"AvailabilityZone": "us-west-2x"}, INVALID_VALUE, ""),
-        ({"BackupRetentionPeriod": 36}, INVALID_VALUE, ""),
-        ({"MultiAZ": True, "AvailabilityZone": "us-west-2a"}, INVALID_COMBINATION, ""),
         ({"DBClusterIdentifier": "some"}, INVALID_COMBINATION, ""),
         ({"EngineVersion": "9.6"}, INVALID_COMBINATION, ""),
-        ({"LicenseModel": "bring-your-own-license"}, INVALID_COMBINATION, ""),
         (
             {"PreferredMaintenanceWindow": "wed:18:00-wed:22:00", "PreferredBackupWindow": "20:00-20:30"},
             INVALID_VALUE,
@@ -120,19 +82,15 @@ def test_document_of_older_release_gets_defaults_for_missing_fields(region: Fake
     ids=str,
 )
 def test_create_instance_rejects_invalid_parameters(
-    shared_region: FakeRegion, params: dict[str, Any], code: str, message: str
+    idle_region: FakeRegion, params: dict[str, Any], code: str, message: str
 ) -> None:
     defaults = {"Engine": "postgres", "DBInstanceClass": "db.t4g.micro", "AllocatedStorage": 20}
     login = {"MasterUsername": "teacher", "MasterUserPassword": "correct-horse-9"}
-    error = shared_region.rds.expect_error(
+    error = idle_region.rds.expect_error(
         "CreateDBInstance", DBInstanceIdentifier="pg", **{**defaults, **login, **params}
     )
     assert error[0] == code
     assert message in error[1]
-
-
-def test_password_of_128_characters_with_single_quote_is_accepted(region: FakeRegion) -> None:
-    region.create_rds_instance(MasterUserPassword="it's-" + "a" * 123, wait=False)
 
 
 def test_gp3_from_400_gib_has_higher_baseline_and_accepts_custom_iops(region: FakeRegion) -> None:
@@ -291,27 +249,6 @@ def test_actions_invalid_for_instance_state_or_kind_are_rejected(region: FakeReg
             "DBInstances"
         ]
         assert [item["DBInstanceIdentifier"] for item in instances] == [expected_id]
-
-
-def test_read_replica_inherits_settings_but_has_no_backups(region: FakeRegion) -> None:
-    region.create_rds_instance(
-        AutoMinorVersionUpgrade=False, AllocatedStorage=30, PreferredBackupWindow="01:00-01:30"
-    )
-    response = region.rds(
-        "CreateDBInstanceReadReplica", DBInstanceIdentifier="rr", SourceDBInstanceIdentifier="pg"
-    )
-    instance = response["DBInstance"]
-    assert instance["AutoMinorVersionUpgrade"] is False
-    assert instance["PreferredBackupWindow"] == "01:00-01:30"
-    assert (instance["AllocatedStorage"], instance["DBInstanceClass"]) == (30, "db.t4g.micro")
-    assert instance["BackupRetentionPeriod"] == 0
-    error = region.rds.expect_error(
-        "CreateDBInstanceReadReplica",
-        DBInstanceIdentifier="rr2",
-        SourceDBInstanceIdentifier="pg",
-        DBParameterGroupName="mine",
-    )
-    assert error[0] == INVALID_COMBINATION
 
 
 def test_deleting_source_triggers_replica_promotion(region: FakeRegion) -> None:

@@ -16,7 +16,7 @@ from aurora_lab.emulator.controlplane.state.events import (
     MULTI_AZ_EVENTS,
     RDS_INSTANCE_EVENTS,
 )
-from support.fakes.region import FakeRegion, RdsClient, expect_error, parameter_documentation
+from support.fakes.region import FakeRegion, RdsClient, expect_error
 
 NOW = datetime(2026, 11, 23, 12, 0, tzinfo=UTC)
 
@@ -113,10 +113,6 @@ def test_event_has_its_source_categories_and_date(call_rds: RdsClient) -> None:
         "Message": FAILED_OVER,
         "EventCategories": ["failover"],
     }
-
-
-def test_api_model_documents_default_duration_of_60_minutes(call_rds: RdsClient) -> None:
-    assert "Default: 60" in parameter_documentation(call_rds, "DescribeEvents", "Duration")
 
 
 def test_aurora_event_texts_match_aws_wording() -> None:

@@ -117,6 +117,3 @@ def test_invalid_duplicate_or_more_than_fifty_tags_are_rejected(
         expect_error(call_rds, "AddTagsToResource", ResourceName=arn, Tags=duplicates)[0]
         == "InvalidParameterValue"
     )
-    documentation = call_rds.model.shape_for("Tag").members["Key"].documentation
-    assert "from 1 to 128" in documentation
-    assert "<code>rds:</code>" in documentation
