@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from types import SimpleNamespace
 
 import pytest
 
 from aurora_lab.emulator.client import aws_cli
+from support.fakes.script import patch_imports
 
 LAB = "http://127.0.0.1:1"
 REMOTE = "rds.invalid"
@@ -38,8 +40,8 @@ def test_cli_is_confined_only_in_a_lab_shell_without_an_endpoint_option(
     *, events, monkeypatch, environ, option, is_cleared, is_confined
 ):
     hooks = []
-    monkeypatch.setattr(aws_cli, "os", SimpleNamespace(environ=environ))
-    monkeypatch.setattr(aws_cli, "sys", SimpleNamespace(addaudithook=hooks.append))
+    patch_imports(monkeypatch, aws_cli, os, environ=environ)
+    patch_imports(monkeypatch, aws_cli, sys, addaudithook=hooks.append)
     events["session-initialized"](parsed_args=SimpleNamespace(endpoint_url=option), session=None)
     parsed = SimpleNamespace(endpoint_url="the override")
     if handler := events.get("before-building-argument-table-parser"):

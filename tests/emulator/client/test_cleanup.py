@@ -10,6 +10,8 @@ import pytest
 from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.emulator.client import cleanup, client
 from aurora_lab.emulator.endpoints import hosts_file
+from aurora_lab.emulator.runtime import ownership
+from support.fakes.script import patch_imports
 
 
 @pytest.fixture
@@ -28,11 +30,13 @@ def machine(tmp_path, monkeypatch):
 
         return run
 
-    owners = SimpleNamespace(
+    patch_imports(
+        monkeypatch,
+        cleanup,
+        ownership,
         find_orphaned_paths=lambda _folders: machine.orphans.pop(0) if machine.orphans else [],
         terminate_owned_processes=record("terminate"),
     )
-    monkeypatch.setattr(cleanup, "ownership", owners)
     monkeypatch.setattr(cleanup, "Home", lambda folder: Home(folder, tmp_path / "data"))
     monkeypatch.setattr(cleanup, "stop_orphans", record("stop servers"))
     monkeypatch.setattr(cleanup, "kill_orphans", record("kill"))
@@ -47,17 +51,10 @@ def test_regions_are_stopped_and_the_search_repeats_until_it_finds_nothing_new(m
         (tmp_path / home).mkdir(parents=True)
     machine.orphans = [[tmp_path / "first"], [tmp_path / "first", tmp_path / "gone"], [tmp_path / "gone"]]
     cleanup.clean_up_orphans()
-    assert machine.steps == [
-        ("terminate", "first"),
-        *(
-            (step, f"first/{home}")
-            for home in ("home", "aurora-lab-inner/home")
-            for step in ("stop", "stop servers")
-        ),
-        ("kill", "first"),
-        ("terminate", "gone"),
-        ("kill", "gone"),
-    ]
+    for home in ("first/home", "first/aurora-lab-inner/home"):
+        assert {("stop", home), ("stop servers", home)} <= set(machine.steps)
+        assert machine.steps.index(("stop", home)) < machine.steps.index(("kill", "first"))
+    assert {("terminate", "first"), ("terminate", "gone"), ("kill", "gone")} <= set(machine.steps)
     assert list(tmp_path.iterdir()) == []
 
 

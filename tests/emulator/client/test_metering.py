@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
 from fractions import Fraction
+from types import SimpleNamespace
 from typing import Any
-from unittest.mock import Mock
 
 import pytest
 from botocore.exceptions import BotoCoreError, ClientError
@@ -24,6 +24,7 @@ from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.models.billing import bill
 from aurora_lab.models.extended_support import SupportTier
 from aurora_lab.models.price_book import price_book
+from support.fakes.dataplane import fail_with
 
 NOON = datetime(2026, 12, 1, 12, tzinfo=UTC)
 
@@ -67,9 +68,10 @@ class FakeMetrics:
     def __init__(self, **series: list[tuple[float, float]]) -> None:
         self._series = series
 
-    def fetch_series(
-        self, metric: str, _dimension: str, _value: str, start: datetime, end: datetime
-    ) -> Series:
+    def fetch_series(self, metric: str, dimension: str, value: str, start: datetime, end: datetime) -> Series:
+        is_of_instance = metric == "ServerlessDatabaseCapacity"
+        resource = ("DBInstanceIdentifier", "shop-1") if is_of_instance else ("DBClusterIdentifier", "shop")
+        assert (dimension, value) == resource
         points = [
             (NOON + timedelta(minutes=minutes), value) for minutes, value in self._series.get(metric, [])
         ]
@@ -238,43 +240,31 @@ def test_mysql_cluster_lists_extended_support_as_not_measured() -> None:
     assert "Extended Support, whose dates the lab lacks for 8.0.mysql_aurora.3.10.0" in usage.not_measured
 
 
-def test_cloudwatch_samples_are_sorted_and_include_the_current_second() -> None:
-    cloudwatch = Mock()
-    later = NOON + timedelta(minutes=1)
-    cloudwatch.get_metric_statistics.side_effect = [
-        {"Datapoints": [{"Timestamp": later, "Average": 1}, {"Timestamp": NOON, "Average": 2}]},
-        BotoCoreError(),
-        ClientError({}, "GetMetricStatistics"),
-    ]
-    request = ("VolumeBytesUsed", "DBClusterIdentifier", "shop", NOON, later)
-    assert CloudWatchMetrics(cloudwatch).fetch_series(*request) == [(NOON, 2), (later, 1)]
-    assert cloudwatch.get_metric_statistics.call_args.kwargs == {
-        "Namespace": "AWS/RDS",
-        "MetricName": "VolumeBytesUsed",
-        "Dimensions": [{"Name": "DBClusterIdentifier", "Value": "shop"}],
-        "StartTime": NOON,
-        "EndTime": later + timedelta(seconds=1),
-        "Period": 1,
-        "Statistics": ["Average"],
-    }
-    for _ in range(2):
-        with pytest.raises(RegionError, match="CloudWatch did not respond"):
-            CloudWatchMetrics(cloudwatch).fetch_series(*request)
+def test_cloudwatch_samples_are_sorted_and_include_the_current_second(served_region) -> None:
+    now = datetime.now(UTC).replace(microsecond=0)
+    samples = [(now - timedelta(seconds=5), 2), (now, 1)]
+    for moment, value in reversed(samples):
+        served_region.region.metrics.record(
+            "VolumeBytesUsed", value, "Bytes", {"DBClusterIdentifier": "shop"}, at=moment
+        )
+    metrics = CloudWatchMetrics(served_region.boto_client("cloudwatch"))
+    request = ("VolumeBytesUsed", "DBClusterIdentifier", "shop", now - timedelta(minutes=1), now)
+    assert metrics.fetch_series(*request) == samples
 
 
-def test_each_metric_is_fetched_for_its_own_resource() -> None:
-    metrics = Mock(wraps=FakeMetrics(BackupRetentionPeriodStorageUsed=[(6, 2.0 * GB)]))
+@pytest.mark.parametrize("error", [BotoCoreError(), ClientError({}, "GetMetricStatistics")])
+def test_cloudwatch_failure_is_reported(error: Exception) -> None:
+    metrics = CloudWatchMetrics(SimpleNamespace(get_metric_statistics=fail_with(error)))
+    with pytest.raises(RegionError, match="CloudWatch did not respond"):
+        metrics.fetch_series("VolumeBytesUsed", "DBClusterIdentifier", "shop", NOON, NOON)
+
+
+def test_backups_and_the_storage_type_are_measured() -> None:
+    metrics = FakeMetrics(BackupRetentionPeriodStorageUsed=[(6, 2.0 * GB)])
     storage = [[at(0), "aurora"], [at(24), "aurora-iopt1"]]
     metered = measure_cluster_usage(
         ledger(("shop-1", [span(0, None, "db.serverless")]), cluster={"storage": storage}), metrics, "shop"
     )
-    assert {call.args[:3] for call in metrics.fetch_series.mock_calls} == {
-        ("VolumeBytesUsed", "DBClusterIdentifier", "shop"),
-        ("VolumeReadIOPs", "DBClusterIdentifier", "shop"),
-        ("VolumeWriteIOPs", "DBClusterIdentifier", "shop"),
-        ("BackupRetentionPeriodStorageUsed", "DBClusterIdentifier", "shop"),
-        ("ServerlessDatabaseCapacity", "DBInstanceIdentifier", "shop-1"),
-    }
     usage = metered.usage
     assert (usage.backups.integral(0, 11), usage.io_optimized.integral(0, 10), usage.retention_days) == (
         20,

@@ -95,18 +95,14 @@ def test_home_is_removed_only_if_its_owner_has_exited(run_main, tmp_path, monkey
     assert not (tmp_path / "temporary").exists()
 
 
-@pytest.mark.parametrize("short_lived", [True, False])
-def test_region_is_built_for_its_lifetime_and_a_failure_unlocks_the_home(tmp_path, monkeypatch, short_lived):
-    def build_region(*settings, **options):
-        raise StateFileError(settings, options)
-
-    home, runtime = Home(tmp_path, tmp_path / "data"), FakeRuntime()
+def test_failure_to_build_the_region_unlocks_the_home(tmp_path, monkeypatch):
+    home = Home(tmp_path, tmp_path / "data")
     monkeypatch.setattr(signal, "signal", lambda *_: None)
     monkeypatch.setattr(faulthandler, "register", lambda *_: None)
-    monkeypatch.setattr(daemon, "select_runtime", lambda _name, _folder: (runtime, ""))
-    monkeypatch.setattr(daemon, "Region", build_region)
-    options = {"short_lived": short_lived, "published": PublishedPorts(4566, {})}
-    with pytest.raises(StateFileError) as caught:
-        daemon.run_region(home, "auto", 60, None, None, **options, is_owner_alive=lambda: True)
-    assert caught.value.args == ((home, runtime, 60, None), options | {"long_running": not short_lived})
+    monkeypatch.setattr(daemon, "select_runtime", lambda _name, _folder: (FakeRuntime(), ""))
+    home.state.write_text("not a database")
+    with pytest.raises(StateFileError):
+        daemon.run_region(
+            home, "auto", 60, None, None, short_lived=True, published=None, is_owner_alive=lambda: True
+        )
     HomeLock(home).release()

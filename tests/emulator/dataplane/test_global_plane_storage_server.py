@@ -11,14 +11,13 @@ import pytest
 from aurora_lab.emulator.dataplane import global_plane
 from aurora_lab.emulator.dataplane.global_plane import GlobalPlane, ReplicationSource
 from aurora_lab.emulator.dataplane.layout import BootstrapRecord, WriterState
-from aurora_lab.emulator.dataplane.rds_replication import RdsSource
 from aurora_lab.emulator.dataplane.types import (
     ClusterError,
     InstanceSpec,
     NotReachableError,
 )
 from aurora_lab.emulator.runtime import processes
-from support.fakes.dataplane import add_instance, fake_plane, list_names, read_files, write_files
+from support.fakes.dataplane import fake_plane, list_names, read_files, write_files
 
 SPEC = InstanceSpec("secondary", "storage-ONE", 6005)
 SOURCE = ReplicationSource(
@@ -126,33 +125,8 @@ def test_promoted_storage_server_becomes_a_volume_without_a_writer(
     assert plane.servers.runtime.events == ["start storage-one", "stop storage-one"]
 
 
-def test_primary_describes_itself_and_its_secondaries(tmp_path: Path) -> None:
+def test_cluster_without_a_writer_is_no_replication_source(tmp_path: Path) -> None:
     primary = fake_plane(GlobalPlane, tmp_path)
     for action in (primary.wal_sender_status, lambda: primary.as_replication_source(SOURCE.link)):
         with pytest.raises(NotReachableError, match="has no writer"):
             action()
-    add_instance(primary.servers, "one")
-    primary.layout.set_writer_state(WriterState("one"))
-    primary.layout.passfile.write_text("passwords")
-    source = ReplicationSource(
-        ("one", 6001), SOURCE.link, "passwords", primary.layout.writer_limits().highest
-    )
-    assert (primary.as_replication_source(SOURCE.link), primary.writer_address()) == (
-        source,
-        ("127.0.0.1", 6001),
-    )
-    assert RdsSource(primary, "ONE").describe() == replace(
-        source, link=source.writer, slot="rds_aurora_replica"
-    )
-    answers = primary.servers.sessions.answers
-    answers["LEFT JOIN pg_stat_replication"] = [(900, None, 0, 0, 0)]
-    assert primary.wal_sender_status() == (900, {})
-    answers["LEFT JOIN pg_stat_replication"] = lambda *asked: {
-        ("one", "storage-%"): [(900, "storage-a", 800, 1.5, 42)]
-    }[asked]
-    assert primary.wal_sender_status() == (900, {"storage-a": (800, 1.5, 42)})
-    answers["pg_stat_wal_receiver"] = {"storage-a": [(None, False)], "storage-b": [(700, True)]}.get
-    assert [primary.wal_receiver_status(name) for name in ("storage-A", "storage-B")] == [
-        (0, False),
-        (700, True),
-    ]

@@ -56,10 +56,8 @@ def test_interrupted_subscription_is_advanced_and_enabled(
 ) -> None:
     servers.sessions.answers["FROM pg_subscription"] = lambda place, _: [(77, place == "green/postgres", "")]
     replication.subscribe((1 << 32) + 255)
-    assert servers.sessions.matching("SUBSCRIPTION", "origin") == [
-        ("green/shop", "SELECT pg_replication_origin_advance(%s, %s::pg_lsn)", "pg_77", "1/FF"),
-        ("green/shop", 'ALTER SUBSCRIPTION "bgd_x" ENABLE'),
-    ]
+    advanced, enabled = servers.sessions.matching("origin_advance", "ENABLE")
+    assert (advanced[0], advanced[2:], enabled[0]) == ("green/shop", ("pg_77", "1/FF"), "green/shop")
 
 
 def test_only_outdated_subscriptions_are_repointed(servers: Any, replication: LogicalReplication) -> None:

@@ -1,4 +1,4 @@
-"""Contract tests: `FakePlane` and the real PostgreSQL plane must both pass each test."""
+"""Contract tests: `FakePlane` and `FakeRuntime` must pass the same tests as the real plane and runtime."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ from aurora_lab.emulator.dataplane.types import (
     NotReachableError,
     NotTheWriterError,
 )
+from aurora_lab.emulator.runtime.base import Runtime
 from support.fakes.planes import FakePlane
+from support.fakes.runtime import FakeRuntime
+from support.fixtures.runtime import make_server_factory
 from support.live.cluster import DATABASE, MASTER
 
 pytestmark = pytest.mark.extended
@@ -98,3 +101,22 @@ def test_volume_survives_instance_removal_but_not_cluster_deletion(
         plane.export_image(tmp_path / "image")
     with pytest.raises((ClusterError, OSError)):
         plane.start_writer(one)
+
+
+@pytest.mark.parametrize("is_fake", [False, True], ids=["real", "fake"])
+def test_runtime_finds_a_server_only_while_it_runs(
+    embedded_runtime: Runtime, server_folder: Path, template_data_dir: Path, is_fake: bool
+) -> None:
+    with make_server_factory(embedded_runtime, server_folder, template_data_dir) as factory:
+        runtime, spec = FakeRuntime() if is_fake else embedded_runtime, factory.prepare_primary()
+        assert runtime.find(spec) is None
+        server = runtime.start(spec)
+        assert runtime.find(spec).address == runtime.start(spec).address == server.address
+        assert [orphan.spec.name for orphan in runtime.find_orphans(spec.root, ())] == [spec.name]
+        assert runtime.find_orphans(spec.root, [spec.name]) == []
+        runtime.kill_server(spec)
+        assert (server.is_running(), runtime.find(spec), runtime.find_orphans(spec.root, ())) == (
+            False,
+            None,
+            [],
+        )

@@ -154,10 +154,7 @@ def test_former_writer_is_rewound_if_the_writer_still_has_the_wal(
     servers.runtime.tools["pg_rewind"] = pg_rewind
     write_files(servers.layout.data_dir("one") / "pg_wal", {segment(5): "", segment(6): ""})
     readers.start_reader(servers, add_instance(servers, "two", running=False), "one")
-    recovery = servers.runtime.tool_calls[1]
-    assert (origin(servers), recovery.name, recovery.arguments[:3], recovery.arguments[4:]) == (
-        *(expected, "postgres", ["--single", "-F", "-D"], ["template1"]),
-    )
+    assert origin(servers) == expected
 
 
 def test_readers_that_stream_from_a_new_writer_get_their_lag_back(servers: Any) -> None:

@@ -1,14 +1,10 @@
 """The WAL that a promoted standby gets for several logical slots, with real files and a fake server."""
 
-import shutil
-from itertools import count
-from unittest.mock import Mock
-
 import pytest
 
 from aurora_lab.emulator.dataplane import replication_slots, wal
-from aurora_lab.emulator.dataplane.types import InstanceSpec
 from aurora_lab.emulator.dataplane.wal_files import SEGMENT_BYTES
+from support.fakes.dataplane import add_instance, fake_postgresql_servers
 
 REPLAYED_SEGMENT = 5
 
@@ -23,8 +19,10 @@ REPLAYED_SEGMENT = 5
     ],
 )
 def test_standby_gets_every_slot_and_the_wal_of_the_slowest(tmp_path, slots, copied):
-    source = tmp_path / "writer"
-    target = tmp_path / "standby"
+    servers = fake_postgresql_servers(tmp_path)
+    servers.sessions.answers["pg_last_wal_replay_lsn"] = [(REPLAYED_SEGMENT * SEGMENT_BYTES + 8,)]
+    standby = add_instance(servers, "standby", standby=True)
+    source, target = tmp_path / "writer", servers.layout.data_dir("standby")
     for data in (source, target):
         (data / "pg_wal").mkdir(parents=True)
         (data / "pg_replslot").mkdir()
@@ -34,15 +32,6 @@ def test_standby_gets_every_slot_and_the_wal_of_the_slowest(tmp_path, slots, cop
     for name, lsn in lsns.items():
         (source / "pg_replslot" / name).mkdir()
         (source / "pg_replslot" / name / "state").write_bytes(replication_slots._SLOT_STATE.pack(1, lsn))
-    servers = Mock()
-    servers.replay_lsn.return_value = REPLAYED_SEGMENT * SEGMENT_BYTES + 8
-    servers.layout.data_dir.return_value = target
-    servers.layout.stale_files.return_value = ()
-    servers.layout.temp_path.side_effect = (tmp_path / f"temp-{number}" for number in count())
-    servers.runtime.make_folder = lambda folder: folder.mkdir(parents=True, exist_ok=True)
-    servers.runtime.copy_tree = shutil.copytree
-
-    standby = InstanceSpec("standby", "db-standby", 1)
     assert replication_slots.promote_with_slots(servers, standby, source, "false") == ()
 
     assert replication_slots.read_logical_slots(target) == lsns

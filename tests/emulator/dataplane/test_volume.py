@@ -95,3 +95,20 @@ def test_delete_stops_servers_removes_folder_and_is_idempotent(cluster: DataPlan
     assert not cluster.folder.exists()
     assert not any(server.is_running() for server in servers if server is not None)
     cluster.plane.delete()
+
+
+def test_iam_login_replaces_the_password_and_is_revoked_from_every_grantor(cluster: DataPlaneCluster) -> None:
+    cluster.start()
+    writer = cluster.one.resource_id
+    cluster.query(cluster.one, "CREATE ROLE \"App\" LOGIN PASSWORD 'secret'")
+    cluster.query(cluster.one, 'GRANT rds_iam TO "App"')
+
+    def has_password_and_iam() -> object:
+        state = "SELECT rolpassword IS NOT NULL, pg_has_role(oid, 'rds_iam', 'member') FROM pg_authid"
+        with cluster.plane.connect(writer) as admin:
+            return admin.execute(f"{state} WHERE rolname = 'App'").fetchone()
+
+    cluster.plane.set_iam_login(writer, "App", True)
+    assert has_password_and_iam() == (False, True)
+    cluster.plane.set_iam_login(writer, "App", False)
+    assert has_password_and_iam() == (False, False)

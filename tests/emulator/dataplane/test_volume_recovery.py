@@ -19,7 +19,6 @@ from aurora_lab.emulator.dataplane.types import (
 )
 from support.fakes.dataplane import (
     PASSWORD,
-    TEMPLATE_PASSWORD,
     add_instance,
     fail_with,
     fake_postgresql_servers,
@@ -34,7 +33,6 @@ MASTER = MasterUser("admin", "secret")
 @pytest.fixture
 def servers(tmp_path: Path) -> Any:
     created = fake_postgresql_servers(tmp_path)
-    created.sessions.expect("synchronous_commit", "App")
     add_instance(created, "one")
     return created
 
@@ -55,31 +53,6 @@ def test_writer_cancels_a_promotion_only_while_the_successor_is_a_standby(server
     assert servers.find("three") is not None
 
 
-@pytest.mark.parametrize(
-    ("enabled", "statements"),
-    [
-        (True, ['GRANT rds_iam TO "App" GRANTED BY rds_superuser', 'ALTER ROLE "App" PASSWORD NULL']),
-        (
-            False,
-            [
-                f'REVOKE rds_iam FROM "App" GRANTED BY "{grantor}" CASCADE'
-                for grantor in ("admin", "rds_superuser")
-            ],
-        ),
-    ],
-)
-def test_iam_login_replaces_the_password_and_is_revoked_from_every_grantor(
-    servers: Any, enabled: bool, statements: list[str]
-) -> None:
-    servers.sessions.answers["pg_auth_members"] = lambda _, user: {"App": [("admin",), ("rds_superuser",)]}[
-        user
-    ]
-    volume.set_iam_login(servers, "one", "App", enabled)
-    assert servers.sessions.matching("SET", '"App"') == [
-        ("one", text) for text in ("SET LOCAL synchronous_commit = on", *statements)
-    ]
-
-
 def test_wrongly_finished_bootstrap_is_recorded_again_with_the_passfiles_password(servers: Any) -> None:
     layout = servers.layout
     layout.set_bootstrap_record(finished := BootstrapRecord(Path("template"), segment(1)))
@@ -95,20 +68,18 @@ def test_bootstrap_that_has_already_set_the_password_is_not_repeated(
     servers: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     refusals = iter(["the database system is starting up", "password authentication failed"])
-    events = []
 
     def connect(_address: object, password: str) -> SimpleNamespace:
-        events.append(password)
         if password != PASSWORD:
             raise psycopg.OperationalError(next(refusals))
-        return SimpleNamespace(close=lambda: events.append("closed"))
+        return SimpleNamespace(close=lambda: None)
 
     monkeypatch.setattr(connections, "connect", connect)
     servers.layout.set_bootstrap_record(
         BootstrapRecord(Path("template"), segment(1), MASTER, "shop", "second")
     )
     volume.bootstrap_volume(servers, "one")
-    assert events == [TEMPLATE_PASSWORD, TEMPLATE_PASSWORD, PASSWORD, "closed"]
+    assert (servers.runtime.events, servers.sessions.statements) == ([], [])
     assert servers.layout.bootstrap_record() == BootstrapRecord(Path("template"), segment(1))
 
 
@@ -134,6 +105,4 @@ def test_only_a_wrong_password_is_reset_in_single_user_mode(
     with pytest.raises(ClusterError, match=message):
         volume.bootstrap_volume(servers, "one")
     assert (servers.runtime.events, servers.layout.bootstrap_record()) == (events, pending)
-    settings = "-c synchronous_standby_names= -c shared_preload_libraries="
-    command = f"--single -F -D {servers.layout.data_dir('one')} {settings} template1"
-    assert [" ".join(call.arguments) for call in servers.runtime.tool_calls] == [command] * bool(events)
+    assert bool(servers.runtime.tool_calls) is bool(events)

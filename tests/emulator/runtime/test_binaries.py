@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import subprocess
+import sys
 import time
 from pathlib import Path
 
@@ -88,16 +89,8 @@ def test_unusable_binaries_raise_one_line_error_with_reason_and_advice(
     with pytest.raises(RuntimeUnavailableError) as caught:
         find_binaries()
     assert reason in str(caught.value)
-    assert binaries._install_advice() in str(caught.value)
+    assert ("brew install" if sys.platform == "darwin" else "Connect to the network") in str(caught.value)
     assert "\n" not in str(caught.value)
-
-
-@pytest.mark.parametrize(
-    ("system", "advice"),
-    [("linux", "Connect to the network and try again"), ("darwin", "run `brew install postgresql@17`")],
-)
-def test_install_advice_depends_on_platform(system: str, advice: str) -> None:
-    assert advice in binaries._install_advice(system)
 
 
 def test_failed_download_falls_back_to_system_binaries_and_backs_off(

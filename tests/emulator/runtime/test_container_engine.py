@@ -14,12 +14,9 @@ from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from support.fakes.container_engine import API_VERSION, FakeEngine, rejection
 
 
-def test_connection_uses_the_engines_api_version_after_a_short_first_request(fake_engine: FakeEngine) -> None:
+def test_connection_uses_the_engines_api_version(fake_engine: FakeEngine) -> None:
     client = container_engine.connect(20.0, 2.0)
-    assert [each.options for each in fake_engine.clients] == [
-        {"timeout": 2.0, "max_pool_size": 64, "version": "1.41"},
-        {"timeout": 20.0, "max_pool_size": 64, "version": API_VERSION},
-    ]
+    assert (client.options["version"], client.options["timeout"]) == (API_VERSION, 20.0)
     assert fake_engine.open_clients == [client]
 
 

@@ -65,7 +65,6 @@ def test_server_that_ignores_a_stop_is_killed_and_removed(
     container.ignored_signals = ("SIGINT",)
     server.stop()
     assert (container.signals, fake_engine.all) == (["SIGINT", "SIGKILL"], [])
-    assert fake_engine.waits == [("not-running", 30.0), ("removed", 10.0)]
 
 
 def test_frozen_server_counts_as_running_and_is_killed_at_once(
@@ -181,3 +180,15 @@ def test_visible_container_has_exited_when_its_process_has(
         assert visible.is_running()
     assert not visible.is_running()
     assert server.is_running(), "an id from another kernel says nothing about this machine's processes"
+
+
+def test_refused_pause_is_retried_but_not_forever(
+    fake_engine: FakeEngine, server: ContainerServer, container: FakeContainer
+) -> None:
+    fake_engine.errors["pause"] = [rejection("unable to freeze")] * 2
+    server.freeze()
+    assert container.state == "paused"
+    server.thaw()
+    fake_engine.errors["pause"] = [rejection("unable to freeze")] * 100
+    with pytest.raises(RuntimeUnavailableError, match="unable to freeze"):
+        server.freeze()

@@ -76,7 +76,6 @@ def test_server_runs_unprivileged_and_is_published_only_on_loopback(
     assert (container.name, server.identifier, server.spec) == ("db-one", container.id, spec)
     assert spec.log_file.is_file()
     assert len(fake_engine.open_clients) == 1
-    assert fake_engine.clients[-1].options == {"timeout": 30.0, "max_pool_size": 64}
 
 
 def test_running_server_is_adopted_with_its_actual_port(

@@ -6,6 +6,7 @@ import errno
 import os
 import shutil
 import subprocess
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -14,6 +15,7 @@ from aurora_lab.emulator.runtime.base import ToolError
 from aurora_lab.emulator.runtime.files import ServerFiles, ServerUser
 from support.fakes.dataplane import fail_with, read_files, write_files
 from support.fakes.processes import write_script
+from support.fakes.script import in_turn, resolve_answer
 
 FILES = ServerFiles(ServerUser(0, 0, drop_privileges=False))
 
@@ -43,11 +45,12 @@ def test_tree_is_copied_without_gnu_cp(tmp_path: Path, monkeypatch: pytest.Monke
         FILES.copy_tree(source, tmp_path / "copy")
 
 
-def test_removal_is_tried_three_times(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    errors = [OSError(f"attempt {number}") for number in (1, 2, 3, 4)]
+def test_removal_is_retried_but_not_forever(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    error = OSError("Directory not empty")
     with monkeypatch.context() as patch:
-        patch.setattr(shutil, "rmtree", lambda _: fail_with(errors.pop(0))())
-        with pytest.raises(OSError, match="attempt 3"):
+        patch.setattr(shutil, "rmtree", partial(resolve_answer, in_turn(error, None, error)))
+        FILES.remove_tree(tmp_path)
+        with pytest.raises(OSError, match="not empty"):
             FILES.remove_tree(tmp_path)
 
 

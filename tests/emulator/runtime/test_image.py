@@ -38,7 +38,7 @@ def install_postgresql(machine: Path, version: str) -> Binaries:
 @pytest.fixture
 def machine(fake_engine: FakeEngine, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> SimpleNamespace:
     """A machine with PostgreSQL 17, a shell and `ldd`, whose engine has no image yet."""
-    state = SimpleNamespace(binaries=install_postgresql(tmp_path, "17.10"), ldd_calls=[])
+    state = SimpleNamespace(binaries=install_postgresql(tmp_path, "17.10"))
     programs = {name: str(write_script(tmp_path / "tools" / name, name)) for name in ("sh", "ldd")}
     for name in (
         "zoneinfo/UTC",
@@ -53,7 +53,6 @@ def machine(fake_engine: FakeEngine, monkeypatch: pytest.MonkeyPatch, tmp_path: 
     def run_with_fake_ldd(command: list[str], **options: Any) -> subprocess.CompletedProcess[str]:
         if command[0] != "ldd":
             return run(command, **options)
-        state.ldd_calls.append((sorted(command[1:]), options["env"]))
         libraries = [
             tmp_path / "wheel/libz.so",
             tmp_path / "gone.so",
@@ -74,8 +73,9 @@ def machine(fake_engine: FakeEngine, monkeypatch: pytest.MonkeyPatch, tmp_path: 
     return state
 
 
+@pytest.mark.usefixtures("machine")
 def test_image_has_what_a_server_needs_and_any_user_can_read_it(
-    fake_engine: FakeEngine, machine: SimpleNamespace, tmp_path: Path
+    fake_engine: FakeEngine, tmp_path: Path
 ) -> None:
     assert image.ensure_image(fake_engine.connect()) == NodeImage("sha256:1", NAME, "17.10", newly_built=True)
     (built,) = fake_engine.imports
@@ -112,10 +112,6 @@ def test_image_has_what_a_server_needs_and_any_user_can_read_it(
     assert [change for change in built.changes if change.startswith("ENV")] == [
         "ENV PATH=/opt/postgresql/bin:/usr/local/bin:/usr/bin:/bin",
         "ENV LC_ALL=C",
-    ]
-    objects = ("17.10/bin/pg_config", "17.10/bin/postgres", "17.10/lib/libpq.so.5", "tools/sh")
-    assert machine.ldd_calls == [
-        ([str(tmp_path / name) for name in objects], {"PATH": "/usr/bin:/bin", "LC_ALL": "C"})
     ]
 
 

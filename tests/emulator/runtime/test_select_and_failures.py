@@ -16,11 +16,9 @@ import pytest
 from testcontainers.core.config import testcontainers_config
 from testcontainers.core.container import DockerContainer
 
-import docker
 from aurora_lab.emulator.runtime import container_engine, image, processes
 from aurora_lab.emulator.runtime import select as selection
-from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerSpec, ServerStartError, ToolError
-from aurora_lab.emulator.runtime.container_server import ContainerServer
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerStartError, ToolError
 from aurora_lab.emulator.runtime.containers import ContainerRuntime
 from aurora_lab.emulator.runtime.embedded import EmbeddedRuntime
 from aurora_lab.emulator.runtime.select import select_runtime
@@ -254,33 +252,6 @@ def test_start_cleanly_stops_server_of_other_runtime_on_same_data(
     successor.kill()
     one.close()
     other.close()
-
-
-class BusyEngine:
-    """A fake container engine whose first `refusals` pause calls fail."""
-
-    def __init__(self, refusals: int) -> None:
-        self.api = self
-        self.refusals = refusals
-        self.paused = False
-
-    def pause(self, _identifier: str) -> None:
-        if self.refusals:
-            self.refusals -= 1
-            raise docker.errors.APIError("unable to freeze")
-        self.paused = True
-
-    def inspect_container(self, _identifier: str) -> dict[str, object]:
-        return {"State": {"Running": True, "Paused": self.paused}}
-
-
-def test_freeze_retries_failed_container_pause_up_to_limit(tmp_path: Path) -> None:
-    spec = ServerSpec(name="one", root=tmp_path, data=tmp_path / "data", port=5432)
-    busy = BusyEngine(refusals=2)
-    ContainerServer(busy, spec, "id", processes_visible=False).freeze()
-    assert busy.paused
-    with pytest.raises(RuntimeUnavailableError, match="unable to freeze"):
-        ContainerServer(BusyEngine(refusals=100), spec, "id", processes_visible=False).freeze()
 
 
 @pytest.mark.root

@@ -58,6 +58,9 @@ class FakeServer:
     def set_resource_limits(self, _cpus: float, _memory: int) -> bool:
         return False
 
+    def memory_bytes(self) -> int:
+        return 0
+
     def cpu_seconds(self) -> float:
         return 0.0
 
@@ -134,6 +137,8 @@ class FakeRuntime(ServerFiles):
 
     def start(self, spec: ServerSpec, seconds: float = 60.0) -> FakeServer:
         assert seconds > 0 and spec.data.is_relative_to(spec.root) and spec.port > 0
+        if running := self.find(spec):
+            return running
         self.on_start(spec)
         self.started.append(FakeServer(spec, self.events))
         self.events.append(f"start {spec.name}")
@@ -161,5 +166,7 @@ class FakeRuntime(ServerFiles):
         return [
             each
             for each in self.started
-            if each.spec.data.is_relative_to(below) and each.spec.name not in known_names
+            if each.is_running()
+            and each.spec.data.is_relative_to(below)
+            and each.spec.name not in known_names
         ]

@@ -113,7 +113,8 @@ def test_failure_blocks_the_first_part_of_each_second_until_it_ends(
 
 
 def test_congestion_delays_its_share_of_the_wal(cluster, monkeypatch):
-    monkeypatch.setattr(injections, "random", random.Random(1))
+    seeded = random.Random(1)
+    patch_imports(monkeypatch, injections, random, random=seeded.random, uniform=seeded.uniform)
     fault = InjectedFault(25, cluster.now + 30, [100, 200])
     delays = [delay for _ in range(1000) if (delay := fault.wal_delay_seconds())]
     assert 200 < len(delays) < 300

@@ -1,7 +1,8 @@
 """Several Data API transactions at once, each used several times, on a fake clock."""
 
+import time
 from types import SimpleNamespace
-from unittest.mock import Mock, patch
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import example, given
@@ -10,6 +11,7 @@ from hypothesis import strategies as st
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 from aurora_lab.emulator.controlplane.data_api import transactions
 from aurora_lab.emulator.controlplane.state.clock import LabClock
+from support.fakes.script import patch_imports
 
 ARNS = ("cluster", "secret")
 SCALE = 0.1
@@ -28,7 +30,7 @@ def test_transaction_lasts_until_it_is_ended_or_idle_for_three_minutes_or_a_day_
     component = transactions.DataApiTransactions(SimpleNamespace(clock=LabClock(SCALE)))
     sessions = [Mock(closed=False), Mock(closed=False)]
     ids = [component.register(session, ARNS) for session in sessions]
-    start = transactions.monotonic()
+    start = time.monotonic()
     now = 0
     last_used = {0: 0, 1: 0}
 
@@ -42,7 +44,8 @@ def test_transaction_lasts_until_it_is_ended_or_idle_for_three_minutes_or_a_day_
             sessions[index].end_transaction.assert_called_once_with(commit=action == "commit")
             del last_used[index]
 
-    with patch.object(transactions, "monotonic", lambda: start + now / SCALE):
+    with pytest.MonkeyPatch.context() as patch:
+        patch_imports(patch, transactions, time, monotonic=lambda: start + now / SCALE)
         for seconds, action, index in steps:
             now += seconds
             component.reconcile()

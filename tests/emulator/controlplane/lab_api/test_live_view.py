@@ -2,29 +2,32 @@
 
 from __future__ import annotations
 
-from unittest.mock import Mock
-
-import pytest
+from dataclasses import replace
 
 from aurora_lab.emulator.controlplane.lab_api import live_view
 
 
-def test_idle_cluster_is_measured_again_only_after_activity(monkeypatch: pytest.MonkeyPatch) -> None:
-    region, controller = Mock(), Mock()
-    region.store.view.return_value = {"shop": {}}
-    controller.serving_servers.return_value = ["server"]
-    monkeypatch.setattr(live_view, "get_cluster_controller", lambda *_: controller)
-    monkeypatch.setattr(live_view, "instance_controller", lambda *_: controller)
-    monkeypatch.setattr(live_view, "instance_server_ports", lambda _: ["server"])
-    view = live_view.LiveView(region)
+def test_idle_cluster_is_measured_again_only_after_activity(fake_region, monkeypatch):
+    # Each snapshot waits for its own measurements.
+    monkeypatch.setattr(live_view, "STALE_AFTER_SECONDS", -1)
+    monkeypatch.setattr(live_view, "MIN_REFRESH_INTERVAL_SECONDS", -1)
+    monkeypatch.setattr(live_view, "REFRESH_TIMEOUT_SECONDS", 60)
+    fake_region.create_cluster("shop", instances=2)
+    fake_region.stop_controllers()
+    (controller,) = fake_region.controllers.all()
+    plane, view = controller.plane, live_view.LiveView(fake_region)
+    volume = plane.volume_monitor.status()
 
-    def count_measurements(is_idle: bool, last_active: float) -> tuple[int, int]:
-        controller.reset_mock()
-        controller.idle_detector = Mock(is_idle=lambda: is_idle, last_active=last_active)
-        for _ in range(3):
-            view._measure_all()
-        return controller.plane.volume_monitor.status.call_count, controller.plane.measure.call_count
+    def shows_change(value):
+        """Change the reader's lag and the volume's LSN, and return for each whether the map follows."""
+        plane.lag_ms = value
+        plane.volume_monitor.status = lambda **_: replace(volume, vdl=value)
+        (cluster,) = view.snapshot()["clusters"]
+        return cluster["instances"][1]["lag_ms"] == value, cluster["volume"]["vdl"] == value
 
-    assert count_measurements(is_idle=False, last_active=1) == (3, 3)
-    assert count_measurements(is_idle=True, last_active=1) == (1, 0)
-    assert count_measurements(is_idle=True, last_active=2) == (1, 0)
+    assert shows_change(10) == shows_change(20) == (True, True)
+    controller.idle_detector.is_idle = lambda: True
+    assert shows_change(30) == (False, True)
+    assert shows_change(40) == (False, False)
+    controller.idle_detector.mark_active()
+    assert shows_change(50) == (False, True)

@@ -10,6 +10,8 @@ import pytest
 
 from aurora_lab.emulator.controlplane.rds_instances import aurora_replicas
 from aurora_lab.emulator.controlplane.replica_clusters import steps
+from aurora_lab.emulator.dataplane.types import ClusterError
+from support.fakes.dataplane import fail_with
 from support.fakes.health_checks import inject, speed_up_health_checks, wait_for_health_checks
 from support.fakes.physical_replication import FakeGlobalPlane, FakeRdsSource
 from support.fakes.region import FakeRegion, start_fake_region
@@ -34,7 +36,7 @@ def region(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, slots: set[str]) -> 
         yield region
 
 
-def create_replica(region: FakeRegion, instances: int, **source_params: object) -> FakeGlobalPlane:
+def request_replica(region: FakeRegion, **source_params: object) -> None:
     source = region.create_rds_instance(**source_params)["DBInstanceArn"]
     region.rds(
         "CreateDBCluster",
@@ -42,6 +44,10 @@ def create_replica(region: FakeRegion, instances: int, **source_params: object) 
         Engine="aurora-postgresql",
         ReplicationSourceIdentifier=source,
     )
+
+
+def create_replica(region: FakeRegion, instances: int, **source_params: object) -> FakeGlobalPlane:
+    request_replica(region, **source_params)
     for number in range(1, instances + 1):
         region.add_instance("new", f"new-{number}", AvailabilityZone="us-west-2b")
     region.wait_for_status("new")
@@ -107,3 +113,30 @@ def test_promotion_without_the_source_warns_and_the_source_drops_the_slot_later(
     assert slots
     inject(region, "az", "a", "undo")
     eventually(lambda: not slots, "the source has dropped the slot")
+
+
+def test_creation_that_keeps_failing_ends_and_releases_the_source(
+    region: FakeRegion, slots: set[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(steps, "VOLUME_RETRY_LIMIT_SECONDS", 0.0)
+    monkeypatch.setattr(FakeGlobalPlane, "replicate_from_primary", fail_with(ClusterError("the copy failed")))
+    request_replica(region)
+    region.wait_for_status("new", "failed")
+    region.wait_for_event("new", "the copy failed", "db-cluster")
+    eventually(lambda: not slots, "the source has dropped the slot")
+    assert not region.describe_instance().get("ReadReplicaDBClusterIdentifiers")
+    region.rds("DeleteDBCluster", DBClusterIdentifier="new", SkipFinalSnapshot=True)
+    eventually(lambda: not region.rds("DescribeDBClusters")["DBClusters"], "the replica is deleted")
+
+
+def test_promotion_without_data_or_source_is_canceled(
+    region: FakeRegion, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(steps, "CATCH_UP_TIMEOUT_SECONDS", 0.0)
+    plane = create_replica(region, 0, AvailabilityZone="us-west-2a")
+    plane.has_storage_data = lambda _server: False
+    inject(region, "az", "a", "kill")
+    region.rds("PromoteReadReplicaDBCluster", DBClusterIdentifier="new")
+    region.wait_for_event("new", "The promotion was canceled", "db-cluster")
+    region.wait_for_status("new")
+    assert region.describe_instance()["ReadReplicaDBClusterIdentifiers"] == ["new"]

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from pathlib import Path
-from unittest.mock import Mock
 
 import pytest
 import time_machine
 
+from aurora_lab.emulator.dataplane.health_check import LagTracker
 from aurora_lab.emulator.dataplane.mysql.metrics import MySqlVolumeMonitor, gtid_position, measure_instance
 from aurora_lab.emulator.dataplane.types import HealthReadings
-from support.fakes.dataplane import fake_mysql_servers, write_files
+from support.fakes.dataplane import add_instance, fake_mysql_servers, write_files
 
 
 @pytest.mark.parametrize(
@@ -20,7 +20,7 @@ def test_gtid_position_counts_transactions_in_gtid_set(executed: str, count: int
     assert gtid_position(executed) == count
 
 
-def test_counters_become_the_readings_that_postgresql_has_too() -> None:
+def test_counters_become_the_readings_that_postgresql_has_too(tmp_path: Path) -> None:
     counters = {
         "Uptime": "60",
         "Innodb_buffer_pool_reads": "3",
@@ -29,10 +29,16 @@ def test_counters_become_the_readings_that_postgresql_has_too() -> None:
         "Innodb_log_writes": "4",
         "Innodb_os_log_written": "512",
     }
-    servers = Mock()
-    servers.sessions.query.side_effect = [[(0, "a-b:1-9")], [(5,)], counters.items(), [(8,)]]
+    servers = fake_mysql_servers(tmp_path)
+    add_instance(servers, "writer")
+    servers.sessions.answers = {
+        "gtid_executed": [(0, "a-b:1-9")],
+        "processlist": [(5,)],
+        "GLOBAL STATUS": counters.items(),
+        "trx_rseg_history_len": [(8,)],
+    }
     with time_machine.travel(1000, tick=False):
-        measured = measure_instance(servers, Mock(last_sample=None), "writer", brief=False)
+        measured = measure_instance(servers, LagTracker(), "writer", brief=False)
     assert measured.health == HealthReadings(
         started_at=940, cache_hits=7, history_length=8, blocked_transactions=2
     )

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from unittest.mock import Mock
-
 import pytest
 
 from aurora_lab.emulator.dataplane.mysql.scheduled_events import (
@@ -12,6 +10,7 @@ from aurora_lab.emulator.dataplane.mysql.scheduled_events import (
     REPLICA_SIDE_DISABLED,
     EventStatusTracker,
 )
+from support.fakes.sql import FakeSessions
 
 
 @pytest.mark.parametrize(
@@ -32,16 +31,19 @@ from aurora_lab.emulator.dataplane.mysql.scheduled_events import (
 def test_event_gets_the_status_that_it_had_on_the_writer(
     in_backup: str, statements: list[str], has_run: bool, clause: str | None
 ) -> None:
-    cursor = Mock()
-    cursor.fetchall.side_effect = [
-        [(0,)],  # lower_case_table_names
-        [("shop", "e", in_backup)],
-        [("shop", "e", REPLICA_SIDE_DISABLED, "app@%", "utf8mb4", "utf8mb4_bin", has_run)],
-        [(b"the encoded statement",)],
-    ]
-    tracker = EventStatusTracker(cursor)
+    sessions = FakeSessions(
+        {
+            "lower_case_table_names": [(0,)],
+            "information_schema.events": [("shop", "e", in_backup)],
+            "definer": [("shop", "e", REPLICA_SIDE_DISABLED, "app@%", "utf8mb4", "utf8mb4_bin", has_run)],
+            "CONVERT(%s": lambda _server, text: [(text.encode(),)],
+        }
+    )
+    sessions.is_mysql = True
+    sessions.expect("SET", "ALTER")
+    tracker = EventStatusTracker(sessions.open("replay"))
     for statement in statements:
         tracker.track_statement("shop", statement)
     tracker.restore_statuses(0.0)
-    altered = [each.args[1][0] for each in cursor.execute.mock_calls if "CONVERT(%s" in str(each.args[0])]
+    altered = [text for _, text in sessions.matching("ALTER")]
     assert altered == ([f"ALTER DEFINER = `app`@`%` EVENT `shop`.`e` {clause}"] if clause else [])

@@ -77,18 +77,7 @@ def test_mysql_runs_without_the_plugin_if_no_compiler_is_available(
     assert [file for file in packages.iterdir() if file.suffix != ".lock"] == []
 
 
-@pytest.mark.parametrize(
-    ("system", "linking"), [("darwin", ["-Wl,-undefined,dynamic_lookup"]), ("linux", [])]
-)
-def test_only_apples_linker_is_told_to_allow_undefined_symbols(system: str, linking: list[str]) -> None:
-    digest = f'-DSOURCE="{source_digest("aurora")}"'
-    assert compiler_arguments(Path("a.so"), system) == [
-        "-shared",
-        "-fPIC",
-        "-O2",
-        *linking,
-        "-o",
-        "a.so",
-        digest,
-        "aurora.c",
-    ]
+@pytest.mark.parametrize("system", ["darwin", "linux"])
+def test_only_apples_linker_is_told_to_allow_undefined_symbols(system: str) -> None:
+    arguments = compiler_arguments(Path("a.so"), system)
+    assert ("-Wl,-undefined,dynamic_lookup" in arguments) is (system == "darwin")
