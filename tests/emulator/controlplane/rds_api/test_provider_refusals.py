@@ -123,7 +123,7 @@ def test_rds_instance_with_settings_at_their_limits_is_created(frozen, params):
             "CreateDBInstanceReadReplica",
             {"DBParameterGroupName": "mine"},
             COMBINATION,
-            "DBParameterGroupName",
+            "parameter group",
         ),
         ("CreateDBInstanceReadReplica", {"DBInstanceIdentifier": "1"}, VALUE, "DBInstanceIdentifier"),
         ("DeleteDBInstance", {**RO, "FinalDBSnapshotIdentifier": "last"}, COMBINATION, "a replica instance"),
