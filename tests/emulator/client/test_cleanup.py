@@ -7,11 +7,14 @@ from types import SimpleNamespace
 import psutil
 import pytest
 
+from aurora_lab.common import home as common_home
 from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.emulator.client import cleanup, client
+from aurora_lab.emulator.controlplane import orphans
 from aurora_lab.emulator.endpoints import hosts_file
 from aurora_lab.emulator.runtime import ownership
 from support.fakes.script import patch_imports
+from support.patching import patch_everywhere
 
 
 @pytest.fixture
@@ -37,10 +40,10 @@ def machine(tmp_path, monkeypatch):
         find_orphaned_paths=lambda _folders: machine.orphans.pop(0) if machine.orphans else [],
         terminate_owned_processes=record("terminate"),
     )
-    monkeypatch.setattr(cleanup, "Home", lambda folder: Home(folder, tmp_path / "data"))
-    monkeypatch.setattr(cleanup, "stop_orphans", record("stop servers"))
-    monkeypatch.setattr(cleanup, "kill_orphans", record("kill"))
-    monkeypatch.setattr(client, "stop_region", record("stop"))
+    patch_imports(monkeypatch, cleanup, common_home, Home=lambda folder: Home(folder, tmp_path / "data"))
+    patch_imports(monkeypatch, cleanup, orphans, stop_orphans=record("stop servers"))
+    patch_imports(monkeypatch, cleanup, orphans, kill_orphans=record("kill"))
+    patch_everywhere(monkeypatch, client, "stop_region", record("stop"))
     monkeypatch.setattr(hosts_file, "HOSTS_PATH", tmp_path / "system")
     (tmp_path / "data").mkdir()
     return machine

@@ -18,8 +18,11 @@ from filelock import FileLock
 from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError, RegionUnhealthyError, ReleaseAge
+from aurora_lab.emulator.controlplane import orphans, release
+from aurora_lab.emulator.runtime import processes
 from support.fakes.clock import FakeClock
 from support.fakes.script import patch_imports
+from support.patching import patch_everywhere
 
 PID = 4711
 
@@ -54,7 +57,7 @@ def region(home, monkeypatch):
     patch_imports(
         monkeypatch, client, psutil, pid_exists={1, PID}.__contains__, Process={PID: region.process}.get
     )
-    monkeypatch.setattr(client, "region_code_digest", lambda: "ours")
+    patch_imports(monkeypatch, client, release, region_code_digest=lambda: "ours")
     monkeypatch.delenv("AWS_SDK_UA_APP_ID", raising=False)
     home.folder.mkdir()
     with ExitStack() as stack:
@@ -169,8 +172,8 @@ def test_only_an_earlier_release_is_restarted_with_its_settings(
         assert (home.info_file.exists(), runtime, scale) == (False, "containers", 7)
         return new_region
 
-    monkeypatch.setattr(client, "stop_region", lambda home: home.info_file.unlink())
-    monkeypatch.setattr(client, "start_region", start_region)
+    patch_everywhere(monkeypatch, client, "stop_region", lambda home: home.info_file.unlink())
+    patch_everywhere(monkeypatch, client, "start_region", start_region)
     assert client.upgrade_region(home) == (new_region if age is ReleaseAge.EARLIER else info)
     assert home.info_file.exists() is (age is not ReleaseAge.EARLIER)
 
@@ -179,7 +182,7 @@ def test_unhealthy_region_is_left_alone_and_a_stopped_one_is_started(home, regio
     region.responses["status"] = (500, "")
     assert client.inspect_running_region(home) == client.RunningRegion(region.info, ReleaseAge.SAME, 0, 0)
     home.info_file.unlink()
-    monkeypatch.setattr(client, "start_region", lambda home, progress: (home, progress))
+    patch_everywhere(monkeypatch, client, "start_region", lambda home, progress: (home, progress))
     assert client.upgrade_region(home, print) == (home, print)
 
 
@@ -196,7 +199,7 @@ def test_upgrade_does_not_wait_for_another_one_forever(home, region, monkeypatch
 
 def test_region_that_survives_sigkill_is_reported(home, region, monkeypatch):
     FakeClock(monkeypatch)
-    monkeypatch.setattr(client, "is_alive", lambda process: process is region.process)
+    patch_imports(monkeypatch, client, processes, is_alive=lambda process: process is region.process)
     region.responses["stop"] = {}
     with pytest.raises(RegionError, match=rf"process {PID}\) could not be stopped"):
         client.stop_region(home)
@@ -208,8 +211,9 @@ def test_process_that_ends_while_it_is_being_signalled_counts_as_stopped(home, r
     FakeClock(monkeypatch)
     for method in (region.process.resume, region.process.kill, region.process.wait):
         method.side_effect = psutil.NoSuchProcess(PID)
-    monkeypatch.setattr(client, "is_alive", lambda process: not process.kill.called)
-    monkeypatch.setattr(client, "stop_orphans", stop_orphans := Mock())
+    patch_imports(monkeypatch, client, processes, is_alive=lambda process: not process.kill.called)
+    stop_orphans = Mock()
+    patch_imports(monkeypatch, client, orphans, stop_orphans=stop_orphans)
     assert client.stop_region(home) is True
     assert stop_orphans.called
 

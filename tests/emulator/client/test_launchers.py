@@ -9,15 +9,17 @@ import sys
 import pytest
 
 from aurora_lab.common.home import DUMMY_KEY, DUMMY_SECRET, Home, RegionInfo
-from aurora_lab.emulator.client import launchers
+from aurora_lab.emulator.client import launchers, moved_environment
 from aurora_lab.emulator.runtime.mysql import binaries
+from support.fakes.script import patch_imports
+from support.patching import patch_everywhere
 
 INFO = RegionInfo(1, 1, "127.0.0.1", 1, "token", "us-west-2", "embedded")
 
 
 @pytest.fixture
 def home(tmp_path, monkeypatch):
-    monkeypatch.setattr(launchers, "repair_scripts", lambda _folder: None)
+    patch_imports(monkeypatch, launchers, moved_environment, repair_scripts=lambda _folder: None)
     return Home(tmp_path)
 
 
@@ -74,7 +76,7 @@ def test_shell_script_counts_as_the_cli_only_if_an_installer_wrote_it(
     program = tmp_path / "aws"
     program.write_text(f"#!/bin/sh\n{second_line}\n")
     program.chmod(0o755)
-    monkeypatch.setattr(launchers, "aws_cli_version", {str(program): (2, 13, 0)}.get)
+    patch_everywhere(monkeypatch, launchers, "aws_cli_version", {str(program): (2, 13, 0)}.get)
     assert launchers.find_aws_cli({"PATH": str(tmp_path)}) == (str(program) if is_found else None)
 
 

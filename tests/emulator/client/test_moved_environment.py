@@ -8,9 +8,10 @@ import pytest
 
 from aurora_lab.cli.region import doctor
 from aurora_lab.common.home import Home, RegionInfo
-from aurora_lab.emulator.client import launchers
+from aurora_lab.emulator.client import environment, launchers
 from aurora_lab.emulator.client.moved_environment import repair_scripts
 from support.commands import run_command
+from support.fakes.script import patch_imports
 
 PLAIN = "#!/gone/.venv/bin/python3\n"
 QUOTED = "#!/bin/sh\n'''exec' '/gone/my course/.venv/bin/python' \"$0\" \"$@\"\n' '''\n"
@@ -35,7 +36,7 @@ def test_connecting_repairs_the_scripts_that_doctor_reports(scripts, tmp_path, m
     moved = [write_script(scripts / name, header) for name in ("aws", "pytest")]
     other = write_script(scripts / "other", "#!/elsewhere/python\n")
     monkeypatch.setattr(launchers, "lab_bin_folders", lambda: [str(scripts)])
-    monkeypatch.setattr(doctor, "program_folders", lambda _: [str(scripts)])
+    patch_imports(monkeypatch, doctor, environment, program_folders=lambda _: [str(scripts)])
     finding = doctor.check_aws_cli({"PATH": ""})
     assert finding.level is doctor.Level.MISSING
     assert "the folder has moved" in finding.found

@@ -14,13 +14,18 @@ from types import SimpleNamespace
 import psutil
 import pytest
 
+from aurora_lab.common import home as common_home
+from aurora_lab.common import private_umask
 from aurora_lab.common.home import Home
 from aurora_lab.emulator.controlplane import daemon
 from aurora_lab.emulator.controlplane.home_lock import HomeLock, HomeLockedError
 from aurora_lab.emulator.controlplane.store import StateFileError
 from aurora_lab.emulator.endpoints.addresses import PublishedPorts
+from aurora_lab.emulator.runtime import select
 from support.fakes.dataplane import fail_with
 from support.fakes.runtime import FakeRuntime
+from support.fakes.script import patch_imports
+from support.patching import patch_everywhere
 
 DISK_FULL = (
     "There is no space left on the disk of HOME or HOME/data. "
@@ -33,14 +38,14 @@ def run_main(tmp_path, monkeypatch, capsys):
     """Run `main` with a stand-in for the region. Return the exit code and the reports to the parent."""
     home = tmp_path / "temporary" / "home"
     home.mkdir(parents=True)
-    monkeypatch.setattr(daemon, "Home", lambda folder: Home(folder, folder / "data"))
+    patch_imports(monkeypatch, daemon, common_home, Home=lambda folder: Home(folder, folder / "data"))
     # These two would change the process that runs the tests.
-    monkeypatch.setattr(daemon, "set_private_umask", lambda: None)
+    patch_imports(monkeypatch, daemon, private_umask, set_private_umask=lambda: None)
     monkeypatch.setattr(daemon, "_configure_logging", lambda _home: None)
 
     def run(*options, run_region=lambda *_args, **_options: None, free_bytes=64 * 2**20):
         monkeypatch.setattr(daemon, "run_region", run_region)
-        monkeypatch.setattr(shutil, "disk_usage", lambda _path: SimpleNamespace(free=free_bytes))
+        patch_everywhere(monkeypatch, shutil, "disk_usage", lambda _path: SimpleNamespace(free=free_bytes))
         code = daemon.main(["--home", str(home), *options])
         lines = capsys.readouterr().out.replace(str(home), "HOME").splitlines()
         return code, [json.loads(line) for line in lines]
@@ -90,16 +95,16 @@ def test_home_is_removed_only_if_its_owner_has_exited(run_main, tmp_path, monkey
         assert run_main(*options) == (0, [])
         assert (tmp_path / "temporary" / "home").is_dir()
     with monkeypatch.context() as patch:
-        patch.setattr(psutil, "Process", fail_with(psutil.NoSuchProcess(1)))
+        patch_everywhere(patch, psutil, "Process", fail_with(psutil.NoSuchProcess(1)))
         assert run_main("--owner", "1") == (0, [])
     assert not (tmp_path / "temporary").exists()
 
 
 def test_failure_to_build_the_region_unlocks_the_home(tmp_path, monkeypatch):
     home = Home(tmp_path, tmp_path / "data")
-    monkeypatch.setattr(signal, "signal", lambda *_: None)
-    monkeypatch.setattr(faulthandler, "register", lambda *_: None)
-    monkeypatch.setattr(daemon, "select_runtime", lambda _name, _folder: (FakeRuntime(), ""))
+    patch_everywhere(monkeypatch, signal, "signal", lambda *_: None)
+    patch_everywhere(monkeypatch, faulthandler, "register", lambda *_: None)
+    patch_imports(monkeypatch, daemon, select, select_runtime=lambda _name, _folder: (FakeRuntime(), ""))
     home.state.write_text("not a database")
     with pytest.raises(StateFileError):
         daemon.run_region(

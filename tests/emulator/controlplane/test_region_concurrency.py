@@ -10,8 +10,10 @@ import pytest
 
 from aurora_lab.common.home import Home
 from aurora_lab.emulator.controlplane import region as core
+from aurora_lab.emulator.controlplane.clusters import dns_records
 from aurora_lab.emulator.endpoints.dns import Record
 from aurora_lab.emulator.runtime.base import Runtime
+from support.fakes.script import patch_imports
 
 
 @pytest.mark.timeout(20)
@@ -46,11 +48,11 @@ def test_slow_publish_does_not_overwrite_newer_dns_records(
 
     def build_stale_records(*_: object) -> dict[str, Record]:
         """Let another publication start and finish before this one returns."""
-        monkeypatch.setattr(core, "build_dns_records", lambda *_: new)
+        patch_imports(monkeypatch, core, dns_records, build_dns_records=lambda *_: new)
         region.publish_changes()
         return {"old": Record("old", ())}
 
-    monkeypatch.setattr(core, "build_dns_records", build_stale_records)
+    patch_imports(monkeypatch, core, dns_records, build_dns_records=build_stale_records)
     region.publish_changes()
     assert region.dns_zone.names() == ("new",)
     region.store.close()

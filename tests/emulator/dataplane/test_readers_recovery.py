@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from aurora_lab.common import ports
 from aurora_lab.emulator.dataplane import readers
 from aurora_lab.emulator.dataplane.layout import WriterState
 from aurora_lab.emulator.dataplane.types import (
@@ -17,6 +18,7 @@ from aurora_lab.emulator.dataplane.types import (
 from aurora_lab.emulator.runtime.base import ServerSpec, ServerStartError, ToolError
 from aurora_lab.emulator.runtime.errors import IpcLimitError
 from support.fakes.dataplane import add_instance, fail_with, fake_postgresql_servers, segment, write_files
+from support.fakes.script import patch_imports
 
 
 @pytest.fixture
@@ -42,7 +44,9 @@ def servers(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
         "pg_controldata": lambda *_: "Database cluster state: in production",
         "postgres": lambda *_: "",
     }
-    monkeypatch.setattr(readers, "is_port_free", lambda host, port: (host, port) == ("127.0.0.1", 6002))
+    patch_imports(
+        monkeypatch, readers, ports, is_port_free=lambda host, port: (host, port) == ("127.0.0.1", 6002)
+    )
     return created
 
 

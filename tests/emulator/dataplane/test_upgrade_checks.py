@@ -9,11 +9,13 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.emulator.dataplane import upgrade_checks
+from aurora_lab.emulator.dataplane import upgrade_checks, wal_archive
 from aurora_lab.emulator.dataplane.upgrade_checks import Extension
 from aurora_lab.emulator.runtime import postgis
 from support.fakes.dataplane import fake_postgresql_servers, write_files
 from support.fakes.runtime import FakeRuntime
+from support.fakes.script import patch_imports
+from support.patching import patch_everywhere
 
 
 @pytest.fixture
@@ -66,7 +68,7 @@ def test_postgis_is_fetched_for_both_versions_except_in_containers(
     servers: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     majors: list[int] = []
-    monkeypatch.setattr(postgis, "ensure_postgis", majors.append)
+    patch_everywhere(monkeypatch, postgis, "ensure_postgis", majors.append)
     runtime = FakeRuntime("18.6")
     assert (upgrade_checks.try_fetch_postgis(servers, runtime), majors) == ([], [17, 18])
     runtime.name = "containers"
@@ -79,7 +81,9 @@ def test_disk_needs_room_for_two_copies(
     servers: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, free: int, problems: int
 ) -> None:
     data = write_files(tmp_path / "data", {"a": "", "base/b": "", "base/c": ""})
-    monkeypatch.setattr(upgrade_checks, "file_size", lambda file: (1 << 29) * file.is_file())
-    monkeypatch.setattr(shutil, "disk_usage", lambda folder: SimpleNamespace(free=free * folder.is_dir()))
+    patch_imports(monkeypatch, upgrade_checks, wal_archive, file_size=lambda file: (1 << 29) * file.is_file())
+    patch_everywhere(
+        monkeypatch, shutil, "disk_usage", lambda folder: SimpleNamespace(free=free * folder.is_dir())
+    )
     message = "the upgrade needs 3.0 GB of disk space, but only 3.0 GB is free"
     assert upgrade_checks.find_disk_space_problems(servers, data) == [message] * problems

@@ -12,6 +12,7 @@ from aurora_lab.emulator.dataplane import wal, wal_archive
 from aurora_lab.emulator.dataplane.mysql.backup import MySqlArchive
 from aurora_lab.emulator.dataplane.wal_archive import BackupArchive, BaseBackup
 from aurora_lab.emulator.runtime.files import ServerFiles, ServerUser
+from support.fakes.script import patch_imports
 
 MB = 1 << 20
 
@@ -283,7 +284,9 @@ def test_prune_goes_on_if_a_copy_completes_meanwhile(files, tmp_path, monkeypatc
 
     archive = fill(BackupArchive(files, tmp_path), [1], [1])
     (copy := archive.segment_dir / ".a.new-1").touch()
-    monkeypatch.setattr(wal_archive, "time", lambda: complete_copy() if copy.exists() else time.time())
+    patch_imports(
+        monkeypatch, wal_archive, time, time=lambda: complete_copy() if copy.exists() else time.time()
+    )
     monkeypatch.setattr(wal_archive, "_clamp_to_now", lambda manifest: manifest)
     archive.prune(0)
     assert stored(archive) == ([1], [1, 2], "")

@@ -7,9 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.emulator.dataplane import wal_files
+from aurora_lab.emulator.dataplane import wal_archive, wal_files
 from aurora_lab.emulator.dataplane.mysql.backup import MySqlArchive
 from aurora_lab.emulator.dataplane.wal_archive import BackupArchive, BaseBackup
+from support.fakes.script import patch_imports
 from support.live.cluster import ClusterFactory
 
 
@@ -44,7 +45,7 @@ def test_restore_window_does_not_end_in_future_after_clock_is_set_back(
     archive = archive_class(embedded_cluster_factory.runtime, tmp_path / "backup")
     archive.initialize(base)
     with monkeypatch.context() as ahead:
-        ahead.setattr("aurora_lab.emulator.dataplane.wal_archive.time", lambda: now + week)
+        patch_imports(ahead, wal_archive, time, time=lambda: now + week)
         archive.record_archived_until(now + week, {})
         assert archive.restore_window() == (now - 60, now + week)
     reopened = archive_class(embedded_cluster_factory.runtime, tmp_path / "backup")

@@ -17,8 +17,10 @@ from aurora_lab.emulator.dataplane.types import (
     NotReachableError,
 )
 from aurora_lab.emulator.dataplane.wal_archive import BaseBackup
-from aurora_lab.emulator.runtime import processes
+from aurora_lab.emulator.runtime import files, processes
 from support.fakes.dataplane import add_instance, fake_plane, list_names, segment, write_files
+from support.fakes.script import patch_imports
+from support.patching import patch_everywhere
 
 MB = 1 << 20
 
@@ -43,8 +45,8 @@ def plane(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
         "state = 'streaming'": [(node, True, 1) for node in NODE_NAMES],
         "pg_switch_wal": [(segment(5), 5 * MB + 100)],
     }
-    monkeypatch.setattr(connections, "connect", lambda *_: sessions.open("replay"))
-    monkeypatch.setattr(wal_archiver, "supports_reflinks", lambda _: False)
+    patch_everywhere(monkeypatch, connections, "connect", lambda *_: sessions.open("replay"))
+    patch_imports(monkeypatch, wal_archiver, files, supports_reflinks=lambda _: False)
     return created
 
 
@@ -184,7 +186,7 @@ def test_reboot_sets_the_instances_data_aside_only_if_the_backup_can_replace_it(
     open_volume(plane, base_segment)
     plane.servers.runtime.kill_background_tools = lambda _: None
     for boot, expected in (("first", False), ("second", needs_rebuild), ("second", needs_rebuild)):
-        monkeypatch.setattr(processes, "boot_id", lambda boot=boot: boot)
+        patch_everywhere(monkeypatch, processes, "boot_id", lambda boot=boot: boot)
         assert power_cut.invalidate_after_reboot(plane.servers, plane.nodes, plane.backup) is expected
     assert (plane.has_volume(), power_cut.has_rebooted(plane.servers)) == (True, False)
     assert plane.layout.writer_state() == WriterState(None if needs_rebuild else "one")

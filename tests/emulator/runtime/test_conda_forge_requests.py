@@ -11,9 +11,10 @@ from typing import Any
 
 import pytest
 
-from aurora_lab.emulator.runtime import conda_forge
+from aurora_lab.emulator.runtime import conda_forge, transfer
 from aurora_lab.emulator.runtime.downloads import NoBuildError
 from aurora_lab.emulator.runtime.transfer import Archive, RequestError
+from support.fakes.script import patch_imports
 
 
 @pytest.fixture
@@ -57,7 +58,7 @@ def rattler(monkeypatch: pytest.MonkeyPatch) -> SimpleNamespace:
     monkeypatch.setitem(sys.modules, "rattler", library)
     monkeypatch.setitem(sys.modules, "rattler.package_streaming", streaming)
     monkeypatch.setattr(sys, "path", list(sys.path))
-    monkeypatch.setattr(conda_forge, "Downloader", downloader)
+    patch_imports(monkeypatch, conda_forge, transfer, Downloader=downloader)
     monkeypatch.setenv("CONDA_CHANNEL_ALIAS", "http://127.0.0.1")
     return fake
 

@@ -11,6 +11,7 @@ import pytest
 from docker.types import Mount
 from requests import exceptions
 
+from aurora_lab.common import ports
 from aurora_lab.emulator.runtime import image, probe, processes, server_log
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerSpec, ServerStartError
 from aurora_lab.emulator.runtime.containers import ContainerRuntime
@@ -23,6 +24,8 @@ from support.fakes.container_engine import (
     FakeEngine,
     rejection,
 )
+from support.fakes.script import patch_imports
+from support.patching import patch_everywhere
 
 
 @pytest.fixture
@@ -32,8 +35,8 @@ def spec(cluster_root: Path, fake_engine: FakeEngine, monkeypatch: pytest.Monkey
     def is_ready(spec: ServerSpec) -> bool:
         return any((each.name, each.state) == (spec.name, "running") for each in fake_engine.all)
 
-    monkeypatch.setattr(probe, "is_server_ready", is_ready)
-    monkeypatch.setattr(server_log, "is_port_free", lambda _host, _port: True)
+    patch_everywhere(monkeypatch, probe, "is_server_ready", is_ready)
+    patch_imports(monkeypatch, server_log, ports, is_port_free=lambda _host, _port: True)
     return ServerSpec("db-one", cluster_root, cluster_root / "my data", 6001, {"work_mem": "8 MB"})
 
 
@@ -118,7 +121,7 @@ def test_server_that_exits_is_reported_with_its_log(
 def test_server_that_never_accepts_connections_is_killed(
     fake_runtime: ContainerRuntime, fake_engine: FakeEngine, spec: ServerSpec, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(probe, "is_server_ready", lambda _: False)
+    patch_everywhere(monkeypatch, probe, "is_server_ready", lambda _: False)
     spec.log_file.write_text("still recovering\n")
     with pytest.raises(
         ServerStartError, match=r"db-one did not accept connections within 0 s.*still recovering"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -10,13 +11,14 @@ import pytest
 
 from aurora_lab.emulator.runtime import folder_watcher
 from aurora_lab.emulator.runtime.folder_watcher import FolderWatcher
+from support.fakes.script import patch_imports
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux has inotify")
 def test_wait_blocks_without_polling_until_file_is_created(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(folder_watcher, "sleep", lambda _seconds: pytest.fail("the watcher polls"))
+    patch_imports(monkeypatch, folder_watcher, time, sleep=lambda _seconds: pytest.fail("the watcher polls"))
     watcher = FolderWatcher()
     watcher.add_folder(tmp_path / "just removed")
     watcher.add_folder(tmp_path)
@@ -31,7 +33,7 @@ def test_wait_blocks_without_polling_until_file_is_created(
 
 def test_unwatchable_folder_falls_back_to_polling(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     slept: list[float] = []
-    monkeypatch.setattr(folder_watcher, "sleep", slept.append)
+    patch_imports(monkeypatch, folder_watcher, time, sleep=slept.append)
     watcher = FolderWatcher()
     watcher.add_folder(tmp_path / ("too long" * 100))
     watcher.wait()

@@ -13,12 +13,14 @@ from typing import Any
 import pytest
 from docker.errors import ContainerError
 
-from aurora_lab.emulator.runtime import image, locales
+from aurora_lab.emulator.runtime import binaries, image, locales, versions
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.binaries import Binaries
 from aurora_lab.emulator.runtime.image import NodeImage
 from support.fakes.container_engine import IMAGE_ID, FakeEngine, rejection
 from support.fakes.processes import write_script
+from support.fakes.script import patch_imports
+from support.patching import patch_everywhere
 
 NAME = "aurora-lab/postgres:17"
 
@@ -65,11 +67,15 @@ def machine(fake_engine: FakeEngine, monkeypatch: pytest.MonkeyPatch, tmp_path: 
 
     fake_engine.images.clear()
     fake_engine.description = {"Os": platform.system().lower(), "Arch": platform.machine()}
-    monkeypatch.setattr(shutil, "which", programs.get)
-    monkeypatch.setattr(subprocess, "run", run_with_fake_ldd)
-    monkeypatch.setattr(image, "find_binaries", lambda: state.binaries)
-    monkeypatch.setattr(image, "ensure_binaries", lambda version: install_postgresql(tmp_path, version))
-    monkeypatch.setattr(locales, "unpack_bundled_locale", lambda folder: (folder / "en_US.utf8").mkdir())
+    patch_everywhere(monkeypatch, shutil, "which", programs.get)
+    patch_everywhere(monkeypatch, subprocess, "run", run_with_fake_ldd)
+    patch_imports(monkeypatch, image, binaries, find_binaries=lambda: state.binaries)
+    patch_imports(
+        monkeypatch, image, versions, ensure_binaries=lambda version: install_postgresql(tmp_path, version)
+    )
+    patch_everywhere(
+        monkeypatch, locales, "unpack_bundled_locale", lambda folder: (folder / "en_US.utf8").mkdir()
+    )
     return state
 
 

@@ -9,9 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.emulator.runtime import installer
+from aurora_lab.emulator.runtime import downloads, installer
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.downloads import DownloadInterruptedError
+from support.fakes.script import patch_imports
 
 URL = "http://127.0.0.1/files/server-1.0%2Blab.whl?token=1"
 WHEEL = "server-1.0+lab.whl"
@@ -33,7 +34,7 @@ class FakeInstaller:
         }
         self._prefix = ["uv", "pip"] if program == "uv" else [sys.executable, "-m", "pip"]
         patch.setattr(installer, "_installer_command", lambda: self._prefix)
-        patch.setattr(installer, "run_download", self.run)
+        patch_imports(patch, installer, downloads, run_download=self.run)
         patch.setattr(installer, "PYTHON_COMMAND", ["python"])
         for name in ("all_proxy", "ALL_PROXY", "UV_CONFIG_FILE", "XDG_CONFIG_HOME"):
             patch.delenv(name, raising=False)

@@ -13,8 +13,10 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from aurora_lab.emulator.runtime import installer, locales, rebuild
+from aurora_lab.emulator.runtime import compiler, installer, locales, rebuild
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from support.fakes.script import patch_imports
+from support.patching import patch_everywhere
 
 ABSOLUTE_PATH = re.compile(rb"(?<=\0)(?!/proc/self/)(?:-I)?(?:/[\w.+-]{2,}){2,}")
 SOURCE_FILE = re.compile(rb"[\w./+-]*/[\w.+-]+\.[cho](?=\0)")
@@ -90,8 +92,8 @@ def fake_toolchain(monkeypatch: pytest.MonkeyPatch) -> dict[int, tuple[str, str]
         Path(arguments[arguments.index("-o") + 1]).touch()
 
     monkeypatch.setenv("UV", "my-uv")
-    monkeypatch.setattr(installer, "run_installer", install)
-    monkeypatch.setattr(rebuild, "download_zig", lambda _: zig)
+    patch_everywhere(monkeypatch, installer, "run_installer", install)
+    patch_imports(monkeypatch, rebuild, compiler, download_zig=lambda _: zig)
     monkeypatch.setattr(rebuild, "HEADER_PACKAGES", pins)
     return pins
 

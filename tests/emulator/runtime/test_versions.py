@@ -16,6 +16,8 @@ from aurora_lab.emulator.runtime.versions import (
     offered_versions,
     parse_version,
 )
+from support.fakes.script import patch_imports
+from support.patching import patch_everywhere
 
 SetVersions = Callable[..., None]
 
@@ -47,7 +49,7 @@ def set_versions(monkeypatch: pytest.MonkeyPatch) -> SetVersions:
         monkeypatch.setattr(
             versions, "_local_binaries", lambda: [fake_binaries(version) for version in installed]
         )
-        monkeypatch.setattr(versions, "ensure_downloaded_binaries", download)
+        patch_imports(monkeypatch, versions, binaries, ensure_downloaded_binaries=download)
 
     return configure
 
@@ -101,7 +103,7 @@ def test_postgres_in_shared_cache_is_used_without_download(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     default = find_binaries()
-    monkeypatch.setattr(package_cache, "cache_folder", lambda: tmp_path)
+    patch_everywhere(monkeypatch, package_cache, "cache_folder", lambda: tmp_path)
     monkeypatch.setattr(package_cache, "SHARED_CACHE", default.folder.parents[2])
     monkeypatch.setattr(package_cache, "_download_postgres", None)
     assert binaries.ensure_downloaded_binaries(default.version) == default

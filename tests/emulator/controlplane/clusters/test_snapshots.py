@@ -8,8 +8,10 @@ from typing import Any
 
 import pytest
 
+from aurora_lab.emulator.controlplane.clusters import snapshot_controller
 from aurora_lab.emulator.controlplane.clusters.snapshot_controller import ClusterSnapshotController
 from aurora_lab.emulator.controlplane.state.kms_keys import default_kms_key_arn
+from aurora_lab.emulator.dataplane import images
 from support.fakes.region import (
     OTHER_REGION,
     FakeRegion,
@@ -17,6 +19,7 @@ from support.fakes.region import (
     start_fake_region,
     start_two_fake_regions,
 )
+from support.fakes.script import patch_imports
 from support.waiting import eventually
 
 pytestmark = pytest.mark.extended
@@ -91,9 +94,7 @@ def test_deleting_snapshot_during_its_copy_cancels_copy_and_removes_image(
         assert resume.wait(10)
         target.mkdir(parents=True)
 
-    monkeypatch.setattr(
-        "aurora_lab.emulator.controlplane.clusters.snapshot_controller.copy_image", blocking_copy
-    )
+    patch_imports(monkeypatch, snapshot_controller, images, copy_image=blocking_copy)
     params = {"SourceDBClusterSnapshotIdentifier": "monday", "TargetDBClusterSnapshotIdentifier": "copy"}
     fake_region.rds("CopyDBClusterSnapshot", **params)
     assert started.wait(10)
@@ -168,9 +169,7 @@ def test_interrupted_cross_region_copy_resumes_when_source_region_opens(
         assert first_region.rds.expect_error("CopyDBClusterSnapshot", **params)[0] == "ServiceUnavailable"
         first_region.store.delete("Region", "down")
         with monkeypatch.context() as patch:
-            patch.setattr(
-                "aurora_lab.emulator.controlplane.clusters.snapshot_controller.copy_image", interrupted
-            )
+            patch_imports(patch, snapshot_controller, images, copy_image=interrupted)
             first_region.rds("CopyDBClusterSnapshot", **params)
             first_region.component(ClusterSnapshotController).shut_down()
     with start_fake_region(tmp_path, first_region.planes) as restarted:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import time
 from collections.abc import Iterator
 from dataclasses import replace
@@ -16,6 +17,7 @@ from aurora_lab.emulator.controlplane.state.metrics import MetricStore
 from aurora_lab.emulator.dataplane.types import HealthReadings, Measurement
 from support.fakes.region import FakeRegion, start_fake_region
 from support.fakes.script import patch_imports
+from support.patching import patch_everywhere
 
 GIB = 2**30
 HEALTH = HealthReadings(
@@ -58,7 +60,7 @@ def samples(region: FakeRegion, monkeypatch: pytest.MonkeyPatch, request: pytest
     samples = Samples(region, request.node.name)
     monkeypatch.setattr(region, "metrics", MetricStore())
     patch_imports(monkeypatch, metrics_collector, time, monotonic=lambda: samples.now)
-    monkeypatch.setattr("os.cpu_count", lambda: 64)
+    patch_everywhere(monkeypatch, os, "cpu_count", lambda: 64)
     return samples
 
 

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from aurora_lab.emulator.controlplane.parameters import warnings
+from aurora_lab.emulator.controlplane.parameters import effects, warnings
 from support.fakes.documents import store_cluster, store_instance
+from support.fakes.script import patch_imports
 
 NO_START = "incompatible-parameters"
 RISK = "risks running out of memory"
@@ -16,7 +17,7 @@ def report(idle_region, monkeypatch):
     """A function that returns the messages about some values, for a db.r6g.large."""
 
     def messages(values, applied=None, previous=None, **fields):
-        monkeypatch.setattr(warnings, "user_parameter_values", lambda *_: values)
+        patch_imports(monkeypatch, warnings, effects, user_parameter_values=lambda *_: values)
         defaults = {"DBInstanceClass": "db.r6g.large", "Engine": "aurora-postgresql"}
         instance = store_instance(idle_region) | defaults | fields
         warnings.report_parameters(idle_region, store_cluster(idle_region), instance, applied or {}, previous)

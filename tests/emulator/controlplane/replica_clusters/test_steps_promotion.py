@@ -10,11 +10,13 @@ import pytest
 
 from aurora_lab.emulator.controlplane.rds_instances import aurora_replicas
 from aurora_lab.emulator.controlplane.replica_clusters import steps
+from aurora_lab.emulator.dataplane import rds_replication
 from aurora_lab.emulator.dataplane.types import ClusterError
 from support.fakes.dataplane import fail_with
 from support.fakes.health_checks import inject, speed_up_health_checks, wait_for_health_checks
 from support.fakes.physical_replication import FakeGlobalPlane, FakeRdsSource
 from support.fakes.region import FakeRegion, start_fake_region
+from support.fakes.script import patch_imports
 from support.waiting import eventually
 
 PROMOTED = "Promoted Read Replica cluster to a stand-alone database cluster."
@@ -30,7 +32,7 @@ def slots() -> set[str]:
 def region(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, slots: set[str]) -> Iterator[FakeRegion]:
     speed_up_health_checks(monkeypatch)
     monkeypatch.setattr(steps, "POLL_SECONDS", 0.05)
-    monkeypatch.setattr(aurora_replicas, "RdsSource", partial(FakeRdsSource, slots))
+    patch_imports(monkeypatch, aurora_replicas, rds_replication, RdsSource=partial(FakeRdsSource, slots))
     monkeypatch.setattr(FakeRegion, "cluster_plane_class", FakeGlobalPlane)
     with start_fake_region(tmp_path) as region:
         yield region

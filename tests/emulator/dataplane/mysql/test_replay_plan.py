@@ -12,6 +12,7 @@ import pytest
 from aurora_lab.emulator.dataplane.images import BackupError
 from aurora_lab.emulator.dataplane.layout import BootstrapRecord
 from aurora_lab.emulator.dataplane.mysql import replay
+from aurora_lab.emulator.dataplane.mysql import sessions as mysql_sessions
 from aurora_lab.emulator.dataplane.mysql.binlog import MAGIC, Transaction, read_transactions
 from aurora_lab.emulator.dataplane.mysql.plane import MySqlPlane
 from aurora_lab.emulator.dataplane.types import (
@@ -20,6 +21,7 @@ from aurora_lab.emulator.dataplane.types import (
     RestoreSource,
 )
 from support.fakes.dataplane import fake_plane, write_files
+from support.fakes.script import patch_imports
 
 SERVER = UUID(int=7)
 
@@ -112,7 +114,7 @@ def plane(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
             {"Last_SQL_Errno": 0, "Replica_SQL_Running_State": "Replica has read all relay log"}
         ],
     }
-    monkeypatch.setattr(replay, "connect", lambda *_, **__: sessions.open("replay"))
+    patch_imports(monkeypatch, replay, mysql_sessions, connect=lambda *_, **__: sessions.open("replay"))
     return created
 
 

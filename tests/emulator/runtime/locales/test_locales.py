@@ -9,8 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.emulator.runtime import locales
+from aurora_lab.emulator.runtime import locales, package_cache
 from support.commands import run_command
+from support.fakes.script import patch_imports
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only glibc reads LOCPATH")
 SORT_SCRIPT = """
@@ -50,7 +51,7 @@ def test_locale_extracted_from_system_archive_is_usable(tmp_path: Path) -> None:
 def test_locale_folder_is_created_once_and_only_if_system_lacks_locale(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    monkeypatch.setattr(locales, "cache_folder", lambda: tmp_path)
+    patch_imports(monkeypatch, locales, package_cache, cache_folder=lambda: tmp_path)
     monkeypatch.setattr(locales, "_has_locale", lambda _name: False)
     monkeypatch.setattr(locales, "SYSTEM_ARCHIVE", tmp_path / "none")
     uncached_environment = locales.locale_environment.__wrapped__

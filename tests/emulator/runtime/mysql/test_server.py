@@ -11,6 +11,7 @@ from pathlib import Path
 import psutil
 import pytest
 
+from aurora_lab.common import ports
 from aurora_lab.emulator.runtime import processes
 from aurora_lab.emulator.runtime.base import ServerSpec, ServerStartError, ToolError
 from aurora_lab.emulator.runtime.errors import PermanentStartError, ResourceUnavailableError
@@ -19,6 +20,7 @@ from aurora_lab.emulator.runtime.mysql.binaries import MySqlBinaries
 from aurora_lab.emulator.runtime.mysql.server import MySqlRuntime
 from aurora_lab.emulator.runtime.mysql.versions import DEFAULT_VERSION
 from support.fakes.processes import idle_process, run_servers_as_current_user, write_script
+from support.fakes.script import patch_imports
 
 ERROR = "2026-01-01T00:00:00Z 0 [ERROR] [MY-000067] [Server] "
 
@@ -26,7 +28,9 @@ ERROR = "2026-01-01T00:00:00Z 0 [ERROR] [MY-000067] [Server] "
 @pytest.fixture
 def mysql(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> MySqlRuntime:
     run_servers_as_current_user(monkeypatch)
-    monkeypatch.setattr(mysql_server, "is_port_free", lambda host, port: (host, port) == ("127.0.0.1", 6001))
+    patch_imports(
+        monkeypatch, mysql_server, ports, is_port_free=lambda host, port: (host, port) == ("127.0.0.1", 6001)
+    )
     runtime = MySqlRuntime(DEFAULT_VERSION)
     runtime.binaries = MySqlBinaries(tmp_path / "bin", "8.4.2", "a test", {})
     runtime.plugin_folder = tmp_path / "plugins"
