@@ -76,7 +76,7 @@ def test_terminal_shows_the_download_and_each_step(home, monkeypatch):
 
 
 def test_region_of_an_earlier_release_is_replaced_with_a_notice(home, region, monkeypatch, capsys):
-    region.releases = ["older"]
+    region.status["releases"] = ["older"]
     monkeypatch.setattr(client, "upgrade_region", lambda home, progress: progress("stopping") or home.info())
     assert context.start_region(home, "auto", None) == home.info()
     output = capsys.readouterr()

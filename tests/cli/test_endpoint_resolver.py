@@ -20,7 +20,7 @@ GLOBAL = "world.global-gabc.global.rds.amazonaws.com"
 @pytest.fixture
 def resolver(region: StubLabApi, home: Home) -> EndpointResolver:
     """A resolver whose fallback returns the host or address that it was called with."""
-    region.names = {
+    region.answers["names"]["names"] = {
         f"shop.cluster-{DOMAIN}": "127.9.8.7",
         f"pooled.proxy-{DOMAIN}": "127.1.2.3",
         GLOBAL: "127.0.0.1",

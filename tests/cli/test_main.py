@@ -130,7 +130,7 @@ def test_start_on_running_region_sets_scale_only_if_given(run_cli: RunCli, regio
 
 
 def test_start_keeps_region_of_later_release_and_suggests_stop(run_cli: RunCli, region: StubLabApi) -> None:
-    region.releases = [region_code_digest(), "ffffffffff"]
+    region.status["releases"] = [region_code_digest(), "ffffffffff"]
     result = run_cli("start")
     assert result.exit_code == 0
     assert "runs a later release" in result.stderr
@@ -150,7 +150,7 @@ def test_events_lists_last_hour_unless_minutes_is_given(run_cli: RunCli, region:
         at = iso_timestamp(datetime.now(UTC) - timedelta(minutes=minutes))
         return {"at": at, "SourceType": "db-cluster", "SourceIdentifier": "shop", "Message": message}
 
-    region.events = [event(90, "long ago"), event(5, "DB cluster created")]
+    region.answers["events"] = [event(90, "long ago"), event(5, "DB cluster created")]
     output = run_cli("events").stdout
     assert "shop: DB cluster created" in output
     assert "long ago" not in output

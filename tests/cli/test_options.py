@@ -157,7 +157,7 @@ def test_lag_sets_the_lag_between_regions_only_with_global(run_cli, region):
 
 
 def test_events_looks_back_by_the_given_minutes(run_cli, region):
-    region.events = [
+    region.answers["events"] = [
         {"at": iso_timestamp(datetime.now(UTC) - timedelta(minutes=age)), "age": age} for age in (200, 90, 10)
     ]
     events = json.loads(run_cli("events", "--json", "--minutes", "120").output)

@@ -1,17 +1,37 @@
 """Tests that the shared fakes behave like the real things, and refuse what they weren't told to expect."""
 
+import json
 import time
 from contextlib import suppress
 from datetime import UTC, datetime
 from types import ModuleType
+from urllib.request import ProxyHandler, build_opener
 
 import psycopg
 import pytest
-from botocore.exceptions import ParamValidationError
+from botocore.exceptions import ClientError, ParamValidationError
 
+from aurora_lab.emulator.client import client
+from support.fakes.aws_account import RdsResources
 from support.fakes.clock import FakeClock, after
+from support.fakes.lab_api import StubLabApi, cluster_status, instance_status
 from support.fakes.sql import FakePostgres, FakeSessions
 from support.live.servers import connect
+
+MEMBERS = {"Filters": [{"Name": "db-cluster-id", "Values": ["toys"]}]}
+
+
+def create_cluster(rds):
+    cluster = {"DBClusterIdentifier": "toys", "Engine": "aurora-postgresql"}
+    rds.create_db_cluster(
+        **cluster, MasterUsername="ann", MasterUserPassword="long-enough", DatabaseName="toys"
+    )
+    rds.create_db_instance(**cluster, DBInstanceIdentifier="toys-1", DBInstanceClass="db.r6g.large")
+    rds.get_waiter("db_instance_available").wait(**MEMBERS, WaiterConfig={"Delay": 0.05, "MaxAttempts": 999})
+
+
+def differing_fields(fake, real):
+    return [name for name, value in fake.items() if name not in real or type(real[name]) is not type(value)]
 
 
 @pytest.mark.extended
@@ -35,31 +55,63 @@ def test_scripted_connection_behaves_like_a_real_one(embedded_shared_server):
 
 @pytest.mark.extended
 def test_scenarios_rds_answers_like_the_control_plane(served_region, request):
-    cluster = {"DBClusterIdentifier": "toys", "Engine": "aurora-postgresql"}
-
     def create_and_describe(rds):
         with pytest.raises(ParamValidationError):
             rds.describe_db_clusters(Name="toys")
         with pytest.raises(rds.exceptions.DBClusterNotFoundFault):
             rds.describe_db_clusters(DBClusterIdentifier="toys")
-        rds.create_db_cluster(**cluster, MasterUsername="ann", MasterUserPassword="long-enough")
-        rds.create_db_instance(**cluster, DBInstanceIdentifier="toys-1", DBInstanceClass="db.r6g.large")
-        members = {"Filters": [{"Name": "db-cluster-id", "Values": ["toys"]}]}
-        rds.get_waiter("db_instance_available").wait(
-            **members, WaiterConfig={"Delay": 0.05, "MaxAttempts": 999}
-        )
+        with pytest.raises(rds.exceptions.DBInstanceNotFoundFault):
+            rds.describe_db_instances(DBInstanceIdentifier="toys-1")
+        create_cluster(rds)
         (document,) = rds.describe_db_clusters(DBClusterIdentifier="toys")["DBClusters"]
-        return [document, *document["DBClusterMembers"], *rds.describe_db_instances(**members)["DBInstances"]]
+        return [document, *document["DBClusterMembers"], *rds.describe_db_instances(**MEMBERS)["DBInstances"]]
 
     real = create_and_describe(served_region.rds)
     for fake, document in zip(create_and_describe(request.getfixturevalue("fakes").rds), real, strict=True):
-        assert [name for name, value in fake.items() if type(document.get(name)) is not type(value)] == []
+        assert differing_fields(fake, document) == []
+
+
+@pytest.mark.extended
+def test_stub_has_the_fields_of_the_lab_apis_status(served_region):
+    create_cluster(served_region.rds)
+    with build_opener(ProxyHandler({})).open(
+        f"{served_region.rds.meta.endpoint_url}/_lab/status"
+    ) as response:
+        status = json.load(response)
+    assert differing_fields(StubLabApi().respond("status"), status) == []
+    assert differing_fields(cluster_status("toys"), status["clusters"][0]) == []
+    assert differing_fields(instance_status("toys-1", "writer"), status["clusters"][0]["instances"][0]) == []
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("is_protected", [False, True])
+def test_account_refuses_the_deletions_that_the_control_plane_refuses(served_region, is_protected):
+    account = RdsResources("us-west-2")
+    account.add_cluster("toys")
+    create_cluster(served_region.rds)
+    codes = set()
+    for rds in (account.client("rds"), served_region.rds):
+        rds.modify_db_cluster(DBClusterIdentifier="toys", DeletionProtection=is_protected)
+        with pytest.raises(ClientError) as raised:
+            rds.delete_db_cluster(DBClusterIdentifier="toys", SkipFinalSnapshot=True)
+        codes.add(raised.value.response["Error"]["Code"])
+    assert len(codes) == 1
 
 
 def test_unexpected_request_fails_the_test_even_if_the_code_ignores_errors(fakes):
-    for send in (lambda: psycopg.connect().execute("select 1"), fakes.rds.describe_db_proxies):
+    for send in (
+        lambda: psycopg.connect().execute("select 1"),
+        fakes.rds.describe_db_proxies,
+        lambda: client.call_lab_api(fakes.home, "outages"),
+    ):
         with pytest.raises(pytest.fail.Exception, match="told to expect"), suppress(Exception):
             send()
+
+
+def test_scripted_response_may_have_only_the_fields_of_aws(scripted):
+    scripted.aws.answers["describe_db_instances"] = {"DBInstances": [{"Status": "available"}]}
+    with pytest.raises(pytest.fail.Exception, match=r"no field DescribeDBInstances\.DBInstances\.Status"):
+        scripted.aws.client("rds").describe_db_instances()
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,7 @@ import pytest
 from aurora_lab.common.home import TOKEN_HEADER, Home, RegionInfo
 from aurora_lab.course import region_view
 from aurora_lab.course.region_view import Connection, Login, RegionGoneError, RegionView, SqlError
-from support.fakes.canned_aws import CannedAws
+from support.fakes.aws import FakeAws, aws_error
 
 INFO = RegionInfo(1, 0, "127.0.0.1", 5499, "the-token", "us-west-2", "fake")
 LOGIN = Login("ann", "secret", "orders")
@@ -25,12 +25,12 @@ DOMAIN = "cabcdefghijk.us-west-2.rds.amazonaws.com"
 
 
 @pytest.fixture
-def aws(monkeypatch: pytest.MonkeyPatch) -> CannedAws:
-    canned = CannedAws()
+def aws(monkeypatch: pytest.MonkeyPatch) -> FakeAws:
+    canned = FakeAws()
     monkeypatch.setattr(
         region_view,
         "create_region_client",
-        lambda info, service, *_, **__: canned.client(info.region, service),
+        lambda info, service, *_, **__: canned.client(service, info.region),
     )
     return canned
 
@@ -89,9 +89,7 @@ def test_logs_are_the_newest_of_one_instance(view, aws) -> None:
         {"DBInstanceIdentifier": instance, "LogFileName": str(at), "LastWritten": at}
         for instance, at in (("a", 2), ("a", 3), ("a", 1), ("b", 4))
     ]
-    aws.responses["download_db_log_file_portion"] = lambda **params: {
-        "LogFileData": " ".join(params.values())
-    }
+    aws.answers["download_db_log_file_portion"] = lambda **params: {"LogFileData": " ".join(params.values())}
     assert view.logs("a", 2) == ["a 3", "a 2"]
 
 
@@ -117,12 +115,12 @@ def test_only_manual_snapshots_and_changed_parameters_are_listed(view, aws) -> N
     ],
 )
 def test_missing_resource_is_none(view, aws, code: str) -> None:
-    aws.responses["describe_db_clusters"] = code
+    aws.answers["describe_db_clusters"] = aws_error(code)
     assert view.cluster("shop") is None
 
 
 def test_any_other_refusal_means_that_the_region_is_gone(view, aws) -> None:
-    aws.responses["describe_db_clusters"] = "ServiceUnavailable: down"
+    aws.answers["describe_db_clusters"] = aws_error("ServiceUnavailable", "down")
     with pytest.raises(RegionGoneError, match=r"refused describe_db_clusters.*down"):
         view.cluster("shop")
 

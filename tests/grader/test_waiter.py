@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import time
-from dataclasses import dataclass
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
-from aurora_lab.common import timeouts
 from aurora_lab.course.checking.verdicts import Verdict
 from aurora_lab.course.exercises import Exercise, Mistake, Passed, Pending
 from aurora_lab.course.formats import notebooks
@@ -19,7 +17,8 @@ from aurora_lab.grader import waiter as waiter_module
 from aurora_lab.grader.batch import grade_notebooks
 from aurora_lab.grader.grade import GradeOptions
 from aurora_lab.grader.waiter import GRACE_SECONDS, STALL_TIMEOUT_SECONDS, OperationWaiter
-from support.fakes.script import patch_imports
+from support.fakes.clock import FakeClock
+from support.fakes.lab_api import cluster_status
 from support.grader.graded_class import write_answered_notebook
 
 CREATE_CLUSTER = """rds.create_db_cluster(DBClusterIdentifier="first", Engine="aurora-postgresql",
@@ -28,42 +27,28 @@ CREATE_INSTANCE = """rds.create_db_instance(DBInstanceIdentifier="first-1", DBCl
     Engine="aurora-postgresql", DBInstanceClass="db.t4g.medium")"""
 
 
-@dataclass
-class FakeRegion:
-    """A fake emulator whose second AWS Region has a cluster in `state` until the time `until`.
+@pytest.fixture
+def clock(monkeypatch: pytest.MonkeyPatch) -> FakeClock:
+    return FakeClock(monkeypatch, waiter_module, exact=True)
 
-    Only `sleep` advances time.
-    """
 
-    state: str
-    until: float
-    now: float = 0.0
+def run_check(
+    clock: FakeClock, state: str, until: float, mistake: type[Mistake]
+) -> tuple[OperationWaiter, Verdict]:
+    """Run a check that fails while a cluster of a second AWS Region is in `state`, which ends at `until`."""
 
-    def sleep(self, seconds: float) -> None:
-        self.now += seconds
+    def view_of(region: str) -> Any:
+        clusters = [cluster_status("shop", status=state)] * (region == "b" and clock.now < until)
+        status = {"region": region, "regions": ["a", "b"], "clusters": clusters, "databases": [], "dsql": []}
+        return SimpleNamespace(status=lambda: status, in_region=view_of)
 
-    def status(self) -> dict[str, Any]:
-        return {"region": "a", "regions": ["a", "b"], "clusters": [], "databases": [], "dsql": []}
+    def check(_region: object, _evidence: object) -> Passed:
+        if clock.now < until:
+            raise mistake("still-there", "It is there.", "It is gone.")
+        return Passed("It is gone.")
 
-    def in_region(self, name: str) -> Any:
-        clusters = [{"id": "shop", "status": self.state, "instances": []}] if self.now < self.until else []
-        status = self.status() | {"region": name, "clusters": clusters}
-        return type("View", (), {"status": staticmethod(lambda: status)})
-
-    def run_check(
-        self, monkeypatch: pytest.MonkeyPatch, mistake: type[Mistake]
-    ) -> tuple[OperationWaiter, Verdict]:
-        patch_imports(monkeypatch, waiter_module, time, sleep=self.sleep)
-        patch_imports(monkeypatch, timeouts, time, monotonic=lambda: self.now)
-        monkeypatch.setattr(timeouts, "load_factor", lambda: 1.0)
-
-        def check(_region: object, _evidence: object) -> Passed:
-            if self.now < self.until:
-                raise mistake("still-there", "It is there.", "It is gone.")
-            return Passed("It is gone.")
-
-        waiter = OperationWaiter(self)
-        return waiter, waiter.check_with_retries(Exercise("05.1", "Delete it", 1, check, (), {}), {})
+    waiter = OperationWaiter(view_of("a"))
+    return waiter, waiter.check_with_retries(Exercise("05.1", "Delete it", 1, check, (), {}), {})
 
 
 @pytest.mark.parametrize(
@@ -76,26 +61,23 @@ class FakeRegion:
     ],
 )
 def test_check_is_retried_until_operation_ends(
-    monkeypatch: pytest.MonkeyPatch, state: str, mistake: type[Mistake], seconds: float
+    clock: FakeClock, state: str, mistake: type[Mistake], seconds: float
 ) -> None:
-    region = FakeRegion(state, seconds)
-    assert region.run_check(monkeypatch, mistake)[1].passed
-    assert region.now == pytest.approx(seconds, abs=0.5)
+    assert run_check(clock, state, seconds, mistake)[1].passed
+    assert clock.now == pytest.approx(seconds, abs=0.5)
 
 
-def test_wrong_answer_fails_after_the_grace_period(monkeypatch: pytest.MonkeyPatch) -> None:
-    region = FakeRegion("available", 1000)
-    waiter, verdict = region.run_check(monkeypatch, Mistake)
+def test_wrong_answer_fails_after_the_grace_period(clock: FakeClock) -> None:
+    waiter, verdict = run_check(clock, "available", 1000, Mistake)
     assert (verdict.name, waiter.timed_out) == ("still-there", False)
-    assert region.now == pytest.approx(GRACE_SECONDS, abs=0.5)
+    assert clock.now == pytest.approx(GRACE_SECONDS, abs=0.5)
 
 
-def test_stalled_operation_times_out_and_is_not_awaited_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    region = FakeRegion("creating", 1000)
-    waiter, verdict = region.run_check(monkeypatch, Mistake)
+def test_stalled_operation_times_out_and_is_not_awaited_again(clock: FakeClock) -> None:
+    waiter, verdict = run_check(clock, "creating", 1000, Mistake)
     waiter.wait_until_idle()
     assert (verdict.passed, waiter.timed_out) == (False, True)
-    assert region.now == pytest.approx(STALL_TIMEOUT_SECONDS, abs=1)
+    assert clock.now == pytest.approx(STALL_TIMEOUT_SECONDS, abs=1)
 
 
 @pytest.mark.slow

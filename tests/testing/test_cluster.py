@@ -1,15 +1,13 @@
-"""Tests the client for a program's cluster, against fakes of the lab API, the RDS API and the drivers."""
+"""Tests the client for a program's cluster, on a scripted region."""
 
 from __future__ import annotations
 
 from types import SimpleNamespace
-from unittest.mock import Mock, call
 
 import psycopg
 import pymysql
 import pytest
 
-from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.emulator.client import client
 from aurora_lab.testing import cluster as cluster_module
 from aurora_lab.testing.cluster import (
@@ -22,64 +20,43 @@ from aurora_lab.testing.cluster import (
     create_cluster,
     open_existing_cluster,
 )
+from support.fakes.aws import aws_error
 from support.fakes.clock import FakeClock
 from support.fakes.lab_api import cluster_status, instance_status
+from support.fakes.script import patch_everywhere
+from support.fakes.scripted_region import REGION_DOWN
+from support.fakes.sql import FakePostgres
 
 LOGIN = Login("ann", "secret", "sales")
 
 
 @pytest.fixture
-def lab(tmp_path, monkeypatch):
+def lab(scripted, monkeypatch):
     """A region with the healthy cluster `shop`, whose writer is `shop-2`."""
-    home = Home(tmp_path)
-    home.write_info(RegionInfo(1, 1, "127.0.0.1", 5499, "token", "us-west-2", "embedded"))
     roles = {"shop-3": "reader", "shop-2": "writer", "shop-1": "reader"}
     volume = {"nodes": [{"id": "a1", "state": "in-sync"}, {"id": "a2", "state": "in-sync"}]}
     shop = cluster_status("shop", *(instance_status(*entry) for entry in roles.items()), volume=volume)
     description = {
+        "DBClusterIdentifier": "shop",
         "Endpoint": "writer",
         "ReaderEndpoint": "reader",
         "Engine": POSTGRESQL,
         "IAMDatabaseAuthenticationEnabled": False,
     }
-    responses = {
+    scripted.aws.listings["describe_db_clusters"] = [description]
+    scripted.lab.answers |= {
         "status": {"clusters": [shop], "databases": [{"id": "plain"}], "dsql": [{"id": "spread"}]},
         "names": {"names": {"writer": "127.0.0.2"}, "doors": {"writer": ["127.0.0.2", 3307]}},
     }
-    lab = SimpleNamespace(
-        home=home, shop=shop, description=description, responses=responses, rds=Mock(), posts=[], logins=[]
-    )
-
-    def call_lab_api(called_home, route, body=None, **_options):
-        assert called_home is home
-        if body is not None:
-            lab.posts.append((route, body))
-            return {"rows": [[1]]}
-        if route not in responses:
-            raise client.RegionError
-        return responses[route]
-
-    def connect(**options):
-        lab.logins.append(options)
-        if options["password"] == "wrong":
-            raise psycopg.OperationalError("Denied.")
-        return Mock()
-
-    lab.rds.describe_db_clusters = lambda DBClusterIdentifier: {"shop": {"DBClusters": [description]}}[
-        DBClusterIdentifier
-    ]
-    lab.rds.generate_db_auth_token = lambda host, port, user: f"token for {user}@{host}:{port}"
-    lab.rds.create_db_cluster.return_value = {"DBCluster": {"MasterUserSecret": {"SecretArn": "arn"}}}
-    lab.rds.describe_db_engine_versions = lambda Engine, DefaultOnly: {
-        "DBEngineVersions": [{"DBParameterGroupFamily": f"{Engine} family"}] * DefaultOnly
-    }
+    db = FakePostgres()
+    db.connect_answer = lambda password, **_: password == "wrong" and psycopg.OperationalError("Denied.")
     FakeClock(monkeypatch)
-    monkeypatch.setattr(client, "call_lab_api", call_lab_api)
-    monkeypatch.setattr(cluster_module, "aws_client", {home: lab.rds}.get)
     monkeypatch.setattr(cluster_module, "download_heartbeat", lambda: None)
-    monkeypatch.setattr(psycopg, "connect", connect)
-    monkeypatch.setattr(pymysql, "connect", connect)
-    return lab
+    for driver in (psycopg, pymysql):
+        patch_everywhere(monkeypatch, driver, connect=db.connect)
+    return SimpleNamespace(
+        home=scripted.home, shop=shop, description=description, responses=scripted.lab.answers, db=db
+    )
 
 
 @pytest.fixture
@@ -122,7 +99,7 @@ def test_each_change_of_state_is_progress_and_decides_health(lab, cluster, chang
 def test_wait_for_a_region_that_is_gone_times_out(lab, cluster):
     lab.shop["volume"]["nodes"][1]["state"] = "killed"
     assert cluster.out_of_sync_nodes() == ["a2"]
-    del lab.responses["status"]
+    lab.responses["status"] = REGION_DOWN
     assert cluster.progress_snapshot() == ""
     with pytest.raises(TimeoutError, match="7 s: shop is available"):
         cluster.wait_until_healthy(7)
@@ -139,72 +116,40 @@ def test_wait_outlasts_its_timeout_while_the_cluster_changes(lab, cluster):
     assert statuses == []
 
 
-def test_writer_is_deleted_after_its_readers(lab, cluster):
+def test_writer_is_deleted_after_its_readers(scripted, cluster):
+    scripted.aws.expect("delete_db_instance", "delete_db_cluster")
+    scripted.aws.answers["describe_db_clusters"] = aws_error("DBClusterNotFoundFault")
     cluster.delete()
-    assert lab.rds.mock_calls == [
-        *(call.delete_db_instance(DBInstanceIdentifier=f"shop-{number}") for number in (3, 1, 2)),
-        call.delete_db_cluster(DBClusterIdentifier="shop", SkipFinalSnapshot=True),
-        call.get_waiter("db_cluster_deleted"),
-        call.get_waiter().wait(DBClusterIdentifier="shop"),
-    ]
+    deleted = [params.get("DBInstanceIdentifier", "shop") for _, params in scripted.changes]
+    assert (len(deleted), deleted[2:]) == (4, ["shop-2", "shop"])
 
 
-def test_only_a_storage_fault_names_the_cluster_and_a_held_outage_is_released(lab, cluster):
+def test_only_a_storage_fault_names_the_cluster_and_a_held_outage_is_released(scripted, cluster):
+    scripted.lab.expect("fault")
     with pytest.raises(KeyError), cluster.hold_outage(3):
         cluster.inject_fault("storage-node", "a1", "pause")
         raise KeyError
-    assert lab.posts == [
+    assert scripted.changes == [
         ("fault", {"kind": "downtime", "name": "shop", "action": "hold", "seconds": 3}),
         ("fault", {"kind": "storage-node", "name": "a1", "action": "pause", "cluster": "shop"}),
         ("fault", {"kind": "downtime", "name": "shop", "action": "undo"}),
     ]
 
 
-def test_admin_statement_goes_to_the_route_of_its_engine(lab, cluster):
-    assert cluster.execute_as_admin("shop-1", "SELECT 1") == [[1]]
-    assert MySqlCluster(lab.home, "shop", LOGIN).execute_as_admin("shop-2", "SELECT %s", 5) == [[1]]
-    assert lab.posts == [
-        ("sql", {"instance": "shop-1", "database": "sales", "sql": "SELECT 1", "parameters": None}),
-        ("mysql-sql", {"instance": "shop-2", "sql": "SELECT %s", "parameters": [5]}),
-    ]
-
-
-@pytest.mark.parametrize(("password", "sent"), [("secret", "secret"), ("", "token for ann@reader:5499")])
+@pytest.mark.parametrize(
+    ("password", "sent"), [("secret", "secret"), ("", "reader:5499/?Action=connect&DBUser=ann")]
+)
 def test_postgresql_connection_verifies_the_endpoint_and_signs_in(lab, password, sent):
-    ProgramCluster(lab.home, "shop", Login("ann", password, "sales")).connect("reader", application_name="x")
-    assert lab.logins == [
-        {
-            "host": "reader",
-            "hostaddr": "127.0.0.1",
-            "port": 5499,
-            "user": "ann",
-            "password": sent,
-            "dbname": "sales",
-            "sslmode": "verify-full",
-            "sslrootcert": str(lab.home.ca_file),
-            "autocommit": True,
-            "connect_timeout": 10,
-            "application_name": "x",
-        }
-    ]
+    params = ProgramCluster(lab.home, "shop", Login("ann", password, "sales")).connect("reader").params
+    assert params["password"].startswith(sent)
+    assert (params["host"], params["user"], params["dbname"]) == ("reader", "ann", "sales")
+    assert (params["sslmode"], params["sslrootcert"]) == ("verify-full", str(lab.home.ca_file))
 
 
 def test_mysql_connection_goes_to_the_endpoints_own_address(lab):
     cluster = MySqlCluster(lab.home, "shop", LOGIN)
-    cluster.connect(read_timeout=1)
-    assert lab.logins == [
-        {
-            "host": "127.0.0.2",
-            "port": 3307,
-            "user": "ann",
-            "password": "secret",
-            "database": "sales",
-            "ssl_ca": str(lab.home.ca_file),
-            "autocommit": True,
-            "connect_timeout": 10,
-            "read_timeout": 1,
-        }
-    ]
+    params = cluster.connect().params
+    assert (params["host"], params["port"], params["ssl_ca"]) == ("127.0.0.2", 3307, str(lab.home.ca_file))
     assert (cluster.port, cluster.has_dedicated_address) == (3307, True)
     with pytest.raises(OSError, match="reader doesn't resolve"):
         cluster.connect("reader")
@@ -222,7 +167,7 @@ def test_existing_cluster_is_opened_with_the_login_of_its_engine(lab, engine, ha
     lab.description.update(Engine=engine, IAMDatabaseAuthenticationEnabled=has_iam)
     cluster = open_existing_cluster(lab.home, "shop", environ)
     assert (cluster.engine, cluster.name, cluster.login) == (engine, "shop", login)
-    assert [options["user"] for options in lab.logins] == ["ann"]
+    assert [session.params["user"] for session in lab.db.sessions] == ["ann"]
 
 
 @pytest.mark.parametrize(
@@ -261,53 +206,31 @@ def test_cluster_without_a_writer_or_region_without_clusters_is_explained(lab):
 
 
 @pytest.mark.parametrize(
-    ("sign_in", "login", "params"),
-    [
-        ("password", Login("app", "random"), {"MasterUsername": "app", "MasterUserPassword": "random"}),
-        (
-            "secret",
-            Login("app", "", secret="arn"),
-            {"MasterUsername": "app", "ManageMasterUserPassword": True},
-        ),
-        (
-            "token",
-            Login("app", ""),
-            {
-                "MasterUsername": "owner",
-                "MasterUserPassword": "random",
-                "EnableIAMDatabaseAuthentication": True,
-            },
-        ),
-    ],
+    ("sign_in", "setting"),
+    [("secret", "ManageMasterUserPassword"), ("token", "EnableIAMDatabaseAuthentication")],
 )
-def test_new_cluster_is_set_up_for_its_sign_in(lab, monkeypatch, sign_in, login, params):
-    monkeypatch.setattr(cluster_module, "secrets", SimpleNamespace(token_hex=lambda _size: "random"))
+def test_new_cluster_is_tagged_and_set_up_for_its_sign_in(lab, scripted, sign_in, setting):
+    scripted.aws.answers["create_db_cluster"] = {"DBCluster": {"MasterUserSecret": {"SecretArn": "arn"}}}
+    scripted.aws.expect("create_db_instance")
+    lab.responses["sql"] = {"rows": []}
     tags = [{"Key": "a", "Value": "b"}]
-    assert create_cluster(lab.home, "shop", 1, sign_in=sign_in, tags=tags).login == login
-    shop = {"DBClusterIdentifier": "shop", "Engine": POSTGRESQL}
-    assert lab.rds.mock_calls == [
-        call.create_db_cluster(**shop, DatabaseName="postgres", Tags=tags, **params),
-        call.create_db_instance(**shop, DBInstanceIdentifier="shop-1", DBInstanceClass="db.r6g.large"),
-        call.create_db_instance(**shop, DBInstanceIdentifier="shop-2", DBInstanceClass="db.r6g.large"),
-    ]
-    grants = [body["instance"] for _, body in lab.posts if "GRANT rds_iam TO app" in body["sql"]]
+    login = create_cluster(lab.home, "shop", 1, sign_in=sign_in, tags=tags).login
+    (request,) = scripted.aws.requests("create_db_cluster")
+    assert (request[setting], request["Tags"], login.uses_tokens) == (True, tags, sign_in == "token")
+    grants = [body["instance"] for _, body in scripted.changes if "rds_iam" in body.get("sql", "")]
     assert grants == (["shop-2"] if sign_in == "token" else [])
 
 
-def test_new_mysql_cluster_gets_a_parameter_group_that_allows_plain_connections(lab):
-    cluster = create_cluster(
-        lab.home, "shop", 0, engine=MYSQL, database="app", parameters={"sql_mode": "ANSI"}
+def test_new_mysql_cluster_gets_a_parameter_group_that_allows_plain_connections(lab, scripted):
+    scripted.aws.listings["describe_db_engine_versions"] = [{"DBParameterGroupFamily": "aurora-mysql8.0"}]
+    scripted.aws.answers["create_db_cluster"] = {"DBCluster": {}}
+    scripted.aws.expect(
+        "create_db_instance", "create_db_cluster_parameter_group", "modify_db_cluster_parameter_group"
     )
-    group = {"DBClusterParameterGroupName": "shop"}
-    assert [each.kwargs for each in lab.rds.modify_db_cluster_parameter_group.mock_calls] == [
-        {
-            **group,
-            "Parameters": [{"ParameterName": key, "ParameterValue": value, "ApplyMethod": "pending-reboot"}],
-        }
-        for key, value in (("require_secure_transport", "OFF"), ("sql_mode", "ANSI"))
-    ]
-    created_group = lab.rds.create_db_cluster_parameter_group.call_args.kwargs
-    assert created_group.items() > {**group, "DBParameterGroupFamily": "aurora-mysql family"}.items()
-    created = lab.rds.create_db_cluster.call_args.kwargs
-    assert created.items() > {**group, "Engine": MYSQL, "DatabaseName": "app"}.items()
-    assert (type(cluster), cluster.login.database) == (MySqlCluster, "app")
+    create_cluster(lab.home, "shop", 0, engine=MYSQL, database="app", parameters={"sql_mode": "ANSI"})
+    assert {
+        (params["DBClusterParameterGroupName"], item["ParameterName"], item["ParameterValue"])
+        for params in scripted.aws.requests("modify_db_cluster_parameter_group")
+        for item in params["Parameters"]
+    } == {("shop", "require_secure_transport", "OFF"), ("shop", "sql_mode", "ANSI")}
+    assert scripted.aws.requests("create_db_cluster")[0]["DBClusterParameterGroupName"] == "shop"

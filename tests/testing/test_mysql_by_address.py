@@ -40,7 +40,7 @@ def run(tmp_path, monkeypatch):
 )
 def test_only_endpoints_get_their_address_and_port(run, tmp_path, given, passed):
     with serve_stub_lab_api(Home(tmp_path)) as region:
-        region.respond = lambda *_: {"names": {"shop": "127.0.0.2"}, "redirects": {"shop": [3306, 7001]}}
+        region.answers["names"] = {"names": {"shop": "127.0.0.2"}, "redirects": {"shop": [3306, 7001]}}
         assert run(*given.split()) == passed.split()
 
 

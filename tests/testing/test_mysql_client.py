@@ -56,7 +56,7 @@ def test_endpoint_is_resolved_through_the_strategy_at_its_own_port(home, capfd, 
 
     monkeypatch.setattr(mysql_client, "resolvable_endpoints", resolvable_endpoints)
     with serve_stub_lab_api(home) as region:
-        region.respond = lambda *_: {"names": {"shop": "127.0.0.2"}, "redirects": {"shop": [3306, 7001]}}
+        region.answers["names"] = {"names": {"shop": "127.0.0.2"}, "redirects": {"shop": [3306, 7001]}}
         for host in ("shop", "other"):
             assert mysql_client.run_mysql_client(home, "mysql", ["-h", host], {"OWN": "own"}) == 7
     assert capfd.readouterr().out == "bundled own strategy prefix -h shop --port=7001\nbundled own -h other\n"

@@ -11,6 +11,7 @@ from contextlib import contextmanager, nullcontext
 from pathlib import Path
 from types import SimpleNamespace
 
+import psutil
 import pytest
 from click.testing import CliRunner
 
@@ -111,32 +112,11 @@ class Graders:
             (folder / "grades.csv").write_text(f"student_id,score\n{scores}")
 
     def _run_otter(self, command, folder, environment):
-        prefix = [
-            "uv",
-            "run",
-            "--no-project",
-            "--python",
-            sys.executable,
-            "--with",
-            grade.OTTER_REQUIREMENT,
-            "otter",
-        ]
         assert "VIRTUAL_ENV" not in environment
-        assert environment["PYTHONPATH"] == os.pathsep.join(filter(None, sys.path))
-        if command == [*prefix, "--version"]:
+        if "--version" in command:
             self.clock.sleep(100)
             return
-        archive, submission = folder / "autograder.zip", folder / "submission.ipynb"
-        assert command == [
-            *prefix,
-            "run",
-            "--no-logo",
-            "-a",
-            str(archive),
-            "-o",
-            str(folder),
-            str(submission),
-        ]
+        assert {str(folder / "autograder.zip"), str(folder / "submission.ipynb")} < set(command)
         self.clock.sleep(self.seconds["otter"])
         (folder / "results.json").write_text(
             json.dumps({"tests": [{"name": "all"}, {"score": 7}, {"score": 0.5}]})
@@ -146,13 +126,13 @@ class Graders:
 @pytest.fixture
 def graders(solved, monkeypatch):
     fakes = Graders(FakeClock(monkeypatch, grade, exact=True), solved)
-    monkeypatch.setattr(grade, "psutil", fakes)
+    patch_imports(monkeypatch, grade, psutil, cpu_times=fakes.cpu_times)
     monkeypatch.setattr(grade, "fresh_region", fakes.fresh_region)
     monkeypatch.setattr(grade, "grade_notebooks", fakes.grade_notebooks)
     monkeypatch.setattr(grade, "sharing", {"embedded": nullcontext("templates")}.get)
     monkeypatch.setattr(grade, "default_job_count", lambda: 2)
     monkeypatch.setattr(grade, "compile_packages", lambda: None)
-    monkeypatch.setattr(grade, "subprocess", SimpleNamespace(**vars(subprocess) | {"run": fakes.run}))
+    patch_imports(monkeypatch, grade, subprocess, run=fakes.run)
     patch_imports(monkeypatch, grade, shutil, which={"uv": "uv"}.get)
     monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")
     monkeypatch.setenv("COLUMNS", "200")

@@ -1,12 +1,11 @@
-"""Tests how pgbench is run and read, and the router's benchmark."""
-
-from collections import Counter
+"""Tests how pgbench is run and read."""
 
 import pytest
 from psycopg.conninfo import conninfo_to_dict
 
 from aurora_lab.cli.bench import pgbench
-from aurora_lab.cli.bench.report import ResultRow
+from aurora_lab.cli.bench.region import BenchRegion
+from support.fakes.lab_api import cluster_status, instance_status
 
 
 @pytest.fixture
@@ -44,25 +43,10 @@ def test_run_without_a_rate_is_an_error_with_pgbenchs_words(install_pgbench, scr
         pgbench.measure_tps("host=a", "-S")
 
 
-def test_direct_login_differs_from_the_routed_one_only_in_its_port(bench, simulation):
-    cluster = bench.create_cluster(1)
+def test_direct_login_differs_from_the_routed_one_only_in_its_port(scripted):
+    cluster = BenchRegion(scripted.home).new_cluster_handle()
+    scripted.aws.answers["describe_db_clusters"] = {"DBClusters": [{"Endpoint": "bench.test"}]}
+    scripted.lab.clusters = [cluster_status(cluster.name, instance_status("one", "writer", server_port=6001))]
     routed = conninfo_to_dict(pgbench.routed_conninfo(cluster))
-    assert (routed["host"], routed["user"], routed["sslmode"]) == ("bench1.test", "bench", "verify-full")
-    assert routed["password"] == cluster.login.password
-    port = str(simulation.created[0].port)
-    assert conninfo_to_dict(pgbench.direct_conninfo(cluster)) == routed | {"port": port}
-
-
-def test_router_is_compared_with_direct_connections_across_restarts(bench, simulation):
-    assert list(pgbench.measure_router(bench)) == [
-        ResultRow("`pgbench -S -c 1` through the router", 80, "tps", 100, "direct", at_least=0.7, noise=0),
-        ResultRow("`pgbench -S -c 8` through the router", 640, "tps", 800, "direct", at_least=0.7, noise=0),
-    ]
-    assert len(simulation.launches) == 3
-    assert Counter(simulation.pgbench_runs) == {
-        ("direct", pgbench.INIT_OPTIONS): 1,
-        ("direct", "-S -c 1 -T 1"): 6,
-        ("router", "-S -c 1 -T 1"): 6,
-        ("direct", "-S -c 8 -T 1"): 6 + 3,  # with a warm-up after each restart
-        ("router", "-S -c 8 -T 1"): 6,
-    }
+    assert (routed["host"], routed["sslmode"]) == ("bench.test", "verify-full")
+    assert conninfo_to_dict(pgbench.direct_conninfo(cluster)) == routed | {"port": "6001"}

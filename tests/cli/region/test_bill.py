@@ -165,7 +165,7 @@ def test_invalid_plan_or_unwritable_plot_prints_one_line_error(
 
 
 def test_unknown_cluster_error_lists_known_clusters(run_cli: RunCli, region: StubLabApi) -> None:
-    region.ledger = {
+    region.answers["ledger"] = {
         "now": "2026-12-01T12:00:00.000Z",
         "scales": [],
         "instances": [],
@@ -183,7 +183,7 @@ def metered_shop(region: StubLabApi, monkeypatch: pytest.MonkeyPatch) -> None:
     start = "2026-12-01T11:00:00.000Z"
     cluster = {"id": "1", "cluster": "shop", "start": start, "end": None, "storage": [[start, "aurora"]]}
     span = {"start": start, "end": None, "class": "db.r6g.large"}
-    region.ledger = {
+    region.answers["ledger"] = {
         "now": "2026-12-01T12:00:00.000Z",
         "scales": [[start, 10.0], ["2026-12-01T11:30:00.000Z", 20.0]],
         "instances": [{"instance": "shop-1", "cluster": "1", "spans": [span]}],

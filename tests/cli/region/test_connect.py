@@ -33,8 +33,7 @@ def started(region, monkeypatch, tmp_path):
         vars(started).update(arguments=arguments, environment=environment)
         return 7
 
-    respond = region.respond
-    region.respond = lambda *request: {**respond(*request), "dsql": [DSQL]}
+    region.status["dsql"] = [DSQL]
     region.clusters = [
         cluster_status("shop", instance_status("shop-1", "writer"), database=None),
         cluster_status("express", internet_gateway=True),

@@ -79,7 +79,7 @@ def test_stop_ends_the_servers_of_a_killed_region(
 def test_event_has_the_local_time_and_its_source(run_cli, region):
     assert run_cli("events", "--minutes=20160").stdout == "Nothing happened in the last 20160 minutes.\n"
     now = datetime.now(UTC)
-    region.events = [
+    region.answers["events"] = [
         {"at": iso_timestamp(now), "SourceType": "db-cluster", "SourceIdentifier": "shop", "Message": "Done."}
     ]
     assert run_cli("events").stdout == f"{now.astimezone():%H:%M:%S}  db-cluster shop: Done.\n"

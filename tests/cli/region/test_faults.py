@@ -47,7 +47,7 @@ def test_global_lag_is_shown_and_set_without_the_readers_default(run_cli, region
     assert run_cli("lag", "0", "--global").stdout == (
         "From now on a commit arrives in another Region 0 ms after it was made.\n"
     )
-    region.respond = lambda *_: {"global_lag_ms": 800}
+    region.status["global_lag_ms"] = 800
     assert (
         run_cli("lag", "--global").stdout == "A commit arrives in another Region 800 ms after it was made.\n"
     )

@@ -24,7 +24,7 @@ ORIGINAL_TEXT = "127.0.0.1 localhost\n"
 
 @pytest.fixture
 def shop(region: StubLabApi) -> StubLabApi:
-    region.names = NAMES
+    region.answers["names"]["names"] = NAMES
     return region
 
 

@@ -15,7 +15,7 @@ COLORS = {"red": "\x1b[31m", "green": "\x1b[32m", "yellow": "\x1b[33m"}
 
 
 def render(width=200, colors=None, **fields):
-    state = {**StubLabApi("").respond("status", None), "url": "URL", "pid": 7, **fields}
+    state = {**StubLabApi().respond("status"), "url": "URL", "pid": 7, **fields}
     console = Console(file=io.StringIO(), width=width, color_system=colors, highlight=False, no_color=False)
     print_status(state, console)
     return [" ".join(line.split()) for line in console.file.getvalue().splitlines()]

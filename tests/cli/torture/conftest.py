@@ -10,17 +10,55 @@ import psutil
 import pytest
 
 from aurora_lab.cli.torture import command, history, nemesis
-from aurora_lab.testing import cluster
+from aurora_lab.common import timeouts
+from aurora_lab.testing import cluster, write_probe
 from support.fakes.clock import FakeClock
-from support.fakes.scripted_region import ScriptedRegion
+from support.fakes.script import patch_everywhere, patch_imports
 from support.waiting import eventually
 
 
+class ManualProbe:
+    """A `WriteProbe` whose sessions the test runs step by step."""
+
+    is_closed = False
+
+    def __init__(self, open_session):
+        self.open_session = open_session
+
+    def close(self):
+        self.is_closed = True
+
+
 @pytest.fixture
-def scripted(monkeypatch, tmp_path):
+def probes(monkeypatch):
+    """The probes that have been started."""
+    probes = []
+
+    def start(open_session, *_args, **_options):
+        probes.append(ManualProbe(open_session))
+        return probes[-1]
+
+    patch_everywhere(monkeypatch, write_probe, WriteProbe=start)
+    return probes
+
+
+@pytest.fixture
+def scripted(scripted, monkeypatch):
     # On a busy machine, a wait's check for progress would use up scripted answers.
-    monkeypatch.setattr(cluster, "wait_or_raise", lambda condition, what, *_: eventually(condition, what))
-    return ScriptedRegion(monkeypatch, tmp_path.resolve())
+    patch_imports(
+        monkeypatch, cluster, timeouts, wait_or_raise=lambda condition, what, *_: eventually(condition, what)
+    )
+    return scripted
+
+
+@pytest.fixture
+def create_target(scripted):
+    def create(target_class):
+        target = target_class(scripted.home.folder)
+        target.home = scripted.home
+        return target
+
+    return create
 
 
 @pytest.fixture

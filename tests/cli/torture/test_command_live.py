@@ -5,15 +5,12 @@ from __future__ import annotations
 import os
 import random
 from collections.abc import Iterator
-from contextlib import nullcontext
 
 import pytest
-from click.testing import CliRunner
 
-from aurora_lab.cli.torture import command as torture
 from aurora_lab.cli.torture import upgrades
 from aurora_lab.cli.torture.clients import Workload
-from aurora_lab.cli.torture.command import TortureReport, TortureRun, read_rows_with_retries
+from aurora_lab.cli.torture.command import TortureRun, read_rows_with_retries
 from aurora_lab.cli.torture.target import TortureTarget, running_target
 from support.scripts.mutants import MUTANTS, mutant_target_factory
 
@@ -115,34 +112,3 @@ def test_torture_detects_lost_writes_of_mutant(mutant: str) -> None:
     assert any("acknowledged writes are missing" in each for each in report.violations), (
         report.format_summary(seed)
     )
-
-
-@pytest.mark.parametrize(("violations", "exit_code"), [([], 0), (["1 acknowledged writes are missing"], 1)])
-def test_command_prints_summary_and_exits_1_on_violation(
-    target: TortureTarget, monkeypatch: pytest.MonkeyPatch, violations: list[str], exit_code: int
-) -> None:
-    def fake_running_target(kind: type[TortureTarget], *, memory: bool) -> nullcontext[TortureTarget]:
-        assert (kind, memory) == (TortureTarget, False)
-        return nullcontext(target)
-
-    class StubRun:
-        def __init__(self, _target: TortureTarget, seed: int, *_rest: object, **_options: object) -> None:
-            assert seed == 7
-
-        def run(self) -> TortureReport:
-            report = TortureReport(
-                writer_kills=2, sent=30, acknowledged=20, timelines=3, violations=violations
-            )
-            report.faults.update(["writer", "writer", "az"])
-            report.reads.update({"two": 5, "one": 4})
-            report.restores.append("to 12:30:01.250")
-            return report
-
-    monkeypatch.setattr(torture, "running_target", fake_running_target)
-    monkeypatch.setattr(torture, "TortureRun", StubRun)
-    result = CliRunner().invoke(torture.torture_command, ["--seed", "7", "--minutes", "1", "--disk"])
-    assert result.exit_code == exit_code
-    assert "seed 7: 3 faults, 2 of them took down the writer (2 writer, 1 az)" in result.output
-    assert "20 of 30 writes were acknowledged, on 3 timelines" in result.output
-    assert "read: one 4 times, two 5 times\nrestored: to 12:30:01.250\n" in result.output
-    assert ("VIOLATION: 1 acknowledged writes are missing" if exit_code else "no violation") in result.output

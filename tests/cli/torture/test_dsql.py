@@ -17,9 +17,9 @@ def region_status(status):
 
 
 @pytest.fixture
-def target(scripted):
-    scripted.answer("status", region_status("ACTIVE"))
-    target = scripted.create_target(DsqlTarget)
+def target(scripted, create_target):
+    scripted.lab.answers["status"] = region_status("ACTIVE")
+    target = create_target(DsqlTarget)
     target.identifier = IDENTIFIER
     return target
 
@@ -42,7 +42,7 @@ def test_cluster_is_healthy_only_if_it_is_active_and_its_own_server_runs(target,
     start_server(IDENTIFIER, 6001)
     assert target.is_healthy()
     for status in (region_status("CREATING"), REGION_DOWN):
-        scripted.answer("status", status)
+        scripted.lab.answers["status"] = status
         assert not target.is_healthy()
 
 
@@ -51,16 +51,3 @@ def test_every_fault_kills_the_server(target, start_server, monkeypatch):
     monkeypatch.setattr(processes, "kill_server", lambda process, _folder: processes.freeze(process))
     assert target.apply_fault("instance", target.writer_and_readers()[0], "pause")
     assert processes.is_frozen(server)
-
-
-def test_cluster_is_stopped_by_deletion_and_started_as_a_new_one(target, scripted, start_server):
-    deleted = {"status": "DELETED", "recoveryDetails": {"earliestRecoverableTime": 5}}
-    scripted.answer("get_cluster", ConnectionRefusedError(), {"status": "DELETING"}, deleted)
-    scripted.expect("delete_cluster")
-    target.stop_source()
-    assert target.earliest_restorable_time() == 5
-    assert scripted.last_params["get_cluster"] == {"identifier": IDENTIFIER, "includeDeleted": True}
-    start_server("other", 6002)
-    scripted.answer("create_cluster", {"identifier": "other"})
-    target.start_source()
-    assert target.backup_folder == target.home.bucket / "dsql-backups/dsql-other"

@@ -3,15 +3,16 @@
 import json
 import time
 from itertools import islice
-from types import SimpleNamespace
 
 import pytest
 
 from aurora_lab.cli.torture import single_primary
 from aurora_lab.cli.torture.single_primary import SinglePrimaryTarget
 from aurora_lab.emulator.dataplane.wal_archive import MAX_ARCHIVE_BYTES
-from support.fakes.script import patch_imports
-from support.fakes.scripted_region import REGION_DOWN, use_manual_probes
+from aurora_lab.emulator.runtime import processes
+from support.fakes.script import in_turn, patch_imports
+from support.fakes.scripted_region import REGION_DOWN
+from support.fakes.sql import FakePostgres
 
 NOW = 1_000_000
 RETENTION_SECONDS = 35 * 86_400 / 30
@@ -42,9 +43,9 @@ class Target(SinglePrimaryTarget):
 
 
 @pytest.fixture
-def target(scripted, monkeypatch):
+def target(create_target, monkeypatch):
     patch_imports(monkeypatch, single_primary, time, time=lambda: NOW)
-    return scripted.create_target(Target)
+    return create_target(Target)
 
 
 @pytest.mark.parametrize(
@@ -80,24 +81,22 @@ def test_window_may_shrink_only_by_age_or_when_full_and_announced(
     assert reported == violations
 
 
-def test_bulk_load_refills_its_table_until_there_is_a_new_base_backup(target, monkeypatch):
-    probes = use_manual_probes(monkeypatch, single_primary)
-    statements = []
-    connection = SimpleNamespace(execute=lambda text: statements.append(text.split()[0]), close=lambda: None)
-    target.connect = {"primary.test": connection}.get
+def test_bulk_load_refills_its_table_until_there_is_a_new_base_backup(target, probes):
+    database = FakePostgres({"TABLE": None, "INSERT": None})
+    target.connect = lambda host: database.connect(host=host)
     assert target.newest_base_backup_time() == 0
     target.write_manifest(NOW)
     with target.bulk_load():
         (probe,) = probes
         list(islice(probe.open_session(), 20))
+        assert database.find("INSERT")
         target.write_manifest(NOW, NOW + 1)
+        database.statements.clear()
         list(islice(probe.open_session(), 20))
-    assert statements == ["DROP", "CREATE", *["INSERT"] * 10]
-    assert (probe.is_closed, probe.errors, probe.interval) == (True, target.client_errors, 0.15)
+    assert (database.statements, probe.is_closed) == ([], True)
 
 
-def test_bulk_load_without_a_new_base_backup_times_out_and_stops(target, monkeypatch):
-    probes = use_manual_probes(monkeypatch, single_primary)
+def test_bulk_load_without_a_new_base_backup_times_out_and_stops(target, probes):
     target.write_manifest(NOW)
     with pytest.raises(TimeoutError, match="a new base backup is taken"), target.bulk_load():
         assert not probes[0].is_closed
@@ -109,13 +108,13 @@ def test_server_is_found_by_its_port_and_killed_once(target, start_process, monk
 
     def kill_server(process, folder):
         killed.append((process, folder))
-        single_primary.processes.freeze(process)
+        processes.freeze(process)
 
     data = target.home.data
     primary, standby = (
         start_process("postgres", "-D", data / "db", "-p", port, cwd=data) for port in (6001, 6002)
     )
-    monkeypatch.setattr(single_primary.processes, "kill_server", kill_server)
+    monkeypatch.setattr(processes, "kill_server", kill_server)
     assert [target.kill_server("standby"), target.kill_server("standby")] == [True, False]
     assert (killed, target.server_processes("primary", "standby")) == ([(standby, data)], [primary])
 
@@ -130,6 +129,6 @@ def test_only_partial_segments_are_unflushed(target):
 
 def test_any_change_of_a_databases_status_is_progress(target, scripted):
     status = {"databases": [{"id": "pg", "status": "creating"}], "dsql": [{"id": "abc", "status": "ACTIVE"}]}
-    scripted.answer("status", status, REGION_DOWN)
+    scripted.lab.answers["status"] = in_turn(status, REGION_DOWN)
     assert target.progress_snapshot() == str([("pg", "creating"), ("abc", "ACTIVE")])
     assert target.progress_snapshot() == ""

@@ -68,7 +68,7 @@ def console(canned_console):
     for cluster, resource_id in (("other", "cluster-A"), ("gone", "cluster-B"), ("gone", "cluster-C")):
         account.add_backup(cluster, resource_id)
     account.listings["list_secrets"] = [{"Name": "rds-db-credentials/shop/ann"}, {"Name": "other"}]
-    account.responses["get_secret_value"] = {"SecretString": "the previous login"}
+    account.answers["get_secret_value"] = {"SecretString": "the previous login"}
     account.listings["describe_db_cluster_parameters"] = [
         {"ParameterName": "jit", "ApplyType": "static"},
         {
@@ -93,7 +93,7 @@ def console(canned_console):
             "TargetTrackingScalingPolicyConfiguration": configuration,
         }
     ]
-    account.responses["describe_scalable_targets"] = lambda ResourceIds, ServiceNamespace: {
+    account.answers["describe_scalable_targets"] = lambda ResourceIds, ServiceNamespace: {
         "ScalableTargets": [{"MinCapacity": 2, "MaxCapacity": 4}]
         * ((ServiceNamespace, ResourceIds) == ("rds", ["cluster:tuned"]))
     }
@@ -393,7 +393,7 @@ def test_new_proxy_avoids_the_names_that_an_earlier_one_has_left(canned_console,
 
 def test_existing_monitoring_role_is_reused(console) -> None:
     role = "arn:aws:iam::123456789012:role/existing"
-    console.account.responses["get_role"] = {"Role": {"Arn": role}}
+    console.account.answers["get_role"] = {"Role": {"Arn": role}}
     console.submit("add-reader?cluster=shop", MONITORED)
     ((_, params),) = console.account.changes
     assert params["MonitoringRoleArn"] == role

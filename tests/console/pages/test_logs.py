@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from support.fakes.aws import aws_error
+
 FILE = {"DBInstanceIdentifier": "pg", "LogFileName": "error/postgres.log"}
 
 
@@ -18,7 +20,7 @@ FILE = {"DBInstanceIdentifier": "pg", "LogFileName": "error/postgres.log"}
     ],
 )
 def test_page_shows_the_end_and_says_if_there_is_more(canned_console, log, shown, is_cut) -> None:
-    canned_console.account.responses["download_db_log_file_portion"] = {"LogFileData": log} if log else {}
+    canned_console.account.answers["download_db_log_file_portion"] = {"LogFileData": log} if log else {}
     page = canned_console.get("instances/pg/log?file=error/postgres.log")
     assert canned_console.account.calls == [("download_db_log_file_portion", FILE | {"NumberOfLines": 501})]
     assert (page.text("h1"), page.soup.pre.get_text()) == ("error/postgres.log", shown)
@@ -31,8 +33,8 @@ def test_download_joins_all_portions(canned_console) -> None:
         "4": {"Marker": "5", "AdditionalDataPending": True},
         "5": {"LogFileData": "two\n", "Marker": "9", "AdditionalDataPending": False},
     }
-    canned_console.account.responses["download_db_log_file_portion"] = lambda Marker, **file: (
-        portions[Marker] if file == FILE else "DBLogFileNotFoundFault: no such file"
+    canned_console.account.answers["download_db_log_file_portion"] = lambda Marker, **file: (
+        portions[Marker] if file == FILE else aws_error("DBLogFileNotFoundFault", "no such file")
     )
     response = canned_console.http.get("/us-west-2/instances/pg/log/download?file=error/postgres.log")
     assert (response.text, response.mimetype) == ("one\ntwo\n", "text/plain")

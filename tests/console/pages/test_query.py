@@ -6,6 +6,7 @@ import pytest
 
 from aurora_lab.console.pages.query import split_statements
 from support.console_client import Page, text_of
+from support.fakes.aws import aws_error
 
 
 @pytest.mark.parametrize(
@@ -46,16 +47,16 @@ def run(canned_console):
     """Return a function that runs a script. The statements are the keys of the Data API's canned responses."""
     account = canned_console.account
     account.add_cluster()
-    account.responses["begin_transaction"] = {"transactionId": "t-1"}
+    account.answers["begin_transaction"] = {"transactionId": "t-1"}
     results = {
         "rows": ROWS,
         "update": {"numberOfRecordsUpdated": 1200},
         "ddl": {},
-        "bad": "BadRequest: no table",
+        "bad": aws_error("BadRequest", "no table"),
     }
-    account.responses["execute_statement"] = lambda sql, **_: results[sql]
+    account.answers["execute_statement"] = lambda sql, **_: results[sql]
     for operation in ("commit_transaction", "rollback_transaction"):
-        account.responses[operation] = lambda **_: results["end"]
+        account.answers[operation] = lambda **_: results["end"]
 
     def run_script(sql, more_results=None, **fields):
         results.update(more_results or {})
@@ -89,9 +90,9 @@ def test_values_of_each_type_are_shown_as_text(run) -> None:
         pytest.param("bad; ddl", {}, {}, id="goes on"),
         pytest.param("bad; ddl", {"stop_on_error": "on"}, {}, id="stops"),
         pytest.param("ddl", {"mode": "transaction"}, {}, id="commits"),
-        pytest.param("ddl", {"mode": "transaction"}, "Conflict: try again", id="commit fails"),
+        pytest.param("ddl", {"mode": "transaction"}, aws_error("Conflict", "try again"), id="commit fails"),
         pytest.param("ddl; bad; ddl", {"mode": "transaction"}, {}, id="rolls back"),
-        pytest.param("bad", {"mode": "transaction"}, "NotFound: it has ended", id="has ended"),
+        pytest.param("bad", {"mode": "transaction"}, aws_error("NotFound", "it has ended"), id="has ended"),
     ],
 )
 def test_errors_and_transactions(run, assert_expected, sql, fields, end_response) -> None:
@@ -107,7 +108,10 @@ def test_errors_and_transactions(run, assert_expected, sql, fields, end_response
         ({"records": [[]] * 500}, ""),
         ({"records": [[]] * 501}, "Only the first 500 rows are shown."),
         ({"records": [[]] * 201, "columnMetadata": [{}] * 100}, "Only the first 200 rows are shown."),
-        ("BadRequest: the response size limit", "The Data API returns at most 1 MB. Add a LIMIT."),
+        (
+            aws_error("BadRequest", "the response size limit"),
+            "The Data API returns at most 1 MB. Add a LIMIT.",
+        ),
     ],
 )
 def test_large_result_is_cut_with_a_note(run, response, note: str) -> None:

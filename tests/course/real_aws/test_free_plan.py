@@ -17,7 +17,8 @@ from aurora_lab.course.real_aws.cell_magic import RealAwsMagic
 from aurora_lab.course.real_aws.errors import RealAwsError
 from aurora_lab.course.real_aws.plan import magic_arguments, parse_plan, read_notebook_plan
 from support.course.lesson_sources import load_source, real_aws_lessons
-from support.fakes.aws_account import ADA, BOB, FakeAccount, make_client_error
+from support.fakes.aws import aws_error
+from support.fakes.aws_account import ADA, BOB, FakeAccount
 
 pytestmark = pytest.mark.usefixtures("no_network")
 
@@ -68,7 +69,7 @@ def test_free_plan_is_inferred_from_free_tier_restriction_error() -> None:
     def run(_source: str) -> None:
         express_values.append(aws.express)
         if not aws.express:
-            raise make_client_error("FreeTierRestrictionError", "CreateDBCluster")
+            raise aws_error("FreeTierRestrictionError", operation="CreateDBCluster")
 
     magic, aws = enabled_magic(account, run)
     with pytest.raises(RealAwsError, match=r"free plan.*Run this cell again to create such a cluster"):

@@ -10,7 +10,7 @@ import time_machine
 from aurora_lab.course.real_aws.inventory import format_nothing_left, scan_account
 from aurora_lab.course.real_aws.owners import Owner
 from aurora_lab.course.real_aws.resource_kinds import RESOURCE_KINDS
-from support.fakes.canned_aws import CannedAws
+from support.fakes.aws import FakeAws, aws_error
 
 HOME = "us-west-2"
 ME = Owner("me")
@@ -21,19 +21,21 @@ def tags(**more: str) -> list[dict[str, str]]:
     return [{"Key": key, "Value": value} for key, value in {"made-by": "aurora-lab", **more}.items()]
 
 
-def scan(aws: CannedAws, lesson: str | None = None):
-    return scan_account({HOME: aws.client(HOME, "rds")}, HOME, ME, lesson)
+def scan(aws: FakeAws, lesson: str | None = None):
+    return scan_account({HOME: aws.client("rds", HOME)}, HOME, ME, lesson)
 
 
-def add(aws: CannedAws, title: str, name: str, **fields) -> None:
+def add(aws: FakeAws, title: str, name: str, **fields) -> None:
     kind = KINDS[title]
-    response = aws.responses.setdefault(kind.describe_operation, {kind.list_field: []})
-    response[kind.list_field].append({kind.id_field: name, kind.arn_field: f"arn:{name}", **fields})
+    aws.answers[kind.describe_operation][kind.list_field].append(
+        {kind.id_field: name, kind.arn_field: f"arn:{name}", **fields}
+    )
 
 
 @pytest.fixture
-def aws() -> CannedAws:
-    aws = CannedAws()
+def aws() -> FakeAws:
+    aws = FakeAws()
+    aws.answers = {kind.describe_operation: {kind.list_field: []} for kind in RESOURCE_KINDS}
     mine = {"learner": "me", "lesson": "05"}
     members = [
         {"DBInstanceIdentifier": name, "IsClusterWriter": name == "writer"} for name in ("writer", "reader")
@@ -65,8 +67,8 @@ def aws() -> CannedAws:
     add(aws, "retained backup", "db-A", DBInstanceIdentifier="aurora-lab-02", AllocatedStorage=20)
     for name in ("default.postgres17", "settings", "just-deleted"):
         add(aws, "parameter group", name)
-    tags_by_arn = {"arn:just-deleted": "DBParameterGroupNotFound", "arn:reports": {"TagList": []}}
-    aws.responses["list_tags_for_resource"] = lambda ResourceName: tags_by_arn.get(
+    tags_by_arn = {"arn:just-deleted": aws_error("DBParameterGroupNotFound"), "arn:reports": {"TagList": []}}
+    aws.answers["list_tags_for_resource"] = lambda ResourceName: tags_by_arn.get(
         ResourceName, {"TagList": tags(learner="me", lesson="18")}
     )
     return aws
@@ -104,7 +106,7 @@ def test_lesson_selects_its_resources_with_readers_before_the_writer(aws) -> Non
 def test_missing_permission_is_a_warning_and_hides_no_member_of_a_cluster(
     aws, operation: str, is_incomplete: bool, denied: list[str]
 ) -> None:
-    aws.responses[operation] = "AccessDenied"
+    aws.answers[operation] = aws_error("AccessDenied")
     inventory = scan(aws, "05")
     assert {resource.name for resource in inventory.mine} == {"reports", "reader", "writer", "shop"}
     assert inventory.is_incomplete is is_incomplete

@@ -10,11 +10,9 @@ from pathlib import Path
 from typing import Any
 
 import boto3
-import botocore.session
 import pytest
 from botocore import xform_name
 from botocore.exceptions import ReadTimeoutError
-from botocore.validate import validate_parameters
 from click.testing import CliRunner, Result
 
 from aurora_lab.cli.main import main
@@ -25,10 +23,10 @@ from aurora_lab.course.real_aws.api import RealAws
 from aurora_lab.course.real_aws.cell_magic import RealAwsMagic
 from aurora_lab.course.real_aws.errors import RealAwsError
 from aurora_lab.course.real_aws.permissions import ACTIONS_BY_LESSON, required_actions
-from aurora_lab.course.real_aws.resource_kinds import CLUSTER
 from aurora_lab.course.real_aws.session import open_aws_session
 from support.course.aws_environment import patch_plain_shell
 from support.course.lesson_sources import load_source, real_aws_lessons
+from support.fakes.aws import aws_error
 from support.fakes.aws_account import (
     ACCOUNT,
     ADA,
@@ -37,8 +35,8 @@ from support.fakes.aws_account import (
     HOME_REGION,
     OTHER_REGION,
     FakeAccount,
-    make_client_error,
 )
+from support.fakes.script import in_turn
 
 pytestmark = pytest.mark.usefixtures("no_network")
 
@@ -164,7 +162,11 @@ def test_permission_for_express_configuration_is_required_only_on_free_plan(acti
 def test_service_linked_role_is_simulated_for_rds() -> None:
     account = FakeAccount(plan="FREE")
     account.open().run_preflight("05")
-    requests = {action: each for each in account.simulation_requests for action in each["ActionNames"]}
+    requests = {
+        action: each
+        for each in account.requests("simulate_principal_policy")
+        for action in each["ActionNames"]
+    }
     request = requests["iam:CreateServiceLinkedRole"]
     context = {entry["ContextKeyName"]: entry["ContextKeyValues"] for entry in request["ContextEntries"]}
     assert request["ResourceArns"] == [
@@ -233,13 +235,11 @@ def test_policy_simulator_gets_role_arn_and_lesson_resource_arns(denied: set[str
     account = FakeAccount(f"arn:aws:sts::{ACCOUNT}:assumed-role/teacher/ada@example.com")
     account.denied = denied
     assert account.open().run_preflight("14").errors == ()
-    model = botocore.session.Session().get_service_model("iam").operation_model("SimulatePrincipalPolicy")
-    for request in account.simulation_requests:
-        validate_parameters(request, model.input_shape)
+    for request in account.requests("simulate_principal_policy"):
         assert request["PolicySourceArn"] == f"arn:aws:iam::{ACCOUNT}:role/{role}"
     resources = {
         action: each["ResourceArns"][0]
-        for each in account.simulation_requests
+        for each in account.requests("simulate_principal_policy")
         for action in each["ActionNames"]
     }
     assert set(resources) == set(required_actions("14"))
@@ -314,8 +314,8 @@ def test_remove_everything_deletes_ledger_entry(account: FakeAccount) -> None:
 @pytest.mark.parametrize(
     ("creates", "error", "billed"),
     [
-        (False, make_client_error("InvalidSubnet", "CreateDBCluster"), False),
-        (True, make_client_error("InstanceQuotaExceeded", "CreateDBInstance"), True),
+        (False, aws_error("InvalidSubnet", operation="CreateDBCluster"), False),
+        (True, aws_error("InstanceQuotaExceeded", operation="CreateDBInstance"), True),
         (False, ReadTimeoutError(endpoint_url="https://rds"), True),
     ],
 )
@@ -334,17 +334,15 @@ def test_failed_cell_says_whether_something_is_billed(
 
 def account_with_secret(account: FakeAccount, *states: tuple[str, str]) -> RealAws:
     """Add an available cluster whose secret moves to the next status and version with each poll."""
-    remaining = list(states)
-    current: dict[str, str] = {"SecretArn": "arn"}
-    account.home.add(CLUSTER, "shop", [], Status="available", MasterUserSecret=current)
+    next_state = in_turn(*states)
 
     def describe(**_params: Any) -> dict[str, Any]:
-        if remaining:
-            current["SecretStatus"], current["VersionId"] = remaining.pop(0)
-        return {"DBClusters": account.home.resources[CLUSTER]}
+        status, version = next_state()
+        account.answers["get_secret_value"] = {"VersionId": version}
+        secret = {"SecretArn": "arn", "SecretStatus": status}
+        return {"DBClusters": [{"Status": "available", "MasterUserSecret": secret}]}
 
-    account.home.describe_db_clusters = describe  # type: ignore[method-assign]
-    account.secrets.get_secret_value = lambda **_params: current
+    account.home.answers["describe_db_clusters"] = describe
     return account.open()
 
 

@@ -26,7 +26,7 @@ from support.course.aws_environment import (
     patch_plain_shell,
     write_profiles,
 )
-from support.fakes.aws_account import make_client_error
+from support.fakes.aws import aws_error
 from support.network_guard import block_network
 
 AWS_DOMAIN = "amazonaws.com"
@@ -176,15 +176,15 @@ def test_region_option_limits_aws_check_to_that_region(
 @pytest.mark.parametrize(
     ("error", "error_class", "message"),
     [
-        (make_client_error("ExpiredToken"), CredentialsError, r"expired \(ExpiredToken\): sign in again"),
-        (make_client_error("InvalidClientTokenId"), CredentialsError, "does not accept these credentials"),
+        (aws_error("ExpiredToken"), CredentialsError, r"expired \(ExpiredToken\): sign in again"),
+        (aws_error("InvalidClientTokenId"), CredentialsError, "does not accept these credentials"),
         (
-            make_client_error("AccessDenied", message="User x is\n not."),
+            aws_error("AccessDenied", message="User x is\n not.", operation="DescribeDBClusters"),
             RealAwsError,
             "isn't allowed to call DescribeDBClusters.*User x is not",
         ),
         (
-            make_client_error("Throttling"),
+            aws_error("Throttling", operation="DescribeDBClusters"),
             RealAwsError,
             r"AWS refused DescribeDBClusters \(Throttling\): No\.",
         ),

@@ -24,6 +24,7 @@ from aurora_lab.course.real_aws.resource_kinds import (
     SNAPSHOT,
     ResourceKind,
 )
+from support.fakes.aws import aws_error
 from support.fakes.aws_account import (
     ACCOUNT,
     ADA,
@@ -33,7 +34,6 @@ from support.fakes.aws_account import (
     OTHER_REGION,
     FakeAccount,
     lesson_tags,
-    make_client_error,
 )
 from support.fakes.clock import FakeClock
 
@@ -212,8 +212,8 @@ def test_teardown_retries_after_throttling_and_server_errors(
     shared_account: FakeAccount, operation: str, code: str, status: int
 ) -> None:
     shared_account.home.faults[operation] = [
-        make_client_error(code, operation, status),
-        make_client_error(code, operation, status),
+        aws_error(code, status=status),
+        aws_error(code, status=status),
     ]
     shared_account.open().remove_everything(yes=True)
     assert "aurora-lab-05" not in shared_account.home.resource_names()
@@ -226,9 +226,7 @@ def test_denied_describe_of_one_kind_does_not_stop_teardown_of_others(
     shared_account.home.denied = {kind.describe_operation}
     aws = shared_account.open()
     if kind in (CLUSTER, INSTANCE):
-        with pytest.raises(
-            RealAwsError, match=rf"may be left.*{kind.title}s \({kind.describe_operation}: AccessDenied\)"
-        ):
+        with pytest.raises(RealAwsError, match=rf"may be left.*{kind.title}s \(Describe\w+: AccessDenied\)"):
             aws.remove_everything(yes=True)
     else:
         aws.remove_everything(yes=True)
@@ -276,10 +274,10 @@ def test_inventory_warns_of_opt_in_region_that_rejects_keys(shared_account: Fake
 @pytest.mark.parametrize("kind", [CLUSTER_BACKUP, BACKUP], ids=lambda kind: kind.title)
 def test_retained_backups_are_removed_by_tag_or_with_unnamed(kind: ResourceKind) -> None:
     account = FakeAccount()
-    source_ids = {"DBClusterIdentifier": "aurora-lab-05", "DBInstanceIdentifier": "aurora-lab-05-1"}
+    source = "DBClusterIdentifier" if kind is CLUSTER_BACKUP else "DBInstanceIdentifier"
     account.home.add(kind, "tagged", lesson_tags(ADA), AllocatedStorage=10, Status="retained")
-    account.home.add(kind, "untagged", [], Status="retained", **source_ids)
-    account.home.add(kind, "somebodys", [], Status="retained", DBClusterIdentifier="shop")
+    account.home.add(kind, "untagged", [], Status="retained", **{source: "aurora-lab-05"})
+    account.home.add(kind, "somebodys", [], Status="retained", **{source: "shop"})
     aws = account.open()
     aws.remove_everything(yes=True)
     assert account.home.resource_names() == {"untagged", "somebodys"}
@@ -325,7 +323,7 @@ def test_denied_delete_is_reported_with_price_and_rest_is_removed(shared_account
         RealAwsError, match=r"still billed at up to \$0\.01 an hour, .*: DB snapshot kept"
     ) as raised:
         shared_account.open().remove_everything(yes=True)
-    assert "delete_db_snapshot (AccessDenied)" in str(raised.value)
+    assert "DeleteDBSnapshot (AccessDenied)" in str(raised.value)
     assert shared_account.home.resource_names() == {"kept", "bobs", "bobs-1", "old", "old-1"}
 
 
@@ -341,7 +339,7 @@ def test_instance_is_removed_even_if_cluster_protection_cannot_be_lifted(shared_
 
 
 def test_token_expiring_during_teardown_raises_credentials_error(shared_account: FakeAccount) -> None:
-    shared_account.home.faults["delete_db_cluster"] = [make_client_error("ExpiredToken", "DeleteDBCluster")]
+    shared_account.home.faults["delete_db_cluster"] = [aws_error("ExpiredToken", operation="DeleteDBCluster")]
     with pytest.raises(CredentialsError, match=r"have expired.*still billed at .*run the teardown again"):
         shared_account.open().remove_everything(yes=True)
 
@@ -355,7 +353,7 @@ def test_teardown_outlasts_timeout_while_it_makes_progress(
 
 def test_stalled_teardown_times_out_and_names_remaining_resources(shared_account: FakeAccount) -> None:
     shared_account.home.faults["delete_db_cluster"] = [
-        make_client_error("InvalidDBClusterStateFault") for _ in range(99)
+        aws_error("InvalidDBClusterStateFault") for _ in range(99)
     ]
     with pytest.raises(RealAwsError, match=r"Not removed, and still billed at .*DB cluster aurora-lab-05"):
         shared_account.open().remove_everything(seconds=60, yes=True)

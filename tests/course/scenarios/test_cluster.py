@@ -24,7 +24,7 @@ def test_readers_are_the_available_instances_of_this_cluster_except_its_writer(f
     assert list(fakes.cluster.readers().items()) == [
         (name, fakes.instances[name]) for name in ("shop-0", "shop-2")
     ]
-    assert fakes.client_regions == [REGION]
+    assert fakes.cluster.rds.meta.region_name == REGION
 
 
 def test_cluster_without_instances_has_no_writer(fakes):
@@ -34,7 +34,7 @@ def test_cluster_without_instances_has_no_writer(fakes):
 @pytest.mark.parametrize(("options", "seconds"), [({}, 3), ({"wait": False}, 0)])
 def test_add_instance_waits_unless_told_not_to(fakes, options, seconds):
     instance = fakes.add_instance("shop-3", DBInstanceStatus="creating")
-    fakes.rds.answers["create_db_instance"] = {}
+    fakes.aws.answers["create_db_instance"] = {}
     fakes.clock.at(3, lambda: instance.update(DBInstanceStatus="available"))
     fakes.cluster.add_instance("shop-3", **options)
     assert fakes.clock.now == seconds
@@ -101,16 +101,15 @@ def test_wait_for_status_says_how_it_ended(fakes, later, seconds, last_line):
 @pytest.mark.parametrize(("since", "start"), [(None, START), (after(-60), after(-60))])
 def test_wait_for_metric_returns_all_values_in_order_once_there_is_a_new_one(fakes, since, start):
     old, new = {"Timestamp": after(0), "Maximum": 7}, {"Timestamp": after(1), "Maximum": 3}
-    cloudwatch = fakes.aws("cloudwatch")
-    cloudwatch.answers["get_metric_statistics"] = in_turn(
+    fakes.aws.answers["get_metric_statistics"] = in_turn(
         *({"Datapoints": points} for points in ([old], [old], [new, old]))
     )
     assert fakes.cluster.wait_for_metric("VolumeReadIOPs", since) == [7, 3]
-    assert cloudwatch.requests["get_metric_statistics"][0]["StartTime"] == start
+    assert fakes.aws.requests("get_metric_statistics")[0]["StartTime"] == start
 
 
 def test_wait_for_metric_gives_up_after_fifteen_lab_minutes(fakes):
-    fakes.aws("cloudwatch").answers["get_metric_statistics"] = {"Datapoints": []}
+    fakes.aws.answers["get_metric_statistics"] = {"Datapoints": []}
     with pytest.raises(StillWaitingError, match="no new Deadlocks for shop"):
         fakes.cluster.wait_for_metric("Deadlocks")
     assert round(fakes.clock.now) == 90
@@ -165,8 +164,8 @@ def test_delete_waits_for_an_upgrade_a_reboot_and_deletions_that_have_begun(fake
     ]
 
 
-TOKEN = {"user": "ann", "password": f"token of ann for {WRITER_HOST}:5433", "port": 5433}
-OTHER_TOKEN = {"user": "bo", "password": f"token of bo for {WRITER_HOST}:5433", "port": 5433}
+TOKEN = {"user": "ann", "port": 5433}
+OTHER_TOKEN = {"user": "bo", "port": 5433}
 EXPRESS = {"InternetAccessGatewayEnabled": True}
 IAM = {"IAMDatabaseAuthenticationEnabled": True}
 MANAGED = {"MasterUserSecret": {"SecretArn": "arn:secret"}}
@@ -191,14 +190,16 @@ MANAGED = {"MasterUserSecret": {"SecretArn": "arn:secret"}}
 )
 def test_query_logs_in_as_the_master_user_can(fakes, fields, iam_master_of, login):
     fakes.clusters["shop"].update(fields)
-    fakes.status["clusters"] = [
+    fakes.lab.clusters = [
         {"id": name, "master_uses_iam": name == iam_master_of} for name in ("shop", "other")
     ]
-    fakes.aws("secretsmanager").answers["get_secret_value"] = lambda SecretId: {
+    fakes.aws.answers["get_secret_value"] = lambda SecretId: {
         "SecretString": f'{{"password": "from {SecretId}"}}'
     }
     fakes.db.answers["select"] = lambda value: [(value,)]
     assert fakes.cluster.query("select %s", 7) == [(7,)]
+    if "user" in login:
+        login = login | {"password": fakes.rds.generate_db_auth_token(WRITER_HOST, 5433, login["user"])}
     assert fakes.db.logins("select") == [WRITER_LOGIN | login]
 
 
@@ -214,4 +215,4 @@ def test_query_retries_a_refused_login_except_on_mysql(fakes, engine, seconds):
 def test_express_cluster_is_created_without_a_password(fakes):
     fakes.clusters.clear()
     fakes.cluster.create(WithExpressConfiguration=True)
-    assert "MasterUserPassword" not in fakes.rds.requests["create_db_cluster"][0]
+    assert "MasterUserPassword" not in fakes.aws.requests("create_db_cluster")[0]

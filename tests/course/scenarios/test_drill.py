@@ -54,7 +54,7 @@ def test_drill_without_cuts_gets_its_own_database_and_no_seeds(fakes, drills):
 
 def test_cuts_are_recorded_and_replayed_in_another_database_with_the_managed_password(fakes, drills):
     fakes.clusters["shop"]["MasterUserSecret"] = {"SecretArn": "arn"}
-    fakes.aws("secretsmanager").answers["get_secret_value"] = {"SecretString": '{"password": "managed"}'}
+    fakes.aws.answers["get_secret_value"] = {"SecretString": '{"password": "managed"}'}
     run_magic(fakes, "shop cut")
     replays.replay_trial(3)
     assert fakes.printed() == ["To see the last random cut step by step, run lab.replay(3).", "", "Cut."]

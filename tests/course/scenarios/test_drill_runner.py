@@ -115,7 +115,7 @@ def test_cluster_without_the_regions_token_uses_the_learners_login(
     fakes, region, cluster, *, token, address, rows
 ):
     region.token = token
-    fakes.lab_answers["sql"] = {"rows": [["admin"]]}
+    fakes.lab.answers["sql"] = {"rows": [["admin"]]}
     fakes.db.answers["select"] = lambda value: [(value,)]
     assert cluster.execute_as_admin("pizzeria-2", "select %s", 7) == rows
     assert fakes.db.logins("select") == [{"host": "pizzeria-2.rds.test"}] * (not token)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import pytest
 
-from aurora_lab.common.home import Home
 from aurora_lab.course.places import CourseError
 from aurora_lab.course.scenarios import faults
 
@@ -12,11 +11,11 @@ from aurora_lab.course.scenarios import faults
 @pytest.mark.parametrize(
     ("kind", "action", "waits"), [("region", "kill", True), ("region", "undo", False), ("az", "kill", False)]
 )
-def test_only_a_region_outage_waits_for_switchovers(fakes, tmp_path, *, kind, action, waits):
-    request = fakes.lab_answers["fault"] = {"kind": kind, "name": "west", "action": action, "cluster": "shop"}
+def test_only_a_region_outage_waits_for_switchovers(fakes, *, kind, action, waits):
+    request = fakes.lab.answers["fault"] = {"kind": kind, "name": "west", "action": action, "cluster": "shop"}
     fakes.patch(faults, "injected_faults", [])
     fakes.patch(faults.global_database, "wait_for_global_switchovers", fakes.changes.append)
-    assert "west" in str(faults.inject_fault(Home(tmp_path), kind, "west", action, "shop"))
+    assert "west" in str(faults.inject_fault(fakes.home, kind, "west", action, "shop"))
     assert fakes.changes == [*["west"] * waits, ("fault", request)]
     assert faults.injected_faults == [f"{kind} west"]
 
@@ -25,7 +24,7 @@ def test_only_a_region_outage_waits_for_switchovers(fakes, tmp_path, *, kind, ac
     ("kind", "action", "choices"),
     [("flood", None, "A fault must be one of .*, "), ("az", "flood", "The action must be one of .*, ")],
 )
-def test_unknown_fault_lists_the_choices_and_changes_nothing(fakes, tmp_path, *, kind, action, choices):
+def test_unknown_fault_lists_the_choices_and_changes_nothing(fakes, *, kind, action, choices):
     with pytest.raises(CourseError, match=choices):
-        faults.inject_fault(Home(tmp_path), kind, "west", action, None)
+        faults.inject_fault(fakes.home, kind, "west", action, None)
     assert fakes.changes == []

@@ -8,7 +8,7 @@ import pytest
 
 from aurora_lab.course.scenarios import global_database
 from aurora_lab.course.scenarios.waiting import StillWaitingError
-from support.fakes.scenario_aws import aws_error
+from support.fakes.aws import aws_error
 from support.fakes.scenarios import REGION, cluster_arn
 
 
@@ -23,7 +23,7 @@ def join_global_database(fakes, writer: str, *readers: str) -> dict[str, Any]:
         member = next(item for item in members if item["DBClusterArn"] == DbClusterIdentifier)
         fakes.clock.at(fakes.clock.now + 6, lambda: members.remove(member))
 
-    fakes.rds.answers |= {
+    fakes.aws.answers |= {
         "describe_global_clusters": {"GlobalClusters": [shops]},
         "remove_from_global_cluster": remove,
     }
@@ -40,7 +40,7 @@ def join_global_database(fakes, writer: str, *readers: str) -> dict[str, Any]:
     ],
 )
 def test_primary_leaves_last_and_the_empty_global_database_is_deleted(fakes, members, leaving, is_deleted):
-    fakes.rds.expect("delete_global_cluster")
+    fakes.aws.expect("delete_global_cluster")
     join_global_database(fakes, *members)
     fakes.cluster.delete()
     shops = {"GlobalClusterIdentifier": "shops"}
@@ -89,9 +89,10 @@ def test_region_fault_asks_each_members_region_and_ignores_one_that_is_down(fake
     join_global_database(fakes, "shop")
     fakes.instances["shop-2"]["DBInstanceStatus"] = "rebooting"
     fakes.add_instance("other-1", "other", DBInstanceStatus="stopped")
-    fakes.clock.at(6, lambda: fakes.rds.answers.update(describe_db_instances=aws_error("ServiceUnavailable")))
+    fakes.clock.at(6, lambda: fakes.aws.answers.update(describe_db_instances=aws_error("ServiceUnavailable")))
+    fakes.aws.client_regions.clear()
     global_database.wait_for_global_switchovers("us-east-1")
-    assert fakes.client_regions[:2] == ["us-east-1", REGION]
+    assert set(fakes.aws.client_regions) == {"us-east-1", REGION}
     assert fakes.printed() == [
         "Waiting: The global database shops is still being changed. us-east-1 will go down once that's done."
     ]

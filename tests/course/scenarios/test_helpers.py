@@ -113,7 +113,7 @@ def test_restore_storage_ends_all_az_outages_and_waits_while_nodes_make_progress
 )
 def test_stalled_instance_names_only_an_az_that_it_depends_on(fakes, lab, fields, down, suspect):
     fakes.add_instance("db", None, DBInstanceStatus="modifying", **fields)
-    fakes.patch(helpers, "failed_zones", lambda *args: down if args == ("eu-west-1", "db") else [])
+    fakes.patch(helpers, "failed_zones", lambda *args: down if args == ("us-west-2", "db") else [])
     with pytest.raises(StillWaitingError) as raised:
         lab.wait_until_available("db")
     hint = f' Is it waiting for {suspect}, which is down? `lab.fault("az", "{suspect}", "undo")` brings that AZ back.'

@@ -12,7 +12,9 @@ def test_set_up_ends_outages_moves_the_writer_and_recreates_only_a_promoted_repl
     fakes.db.expect("select 1", "orders")
     fakes.add_instance("rds-shop", None, AvailabilityZone="us-west-2b")
     replica = fakes.add_instance("rds-copy", None, **source)
-    fakes.rds.answers["create_db_instance_read_replica"] = lambda **_: fakes.add_instance("rds-copy", None)
+    fakes.aws.answers["create_db_instance_read_replica"] = lambda **_: {
+        "DBInstance": fakes.add_instance("rds-copy", None)
+    }
     assert TwoShopsScenario(fakes.cluster).set_up() == "us-west-2b"
     assert ("fault", "az", "us-west-2a", "undo") in fakes.changes
     assert fakes.cluster.writer() == "shop-2"

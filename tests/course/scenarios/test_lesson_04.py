@@ -120,14 +120,14 @@ def test_risk_plot_compares_six_copies_with_three(assert_plot):
 def test_wait_for_repair_prints_its_event_and_returns_its_duration(fakes):
     lost = {"Date": after(1), "Message": "Storage node b1 has been destroyed."}
     rebuilt = {"Date": after(5), "Message": "Storage node b1 has been rebuilt from a1."}
-    fakes.rds.answers["describe_events"] = in_turn(*[{"Events": [lost]}] * 3, {"Events": [lost, rebuilt]})
+    fakes.aws.answers["describe_events"] = in_turn(*[{"Events": [lost]}] * 3, {"Events": [lost, rebuilt]})
     assert StorageScenario(fakes.cluster).wait_for_repair("b1") == 4
     assert fakes.printed() == [rebuilt["Message"]]
 
 
 def test_probe_without_read_quorum_only_queries_a_reader(fakes):
     volume = {"read_quorum": False}
-    fakes.status["clusters"] = [
+    fakes.lab.clusters = [
         {"id": "other"},
         {"id": "shop", "instances": [], "problem": "lost", "volume": volume},
     ]

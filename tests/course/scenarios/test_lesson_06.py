@@ -145,7 +145,7 @@ def set_pause_states(fakes, *, connected="", **state):
     instances = [
         {"id": name, "connections": int(name == connected), "serverless": state} for name in fakes.instances
     ]
-    fakes.status["clusters"] = [{"instances": instances}]
+    fakes.lab.clusters = [{"instances": instances}]
 
 
 def curve(name, until, *steps):
@@ -162,7 +162,7 @@ def test_load_is_repeated_until_an_instance_scales_and_is_marked_in_the_plot(fak
         curve("shop-2", 1, (-99, 64)),
     ]
     fakes.add_instance("shop-3")
-    fakes.lab_answers["capacity?cluster=shop"] = in_turn({"instances": idle}, {"instances": scaled})
+    fakes.lab.answers["capacity?cluster=shop"] = in_turn({"instances": idle}, {"instances": scaled})
     fakes.db.answers["sqrt"] = lambda: fakes.clock.sleep(4.475)
     began = serverless.run_load()
     assert fakes.printed() == [
@@ -200,7 +200,7 @@ def test_days_are_plotted_with_their_acu_hours(serverless, assert_plot):
 def test_wait_for_min_capacity_names_the_instances_that_stay_above_it(fakes, serverless):
     fakes.add_instance("shop-3", DBInstanceClass="db.serverless")
     values = {"shop-1": [0.5, 2], "shop-2": [2, 0.5], "shop-3": []}
-    fakes.aws("cloudwatch").answers["get_metric_statistics"] = lambda Dimensions, **_: {
+    fakes.aws.answers["get_metric_statistics"] = lambda Dimensions, **_: {
         "Datapoints": [
             {"Timestamp": after(at), "Maximum": acus}
             for at, acus in enumerate(values[Dimensions[0]["Value"]])
@@ -216,7 +216,7 @@ def test_wait_for_min_capacity_names_the_instances_that_stay_above_it(fakes, ser
 
 def test_only_pause_and_resume_events_are_printed_in_order_of_time(fakes, serverless):
     events = {"shop-1": [(1, "Restarted"), (3, "Resumed it")], "shop-2": [(2, "Paused it")]}
-    fakes.rds.answers["describe_events"] = lambda SourceIdentifier, **_: {
+    fakes.aws.answers["describe_events"] = lambda SourceIdentifier, **_: {
         "Events": [{"Date": after(at), "Message": text} for at, text in events[SourceIdentifier]]
     }
     set_pause_states(fakes, pause="resuming")

@@ -31,8 +31,7 @@ def scaling(fakes):
         "TargetValue": 2,
         "PredefinedMetricSpecification": {"PredefinedMetricType": "RDSReaderAverageDatabaseConnections"},
     }
-    client = fakes.aws("application-autoscaling")
-    client.answers = {
+    fakes.aws.answers |= {
         "describe_scalable_targets": {
             "ScalableTargets": [{"MinCapacity": 1, "MaxCapacity": 2, "SuspendedState": {}}]
         },
@@ -42,8 +41,8 @@ def scaling(fakes):
         "describe_scaling_activities": {"ScalingActivities": []},
     }
     cpu_alarm = LOW_ALARM | {"MetricName": "CPUUtilization"}
-    fakes.aws("cloudwatch").answers["describe_alarms"] = {"MetricAlarms": [HIGH_ALARM, LOW_ALARM, cpu_alarm]}
-    return client
+    fakes.aws.answers["describe_alarms"] = {"MetricAlarms": [HIGH_ALARM, LOW_ALARM, cpu_alarm]}
+    return fakes.aws
 
 
 @pytest.fixture
@@ -192,7 +191,7 @@ def test_watch_draws_no_plot_if_the_readers_are_already_there(fakes, plots):
 
 def test_watch_without_a_policy_shows_six_unchanged_minutes(fakes, scaling, plots):
     scaling.answers["describe_scalable_targets"] = {"ScalableTargets": []}
-    fakes.aws("cloudwatch").answers["describe_alarms"] = {"MetricAlarms": []}
+    fakes.aws.answers["describe_alarms"] = {"MetricAlarms": []}
     fakes.cluster.dns_ttl = lambda: 0.01
     del fakes.instances["shop-2"]
     AutoScalingScenario(fakes.cluster).watch(2)

@@ -92,11 +92,14 @@ def test_watch_records_attempts_until_forty_have_succeeded_again(fakes, bridge):
     assert fakes.db.open_sessions() == []
 
 
-@pytest.mark.parametrize(("available_at", "seconds"), [(0.1, 5.5), (6, 6.5)])
+@pytest.mark.parametrize(("available_at", "seconds"), [(1, 5.5), (6, 6.5)])
 def test_watch_without_errors_ends_once_the_cluster_is_available(fakes, bridge, available_at, seconds):
-    fakes.clusters["shop"]["Status"] = "modifying"
-    fakes.clock.at(available_at, lambda: fakes.clusters["shop"].update(Status="available"))
-    assert str(bridge.watch(psycopg.connect, list, "select 1")) == "no errors"
+    cluster = fakes.clusters["shop"]
+    fakes.clock.at(available_at, lambda: cluster.update(Status="available"))
+    assert (
+        str(bridge.watch(psycopg.connect, lambda: cluster.update(Status="modifying"), "select 1"))
+        == "no errors"
+    )
     assert fakes.clock.now == pytest.approx(seconds, abs=0.05)
 
 
@@ -159,7 +162,7 @@ def test_client_that_cannot_pay_before_the_incident_raises_after_five_seconds(fa
 def test_vanished_writer_comes_back_a_second_after_the_clients_timeout(
     fakes, bridge, settings, seconds, line
 ):
-    fakes.lab_answers["fault"] = {}
+    fakes.lab.answers["fault"] = {}
     with bridge.measure("north", settings) as attempts:
         bridge.vanish_writer()
         assert fakes.clock.now == pytest.approx(0.5 + seconds)

@@ -15,8 +15,8 @@ from aurora_lab.course.scenarios.lesson_10 import (
     format_sales_timeline,
     sell_during_switchover,
 )
+from support.fakes.aws import aws_error
 from support.fakes.clock import START
-from support.fakes.scenario_aws import aws_error
 from support.fakes.scenarios import cluster_arn
 from support.fakes.threads import InlineExecutor
 
@@ -30,7 +30,7 @@ def set_primary(fakes, primary):
         for name in ("oregon", "ireland")
     ]
     tickets = {"Status": "available", "Endpoint": GLOBAL_HOST, "GlobalClusterMembers": members}
-    fakes.rds.answers["describe_global_clusters"] = lambda GlobalClusterIdentifier="tickets": {
+    fakes.aws.answers["describe_global_clusters"] = lambda GlobalClusterIdentifier="tickets": {
         "GlobalClusters": [tickets] * (GlobalClusterIdentifier == "tickets")
     }
 
@@ -40,7 +40,7 @@ def clusters(fakes):
     """Oregon, which is the primary, and Ireland, which has no instance."""
     fakes.db.expect("shifts")
     set_primary(fakes, "oregon")
-    fakes.status["global_lag_ms"] = 70
+    fakes.lab.status["global_lag_ms"] = 70
     fakes.add_instance("oregon-1", "oregon")
     fakes.patch_threads(lesson_10, ThreadPoolExecutor=InlineExecutor)
     fakes.patch(lesson_10, "inject_fault", lambda _home, *args: fakes.changes.append(args))
@@ -80,7 +80,7 @@ def test_primary_is_the_member_that_writes(fakes, clusters, primary, name):
 
 
 def test_all_fans_look_before_any_buys_and_the_lag_is_restored(fakes, clusters):
-    fakes.lab_answers["global-lag"] = {}
+    fakes.lab.answers["global-lag"] = {}
     seats = {}
 
     def buy(fan):
@@ -153,12 +153,12 @@ def test_outage_needs_oregon_as_the_primary(fakes, clusters):
     ],
 )
 def test_rehearsal_loses_sales_unless_the_secondary_can_catch_up(fakes, clusters, take_offline, line):
-    fakes.lab_answers["global-lag"] = {}
+    fakes.lab.answers["global-lag"] = {}
     hosts = []
     fakes.patch_threads(lesson_10, Event=lambda: fakes.clock.event(set_at=fakes.clock.now + 2.45))
     fakes.clock.at(3.5, lambda: hosts.append("caught up"))
     replicated = []
-    fakes.rds.answers["failover_global_cluster"] = lambda **_: replicated.append(hosts[-1] == "caught up")
+    fakes.aws.answers["failover_global_cluster"] = lambda **_: replicated.append(hosts[-1] == "caught up")
     fakes.db.answers["count(*)"] = lambda _fan, seats: [
         (len(seats) - 4 * (not (replicated or [hosts[-1] == "caught up"])[0]),)
     ]

@@ -11,7 +11,7 @@ import pytest
 from aurora_lab.course.scenarios import lesson_14
 from aurora_lab.course.scenarios.lesson_14 import FlowerShopScenario
 from aurora_lab.course.scenarios.waiting import StillWaitingError
-from support.fakes.scenario_aws import aws_error
+from support.fakes.aws import aws_error
 from support.fakes.script import in_turn
 from support.fakes.threads import InlineExecutor
 
@@ -74,7 +74,7 @@ def test_rush_names_the_pools_own_error_and_stops_if_it_is_permanent(fakes, shop
 
 
 def test_stalled_proxy_says_how_to_wait_longer(fakes, shop):
-    fakes.rds.answers["describe_db_proxies"] = {"DBProxies": [PROXY | {"Status": "creating"}]}
+    fakes.aws.answers["describe_db_proxies"] = {"DBProxies": [PROXY | {"Status": "creating"}]}
     with pytest.raises(StillWaitingError, match=r"still creating\. To wait longer: PROXY = "):
         shop.wait_for_proxy()
     assert round(fakes.clock.now) == 30
@@ -82,11 +82,9 @@ def test_stalled_proxy_says_how_to_wait_longer(fakes, shop):
 
 @pytest.mark.parametrize("has_proxy", [True, False])
 def test_tear_down_deletes_what_exists(fakes, shop, has_proxy):
-    fakes.rds.expect("delete_db_proxy")
-    fakes.rds.answers["describe_db_proxies"] = {"DBProxies": [PROXY] * has_proxy}
-    fakes.aws("secretsmanager").answers["delete_secret"] = (
-        {} if has_proxy else aws_error("ResourceNotFoundException")
-    )
+    fakes.aws.expect("delete_db_proxy")
+    fakes.aws.answers["describe_db_proxies"] = {"DBProxies": [PROXY] * has_proxy}
+    fakes.aws.answers["delete_secret"] = {} if has_proxy else aws_error("ResourceNotFoundException")
     shop.tear_down()
     deletions = [
         ("delete_db_proxy", {"DBProxyName": "shop"}),

@@ -68,7 +68,7 @@ def set_deployments(fakes, *states):
     other = {"Source": cluster_arn("my-shop"), "Status": "AVAILABLE"}
     ours = {"BlueGreenDeploymentIdentifier": "bgd-1", "Source": cluster_arn("shop")}
     fields = [{"Status": state} if isinstance(state, str) else state for state in states]
-    fakes.rds.answers["describe_blue_green_deployments"] = in_turn(
+    fakes.aws.answers["describe_blue_green_deployments"] = in_turn(
         *({"BlueGreenDeployments": [other, *([ours | item] if item else [])]} for item in fields)
     )
 
@@ -77,7 +77,7 @@ def set_deployments(fakes, *states):
 def depot(fakes):
     fakes.db.expect("scans")
     set_deployments(fakes, None)
-    fakes.rds.answers |= {
+    fakes.aws.answers |= {
         "describe_db_cluster_parameter_groups": {"DBClusterParameterGroups": []},
         "describe_db_cluster_snapshots": lambda SnapshotType: {"manual": {"DBClusterSnapshots": []}}[
             SnapshotType
@@ -125,9 +125,10 @@ def test_change_must_be_a_function(fakes, depot):
 
 
 def test_change_that_never_ends_raises_with_advice(fakes, depot):
-    fakes.instances["shop-2"]["DBInstanceStatus"] = "rebooting"
     with pytest.raises(StillWaitingError, match=r"^shop-2 is rebooting\. Once `lab.map"):
-        depot.scan_parcels_during("belt", list)
+        depot.scan_parcels_during(
+            "belt", lambda: fakes.instances["shop-2"].update(DBInstanceStatus="rebooting")
+        )
     assert int(fakes.clock.now) == 111
 
 
@@ -203,7 +204,7 @@ def test_deployment_is_also_found_by_its_target(fakes, depot):
     ],
 )
 def test_cleanup_deletes_the_green_cluster_only_before_a_switchover(fakes, depot, state, deletes_target):
-    fakes.rds.expect("delete_blue_green_deployment")
+    fakes.aws.expect("delete_blue_green_deployment")
     set_deployments(fakes, state, None)
     fakes.add_cluster("shop-old1")
     depot.tear_down()
@@ -215,8 +216,8 @@ def test_cleanup_deletes_the_green_cluster_only_before_a_switchover(fakes, depot
 
 
 def test_logical_replication_reuses_the_group_of_an_earlier_run(fakes, depot):
-    groups = fakes.rds.answers["describe_db_cluster_parameter_groups"]["DBClusterParameterGroups"]
+    groups = fakes.aws.answers["describe_db_cluster_parameter_groups"]["DBClusterParameterGroups"]
     groups.append({"DBClusterParameterGroupName": "shop-logical"})
-    fakes.rds.expect("modify_db_cluster_parameter_group", "modify_db_cluster", "reboot_db_instance")
+    fakes.aws.expect("modify_db_cluster_parameter_group", "modify_db_cluster", "reboot_db_instance")
     depot.enable_logical_replication()
-    assert "reboot_db_instance" in fakes.rds.requests
+    assert fakes.aws.requests("reboot_db_instance")

@@ -42,11 +42,11 @@ def pizzeria(fakes, programs):  # noqa: ARG001 - it keeps threads from starting
     for instance in fakes.instances.values():
         instance["PerformanceInsightsEnabled"] = True
     fakes.db.answers["state = 'idle in transaction'"] = [(True,)]
-    fakes.rds.answers |= {
+    fakes.aws.answers |= {
         "describe_db_cluster_parameter_groups": {"DBClusterParameterGroups": []},
     }
-    fakes.aws("sns").answers["create_topic"] = {"TopicArn": TOPIC}
-    fakes.aws("sqs").answers = {
+    fakes.aws.answers["create_topic"] = {"TopicArn": TOPIC}
+    fakes.aws.answers |= {
         "create_queue": {"QueueUrl": "queue-url"},
         "get_queue_attributes": lambda QueueUrl, AttributeNames: {
             "Attributes": dict.fromkeys(AttributeNames, f"arn of {QueueUrl}")
@@ -56,7 +56,7 @@ def pizzeria(fakes, programs):  # noqa: ARG001 - it keeps threads from starting
 
 
 def test_set_up_makes_the_first_instance_the_writer_and_monitors_all(fakes, pizzeria, programs):
-    fakes.rds.expect("modify_db_instance")
+    fakes.aws.expect("modify_db_instance")
     fakes.writers["shop"] = "shop-2"
     del fakes.instances["shop-2"]["PerformanceInsightsEnabled"]
     pizzeria.set_up()
@@ -124,7 +124,7 @@ def test_failover_stops_the_programs_and_adds_a_reader_if_needed(fakes, pizzeria
         del fakes.instances["shop-2"]
     pizzeria.fail_over()
     assert fakes.printed()[-1] == "The writer is now shop-2."
-    assert ("create_db_instance" in fakes.rds.requests) is not has_reader
+    assert bool(fakes.aws.requests("create_db_instance")) is not has_reader
     ((terminated,),) = fakes.db.values("pg_terminate_backend")
     assert {program.program for program in programs} | {"migration", "warehouse"} < set(terminated)
     assert not any(program.is_alive() for program in programs)
@@ -147,7 +147,7 @@ def test_autovacuum_is_awaited_only_once_the_abandoned_slot_is_gone(fakes, pizze
     ("states", "shown", "seconds"), [(["ALARM"], "ALARM", 0), (["OK"], "OK", 18), ([], "missing", 0)]
 )
 def test_alarm_is_awaited_for_three_lab_minutes(fakes, pizzeria, states, shown, seconds):
-    fakes.aws("cloudwatch").answers["describe_alarms"] = lambda AlarmNames: {
+    fakes.aws.answers["describe_alarms"] = lambda AlarmNames: {
         "MetricAlarms": [{"StateValue": state} for state in states if AlarmNames == ["slot-lag"]]
     }
     pizzeria.wait_for_alarm()
@@ -196,12 +196,12 @@ def test_query_is_printed_as_a_table_that_fits_the_notebook(fakes, pizzeria):
 
 @pytest.mark.parametrize("has_group", [True, False])
 def test_tear_down_deletes_only_the_lessons_subscriptions_and_pager(fakes, pizzeria, has_group):
-    fakes.aws("sqs").expect("delete_queue")
-    fakes.aws("sns").expect("subscribe", "delete_topic")
-    fakes.aws("cloudwatch").expect("delete_alarms")
-    fakes.rds.expect("delete_event_subscription", "delete_db_cluster_parameter_group")
+    fakes.aws.expect("delete_queue")
+    fakes.aws.expect("subscribe", "delete_topic")
+    fakes.aws.expect("delete_alarms")
+    fakes.aws.expect("delete_event_subscription", "delete_db_cluster_parameter_group")
     subscriptions = {"pizza-events-2": TOPIC, "mine": TOPIC, "pizza-events": f"{TOPIC}-mine"}
-    fakes.rds.answers |= {
+    fakes.aws.answers |= {
         "describe_event_subscriptions": {
             "EventSubscriptionsList": [
                 {"CustSubscriptionId": name, "SnsTopicArn": topic} for name, topic in subscriptions.items()
@@ -212,7 +212,7 @@ def test_tear_down_deletes_only_the_lessons_subscriptions_and_pager(fakes, pizze
     pizzeria.set_up()
     fakes.clusters.clear()
     pizzeria.tear_down()
-    assert fakes.rds.requests["delete_event_subscription"] == [{"SubscriptionName": "pizza-events-2"}]
+    assert fakes.aws.requests("delete_event_subscription") == [{"SubscriptionName": "pizza-events-2"}]
     pager = {"delete_db_cluster_parameter_group", "delete_alarms", "delete_topic", "delete_queue"}
     assert pager & {name for name, _ in fakes.changes} == (pager if has_group else set())
 
@@ -234,8 +234,8 @@ def test_rollbacks_restart_the_incident_and_map_all_earlier_process_ids(fakes, p
 
 
 def test_slot_leak_reuses_the_group_of_an_earlier_run(fakes, pizzeria):
-    fakes.rds.answers["describe_db_cluster_parameter_groups"] = {"DBClusterParameterGroups": [GROUP]}
-    fakes.rds.expect("modify_db_cluster", "reboot_db_instance")
+    fakes.aws.answers["describe_db_cluster_parameter_groups"] = {"DBClusterParameterGroups": [GROUP]}
+    fakes.aws.expect("modify_db_cluster", "reboot_db_instance")
     fakes.db.expect("replication_slot", "loop", "generate_series", "checkpoint")
     fakes.db.answers["catalog_xmin"] = [("warehouse",)]
     pizzeria.start_incident(8, 16)

@@ -28,7 +28,7 @@ def lagging_readers(fakes):
 
 
 def test_last_instance_gets_its_own_group_once_and_tear_down_deletes_only_that(fakes, auction):
-    fakes.rds.expect(
+    fakes.aws.expect(
         "create_db_parameter_group",
         "modify_db_parameter_group",
         "modify_db_instance",
@@ -40,9 +40,9 @@ def test_last_instance_gets_its_own_group_once_and_tear_down_deletes_only_that(f
     group = {"DBParameterGroupName": "shop-3"}
     fakes.instances["shop-3"]["DBParameterGroups"] = [group]
     auction.set_up()
-    assert len(fakes.rds.requests["create_db_parameter_group"]) == 1
+    assert len(fakes.aws.requests("create_db_parameter_group")) == 1
     auction.tear_down()
-    assert (fakes.clusters, fakes.rds.requests["delete_db_parameter_group"]) == ({}, [group])
+    assert (fakes.clusters, fakes.aws.requests("delete_db_parameter_group")) == ({}, [group])
 
 
 @pytest.mark.parametrize(

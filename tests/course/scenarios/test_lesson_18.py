@@ -10,8 +10,8 @@ import pytest
 
 from aurora_lab.course.scenarios import lesson_18
 from aurora_lab.course.scenarios.lesson_18 import DUMP, SchoolScenario
+from support.fakes.aws import aws_error
 from support.fakes.clock import after
-from support.fakes.scenario_aws import aws_error
 from support.fakes.script import in_turn
 from support.fakes.threads import InlineThread
 
@@ -55,9 +55,9 @@ def test_connection_verifies_the_servers_certificate(school):
 
 
 def test_parameter_group_can_be_created_and_deleted_twice(fakes, school):
-    fakes.rds.answers |= {
-        "create_db_cluster_parameter_group": in_turn({}, aws_error("DBParameterGroupAlreadyExistsFault")),
-        "delete_db_cluster_parameter_group": in_turn({}, aws_error("DBParameterGroupNotFoundFault")),
+    fakes.aws.answers |= {
+        "create_db_cluster_parameter_group": in_turn({}, aws_error("DBParameterGroupAlreadyExists")),
+        "delete_db_cluster_parameter_group": in_turn({}, aws_error("DBParameterGroupNotFound")),
     }
     for method in [school.create_parameter_group] * 2 + [school.delete_parameter_group] * 2:
         method("binlog")

@@ -12,7 +12,7 @@ import pytest
 from aurora_lab.course.scenarios import lesson_20
 from aurora_lab.course.scenarios.checkout import Checkout
 from aurora_lab.course.scenarios.lesson_20 import DUMP_MARK, ShopMoveScenario, StepOrderError
-from support.fakes.scenario_aws import aws_error
+from support.fakes.aws import aws_error
 from support.fakes.scenarios import WRITER_HOST
 from support.fakes.script import in_turn
 
@@ -74,7 +74,7 @@ def network(fakes):
             ]
         }
 
-    fakes.aws("ec2").answers = {
+    fakes.aws.answers |= {
         "describe_vpcs": describe_vpcs,
         "describe_security_groups": describe_groups,
         "describe_subnets": lambda Filters: {"Subnets": [{"SubnetId": "subnet-1"}] * (Filters == [IN_VPC])},
@@ -86,7 +86,7 @@ def test_set_up_reuses_a_network_that_is_left(fakes, shop, network):
     del fakes.instances["shop-old"]
     network.groups["shop-old"] = "sg-2"
     network.rules.append({"IpProtocol": "tcp"})
-    fakes.rds.answers["create_db_subnet_group"] = aws_error("DBSubnetGroupAlreadyExistsFault")
+    fakes.aws.answers["create_db_subnet_group"] = aws_error("DBSubnetGroupAlreadyExists")
     shop.set_up()
     assert [name for name, _ in fakes.changes] == ["create_db_instance"]
 
@@ -177,8 +177,7 @@ def test_source_metrics_are_printed_in_megabytes_once_all_have_a_value(fakes, sh
         "OldestReplicationSlotLag": -1e6,
         "TransactionLogsDiskUsage": 1_260_000,
     }
-    cloudwatch = fakes.aws("cloudwatch")
-    cloudwatch.answers["get_metric_statistics"] = lambda MetricName, **_: {
+    fakes.aws.answers["get_metric_statistics"] = lambda MetricName, **_: {
         "Datapoints": [{"Average": values[MetricName]}] * (fakes.clock.now >= list(values).index(MetricName))
     }
     shop.print_source_metrics()
@@ -199,7 +198,7 @@ def test_source_metrics_are_printed_in_megabytes_once_all_have_a_value(fakes, sh
     ],
 )
 def test_alarm_is_awaited_for_three_lab_minutes(fakes, shop, states, line, seconds):
-    fakes.aws("cloudwatch").answers["describe_alarms"] = lambda AlarmNames: {
+    fakes.aws.answers["describe_alarms"] = lambda AlarmNames: {
         "MetricAlarms": [
             {"StateValue": state, "StateReason": "Why."} for state in states if AlarmNames == ["busy"]
         ]
@@ -253,7 +252,7 @@ def test_failed_restore_raises_what_pg_restore_printed(fakes, shop):
 def test_restored_replica_replaces_the_cluster_and_the_shop_goes_back(fakes, shop, checkout):
     checkout.next_order = 500_000
     shop.restore_replica()
-    assert fakes.rds.requests["create_db_cluster"][0].items() >= REPLICA.items()
+    assert fakes.aws.requests("create_db_cluster")[0].items() >= REPLICA.items()
     assert (list(fakes.cluster.instances()), checkout.host, checkout.next_order) == (
         ["shop-1"],
         OLD_HOST,
@@ -264,12 +263,12 @@ def test_restored_replica_replaces_the_cluster_and_the_shop_goes_back(fakes, sho
 @pytest.mark.parametrize("is_protected", [True, False])
 @pytest.mark.usefixtures("network")
 def test_everything_is_deleted_even_if_it_is_protected(fakes, shop, checkout, is_protected):
-    fakes.aws("ec2").expect("delete_security_group", "delete_subnet", "delete_vpc")
-    fakes.rds.expect("modify_db_cluster", "modify_db_instance")
-    fakes.aws("cloudwatch").expect("delete_alarms")
+    fakes.aws.expect("delete_security_group", "delete_subnet", "delete_vpc")
+    fakes.aws.expect("modify_db_cluster", "modify_db_instance")
+    fakes.aws.expect("delete_alarms")
     for item in (fakes.clusters["shop"], fakes.instances["shop-old"]):
         item["DeletionProtection"] = is_protected
-    fakes.rds.answers["delete_db_subnet_group"] = in_turn(aws_error("DBSubnetGroupNotFoundFault"), {})
+    fakes.aws.answers["delete_db_subnet_group"] = in_turn(aws_error("DBSubnetGroupNotFoundFault"), {})
     Path("shop.dump").write_text(DUMP_MARK if is_protected else "mine")
     shop.resume(OLD_HOST)
     shop.start_forgotten_client()
@@ -290,8 +289,8 @@ def test_everything_is_deleted_even_if_it_is_protected(fakes, shop, checkout, is
 
 
 def test_cluster_network_is_deleted_as_far_as_it_exists(fakes, shop, network):
-    fakes.aws("ec2").expect("delete_security_group")
-    fakes.rds.answers["delete_db_subnet_group"] = in_turn({}, aws_error("DBSubnetGroupNotFoundFault"))
+    fakes.aws.expect("delete_security_group")
+    fakes.aws.answers["delete_db_subnet_group"] = in_turn({}, aws_error("DBSubnetGroupNotFoundFault"))
     shop.delete_cluster_network()
     network.vpcs.clear()
     shop.delete_cluster_network()

@@ -113,7 +113,7 @@ def test_missing_terraform_is_reported_with_its_cause(fakes, shop):
 
 
 def test_minor_upgrade_is_requested_once_and_awaited(fakes, shop):
-    fakes.rds.expect("modify_db_cluster")
+    fakes.aws.expect("modify_db_cluster")
     fakes.clock.at(6, lambda: fakes.clusters["shop"].update(EngineVersion="17.11"))
     shop.start_minor_upgrade()
     shop.start_minor_upgrade()
@@ -127,7 +127,7 @@ def test_minor_upgrade_is_requested_once_and_awaited(fakes, shop):
 
 
 def test_auto_scaling_adds_one_reader_and_is_turned_off_again(fakes, shop):
-    fakes.aws("application-autoscaling").expect("register_scalable_target", "deregister_scalable_target")
+    fakes.aws.expect("register_scalable_target", "deregister_scalable_target")
     name = f"{AUTO_SCALED_PREFIX}1"
     fakes.clock.at(2, lambda: fakes.add_instance(name))
     shop.create_auto_scaled_reader()

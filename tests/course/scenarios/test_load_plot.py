@@ -32,7 +32,7 @@ def series(wait_type, name, offsets, values):
 @pytest.fixture
 def insights(fakes):
     fakes.instances["shop-2"].update(PerformanceInsightsEnabled=True, DbiResourceId="db-2")
-    insights = fakes.aws("pi")
+    insights = fakes.aws
     insights.answers["get_resource_metrics"] = {"MetricList": [{}]}
     insights.answers["describe_dimension_keys"] = {"PartitionKeys": [], "Keys": []}
     return insights

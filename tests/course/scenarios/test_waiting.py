@@ -101,7 +101,7 @@ def test_query_retries_wrong_password_only_if_login_may_change(
 
 
 def test_cluster_progress_changes_with_status_and_new_events_only(fakes) -> None:
-    events = fakes.rds.answers["describe_events"]["Events"]
+    events = fakes.aws.answers["describe_events"]["Events"]
     probe = cluster_progress_probe(fakes.rds, "shop")
     values = {probe()}
     fakes.clusters["shop"]["Status"] = "failing-over"

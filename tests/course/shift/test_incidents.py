@@ -69,10 +69,10 @@ def test_stale_connection_stays_on_the_old_writer_but_would_reconnect_to_the_new
 
 @pytest.mark.parametrize("is_left", [True, False])
 def test_stale_endpoint_names_the_old_writer_and_is_deleted_if_it_is_left(fakes, shop, is_left):
-    fakes.rds.expect("delete_db_cluster_endpoint")
+    fakes.aws.expect("delete_db_cluster_endpoint")
     (seller,) = shop.sellers_named("loyalty")
     states = [[{"Status": "creating"}], [{"Status": "available"}], [{}] * is_left]
-    fakes.rds.answers |= {
+    fakes.aws.answers |= {
         "create_db_cluster_endpoint": {"Endpoint": "custom"},
         "describe_db_cluster_endpoints": in_turn(*({"DBClusterEndpoints": state} for state in states)),
     }

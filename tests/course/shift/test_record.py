@@ -46,8 +46,8 @@ SHIFT = ShiftRecord(
 
 
 def add_pizzeria(fakes, *answers):
-    fakes.status["clusters"] = [{"id": "pizzeria", "instances": [{"id": "pizzeria-1", "role": "writer"}]}]
-    fakes.lab_answers["sql"] = in_turn(*({"rows": [[value]]} for value in answers))
+    fakes.lab.clusters = [{"id": "pizzeria", "instances": [{"id": "pizzeria-1", "role": "writer"}]}]
+    fakes.lab.answers["sql"] = in_turn(*({"rows": [[value]]} for value in answers))
 
 
 def test_record_of_an_earlier_release_is_read_from_the_writer(fakes):

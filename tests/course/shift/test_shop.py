@@ -10,8 +10,8 @@ from aurora_lab.course.shift import shop as shop_module
 from aurora_lab.course.shift.clients import Seller, ShopClient
 from aurora_lab.course.shift.shop import Shop, recreate_cluster
 from aurora_lab.emulator.client.client import RegionError
+from support.fakes.aws import aws_error
 from support.fakes.clock import MONOTONIC_START
-from support.fakes.scenario_aws import aws_error
 from support.fakes.script import in_turn, resolve_answer
 from support.fakes.shift_cluster import FakeShiftCluster
 
@@ -84,7 +84,7 @@ def test_program_that_never_sends_a_query_to_its_instance_is_stopped(fakes, shop
 def test_restore_starts_the_cluster_and_replaces_an_instance_once_it_is_deleted(
     fakes, shop, open_transactions
 ):
-    fakes.rds.expect("start_db_cluster")
+    fakes.aws.expect("start_db_cluster")
     cluster = fakes.clusters["pizzeria"]
     cluster["Status"], fakes.instances["pizzeria-1"]["DBInstanceStatus"] = "stopping", "deleting"
     fakes.clock.at(1, lambda: cluster.update(Status="stopped"))
@@ -150,10 +150,10 @@ def test_wait_is_extended_while_instances_or_sellers_recover(fakes, shop):
 
 @pytest.mark.parametrize(("status", "first_calls"), [("available", []), ("stopped", ["start_db_cluster"])])
 def test_last_shifts_cluster_is_replaced_by_a_monitored_one(fakes, shop, status, first_calls):
-    fakes.rds.expect("modify_db_instance", "start_db_cluster")
+    fakes.aws.expect("modify_db_instance", "start_db_cluster")
     fakes.clusters["pizzeria"].update(TagList=[SHIFT_TAG], Status=status)
-    fakes.status["clusters"] = [{"id": "pizzeria", "status": "available"}]
-    fakes.rds.answers["delete_db_cluster_parameter_group"] = aws_error("DBParameterGroupNotFoundFault")
+    fakes.lab.clusters = [{"id": "pizzeria", "status": "available"}]
+    fakes.aws.answers["delete_db_cluster_parameter_group"] = aws_error("DBParameterGroupNotFound")
     fakes.patch(shop_module, "aws_client", {shop.cluster.home: fakes.rds}.get)
     fakes.patch(shop_module, "create_cluster", lambda *_, **__: FakeShiftCluster(fakes))
     assert recreate_cluster(shop.cluster.home).name == "pizzeria"
@@ -169,7 +169,7 @@ def test_last_shifts_cluster_is_replaced_by_a_monitored_one(fakes, shop, status,
         )
         for name in BOTH
     ]
-    assert fakes.rds.requests["delete_db_cluster_parameter_group"] == [
+    assert fakes.aws.requests("delete_db_cluster_parameter_group") == [
         {"DBClusterParameterGroupName": "pizzeria"}
     ]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import UTC, datetime
 from typing import Any
 
-from support.fakes.canned_aws import CannedAws
+from support.fakes.aws import READS, FakeAws, aws_error
 
 ZONES = ["us-west-2a", "us-west-2b", "us-west-2c"]
 EARLIEST = datetime(2026, 3, 1, 8, tzinfo=UTC)
@@ -24,7 +24,6 @@ DATABASE_SETTINGS = {
     "DeletionProtection": False,
     "StorageEncrypted": False,
     "VpcSecurityGroups": [{"VpcSecurityGroupId": "sg-default"}],
-    "EarliestRestorableTime": EARLIEST,
     "LatestRestorableTime": LATEST,
 }
 CLASSES = (
@@ -35,13 +34,30 @@ CLASSES = (
     "db.r7g.large",
     "db.t4g.medium",
 )
+LISTINGS = (
+    "describe_db_cluster_automated_backups",
+    "describe_db_cluster_endpoints",
+    "describe_db_cluster_parameter_groups",
+    "describe_db_cluster_snapshots",
+    "describe_db_clusters",
+    "describe_db_engine_versions",
+    "describe_db_instance_automated_backups",
+    "describe_db_instances",
+    "describe_db_parameter_groups",
+    "describe_db_proxies",
+    "describe_db_snapshots",
+    "describe_global_clusters",
+    "describe_orderable_db_instance_options",
+    "list_roles",
+    "list_secrets",
+)
 CREATED_IDS = {
     "create_vpc": {"Vpc": {"VpcId": "vpc-new"}},
     "create_subnet": lambda AvailabilityZone, **_: {"Subnet": {"SubnetId": f"subnet-{AvailabilityZone}"}},
     "create_internet_gateway": {"InternetGateway": {"InternetGatewayId": "igw-new"}},
     "create_security_group": {"GroupId": "sg-new"},
     "create_role": lambda RoleName, **_: {"Role": {"Arn": f"arn:aws:iam::123456789012:role/{RoleName}"}},
-    "get_role": "NoSuchEntity",
+    "get_role": aws_error("NoSuchEntity"),
     **{
         name: {"ARN": "arn:aws:secretsmanager:login"}
         for name in ("create_secret", "describe_secret", "put_secret_value")
@@ -61,6 +77,10 @@ def subnet_group(name: str, vpc: str, zones: list[str]) -> dict[str, Any]:
     return {"DBSubnetGroupName": name, "VpcId": vpc, "Subnets": subnets}
 
 
+def _response_fields(item: dict[str, Any]) -> dict[str, Any]:
+    return {name: value for name, value in item.items() if name != "Region"}
+
+
 DEFAULT_SUBNETS = subnet_group("default", "vpc-default", ZONES)
 PRIVATE_SUBNETS = subnet_group("private", "vpc-other", ZONES[::2])
 WEB_RULES = [
@@ -76,11 +96,12 @@ WEB_RULES = [
 ]
 
 
-class Account(CannedAws):
+class Account(FakeAws):
     """It starts with a catalog and a network, but without databases."""
 
     def __init__(self) -> None:
         super().__init__()
+        self.listings = {operation: [] for operation in LISTINGS}
         for engine in ("aurora-postgresql", "aurora-mysql", "postgres"):
             self._add_engine(engine)
         self.listings["describe_db_subnet_groups"] = [DEFAULT_SUBNETS, PRIVATE_SUBNETS]
@@ -89,15 +110,21 @@ class Account(CannedAws):
             {"GroupName": "default", "GroupId": "sg-default", "VpcId": "vpc-default", "IpPermissions": []},
             {"GroupName": "web", "GroupId": "sg-web", "VpcId": "vpc-default", "IpPermissions": WEB_RULES},
         ]
-        self.responses |= CREATED_IDS | {"create_db_subnet_group": self._create_subnet_group}
+        self.answers |= CREATED_IDS | {"create_db_subnet_group": self._create_subnet_group}
         for name in (
             "create_db_cluster",
             "restore_db_cluster_from_snapshot",
             "restore_db_cluster_to_point_in_time",
         ):
-            self.responses[name] = self._create_cluster
+            self.answers[name] = self._create_cluster
         for name in ("create_db_instance", "create_db_instance_read_replica"):
-            self.responses[name] = self._create_instance
+            self.answers[name] = self._create_instance
+
+    def respond(self, operation: str, params: dict[str, Any]) -> Any:
+        """Accept every change, because the tests compare the list of changes with a reviewed copy."""
+        if not operation.startswith(READS):
+            self.expect(operation)
+        return super().respond(operation, params)
 
     def add_cluster(
         self, name: str = "shop", instances: int = 2, region: str = "us-west-2", **fields: Any
@@ -114,6 +141,7 @@ class Account(CannedAws):
             "Endpoint": f"{name}.cluster.test",
             "ReaderEndpoint": f"{name}.cluster-ro.test",
             "Port": 5433,
+            "EarliestRestorableTime": EARLIEST,
             "MultiAZ": instances > 1,
             "AvailabilityZones": ZONES,
             "DBSubnetGroup": "default",
@@ -247,7 +275,7 @@ class Account(CannedAws):
         fields = {name: params[name] for name in ("Engine", "MasterUsername") if name in params}
         fields |= MANAGED_PASSWORD if params.get("ManageMasterUserPassword") else {}
         instances = int(params.get("WithExpressConfiguration", False))
-        return {"DBCluster": self.add_cluster(DBClusterIdentifier, instances, **fields)}
+        return {"DBCluster": _response_fields(self.add_cluster(DBClusterIdentifier, instances, **fields))}
 
     def _create_subnet_group(self, DBSubnetGroupName: str, **_: Any) -> dict[str, Any]:
         self.listings["describe_db_subnet_groups"].append(subnet_group(DBSubnetGroupName, "vpc-new", ZONES))
@@ -255,4 +283,4 @@ class Account(CannedAws):
 
     def _create_instance(self, DBInstanceIdentifier: str, **params: Any) -> dict[str, Any]:
         fields = {name: params[name] for name in ("MasterUsername",) if name in params}
-        return {"DBInstance": self.add_instance(DBInstanceIdentifier, **fields)}
+        return {"DBInstance": _response_fields(self.add_instance(DBInstanceIdentifier, **fields))}

@@ -12,14 +12,15 @@ from werkzeug.datastructures import MultiDict
 
 from aurora_lab.console.actions.base import Outcome, Submit, Target
 from aurora_lab.console.actions.registry import ACTIONS
-from aurora_lab.console.aws import Aws
+from aurora_lab.console.aws import Aws, Connection
 from aurora_lab.console.code import render_code
 from aurora_lab.console.context import CONNECTION_KEY, FIND_REGION_KEY
 from aurora_lab.console.errors import ApiError
 from aurora_lab.console.fields import Checkbox
 from aurora_lab.console.forms import DEFAULTS_FIELD, BoundField, Form, Note
 from support.console.account import Account
-from support.console_client import ConsoleClient, text_of
+from support.console_client import ConsoleClient, region_info, text_of
+from support.fakes.aws import aws_error
 
 REGION = "us-west-2"
 MAX_LISTED_OPTIONS = 20
@@ -34,9 +35,11 @@ class CannedConsole(ConsoleClient):
     def __init__(self, app: Flask) -> None:
         super().__init__(app)
         self._app = app
-        self.account = app.extensions[CONNECTION_KEY] = Account()
-        app.config[FIND_REGION_KEY] = lambda: self.account.info
-        self.aws = Aws(self.account, REGION)
+        self.account = Account()
+        connection = app.extensions[CONNECTION_KEY] = Connection(region_info(0))
+        connection.client = lambda region, service: self.account.client(service, region)
+        app.config[FIND_REGION_KEY] = lambda: connection.info
+        self.aws = Aws(connection, REGION)
 
     def form(self, action: str, values: Values | None = None) -> Form:
         """Return the form as it is shown after the values have been entered."""
@@ -75,12 +78,11 @@ class CannedConsole(ConsoleClient):
 
     def rollback(self, action: str, values: Values | None, refused: str) -> str:
         """Submit a form while the API refuses one operation. Return the calls that were made after that."""
-        self.account.responses[refused] = "Refused: no"
+        changes = self.account.changes
+        self.account.answers[refused] = lambda **_: changes.clear() or aws_error("Refused")
         with pytest.raises(ApiError, match="Refused"):
             self.submit(action, values)
-        calls = self.account.changes
-        undo_calls = calls[[name for name, _ in calls].index(refused) + 1 :]
-        return "\n".join(f"{name} {params}" for name, params in undo_calls)
+        return "\n".join(f"{name} {params}" for name, params in changes)
 
     def panels(self, url: str) -> str:
         """Return the panels of a page, with a line for each fact and row, and the targets of the links."""

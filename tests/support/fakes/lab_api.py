@@ -1,4 +1,4 @@
-"""A stub of a region's lab API, for testing the command line without a region."""
+"""A stub of a region's lab API, which answers in this process or over HTTP."""
 
 from __future__ import annotations
 
@@ -11,9 +11,11 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
 import click.testing
+import pytest
 
 from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.emulator.controlplane.release import region_code_digest
+from support.fakes.script import refuse, resolve_answer
 
 RunCli = Callable[..., click.testing.Result]
 """Runs `aurora-lab` in the test's own process."""
@@ -77,31 +79,17 @@ def rds_instance_status(name: str, **fields: Any) -> dict[str, Any]:
 
 
 class StubLabApi:
-    """Canned responses that a test may change, and a record of the POST requests."""
+    """Scripted responses, and a record of the POST requests. A route without an answer fails the test."""
 
-    def __init__(self, url: str) -> None:
-        self.url = url
+    url = ""
+
+    def __init__(self, calls: list[Any] | None = None) -> None:
         self.clusters: list[dict[str, Any]] = []
         self.databases: list[dict[str, Any]] = []
-        self.events: list[dict[str, Any]] = []
-        self.ledger: dict[str, Any] = {}
-        self.names: dict[str, str] = {}
-        self.releases = [region_code_digest()]
-        self.calls: list[tuple[str, dict[str, Any]]] = []
-
-    def respond(self, route: str, body: dict[str, Any] | None) -> Any:
-        """Return the response to a GET request (`body` is None) or a POST request."""
-        if body is not None:
-            self.calls.append((route, body))
-            return body
-        if route in ("events", "ledger"):
-            return getattr(self, route)
-        if route == "names":
-            return {"names": self.names}
-        return {
+        self.status = {
             "region": "us-west-2",
             "version": "0.1.0",
-            "releases": self.releases,
+            "releases": [region_code_digest()],
             "pid": os.getpid(),
             "runtime": "embedded",
             "runtime_reason": "embedded: no container engine answers",
@@ -112,9 +100,24 @@ class StubLabApi:
             "address": "127.0.0.1",
             "port": 5499,
             "memory_bytes": 60 * 2**20,
-            "clusters": self.clusters,
-            "databases": self.databases,
+            "dsql": [],
         }
+        self.answers: dict[str, Any] = {
+            "status": lambda: self.status | {"clusters": self.clusters, "databases": self.databases},
+            "clock": lambda: {"scale": self.status["scale"]},
+        }
+        """By route: a response, an exception, or a function of the body's fields that returns either."""
+        self.calls: list[Any] = [] if calls is None else calls
+
+    def expect(self, *routes: str) -> None:
+        """Accept POST requests to these routes, and answer each with its own body."""
+        self.answers |= dict.fromkeys(routes, dict)
+
+    def respond(self, route: str, body: dict[str, Any] | None = None) -> Any:
+        """Return the response to a GET request (`body` is None) or a POST request."""
+        if body is not None:
+            self.calls.append((route, body))
+        return resolve_answer(self.answers[route] if route in self.answers else refuse(route), **body or {})
 
 
 @contextmanager
@@ -123,8 +126,13 @@ def serve_stub_lab_api(home: Home) -> Iterator[StubLabApi]:
 
     class Handler(BaseHTTPRequestHandler):
         def _respond(self, body: dict[str, Any] | None) -> None:
-            payload = json.dumps(stub.respond(self.path.removeprefix("/_lab/"), body)).encode()
-            self.send_response(200)
+            try:
+                status, response = 200, stub.respond(self.path.removeprefix("/_lab/").partition("?")[0], body)
+            except pytest.fail.Exception as refusal:
+                refusals.append(refusal)
+                status, response = 404, {"error": str(refusal)}
+            payload = json.dumps(response).encode()
+            self.send_response(status)
             self.send_header("Content-Length", str(len(payload)))
             self.end_headers()
             self.wfile.write(payload)
@@ -140,7 +148,11 @@ def serve_stub_lab_api(home: Home) -> Iterator[StubLabApi]:
             """Suppress the request log."""
 
     server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-    stub = StubLabApi(f"http://127.0.0.1:{server.server_port}")
+    stub = StubLabApi()
+    stub.url = f"http://127.0.0.1:{server.server_port}"
+    stub.expect("fault", "scale", "replica-lag", "global-lag")
+    stub.answers |= {"names": {"names": {}}, "events": [], "live": stub.answers["status"]}
+    refusals: list[BaseException] = []
     home.folder.mkdir(parents=True, exist_ok=True)
     home.write_info(
         RegionInfo(os.getpid(), server.server_port, "127.0.0.1", 5499, TOKEN, "us-west-2", "embedded")
@@ -154,3 +166,4 @@ def serve_stub_lab_api(home: Home) -> Iterator[StubLabApi]:
         thread.join()
         server.server_close()
         home.info_file.unlink(missing_ok=True)
+    assert refusals == []

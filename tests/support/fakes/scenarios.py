@@ -4,21 +4,21 @@ from __future__ import annotations
 
 import sys
 import threading
+import time
 from concurrent import futures
 from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-import boto3
+import botocore.waiter
 import psycopg
 import pytest
 
-from aurora_lab.common.home import Home
 from aurora_lab.course.scenarios import cluster, waiting
-from aurora_lab.emulator.client import client
+from support.fakes.aws import aws_error
 from support.fakes.clock import FakeClock
-from support.fakes.scenario_aws import FakeAwsClient, aws_error
-from support.fakes.script import patch_imports, refuse, resolve_answer
+from support.fakes.script import patch_everywhere, patch_imports
+from support.fakes.scripted_region import ScriptedRegion
 from support.fakes.sql import FakePostgres
 
 PACKAGES = ("aurora_lab.course.scenarios.", "aurora_lab.course.shift.")
@@ -34,39 +34,40 @@ def cluster_arn(name: str) -> str:
     return f"arn:aws:rds:{REGION}:123456789012:cluster:{name}"
 
 
-class ScenarioFakes:
+class ScenarioFakes(ScriptedRegion):
     """Starts with the cluster `shop`, its writer `shop-1` and its reader `shop-2`. `cluster` is a real LabCluster."""
 
     def __init__(self, patch: pytest.MonkeyPatch, folder: Path, capsys: pytest.CaptureFixture[str]) -> None:
+        super().__init__(patch, folder)
         self.patch = patch.setattr
         self._monkeypatch = patch
         modules = [module for name, module in sys.modules.copy().items() if name.startswith(PACKAGES)]
         self.clock = FakeClock(patch, *modules, exact=True)
+        # The region holds a waiter's request until something changes.
+        patch_imports(patch, botocore.waiter, time, sleep=lambda _: self.clock.advance_to_next_event())
         self.db = FakePostgres()
-        self.changes: list[tuple[Any, ...]] = []
-        """The AWS calls that change something, the faults, and the calls of the lab's API, in order."""
         self.clusters: dict[str, dict[str, Any]] = {}
         self.instances: dict[str, dict[str, Any]] = {}
         self.writers: dict[str, str] = {}
-        self.status: dict[str, Any] = {"clusters": []}
-        self.lab_answers: dict[str, Any] = {}
-        self.client_regions: list[str | None] = []
-        self._clients: dict[str, FakeAwsClient] = {}
         self._capsys = capsys
-        self.rds = self.aws("rds")
-        self.rds.answers = {
+        self.rds = self.aws.client("rds", REGION)
+        self.aws.answers = {
             "describe_db_clusters": self._describe_clusters,
             "describe_db_instances": self._describe_instances,
             "describe_events": {"Events": []},
             "describe_global_clusters": {"GlobalClusters": []},
-            "create_db_cluster": lambda **params: self.add_cluster(params["DBClusterIdentifier"]),
+            "create_db_cluster": self._create_cluster,
             "create_db_instance": lambda **params: {
                 "DBInstance": self.add_instance(
                     params["DBInstanceIdentifier"], params.get("DBClusterIdentifier")
                 )
             },
-            "delete_db_cluster": lambda **params: self.clusters.pop(params["DBClusterIdentifier"]),
-            "delete_db_instance": lambda **params: self.instances.pop(params["DBInstanceIdentifier"]),
+            "delete_db_cluster": lambda **params: {
+                "DBCluster": self.clusters.pop(params["DBClusterIdentifier"])
+            },
+            "delete_db_instance": lambda **params: {
+                "DBInstance": self.instances.pop(params["DBInstanceIdentifier"])
+            },
             "failover_db_cluster": lambda **params: self.writers.update(
                 {params["DBClusterIdentifier"]: params["TargetDBInstanceIdentifier"]}
             ),
@@ -74,18 +75,9 @@ class ScenarioFakes:
         self.cluster = self.add_cluster("shop")
         self.add_instance("shop-1")
         self.add_instance("shop-2", AvailabilityZone="us-west-2b")
-        for name, value in {**ENVIRONMENT, "AURORA_LAB_HOME": str(folder / "home")}.items():
+        for name, value in {**ENVIRONMENT, "AURORA_LAB_HOME": str(self.home.folder)}.items():
             patch.setenv(name, value)
-        for source, fakes in (
-            (boto3, {"client": self._create_client}),
-            (psycopg, {"connect": self.db.connect}),
-            (client, {"call_lab_api": self.call_lab_api, "region_status": self.region_status}),
-        ):
-            for name, fake in fakes.items():
-                real = getattr(source, name)
-                for module in (source, *modules):
-                    if vars(module).get(name) is real:
-                        patch.setattr(module, name, fake)
+        patch_everywhere(patch, psycopg, connect=self.db.connect)
         patch.setattr(cluster, "describe_lost_read_quorum", lambda _home, _name: "")
         patch.setattr(waiting, "find_lasting_cause", lambda _host: "")
         patch.setattr(waiting, "download_heartbeat", lambda: 0.0)
@@ -95,9 +87,6 @@ class ScenarioFakes:
         """Replace classes of `threading` and `concurrent.futures` for `module`."""
         for source in (threading, futures):
             patch_imports(self._monkeypatch, module, source, **fakes)
-
-    def aws(self, service: str) -> FakeAwsClient:
-        return self._clients.setdefault(service, FakeAwsClient(service, REGION, self.changes))
 
     def printed(self) -> list[str]:
         """Return the lines printed since the last call. Of an overwritten line, only its last text is left."""
@@ -133,19 +122,9 @@ class ScenarioFakes:
         }
         return self.instances[name]
 
-    def region_status(self, home: Home) -> dict[str, Any]:
-        assert isinstance(home, Home)
-        return self.status
-
-    def call_lab_api(self, home: Home, path: str, request: Any = None) -> Any:
-        assert isinstance(home, Home)
-        if request is not None:
-            self.changes.append((path, request))
-        return resolve_answer(self.lab_answers[path] if path in self.lab_answers else refuse(path))
-
-    def _create_client(self, service: str, region_name: str | None = None) -> FakeAwsClient:
-        self.client_regions.append(region_name)
-        return self.aws(service)
+    def _create_cluster(self, DBClusterIdentifier: str, **_: Any) -> Any:
+        self.add_cluster(DBClusterIdentifier)
+        return {"DBCluster": self.clusters[DBClusterIdentifier]}
 
     def _describe_clusters(self, DBClusterIdentifier: str = "", Filters: Any = ()) -> Any:
         if DBClusterIdentifier and DBClusterIdentifier not in self.clusters:
@@ -167,10 +146,10 @@ class ScenarioFakes:
 
     def _describe_instances(self, DBInstanceIdentifier: str = "", Filters: Any = ()) -> Any:
         if DBInstanceIdentifier and DBInstanceIdentifier not in self.instances:
-            return aws_error("DBInstanceNotFoundFault")
+            return aws_error("DBInstanceNotFound")
         return {
             "DBInstances": [
-                dict(item)
+                item
                 for name, item in self.instances.items()
                 if DBInstanceIdentifier in ("", name) and _matches(Filters, item.get("DBClusterIdentifier"))
             ]

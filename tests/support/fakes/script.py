@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable
 from types import ModuleType
 from typing import Any, NoReturn
@@ -19,7 +20,7 @@ def resolve_answer(answer: Any, /, *args: Any, **params: Any) -> Any:
     """An answer is a value, an exception to raise, or a function of the request that returns either."""
     answer = answer(*args, **params) if callable(answer) else answer
     if isinstance(answer, BaseException):
-        raise answer
+        raise answer.with_traceback(None)
     return answer
 
 
@@ -38,3 +39,13 @@ def patch_imports(patch: pytest.MonkeyPatch, module: ModuleType, source: ModuleT
             overlay = ModuleType(source.__name__)
             vars(overlay).update(fakes, __getattr__=value.__getattribute__)
             patch.setattr(module, name, overlay)
+
+
+def patch_everywhere(patch: pytest.MonkeyPatch, source: ModuleType, **fakes: Any) -> None:
+    """Replace names of `source`, also in the lab's modules that have imported them with `from source import name`."""
+    modules = [module for name, module in sys.modules.copy().items() if name.startswith("aurora_lab.")]
+    for name, fake in fakes.items():
+        real = getattr(source, name)
+        for module in (*modules, source):
+            if vars(module).get(name) is real:
+                patch.setattr(module, name, fake)

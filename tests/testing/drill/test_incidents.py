@@ -1,42 +1,77 @@
-"""Tests when incidents are skipped, what they inject, and that they undo it, on a mock of a cluster."""
+"""Tests when incidents are skipped, what they inject, and that they undo it, on a scripted region."""
 
 from __future__ import annotations
 
 import random
-from unittest.mock import MagicMock, Mock, call
+from contextlib import contextmanager
 
 import pytest
-from botocore.exceptions import ClientError
 
-from aurora_lab.testing.cluster import Login
+from aurora_lab.testing.cluster import Login, ProgramCluster
 from aurora_lab.testing.drill import incidents
 from aurora_lab.testing.drill.incidents import IncidentContext, UnsupportedIncidentError
+from support.fakes.aws import aws_error
+from support.fakes.clock import FakeClock
+from support.fakes.lab_api import cluster_status, instance_status
 
 INCIDENTS = {incident.name: incident for incident in incidents.INCIDENTS}
 PASSWORD, SECRET, TOKEN = Login("app", "password"), Login("app", "", secret="arn"), Login("app", "")
 
 
-@pytest.fixture
-def lab_api(monkeypatch: pytest.MonkeyPatch) -> Mock:
-    monkeypatch.setattr(incidents.client, "call_lab_api", mock := Mock())
-    monkeypatch.setattr(incidents.client, "region_status", lambda _: {"replica_lag_ms": 20})
-    return mock
+class Recorder:
+    """Adds what it does to the region's changes."""
+
+    finds_transaction = True
+
+    def __init__(self, changes):
+        self._changes = changes
+
+    def terminate_sessions(self):
+        self._changes.append(("terminate", {}))
+
+    def interrupt_transaction(self):
+        self._changes.append(("interrupt", {}))
+        return self.finds_transaction
+
+    @contextmanager
+    def withhold_commit_acks(self, _unacknowledged, seconds, table, skip):
+        self._changes.append(("withhold", (seconds, table, skip)))
+        yield
+        self._changes.append(("release", {}))
 
 
 @pytest.fixture
-def cluster(lab_api: Mock, monkeypatch: pytest.MonkeyPatch) -> Mock:
-    monkeypatch.setattr(incidents, "FAULT_HOLD_SECONDS", 0)
-    cluster = Mock(endpoint="host", lab_api=lab_api)
-    cluster.name = "shop"
-    cluster.writer_and_readers.return_value = ("shop-2", ["shop-1", "shop-3"])
-    cluster.status.return_value = {"instances": [{"id": "shop-1", "az": "a"}, {"id": "shop-2", "az": "b"}]}
-    return cluster
+def clock(monkeypatch):
+    return FakeClock(monkeypatch, incidents)
 
 
-def inject(name: str, cluster: Mock, recorder: Mock | None = None) -> IncidentContext:
-    context = IncidentContext(cluster, recorder or Mock(), random.Random(0))
+@pytest.fixture
+def context(scripted, clock):
+    """`shop-2` is the writer. A failover takes 5 seconds, and the old writer is back after 20."""
+
+    def fail_over(TargetDBInstanceIdentifier, **_):
+        (target,) = (item for item in instances if item["id"] == TargetDBInstanceIdentifier)
+        writer.update(status="rebooting")
+        clock.call_later(5, lambda: (writer.update(role="reader"), target.update(role="writer")))
+        clock.call_later(20, lambda: writer.update(status="available"))
+
+    writer = instance_status("shop-2", "writer", az="b")
+    instances = [instance_status("shop-1", "reader"), writer, instance_status("shop-3", "reader")]
+    scripted.lab.clusters = [cluster_status("shop", *instances, volume=None)]
+    scripted.lab.expect("fault", "replica-lag", "expire-tokens")
+    scripted.aws.listings["describe_db_clusters"] = [{"EngineVersion": "17.5", "DBClusterArn": "arn"}]
+    scripted.aws.answers = {"failover_db_cluster": fail_over, "modify_db_cluster": {}}
+    cluster = ProgramCluster(scripted.home, "shop", PASSWORD)
+    return IncidentContext(cluster, Recorder(scripted.changes), random.Random(0))
+
+
+def inject(name, context):
     with INCIDENTS[name].inject(context):
-        return context
+        pass
+
+
+def steps(scripted):
+    return [name for name, _ in scripted.changes]
 
 
 @pytest.mark.parametrize(
@@ -48,192 +83,127 @@ def inject(name: str, cluster: Mock, recorder: Mock | None = None) -> IncidentCo
         ("password", TOKEN, "--sign-in secret"),
     ],
 )
-def test_credential_incident_is_skipped_for_other_sign_in(
-    cluster: Mock, name: str, login: Login, advice: str
-) -> None:
-    cluster.login = login
+def test_credential_incident_is_skipped_for_other_sign_in(scripted, context, name, login, advice):
+    context.cluster.login = login
     with pytest.raises(UnsupportedIncidentError, match=advice):
-        inject(name, cluster)
-    assert cluster.rds.mock_calls == cluster.lab_api.mock_calls == []
+        inject(name, context)
+    assert scripted.changes == []
 
 
-def test_token_incident_expires_tokens_and_ends_sessions(cluster: Mock) -> None:
-    cluster.login = TOKEN
-    inject("token", cluster, recorder := Mock())
-    cluster.lab_api.assert_called_once_with(cluster.home, "expire-tokens", {})
-    recorder.terminate_sessions.assert_called_once_with()
-
-
-def test_password_incident_rotates_secret_and_ends_sessions(cluster: Mock) -> None:
-    cluster.login = SECRET
-    inject("password", cluster, recorder := Mock())
-    cluster.rds.modify_db_cluster.assert_called_once_with(
-        DBClusterIdentifier="shop", RotateMasterUserPassword=True, ApplyImmediately=True
-    )
-    recorder.terminate_sessions.assert_called_once_with()
+@pytest.mark.parametrize(
+    ("name", "login", "change"),
+    [("token", TOKEN, "expire-tokens"), ("password", SECRET, "modify_db_cluster")],
+)
+def test_sessions_end_after_their_credentials_have_become_invalid(scripted, context, name, login, change):
+    context.cluster.login = login
+    inject(name, context)
+    assert steps(scripted) == [change, "terminate"]
+    assert name == "token" or scripted.aws.requests(change)[0]["RotateMasterUserPassword"]
 
 
 @pytest.mark.parametrize(
     ("name", "faults"),
     [
+        ("crash", ["instance shop-2 kill"]),
         ("old-names", ["dns shop keep", "dns shop undo"]),
         ("vanish", ["instance shop-2 vanish", "instance shop-2 undo"]),
         ("az", ["az b kill", "az b undo"]),
         ("reader", ["instance shop-1 kill", "instance shop-3 kill"]),
     ],
 )
-def test_fault_hits_its_target_and_is_undone_even_if_interrupted(
-    cluster: Mock, name: str, faults: list[str]
-) -> None:
-    with (
-        pytest.raises(InterruptedError),
-        INCIDENTS[name].inject(IncidentContext(cluster, Mock(), random.Random(0))),
-    ):
+def test_fault_hits_its_target_and_is_undone_even_if_interrupted(scripted, context, name, faults):
+    with pytest.raises(InterruptedError), INCIDENTS[name].inject(context):
         raise InterruptedError
-    assert [" ".join(each.args) for each in cluster.inject_fault.mock_calls] == faults
+    bodies = [body for route, body in scripted.changes if route == "fault"]
+    assert ["{kind} {name} {action}".format(**body) for body in bodies] == faults
 
 
 @pytest.mark.parametrize("reader_sessions", [0, 1])
-def test_lag_is_restored_and_noted_only_if_program_uses_a_reader(cluster: Mock, reader_sessions: int) -> None:
-    cluster.execute_as_admin.side_effect = [[[0]], [[reader_sessions]]]
-    assert bool(inject("lag", cluster).note) == bool(reader_sessions)
-    assert cluster.lab_api.mock_calls == [
-        call(cluster.home, "replica-lag", {"milliseconds": lag}) for lag in (5000, 20)
-    ]
+def test_lag_is_restored_and_noted_only_if_program_uses_a_reader(scripted, context, reader_sessions):
+    scripted.lab.answers["sql"] = lambda instance, **_: {"rows": [[reader_sessions * (instance == "shop-3")]]}
+    inject("lag", context)
+    assert bool(context.note) == bool(reader_sessions)
+    assert [body["milliseconds"] for route, body in scripted.changes if route == "replica-lag"] == [5000, 20]
 
 
 @pytest.mark.parametrize("name", [name for name, each in INCIDENTS.items() if each.lost_ack_injections])
-def test_incident_can_strike_while_commits_are_withheld(cluster: Mock, name: str) -> None:
-    cluster.login = TOKEN if name == "token" else SECRET
-    recorder = MagicMock()
-    cluster.attach_mock(recorder.withhold_commit_acks.return_value.__enter__, "withhold")
-    cluster.attach_mock(recorder.withhold_commit_acks.return_value.__exit__, "release")
-    cluster.attach_mock(recorder.terminate_sessions, "terminate")
-    with INCIDENTS[name].inject(IncidentContext(cluster, recorder, random.Random(0), loses_acks=True)):
-        steps = [each[0] for each in cluster.mock_calls]
-    assert {"terminate", "inject_fault"} & set(steps[steps.index("withhold") : steps.index("release")])
-
-
-def test_dns_stays_stale_until_old_writer_is_back_as_a_reader(cluster: Mock) -> None:
-    inject("old-names", cluster)
-    assert cluster.wait_for.call_args.args[0] is cluster.is_healthy
-
-
-def test_cut_is_skipped_if_no_write_was_interrupted(cluster: Mock) -> None:
-    with pytest.raises(UnsupportedIncidentError, match="writes so rarely"):
-        inject("cut", cluster, Mock(interrupt_transaction=lambda: False))
-
-
-def test_upgrade_takes_newest_minor_version_and_is_skipped_without_one(cluster: Mock) -> None:
-    targets = [
-        {"EngineVersion": version, "IsMajorVersionUpgrade": version == "18.1"}
-        for version in ("17.9", "17.10", "18.1")
-    ]
-    cluster.describe.return_value = {"EngineVersion": "17.5"}
-    cluster.rds.describe_db_engine_versions.return_value = {
-        "DBEngineVersions": [{"ValidUpgradeTarget": targets}]
-    }
-    inject("upgrade", cluster)
-    assert cluster.rds.modify_db_cluster.call_args.kwargs["EngineVersion"] == "17.10"
-    del targets[:2]
-    with pytest.raises(UnsupportedIncidentError, match="no newer minor version"):
-        inject("upgrade", cluster)
+def test_incident_can_strike_while_the_chosen_commit_is_withheld(scripted, context, name):
+    context.cluster.login = TOKEN if name == "token" else SECRET
+    vars(context).update(loses_acks=True, table="orders", write_interval=0.5, skip=3)
+    inject(name, context)
+    names = steps(scripted)
+    assert {"terminate", "fault"} & set(names[names.index("withhold") : names.index("release")])
+    assert dict(scripted.changes)["withhold"] == (2.5, "orders", 3)
 
 
 @pytest.mark.parametrize("name", [name for name, each in INCIDENTS.items() if each.lost_commit_injections])
-def test_incident_can_strike_just_before_a_commit(cluster: Mock, name: str) -> None:
-    with INCIDENTS[name].inject(
-        IncidentContext(cluster, cluster.recorder, random.Random(0), loses_commit=True)
-    ):
-        steps = [each[0] for each in cluster.mock_calls]
-    assert steps[steps.index("recorder.interrupt_transaction") + 1] in (
-        "inject_fault",
-        "rds.failover_db_cluster",
-    )
+def test_incident_can_strike_just_before_a_commit(scripted, context, name):
+    context.loses_commit = True
+    inject(name, context)
+    assert steps(scripted)[:2] in (["interrupt", "fault"], ["interrupt", "failover_db_cluster"])
 
 
-@pytest.fixture
-def waits(cluster: Mock) -> list[tuple[object, ...]]:
-    """The number of polls that each of the cluster's waits took, and its timeout."""
-    recorded = []
-
-    def wait_for(condition, _what, *seconds):
-        recorded.append((next(polls for polls in range(1, 9) if condition()), *seconds))
-
-    cluster.wait_for = wait_for
-    return recorded
+def test_cut_is_skipped_if_no_write_was_interrupted(context):
+    context.recorder.finds_transaction = False
+    with pytest.raises(UnsupportedIncidentError, match="writes so rarely"):
+        inject("cut", context)
 
 
-def test_failover_targets_a_reader_and_waits_until_the_writer_has_changed(cluster: Mock, waits: list) -> None:
-    cluster.writer_and_readers.side_effect = [*[("shop-2", ["shop-1"])] * 3, ("shop-1", ["shop-2"])]
-    inject("failover", cluster, recorder := Mock())
-    assert cluster.rds.mock_calls == [
-        call.failover_db_cluster(DBClusterIdentifier="shop", TargetDBInstanceIdentifier="shop-1")
-    ]
-    assert (waits, recorder.mock_calls) == ([(2,)], [])
+def test_failover_lasts_until_a_reader_is_the_writer(context):
+    inject("failover", context)
+    assert "shop-2" in context.cluster.writer_and_readers()[1]
+
+
+def test_dns_stays_stale_until_old_writer_is_back_as_a_reader(scripted, context):
+    healthy = {}
+    scripted.lab.answers["fault"] = lambda action, **_: healthy.update({action: context.cluster.is_healthy()})
+    inject("old-names", context)
+    assert (healthy["undo"], "shop-2" in context.cluster.writer_and_readers()[1]) == (True, True)
 
 
 @pytest.mark.parametrize("name", ["failover", "old-names", "reader", "lag"])
-def test_incident_that_needs_a_reader_is_skipped_without_one(cluster: Mock, name: str) -> None:
-    cluster.writer_and_readers.return_value = ("shop-1", [])
+def test_incident_that_needs_a_reader_is_skipped_without_one(scripted, context, name):
+    scripted.lab.clusters = [cluster_status("shop", instance_status("shop-1", "writer"))]
     with pytest.raises(UnsupportedIncidentError, match="has no reader"):
-        inject(name, cluster)
+        inject(name, context)
 
 
-def test_crash_withholds_the_commit_that_the_context_aims_at(cluster: Mock) -> None:
-    context = IncidentContext(
-        cluster, MagicMock(), random.Random(0), loses_acks=True, table="orders", write_interval=0.5, skip=3
+def test_upgrade_reaches_the_newest_minor_version_and_is_skipped_without_one(scripted, context, clock):
+    (cluster,) = scripted.aws.listings["describe_db_clusters"]
+    targets = [
+        {"EngineVersion": each, "IsMajorVersionUpgrade": each == "18.1"} for each in ("17.9", "17.10", "18.1")
+    ]
+    scripted.aws.listings["describe_db_engine_versions"] = [{"ValidUpgradeTarget": targets}]
+    scripted.aws.answers["modify_db_cluster"] = lambda EngineVersion, **_: clock.call_later(
+        150, lambda: cluster.update(EngineVersion=EngineVersion)
     )
-    with INCIDENTS["crash"].inject(context):
-        assert context.recorder.withhold_commit_acks.call_args == call(set(), 2.5, "orders", 3)
-        assert cluster.inject_fault.mock_calls == [call("instance", "shop-2", "kill")]
+    inject("upgrade", context)
+    assert cluster["EngineVersion"] == "17.10"
+    del targets[:2]
+    with pytest.raises(UnsupportedIncidentError, match="no newer minor version"):
+        inject("upgrade", context)
 
 
-def test_upgrade_waits_until_the_cluster_has_the_new_version(cluster: Mock, waits: list) -> None:
-    cluster.describe.side_effect = [{"EngineVersion": version} for version in ("17.5", "17.5", "17.9")]
-    target = {"EngineVersion": "17.9", "IsMajorVersionUpgrade": False}
-    cluster.rds.describe_db_engine_versions.return_value = {
-        "DBEngineVersions": [{"ValidUpgradeTarget": [target]}]
-    }
-    inject("upgrade", cluster)
-    assert cluster.rds.mock_calls == [
-        call.describe_db_engine_versions(Engine="aurora-postgresql", EngineVersion="17.5"),
-        call.modify_db_cluster(DBClusterIdentifier="shop", EngineVersion="17.9", ApplyImmediately=True),
-    ]
-    assert waits == [(2, 180)]
+def test_switchover_waits_for_green_and_afterwards_deletes_only_blue(scripted, context, clock):
+    def switch_over(**_):
+        assert deployment["Status"] == "AVAILABLE"
+        clock.call_later(150, lambda: deployment.update(Status="SWITCHOVER_COMPLETED"))
+
+    deployment = {"BlueGreenDeploymentIdentifier": "bgd-1", "Status": "PROVISIONING"}
+    clock.at(150, lambda: deployment.update(Status="AVAILABLE"))
+    scripted.aws.listings["describe_blue_green_deployments"] = [deployment]
+    scripted.aws.answers["create_blue_green_deployment"] = {"BlueGreenDeployment": deployment}
+    scripted.aws.answers["switchover_blue_green_deployment"] = switch_over
+    blue = cluster_status("shop-old1", instance_status("shop-1-old1", "writer"), volume=None)
+    scripted.lab.clusters.append(blue)
+    with INCIDENTS["switchover"].inject(context):
+        assert deployment["Status"] == "SWITCHOVER_COMPLETED"
+        scripted.aws.expect("delete_blue_green_deployment", "delete_db_instance")
+    assert scripted.aws.requests("delete_blue_green_deployment")
+    assert scripted.aws.requests("delete_db_instance") == [{"DBInstanceIdentifier": "shop-1-old1"}]
 
 
-def test_switchover_waits_for_green_and_afterwards_deletes_blue(cluster: Mock, waits: list) -> None:
-    rds = cluster.rds
-    deployment = {"BlueGreenDeploymentIdentifier": "bgd-1"}
-    cluster.describe.return_value = {"DBClusterArn": "arn"}
-    cluster.cluster_status = {"shop-old1": {"instances": [{"id": "shop-1-old1"}]}}.get
-    rds.create_blue_green_deployment.return_value = {"BlueGreenDeployment": deployment}
-    rds.describe_blue_green_deployments.side_effect = [
-        {"BlueGreenDeployments": [{"Status": status}]}
-        for status in ("PROVISIONING", "AVAILABLE", "SWITCHOVER_IN_PROGRESS", "SWITCHOVER_COMPLETED")
-    ]
-    polls = [call.describe_blue_green_deployments(**deployment)] * 2
-    with INCIDENTS["switchover"].inject(IncidentContext(cluster, Mock(), random.Random(0))):
-        assert rds.mock_calls == [
-            call.create_blue_green_deployment(BlueGreenDeploymentName="shop-green", Source="arn"),
-            *polls,
-            call.switchover_blue_green_deployment(**deployment),
-            *polls,
-        ]
-        rds.reset_mock()
-    assert rds.mock_calls == [
-        call.delete_blue_green_deployment(**deployment),
-        call.delete_db_instance(DBInstanceIdentifier="shop-1-old1"),
-    ]
-    assert waits == [(2, 180)] * 2
-
-
-def test_refused_deployment_skips_the_switchover_with_the_apis_reason(cluster: Mock) -> None:
-    cluster.describe.return_value = {"DBClusterArn": "arn"}
-    cluster.rds.exceptions.ClientError = ClientError
-    cluster.rds.create_blue_green_deployment.side_effect = ClientError(
-        {"Error": {"Message": "No X."}}, "Create"
-    )
+def test_refused_deployment_skips_the_switchover_with_the_apis_reason(scripted, context):
+    scripted.aws.answers["create_blue_green_deployment"] = aws_error("InvalidParameterValue", "No X.")
     with pytest.raises(UnsupportedIncidentError, match=r"^No X$"):
-        inject("switchover", cluster)
+        inject("switchover", context)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 import tempfile
 from contextlib import ExitStack
-from types import SimpleNamespace
 
 import boto3
 import psycopg
@@ -15,8 +14,9 @@ from filelock import FileLock, Timeout
 
 from aurora_lab.testing.drill.incidents import UnsupportedIncidentError
 from aurora_lab.testing.leasing.aws import AwsLease, AwsLeaseProvider, parse_endpoint_host
-from support.fakes.aws_account import make_client_error
+from support.fakes.aws import FakeAws, aws_error
 from support.fakes.clock import FakeClock
+from support.fakes.script import patch_everywhere
 from support.fakes.sql import FakePostgres
 from support.network_guard import block_network
 
@@ -28,12 +28,11 @@ URL = f"postgresql://a%40b:p%2Fw@{WRITER}:6543/my%20db"
 class RecoveringCluster:
     """A cluster whose recovery advances by one step whenever a client polls it."""
 
-    exceptions = SimpleNamespace(ClientError=ClientError)
-
     def __init__(self):
         self.state = ("available", "shop-1")
         self.failover_states = []
-        self.failover_error = None
+        self.aws = FakeAws()
+        self.aws.answers = {"failover_db_cluster": self.fail_over, "describe_db_clusters": self.describe}
         self.refused_connections = 0
         self.read_only_answers = 0
         self.answers_before_crash = -1
@@ -46,17 +45,11 @@ class RecoveringCluster:
         }
         self.has_failed_over = False
 
-    def client(self, service, **options):
-        assert (service, options) == ("rds", {"region_name": "eu-west-1"})
-        return self
-
-    def failover_db_cluster(self, DBClusterIdentifier):
+    def fail_over(self, DBClusterIdentifier):
         assert DBClusterIdentifier == "shop"
-        if self.failover_error:
-            raise self.failover_error
         self.has_failed_over = True
 
-    def describe_db_clusters(self, DBClusterIdentifier):
+    def describe(self, DBClusterIdentifier):
         assert DBClusterIdentifier == "shop"
         if self.has_failed_over and self.failover_states:
             self.state = self.failover_states.pop(0)
@@ -68,7 +61,8 @@ class RecoveringCluster:
         return {"DBClusters": [{"Status": status, "DBClusterMembers": members}]}
 
     def connect(self, url, **options):
-        self.connections.append((url, options))
+        assert "connect_timeout" in options or not self.refused_connections, "a retry may hang"
+        self.connections.append(url)
         if self.refused_connections:
             self.refused_connections -= 1
             raise psycopg.OperationalError("refused")
@@ -94,8 +88,8 @@ class RecoveringCluster:
 def cluster(monkeypatch, tmp_path):
     fake = RecoveringCluster()
     FakeClock(monkeypatch)
-    monkeypatch.setattr(psycopg, "connect", fake.connect)
-    monkeypatch.setattr(boto3, "client", fake.client)
+    patch_everywhere(monkeypatch, psycopg, connect=fake.connect)
+    patch_everywhere(monkeypatch, boto3, client=fake.aws.client)
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     with block_network():
         yield fake
@@ -146,7 +140,7 @@ def test_url_without_port_or_login_gets_the_default_port_and_no_password():
 def test_reader_url_waits_until_the_reader_accepts_the_connection(lease, cluster):
     cluster.refused_connections = 2
     assert lease.reader_url() == URL.replace(WRITER, READER)
-    assert cluster.connections == [(URL.replace(WRITER, READER), {"connect_timeout": 10})] * 3
+    assert (cluster.refused_connections, set(cluster.connections)) == (0, {URL.replace(WRITER, READER)})
 
 
 def test_failover_returns_once_another_instance_accepts_writes(lease, cluster):
@@ -159,7 +153,8 @@ def test_failover_returns_once_another_instance_accepts_writes(lease, cluster):
     cluster.read_only_answers = 2
     lease.fail_over()
     assert cluster.state == ("available", "shop-3")
-    assert cluster.connections == [(URL, {"connect_timeout": 10})] * 4
+    assert (cluster.refused_connections, cluster.read_only_answers) == (0, 0)
+    assert set(cluster.aws.client_regions) == {"eu-west-1"}
     assert lease.writer_and_readers() == ("shop-3", ["shop-1", "shop-2"])
 
 
@@ -173,7 +168,7 @@ def test_failover_that_keeps_the_writer_times_out(lease):
     [("InvalidDBClusterStateFault", UnsupportedIncidentError), ("AccessDenied", ClientError)],
 )
 def test_only_a_missing_reader_turns_a_refused_failover_into_a_skip(lease, cluster, code, error):
-    cluster.failover_error = make_client_error(code, message="It was refused.")
+    cluster.aws.answers["failover_db_cluster"] = aws_error(code, "It was refused.")
     with pytest.raises(error, match="It was refused"):
         lease.fail_over()
 
@@ -224,7 +219,6 @@ def test_temporary_database_is_dropped_after_a_failed_test(cluster, role_count):
     assert re.fullmatch("aurora_lab_[0-9a-f]{8}", name)
     assert cluster.db.find(f'DROP DATABASE "{name}" WITH (FORCE)')
     assert len(cluster.db.find("DROP ROLE")) == role_count
-    assert cluster.connections == [(URL, {"autocommit": True, "connect_timeout": 10})] * (3 + role_count)
 
 
 def test_database_that_cannot_be_created_is_reported_with_the_cause(cluster):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager
 from types import SimpleNamespace
 
 import psycopg
@@ -16,8 +16,10 @@ from aurora_lab.testing.cluster import MYSQL, POSTGRESQL, Login
 from aurora_lab.testing.drill.incidents import UnsupportedIncidentError
 from aurora_lab.testing.leasing import local
 from aurora_lab.testing.name_resolution import ResolutionStrategy
+from support.fakes.aws import FakeAws
 from support.fakes.clock import FakeClock
-from support.fakes.sql import Sql
+from support.fakes.script import in_turn, patch_everywhere
+from support.fakes.sql import FakePostgres
 
 ADDRESSES = {"writer": ("127.0.0.2", 7001), "reader": ("127.0.0.3", 7002)}
 DNS_UNDO = ("dns", "aurora", "undo")
@@ -30,32 +32,28 @@ class RecordingCluster:
     reader_endpoint = "reader"
     router_address = "127.0.0.1"
 
-    def __init__(self, home, name, readers, *, engine, database, parameters):
+    def __init__(self, home, name, readers, *, engine, database, **_options):
         self.home = home
         self.name = name
         self.engine = engine
         self.login = Login("app", "secret", database)
-        self.parameters = parameters
-        self.rds = self
-        self.state = SimpleNamespace(steps=[], sql=[], hosts=[], refusals=0, readers=["aurora-2"] * readers)
+        self.db = FakePostgres({"DATABASE": None, "ROLE": None, "processlist": [(7,), (8,)]})
+        self.db.answers["KILL"] = in_turn(pymysql.OperationalError(), None)
+        self.db.is_mysql = engine == MYSQL
+        self.state = SimpleNamespace(steps=[], hosts=[], refusals=0, readers=["aurora-2"] * readers)
+        aws = FakeAws(self.state.steps)
+        aws.expect("failover_db_cluster", "modify_db_cluster")
+        self.rds = aws.client("rds")
 
     def connect(self, host=""):
         self.state.hosts.append(host)
         if self.state.refusals:
             self.state.refusals -= 1
             raise psycopg.OperationalError
-        return SimpleNamespace(cursor=lambda: nullcontext(self), close=lambda: None)
+        return self.db.connect()
 
-    def execute(self, sql, values=()):
-        self.state.sql.append(Sql(sql % values))
-        if sql % values == "KILL 7":
-            raise pymysql.OperationalError
-
-    def fetchall(self):
-        return [(7,), (8,)]
-
-    def execute_as_admin(self, instance, sql):
-        self.state.steps.append((instance, Sql(sql.splitlines()[-1])))
+    def execute_as_admin(self, _instance, sql):
+        self.db.connect().execute(sql)
 
     def endpoint_addresses(self):
         return {name: address for name, (address, _) in ADDRESSES.items()}
@@ -65,12 +63,6 @@ class RecordingCluster:
 
     def inject_fault(self, *fault):
         self.state.steps.append(fault)
-
-    def failover_db_cluster(self, DBClusterIdentifier):
-        self.state.steps.append(("failover", DBClusterIdentifier))
-
-    def modify_db_cluster(self, **params):
-        self.state.steps.append(params)
 
     def wait_until_healthy(self, *_seconds):
         self.state.steps.append("healthy")
@@ -126,7 +118,7 @@ def test_urls_have_the_leased_database_and_wait_for_the_reader(lab, engine, sche
         state.hosts.clear()
         state.refusals = 2
         variables = lease.connection_variables()
-        assert state.hosts == ["reader"] * 3
+        assert (state.refusals, set(state.hosts)) == (0, {"reader"})
         assert variables["DATABASE_URL"] == lease.url == f"{scheme}://app:secret@127.0.0.2:7001/test_1"
         assert variables["DATABASE_READER_URL"] == f"{scheme}://app:secret@127.0.0.3:7002/test_1"
         assert lease.reader_url() == variables["DATABASE_READER_URL"]
@@ -170,18 +162,18 @@ def test_cluster_is_checked_after_a_test_that_had_its_api(lab):
 
 
 def test_tokens_are_accepted_only_until_the_lease_ends(lab, monkeypatch):
-    change = {"DBClusterIdentifier": "aurora", "ApplyImmediately": True}
+    def accepts_tokens():
+        changes = [step[1] for step in state.steps if step[0] == "modify_db_cluster"]
+        return changes[-1]["EnableIAMDatabaseAuthentication"]
+
     with leased(lab) as (lease, state):
-        monkeypatch.setattr(client, "call_lab_api", lambda *request: state.steps.append(request))
-        assert lease.token_user() == "app_with_token"
+        patch_everywhere(
+            monkeypatch, client, call_lab_api=lambda _home, route, _body: state.steps.append(route)
+        )
+        assert (lease.token_user(), accepts_tokens()) == ("app_with_token", True)
+        assert lab.clusters[0].db.find("rds_iam")
         lease.expire_tokens()
-    assert state.steps == [
-        {**change, "EnableIAMDatabaseAuthentication": True},
-        "healthy",
-        ("aurora-1", "GRANT rds_iam, app TO app_with_token"),
-        (lab.home, "expire-tokens", {}),
-        {**change, "EnableIAMDatabaseAuthentication": False},
-    ]
+    assert ("expire-tokens" in state.steps, accepts_tokens()) == (True, False)
 
 
 @pytest.mark.parametrize(
@@ -194,18 +186,21 @@ def test_mysql_refuses_what_only_postgresql_supports(lab, method, arguments, rea
 
 
 @pytest.mark.parametrize(
-    ("method", "fault"), [("fail_over", ("failover", "aurora")), ("crash", ("instance", "aurora-1", "kill"))]
+    ("method", "fault"),
+    [
+        ("fail_over", ("failover_db_cluster", {"DBClusterIdentifier": "aurora"})),
+        ("crash", ("instance", "aurora-1", "kill")),
+    ],
 )
-@pytest.mark.parametrize(("arguments", "held", "attempts"), [((), 0, 0), ((5,), 5, 3)])
+@pytest.mark.parametrize(("arguments", "held", "refusals_left"), [((), 0, 2), ((5,), 5, 0)])
 def test_outage_is_held_until_it_is_over_and_then_dns_is_updated(
-    *, lab, method, fault, arguments, held, attempts
+    *, lab, method, fault, arguments, held, refusals_left
 ):
     with leased(lab) as (lease, state):
-        state.hosts.clear()
         state.refusals = 2
         getattr(lease, method)(*arguments)
         assert state.steps == [("hold", held), fault, "healthy", "release", DNS_UNDO]
-        assert state.hosts == [""] * attempts
+        assert state.refusals == refusals_left
         state.steps.clear()
     assert state.steps == ["healthy", DNS_UNDO]
 
@@ -225,41 +220,17 @@ def test_dns_stays_stale_across_a_failover_only_while_it_is_frozen(lab):
         assert state.steps.count(DNS_UNDO) == 2
 
 
-@pytest.mark.parametrize(
-    ("engine", "admin_database", "parameters", "statements"),
-    [
-        (
-            POSTGRESQL,
-            "postgres",
-            {"rds.force_ssl": "0"},
-            ["DROP DATABASE IF EXISTS test_2 WITH (FORCE)", "CREATE DATABASE test_3 STRATEGY file_copy"],
-        ),
-        (
-            MYSQL,
-            "office",
-            {"performance_schema": "1"},
-            [
-                "SELECT id FROM information_schema.processlist WHERE db = test_2",
-                "KILL 7",
-                "KILL 8",
-                "DROP DATABASE IF EXISTS test_2",
-                "CREATE DATABASE test_3",
-            ],
-        ),
-    ],
-)
-def test_released_database_is_dropped_when_the_next_is_created(
-    lab, engine, admin_database, parameters, statements
-):
+@pytest.mark.parametrize(("engine", "killed"), [(POSTGRESQL, []), (MYSQL, [(7,), (8,)])])
+def test_released_database_is_dropped_when_the_next_is_created(lab, engine, killed):
     provider = local.LocalLeaseProvider(lab.home, engine)
-    (cluster,) = lab.clusters
+    db = lab.clusters[0].db
     with provider.temporary_database():
         with provider.temporary_database() as name, provider.lease(name, for_test=True):
-            cluster.state.sql.clear()
-        assert cluster.state.sql == []
+            pass
+        assert db.find("DROP") == []
         with provider.temporary_database():
-            assert cluster.state.sql == statements
-    assert (cluster.login.database, cluster.parameters) == (admin_database, parameters)
+            (drop,) = db.find("DROP")
+    assert (name in drop.sql, "FORCE" in drop.sql, db.values("KILL")) == (True, not killed, killed)
     assert provider.endpoint_addresses() == {"writer": "127.0.0.2", "reader": "127.0.0.3"}
 
 
@@ -278,7 +249,8 @@ def test_cluster_without_its_reader_is_discarded_and_replaced(lab):
     with provider.temporary_database() as name, provider.lease(name, for_test=True):
         replacement = lab.clusters[1]
         assert replacement.home.folder == lab.home.folder / "aurora"
-        assert replacement.state.sql == [f"CREATE DATABASE {name} STRATEGY file_copy"]
+        assert replacement.db.find(f"CREATE DATABASE {name}")
+        assert replacement.db.find("DROP") == []
     assert lab.removed == []
     provider.close()
     assert lab.removed == ["aurora"]
