@@ -36,7 +36,6 @@ JsonRows = list[list[Any]]
 
 POSTGRESQL = "aurora-postgresql"
 MYSQL = "aurora-mysql"
-POSTGRESQL_ENGINE_PARAMS = {"Engine": POSTGRESQL}
 DEFAULT_INSTANCE_CLASS = "db.r6g.large"
 APP_USER = "app"
 TOKEN_MASTER_USER = "owner"

@@ -8,7 +8,6 @@ from html import escape
 TEXT_COLOR = "var(--al-ink)"
 DIM_TEXT_COLOR = "var(--al-dim)"
 BACKGROUND_COLOR = "var(--al-ground)"
-PANEL_COLOR = "var(--al-panel)"
 THEME_CSS = (
     "--al-ink:var(--jp-ui-font-color1,var(--vscode-editor-foreground,#1f2430));"
     "--al-dim:var(--jp-ui-font-color2,var(--vscode-descriptionForeground,#5b6370));"

@@ -105,7 +105,6 @@ class HttpApplications:
             moto,
             lab_api,
             region=region.name,
-            account=region.account,
             long_poll_slots=self._long_poll_slots,
             find_region=self._open_application,
             is_down=partial(is_region_down, region),

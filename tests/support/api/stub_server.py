@@ -22,7 +22,7 @@ from botocore import xform_name
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
-from aurora_lab.common.home import ACCOUNT, DEFAULT_REGION
+from aurora_lab.common.home import DEFAULT_REGION
 from aurora_lab.emulator.controlplane.api.application import ApiApplication
 from aurora_lab.emulator.controlplane.api.long_polling import LongPollSlots
 from aurora_lab.emulator.controlplane.api.models import service_model
@@ -56,7 +56,7 @@ class StubProvider:
 def stub_application(providers: Mapping[str, object], moto: Any = None, lab: Any = None) -> ApiApplication:
     slots = LongPollSlots()
     moto = moto or MotoMount(long_poll_slots=slots)
-    return ApiApplication(providers, moto, lab, region=DEFAULT_REGION, account=ACCOUNT, long_poll_slots=slots)
+    return ApiApplication(providers, moto, lab, region=DEFAULT_REGION, long_poll_slots=slots)
 
 
 @contextmanager

@@ -110,7 +110,6 @@ class ApiApplication:
         lab_api: WSGIApplication,
         *,
         region: str,
-        account: str,
         long_poll_slots: LongPollSlots,
         find_region: RegionLookup = lambda _region: None,
         is_down: Callable[[], bool] = lambda: False,
@@ -125,7 +124,6 @@ class ApiApplication:
         self._fallback = fallback
         self._lab_api = lab_api
         self._region = region
-        self._account = account
         self._long_poll_slots = long_poll_slots
         self._find_region = find_region
         self._is_down = is_down

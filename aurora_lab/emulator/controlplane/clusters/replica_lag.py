@@ -8,14 +8,11 @@ regardless of the lab clock. RDS read replicas have no such setting.
 
 from __future__ import annotations
 
-import logging
 from contextlib import suppress
 
 from aurora_lab.emulator.controlplane.schema.documents import CLUSTER, REGION
 from aurora_lab.emulator.controlplane.state.region_state import RegionState
 from aurora_lab.emulator.dataplane.types import ClusterError
-
-log = logging.getLogger(__name__)
 
 DEFAULT_REPLICA_LAG_MS = 20
 MAX_REPLICA_LAG_MS = 60_000

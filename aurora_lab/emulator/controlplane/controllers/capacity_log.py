@@ -37,10 +37,9 @@ class CapacityCurve:
     forgotten_acu_seconds: float = 0.0
     """The total of the deleted points, in ACUs times lab seconds."""
 
-    def acu_seconds(self, since: float = 0.0, until: float | None = None) -> float:
-        """Return ACUs times lab seconds between two times, which are real seconds since the epoch."""
-        end = self.until if until is None else min(until, self.until)
-        return acu_seconds(self.points, end, since) + (self.forgotten_acu_seconds if since == 0 else 0.0)
+    def acu_seconds(self) -> float:
+        """Return the total of the whole curve, in ACUs times lab seconds."""
+        return acu_seconds(self.points, self.until) + self.forgotten_acu_seconds
 
 
 class CapacityLog:

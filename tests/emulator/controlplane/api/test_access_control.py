@@ -55,7 +55,6 @@ def build_application(guests_file: Path | None = None) -> ApiApplication:
         MotoMount(),
         stub_lab_api,
         region="us-west-2",
-        account="1",
         long_poll_slots=LongPollSlots(1),
         guests=GuestList(guests_file),
     )

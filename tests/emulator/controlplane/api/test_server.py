@@ -168,7 +168,7 @@ from aurora_lab.emulator.controlplane.api.application import ApiApplication
 from aurora_lab.emulator.controlplane.api.long_polling import LongPollSlots
 from aurora_lab.emulator.controlplane.api.server import start_http_server
 from aurora_lab.emulator.controlplane.api.models import service_model
-app = ApiApplication({}, MotoMount(), None, region="us-west-2", account="0", long_poll_slots=LongPollSlots())
+app = ApiApplication({}, MotoMount(), None, region="us-west-2", long_poll_slots=LongPollSlots())
 server = start_http_server(app)
 service_model("rds")
 print(psutil.Process().memory_full_info().uss)

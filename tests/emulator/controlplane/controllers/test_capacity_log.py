@@ -47,7 +47,6 @@ def test_capacity_curve_is_stored_per_cluster_read_back_and_deleted(store: Store
     )
     assert curve.until == 104.0
     assert curve.acu_seconds() == 10 * (2 * 0.5 + 4.0 + 0.5)
-    assert curve.acu_seconds(since=102.0, until=103.0) == 40.0
     assert CapacityLog(store, "cluster-A").last_acus("db-A") == 0.5
     assert CapacityLog(store, "cluster-B").last_acus("db-A") is None
 
