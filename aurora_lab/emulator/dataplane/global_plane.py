@@ -247,9 +247,7 @@ class GlobalPlane(PostgreSqlPlane):
         layout = self.layout
         runtime = self.servers.runtime
         temp_dir = self.servers.begin_attempt(layout.data_dir(name))
-        options = ["--checkpoint=fast", "--wal-method=stream", "--no-sync", "--no-manifest"]
-        conninfo = self.servers.primary_conninfo(name, source.writer)
-        runtime.run_tool(layout.folder, "pg_basebackup", "-D", str(temp_dir), "-d", conninfo, *options)
+        self.servers.run_base_backup(name, source.writer, temp_dir)
         runtime.write(temp_dir / STANDBY_SIGNAL, "")
         # An RDS instance names its synchronous standby in this file, which would override the cluster's settings.
         runtime.write(temp_dir / "postgresql.auto.conf", "")

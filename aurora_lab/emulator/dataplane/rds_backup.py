@@ -30,7 +30,12 @@ from aurora_lab.emulator.dataplane.wal_archive import (
     BackupArchive,
     BaseBackup,
 )
-from aurora_lab.emulator.dataplane.wal_files import HISTORY_PATTERN, SEGMENT_BYTES, segment_number
+from aurora_lab.emulator.dataplane.wal_files import (
+    HISTORY_PATTERN,
+    SEGMENT_BYTES,
+    parse_timeline,
+    segment_number,
+)
 from aurora_lab.emulator.runtime.base import Runtime
 from aurora_lab.emulator.runtime.lazy_imports import psycopg
 
@@ -202,7 +207,7 @@ class RdsWalArchiver:
             return True
         self._archived_up_to = ("", 0)
         # At a segment boundary the name differs between PostgreSQL versions, so use only its timeline.
-        if not self._archive_segments(server, wal.parse_timeline(current_segment), lsn, first_segment):
+        if not self._archive_segments(server, parse_timeline(current_segment), lsn, first_segment):
             return False
         if not first_segment:
             self.archive.record_archived_until(started_at, self._plane.layout.writer_limits().highest, lsn)

@@ -429,10 +429,8 @@ def _copy_writer(servers: PostgreSqlServers, name: str, writer: str) -> None:
     layout = servers.layout
     runtime = servers.runtime
     temp_dir = layout.temp_path(layout.data_dir(name))
-    source = servers.primary_conninfo(name, writer)
-    options = ["--checkpoint=fast", "--wal-method=stream", "--no-sync", "--no-manifest"]
     try:
-        runtime.run_tool(layout.folder, "pg_basebackup", "-D", str(temp_dir), "-d", source, *options)
+        servers.run_base_backup(name, writer, temp_dir)
         node_wal_dirs = [layout.volume / "nodes" / node for node in NODE_NAMES]
         copy_wal_for_lagging_nodes(
             runtime, layout.data_dir(writer) / "pg_wal", temp_dir / "pg_wal", node_wal_dirs

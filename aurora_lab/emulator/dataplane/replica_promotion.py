@@ -54,7 +54,7 @@ from aurora_lab.emulator.dataplane.servers import PostgreSqlServers
 from aurora_lab.emulator.dataplane.storage_nodes import QUORUM_TIMEOUT_SECONDS, StorageNodes
 from aurora_lab.emulator.dataplane.types import ClusterError, InstanceSpec, NotReachableError
 from aurora_lab.emulator.dataplane.wal_archiver import WalArchiver
-from aurora_lab.emulator.dataplane.wal_files import SEGMENT_PATTERN
+from aurora_lab.emulator.dataplane.wal_files import SEGMENT_PATTERN, parse_timeline
 from aurora_lab.emulator.dataplane.wal_replay import RECOVERY_SIGNAL, REPLAY_STALL_SECONDS
 from aurora_lab.emulator.runtime.base import ToolError
 
@@ -142,7 +142,7 @@ def catch_up_from_folders(servers: PostgreSqlServers, name: str, sources: Sequen
     layout = servers.layout
     available = [file.name for source in sources for file in source.iterdir()]
     newest_timeline = max(
-        (int(file[:8], 16) for file in available if _WAL_FILE_PATTERN.fullmatch(file)), default=0
+        (parse_timeline(file) for file in available if _WAL_FILE_PATTERN.fullmatch(file)), default=0
     )
     oldest_segment = min((file[8:] for file in available if SEGMENT_PATTERN.fullmatch(file)), default="")
     clear_wal_requests(servers, name)
@@ -158,7 +158,7 @@ def catch_up_from_folders(servers: PostgreSqlServers, name: str, sources: Sequen
             if not SEGMENT_PATTERN.fullmatch(request.name):
                 continue
             if request.name[8:] >= oldest_segment:
-                if int(request.name[:8], 16) >= newest_timeline:
+                if parse_timeline(request.name) >= newest_timeline:
                     return True
                 continue
             local_files = list((layout.data_dir(name) / "pg_wal").glob(f"*{request.name[8:]}"))
@@ -295,7 +295,12 @@ def _restore_standby_signal(servers: PostgreSqlServers, name: str) -> None:
     """
     layout = servers.layout
     end = wal_files.newest_segment(layout.data_dir(name) / "pg_wal")
-    if end is None or layout.is_standby(name) or servers.find(name) is not None or int(end.name[:8], 16) == 1:
+    if (
+        end is None
+        or layout.is_standby(name)
+        or servers.find(name) is not None
+        or parse_timeline(end.name) == 1
+    ):
         return
     if not (end.file.with_name(f"{end.name[:8]}.history")).exists():
         servers.runtime.write(layout.data_dir(name) / STANDBY_SIGNAL, "")

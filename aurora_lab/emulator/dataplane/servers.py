@@ -189,6 +189,17 @@ class PostgreSqlServers(ClusterServers):
         limits = effective_limits(parameters)
         return max_limits(limits, self.layout.writer_limits().current) if reader else limits
 
+    def run_base_backup(self, client: str, source: str | Address, target: Path) -> None:
+        """Copy a running server to `target`, with the WAL that is written meanwhile. Raise ToolError.
+
+        `client` is the name under which the server lists the connection.
+        """
+        options = ["--checkpoint=fast", "--wal-method=stream", "--no-sync", "--no-manifest"]
+        conninfo = self.primary_conninfo(client, source)
+        self.runtime.run_tool(
+            self.layout.folder, "pg_basebackup", "-D", str(target), "-d", conninfo, *options
+        )
+
     def primary_conninfo(self, reader: str, writer: str | Address) -> str:
         """Return a reader's connection string to its writer. It names a password file instead of the password, so that
         learners can't read the password from the setting.

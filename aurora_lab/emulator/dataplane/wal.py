@@ -13,7 +13,12 @@ from pathlib import Path
 
 from aurora_lab.emulator.dataplane import wal_files
 from aurora_lab.emulator.dataplane.types import ClusterError
-from aurora_lab.emulator.dataplane.wal_files import HISTORY_PATTERN, PARTIAL_SUFFIX, SEGMENT_BYTES
+from aurora_lab.emulator.dataplane.wal_files import (
+    HISTORY_PATTERN,
+    PARTIAL_SUFFIX,
+    SEGMENT_BYTES,
+    parse_timeline,
+)
 
 PAGE_BYTES = 8192
 _PAGE_HEADER = struct.Struct("=8xQI")
@@ -30,11 +35,6 @@ def segment_name(timeline: int, lsn: int) -> str:
 
 def segment_start(name: str) -> int:
     return wal_files.segment_start_lsn(name, SEGMENT_BYTES)
-
-
-def parse_timeline(name: str) -> int:
-    """Return the timeline of a segment or a history file."""
-    return int(name[:8], 16)
 
 
 def format_lsn(lsn: int) -> str:

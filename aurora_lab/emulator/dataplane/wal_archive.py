@@ -35,6 +35,7 @@ from aurora_lab.emulator.dataplane.wal_files import (
     HISTORY_PATTERN,
     PARTIAL_SUFFIX,
     SEGMENT_PATTERN,
+    parse_timeline,
     segment_number,
 )
 from aurora_lab.emulator.runtime.base import Runtime
@@ -435,11 +436,11 @@ class BackupArchive:
             name = file.name.removesuffix(PARTIAL_SUFFIX)
             if SEGMENT_PATTERN.fullmatch(name):
                 if wal_files.segment_start_lsn(name, file.stat().st_size) > timeline_ends.get(
-                    int(name[:8], 16), -1
+                    parse_timeline(name), -1
                 ):
                     continue
                 newest_in_base = max(newest_in_base, name, key=lambda segment: segment[8:])
-            elif not HISTORY_PATTERN.fullmatch(name) or int(name[:8], 16) not in timeline_ends:
+            elif not HISTORY_PATTERN.fullmatch(name) or parse_timeline(name) not in timeline_ends:
                 continue
             link_or_copy(file, self.segment_dir / file.name)
         for file in wal_files.complete_segments(pg_wal):

@@ -96,6 +96,11 @@ def segment_start_lsn(segment: str, size: int = SEGMENT_BYTES) -> int:
     return (int(segment[8:16], 16) << 32) + int(segment[16:24], 16) * size
 
 
+def parse_timeline(name: str) -> int:
+    """Return the timeline of a segment or a history file."""
+    return int(name[:8], 16)
+
+
 def segment_number(segment: str) -> int:
     """Return a segment's number, ignoring its timeline."""
     return segment_start_lsn(segment) // SEGMENT_BYTES
@@ -276,7 +281,7 @@ def truncate_to_writer(wal_dir: Path, last_valid_segment: str | None, writer_wal
     for file in list_files(wal_dir):
         name = file.name.removesuffix(PARTIAL_SUFFIX)
         if SEGMENT_PATTERN.fullmatch(name) and segment_number(name) > last_segments.get(
-            int(name[:8], 16), segment_number(name)
+            parse_timeline(name), segment_number(name)
         ):
             file.unlink()
             changed += 1
@@ -284,7 +289,7 @@ def truncate_to_writer(wal_dir: Path, last_valid_segment: str | None, writer_wal
     if (
         end is not None
         and end.is_complete
-        and last_segments.get(int(end.name[:8], 16)) == segment_number(end.name)
+        and last_segments.get(parse_timeline(end.name)) == segment_number(end.name)
     ):
         # A receiver can't start at the very end of an earlier timeline. Receiving the segment again moves it on to
         # the next timeline.
@@ -414,7 +419,7 @@ def has_diverged(pg_wal: Path, replayed_lsn: int, others: Iterable[Path]) -> boo
     Such a server can never reach the newer timeline.
     """
     end = newest_segment(pg_wal)
-    timeline = 0 if end is None else int(end.name[:8], 16)
+    timeline = 0 if end is None else parse_timeline(end.name)
     return any(
         replayed_lsn > _timeline_ends(folder).get(timeline, replayed_lsn) for folder in (pg_wal, *others)
     )
@@ -425,7 +430,7 @@ def newest_timeline(folder: Path) -> int:
     names = (file.name.removesuffix(PARTIAL_SUFFIX) for file in list_files(folder))
     return max(
         (
-            int(name[:8], 16)
+            parse_timeline(name)
             for name in names
             if SEGMENT_PATTERN.fullmatch(name) or HISTORY_PATTERN.fullmatch(name)
         ),

@@ -26,7 +26,7 @@ from aurora_lab.emulator.dataplane.servers import PostgreSqlServers, require_mat
 from aurora_lab.emulator.dataplane.template import parse_controldata_field, run_controldata
 from aurora_lab.emulator.dataplane.types import ClusterError
 from aurora_lab.emulator.dataplane.wal_archive import BackupArchive
-from aurora_lab.emulator.dataplane.wal_files import HISTORY_PATTERN, segment_number
+from aurora_lab.emulator.dataplane.wal_files import HISTORY_PATTERN, parse_timeline, segment_number
 from aurora_lab.emulator.runtime.base import Server, ServerSpec, ServerStartError
 from aurora_lab.emulator.runtime.lazy_imports import psycopg
 from aurora_lab.emulator.runtime.server_log import read_log_from
@@ -102,11 +102,11 @@ def require_complete_replay(image: Path, pg_wal: Path) -> None:
     replayed_lsn = timeline_ends[timeline]
     if (last := wal_files.newest_segment(wal_dir)) is not None:
         required_lsn = max(required_lsn, wal.segment_start(last.name))
-        if wal.parse_timeline(last.name) > timeline:
+        if parse_timeline(last.name) > timeline:
             raise BackupError(f"The WAL of the backup is damaged: {last.name[:8]}.history is missing.")
         # WAL beyond the fork of a newer timeline was never acknowledged.
-        if wal.parse_timeline(last.name) < timeline:
-            required_lsn = min(required_lsn, timeline_ends.get(wal.parse_timeline(last.name), required_lsn))
+        if parse_timeline(last.name) < timeline:
+            required_lsn = min(required_lsn, timeline_ends.get(parse_timeline(last.name), required_lsn))
     if replayed_lsn < required_lsn and not wal.is_incomplete_record(
         wal_dir, timeline, replayed_lsn, required_lsn
     ):

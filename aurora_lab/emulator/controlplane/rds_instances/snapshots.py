@@ -5,7 +5,6 @@ The API actions are in `snapshot_actions.py`.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from pathlib import Path
@@ -48,6 +47,7 @@ from aurora_lab.emulator.controlplane.store import Document, pick_fields
 from aurora_lab.emulator.dataplane.images import BackupError, ImageManifest, copy_image, create_image
 from aurora_lab.emulator.dataplane.rds_plane import RdsInstancePlane
 from aurora_lab.emulator.dataplane.types import ClusterError
+from aurora_lab.emulator.dataplane.wal import backup_start_segment
 from aurora_lab.emulator.dataplane.wal_files import PARTIAL_SUFFIX, complete_segments
 
 SNAPSHOT_INSTANCE_FIELDS = (
@@ -69,8 +69,6 @@ SNAPSHOT_INSTANCE_FIELDS = (
 )
 """Fields that a snapshot copies from its instance."""
 
-BASEBACKUP_OPTIONS = ("--checkpoint=fast", "--wal-method=stream", "--no-sync", "--no-manifest")
-_START_WAL_PATTERN = re.compile(r"START WAL LOCATION: .*\(file ([0-9A-F]{24})\)")
 
 MIGRATIONS_FOLDER = "migrations"
 """The folder for the images that Aurora clusters are migrated from (`migrations.py`)."""
@@ -134,19 +132,16 @@ def take_base_backup(plane: RdsInstancePlane, server_id: str, target: Path) -> N
     servers = plane.servers
     layout = plane.layout
     temp_folder = layout.temp_path(layout.volume / "base")
-    conninfo = servers.primary_conninfo("snapshot", server_id.lower())
     try:
-        servers.runtime.run_tool(
-            layout.folder, "pg_basebackup", "-D", str(temp_folder), "-d", conninfo, *BASEBACKUP_OPTIONS
-        )
-        label = _START_WAL_PATTERN.search((temp_folder / "backup_label").read_text(encoding="utf-8"))
+        servers.run_base_backup("snapshot", server_id.lower(), temp_folder)
+        first_segment = backup_start_segment(temp_folder / "backup_label")
         segments = complete_segments(temp_folder / "pg_wal")
-        if label is None or not segments:
+        if not segments:
             raise ClusterError(f"The base backup of {server_id} has no WAL.")
         # Mark the newest segment as partial: it may be incomplete, so replay must not have to reach its end.
         last_segment = segments[-1]
         last_segment.rename(last_segment.with_name(last_segment.name + PARTIAL_SUFFIX))
-        image = ImageManifest(label[1], last_segment.name, layout.writer_limits().highest)
+        image = ImageManifest(first_segment, last_segment.name, layout.writer_limits().highest)
         servers.runtime.flush(temp_folder)
         create_image(servers.runtime, temp_folder, temp_folder / "pg_wal", image, target)
     finally:
