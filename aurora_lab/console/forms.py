@@ -8,12 +8,13 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
 from werkzeug.datastructures import MultiDict
 
+from aurora_lab.common.json_text import parse_json_object
 from aurora_lab.console.errors import ApiError, ConsoleError
 from aurora_lab.console.fields import Field, FieldError, RawValue
 from aurora_lab.console.steps import Document
@@ -67,7 +68,7 @@ class Form:
         """With `is_refresh`, fields that the user hasn't changed follow their defaults, and nothing is an error."""
         self._posted = posted or MultiDict()
         self._is_refresh = is_refresh
-        self._shown_defaults = _parse_defaults(self._posted.get(DEFAULTS_FIELD, ""))
+        self._shown_defaults = parse_json_object(self._posted.get(DEFAULTS_FIELD, ""))
         self._is_preset = False
         self.title = ""
         self.description = ""
@@ -211,10 +212,3 @@ class Form:
                 return BoundField(new_field, raw, default.value, is_changed, str(error))
             # An earlier choice has removed the option. Typed text is kept, so that it can be corrected.
             return default if hasattr(new_field, "choices") else BoundField(new_field, raw, default.value)
-
-
-def _parse_defaults(text: str) -> dict[str, RawValue]:
-    with suppress(ValueError, RecursionError):
-        if isinstance(defaults := json.loads(text), dict):
-            return defaults
-    return {}

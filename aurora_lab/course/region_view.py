@@ -23,6 +23,7 @@ import psycopg
 from botocore.exceptions import BotoCoreError, ClientError
 
 from aurora_lab.common.home import TOKEN_HEADER, Home, RegionInfo
+from aurora_lab.common.json_text import parse_json_object
 from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.display.rows import Row
 from aurora_lab.emulator.client.boto_client import create_region_client
@@ -456,7 +457,7 @@ class RegionView:
                 return dict(json.load(response))
         except urllib.error.HTTPError as error:
             with error:
-                message = str(_parse_json_object(error.read()).get("error", error))
+                message = str(parse_json_object(error.read()).get("error", error))
             state = re.match(r"[0-9A-Z]{5}(?= )", message)
             raise SqlError(state[0] if state else "", message) from error
         except OSError as error:
@@ -488,11 +489,3 @@ def _paginate(client: Any, action: str, **parameters: Any) -> list[Document]:
 
 def _first(items: list[Document]) -> Document | None:
     return items[0] if items else None
-
-
-def _parse_json_object(text: bytes) -> Document:
-    try:
-        parsed = json.loads(text)
-    except ValueError:
-        return {}
-    return parsed if isinstance(parsed, dict) else {}

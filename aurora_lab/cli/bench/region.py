@@ -82,12 +82,8 @@ class BenchRegion:
             cluster.wait_until_healthy()
 
 
-def describe_cluster(cluster: ProgramCluster) -> Any:
-    return cluster.rds.describe_db_clusters(DBClusterIdentifier=cluster.name)["DBClusters"][0]
-
-
 def cluster_folder(cluster: ProgramCluster) -> Path:
-    return cluster.home.data / "clusters" / str(describe_cluster(cluster)["DbClusterResourceId"]).lower()
+    return cluster.home.data / "clusters" / str(cluster.describe()["DbClusterResourceId"]).lower()
 
 
 def writer_resource_id(cluster: ProgramCluster) -> str:

@@ -11,7 +11,7 @@ from functools import partial
 
 from aurora_lab.cli.bench.failover import FAILOVER_KINDS, trigger_failover
 from aurora_lab.cli.bench.measuring import median_of
-from aurora_lab.cli.bench.region import BenchRegion, describe_cluster, writer_resource_id
+from aurora_lab.cli.bench.region import BenchRegion, writer_resource_id
 from aurora_lab.cli.bench.report import MEBIBYTE, ResultRow
 from aurora_lab.common.timeouts import wait_or_raise
 from aurora_lab.emulator.runtime.processes import parse_setting, process_tree, read_command_line
@@ -71,7 +71,7 @@ def _failover_cpu_seconds(bench: BenchRegion, cluster: ProgramCluster, kind: str
 
 def _has_failed_over(cluster: ProgramCluster, old_writer: str) -> bool:
     cluster.rds.get_waiter("db_cluster_available").wait(DBClusterIdentifier=cluster.name)
-    members = describe_cluster(cluster)["DBClusterMembers"]
+    members = cluster.describe()["DBClusterMembers"]
     return any(
         member["IsClusterWriter"] and member["DBInstanceIdentifier"] != old_writer for member in members
     )

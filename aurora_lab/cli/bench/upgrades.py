@@ -13,7 +13,7 @@ from typing import Any
 from aurora_lab.cli.bench import pgbench
 from aurora_lab.cli.bench.failover import CREATE_TABLE_SQL, TIMEOUT_SECONDS, measure_downtime
 from aurora_lab.cli.bench.measuring import time_call
-from aurora_lab.cli.bench.region import BenchRegion, cluster_folder, describe_cluster, writer_resource_id
+from aurora_lab.cli.bench.region import BenchRegion, cluster_folder, writer_resource_id
 from aurora_lab.cli.bench.report import ResultRow
 from aurora_lab.common.ports import find_free_port
 from aurora_lab.common.timeouts import wait_or_raise
@@ -87,7 +87,7 @@ def _request_upgrade(cluster: ProgramCluster) -> None:
 
 
 def _is_upgraded(cluster: ProgramCluster) -> bool:
-    description = describe_cluster(cluster)
+    description = cluster.describe()
     return bool(
         description["EngineVersion"].startswith(TARGET_VERSION) and description["Status"] == "available"
     )
@@ -108,7 +108,7 @@ def _measure_blue_green_downtime(bench: BenchRegion) -> float:
     cluster = _create_loaded_cluster(bench, DBClusterParameterGroupName="logical-17")
     created = rds.create_blue_green_deployment(
         BlueGreenDeploymentName="bench",
-        Source=describe_cluster(cluster)["DBClusterArn"],
+        Source=cluster.describe()["DBClusterArn"],
         TargetEngineVersion=TARGET_VERSION,
         TargetDBClusterParameterGroupName=f"logical-{TARGET_VERSION}",
     )["BlueGreenDeployment"]
@@ -130,7 +130,7 @@ def _time_manual_upgrade(cluster: ProgramCluster) -> float:
     """Upgrade a copy of the cluster's data with `pg_upgrade`. Return the seconds until the new server is up."""
     source = cluster_folder(cluster) / "instances" / writer_resource_id(cluster)
     version = cluster.rds.stop_db_cluster(DBClusterIdentifier=cluster.name)["DBCluster"]["EngineVersion"]
-    wait_or_raise(lambda: describe_cluster(cluster)["Status"] == "stopped", "the cluster has stopped")
+    wait_or_raise(lambda: cluster.describe()["Status"] == "stopped", "the cluster has stopped")
     runtime = EmbeddedRuntime(ensure_binaries(TARGET_VERSION))
     folder = cluster.home.data / "by-hand"
     old = folder / "old"

@@ -14,6 +14,7 @@ from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.learning.watch import print_card
 from aurora_lab.cli.sanitize import escape_controls
 from aurora_lab.common.atomic_write import write_atomically
+from aurora_lab.common.wording import pluralize
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.exercises import Exercise, load_lesson
 from aurora_lab.course.formats import notebooks
@@ -298,4 +299,4 @@ def _total_card(
 
 
 def _format_points(earned: int, maximum: int) -> str:
-    return f"{earned} of {maximum} point{'' if maximum == 1 else 's'}"
+    return f"{earned} of {pluralize(maximum, 'point')}"

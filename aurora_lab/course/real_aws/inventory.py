@@ -11,6 +11,7 @@ from typing import Any
 
 from botocore.exceptions import BotoCoreError, ClientError
 
+from aurora_lab.common.wording import join_names
 from aurora_lab.course.display.error_advice import error_code
 from aurora_lab.course.real_aws.costs import format_total_cost
 from aurora_lab.course.real_aws.errors import (
@@ -212,4 +213,4 @@ def format_nothing_left(inventory: Inventory, lesson: str | None, account: str =
 def _format_regions(regions: Sequence[str]) -> str:
     if len(regions) > MAX_LISTED_REGIONS:
         return f"{len(regions)} Regions"
-    return " and ".join(filter(None, [", ".join(regions[:-1]), regions[-1]]))
+    return join_names(regions)

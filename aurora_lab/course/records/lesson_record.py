@@ -18,6 +18,7 @@ from filelock import FileLock
 from aurora_lab.common.atomic_write import write_atomically
 from aurora_lab.common.changes import Change
 from aurora_lab.common.home import Home
+from aurora_lab.common.json_text import parse_json_object
 from aurora_lab.common.type_aliases import Document
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 
@@ -166,11 +167,10 @@ class LessonRecord:
 
     def _read(self) -> Document:
         try:
-            entries = json.loads(self.path.read_bytes())
-        except (FileNotFoundError, ValueError):
-            # Start over if the record is unreadable. Its exercises can be checked again against the region.
+            # Start over if the record is damaged. Its exercises can be checked again against the region.
+            return parse_json_object(self.path.read_bytes())
+        except FileNotFoundError:
             return {}
-        return entries if isinstance(entries, dict) else {}
 
 
 def list_records(home: Home) -> list[LessonRecord]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from aurora_lab.common.wording import join_names
 from aurora_lab.course.views.text_map import (
     IN_SYNC,
     STANDBY,
@@ -14,7 +15,6 @@ from aurora_lab.course.views.text_map import (
     format_outages,
     has_lost_quorum,
     instance_status,
-    join_names,
 )
 
 MAX_SENTENCES = 3

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
 
-from aurora_lab.common.wording import pluralize
+from aurora_lab.common.wording import join_names, pluralize
 from aurora_lab.models.quorum import AURORA_QUORUM
 
 LiveState = Mapping[str, Any]
@@ -50,11 +50,6 @@ class EndpointRoute:
     def target_text(self) -> str:
         """The instances as a list in prose, or "nothing"."""
         return join_names(self.instances) or "nothing"
-
-
-def join_names(names: Sequence[str]) -> str:
-    """Return "a", "a and b" or "a, b and c"."""
-    return " and ".join(filter(None, [", ".join(names[:-1]), *names[-1:]]))
 
 
 def select_databases(state: LiveState, cluster: str | None = None) -> list[LiveState]:

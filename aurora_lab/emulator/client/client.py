@@ -23,6 +23,7 @@ from filelock import FileLock, Timeout
 
 from aurora_lab.common.environment import PYTHON_COMMAND, internal_environment
 from aurora_lab.common.home import APP_ID_VARIABLE, LESSON_APP_ID_PREFIX, TOKEN_HEADER, Home, RegionInfo
+from aurora_lab.common.json_text import parse_json_object
 from aurora_lab.common.timeouts import StallTimeout, wait_until
 from aurora_lab.emulator.controlplane.orphans import stop_orphans
 from aurora_lab.emulator.controlplane.release import region_code_digest
@@ -363,7 +364,7 @@ def _launch_and_wait(
     try:
         with process.stdout as lines:
             for line in lines:
-                message = _parse_progress_line(line)
+                message = parse_json_object(line)
                 if "step" in message:
                     step = message["step"]
                     progress(step)
@@ -384,14 +385,6 @@ def _launch_and_wait(
     raise RegionError(
         f"The region exited before it was ready. {last_line} See {home.log} for details.".replace("  ", " ")
     )
-
-
-def _parse_progress_line(line: bytes) -> dict[str, Any]:
-    try:
-        message = json.loads(line)
-    except ValueError:
-        return {}
-    return message if isinstance(message, dict) else {}
 
 
 class ReleaseAge(Enum):

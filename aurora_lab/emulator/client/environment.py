@@ -25,6 +25,7 @@ from aurora_lab.common.environment import (
     notebook_variables,
 )
 from aurora_lab.common.home import DEFAULT_REGION, DUMMY_KEY, Home, RegionInfo
+from aurora_lab.common.json_text import parse_json_object
 from aurora_lab.emulator.client.aws_cli import has_only_local_endpoints
 from aurora_lab.emulator.client.launchers import lab_bin_folders
 
@@ -238,11 +239,7 @@ def _remove_folders(path: list[str], folders: Iterable[str]) -> list[str]:
 
 
 def _read_saved_environment(environ: Mapping[str, str]) -> dict[str, Any]:
-    try:
-        saved = json.loads(environ.get(SAVED_VARIABLE, "{}"))
-    except ValueError:
-        return {}
-    return saved if isinstance(saved, dict) else {}
+    return parse_json_object(environ.get(SAVED_VARIABLE, "{}"))
 
 
 def _split(text: str, separator: str = os.pathsep) -> list[str]:

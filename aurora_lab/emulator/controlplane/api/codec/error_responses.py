@@ -6,6 +6,7 @@ import json
 import re
 from enum import StrEnum
 
+from aurora_lab.common.xml_text import INVALID_CHARACTER_PATTERN
 from aurora_lab.emulator.controlplane.api.codec.wsgi import HttpRequest, HttpResponse, sanitize_header_value
 from aurora_lab.emulator.controlplane.api.errors import AwsError
 
@@ -23,7 +24,6 @@ JSON_ERROR_CODES = {
 }
 """The codes that have another name in the JSON protocols."""
 
-_INVALID_XML_CHARACTERS = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
 _ENTITIES = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "\r": "&#13;"})
 
 
@@ -110,7 +110,7 @@ def escape_xml(text: str) -> str:
     """
     if _needs_no_escaping(text):  # fast path for almost all strings
         return text
-    return _INVALID_XML_CHARACTERS.sub("\ufffd", text).translate(_ENTITIES)
+    return INVALID_CHARACTER_PATTERN.sub("\ufffd", text).translate(_ENTITIES)
 
 
 def truncate_value(value: object) -> str:
