@@ -21,6 +21,7 @@ from aurora_lab.cli.bench.measuring import alternate
 from aurora_lab.cli.bench.region import BenchRegion
 from aurora_lab.cli.bench.report import MEBIBYTE, ResultRow, compare_rates, ratio_noise
 from aurora_lab.common.ports import find_free_port
+from aurora_lab.common.threads import background_loop
 from aurora_lab.common.timeouts import wait_or_raise
 from aurora_lab.emulator.controlplane.state.identity import load_identity
 from aurora_lab.emulator.controlplane.store import Store
@@ -143,18 +144,11 @@ def _az_down(cluster: ProgramCluster) -> Iterator[None]:
 
 @contextmanager
 def _slow_node(cluster: ProgramCluster) -> Iterator[None]:
-    done = threading.Event()
-
-    def pause_repeatedly() -> None:
+    def pause_repeatedly(done: threading.Event) -> None:
         while not done.wait(RUNNING_SECONDS):
             cluster.inject_fault("storage-node", SLOW_NODE, "pause")
             done.wait(PAUSED_SECONDS)
             cluster.inject_fault("storage-node", SLOW_NODE, "undo")
 
-    thread = threading.Thread(target=pause_repeatedly)
-    thread.start()
-    try:
+    with background_loop(pause_repeatedly, "slow storage node"):
         yield
-    finally:
-        done.set()
-        thread.join()

@@ -17,6 +17,7 @@ import psycopg
 from botocore.exceptions import ClientError
 
 from aurora_lab.common.home import Home, default_home
+from aurora_lab.common.threads import background_loop
 from aurora_lab.common.timeouts import StallTimeout
 from aurora_lab.common.type_aliases import Document
 from aurora_lab.course.display.cards import Card, DisplayedCard, Status
@@ -223,9 +224,8 @@ class LabHelpers:
     @contextmanager
     def slow_storage_node(self, node: str, cluster: str) -> Iterator[None]:
         """Make a storage node slow while the block runs, by pausing it repeatedly for half a second."""
-        done = Event()
 
-        def pause_repeatedly() -> None:
+        def pause_repeatedly(done: Event) -> None:
             while not done.wait(NODE_PAUSE_SECONDS):
                 self._inject_fault("storage-node", node, "undo", cluster)
                 time.sleep(NODE_RUN_SECONDS)
@@ -234,13 +234,10 @@ class LabHelpers:
         # Pause before starting the thread: on a busy machine, the block might otherwise finish first.
         if (card := self._inject_fault("storage-node", node, "pause", cluster)).status is Status.FAIL:
             print_line(str(card))
-        thread = Thread(target=pause_repeatedly)
-        thread.start()
         try:
-            yield
+            with background_loop(pause_repeatedly, "slow storage node"):
+                yield
         finally:
-            done.set()
-            thread.join()
             self._inject_fault("storage-node", node, "undo", cluster)
 
 

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import psutil
 
+from aurora_lab.common.threads import background_loop
 from aurora_lab.emulator.runtime import processes
 from aurora_lab.emulator.runtime.base import Runtime
 
@@ -42,17 +43,11 @@ def cancel_when(
 
     It is called repeatedly, because the block may start more work.
     """
-    finished = threading.Event()
 
-    def watch() -> None:
+    def watch(finished: threading.Event) -> None:
         while not finished.wait(poll_seconds):
             if should_cancel():
                 cancel()
 
-    watcher = threading.Thread(target=watch, name="cancellation", daemon=True)
-    watcher.start()
-    try:
+    with background_loop(watch, "cancellation"):
         yield
-    finally:
-        finished.set()
-        watcher.join()

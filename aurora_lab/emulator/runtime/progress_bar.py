@@ -9,6 +9,7 @@ from pathlib import Path
 from time import time
 from typing import TextIO
 
+from aurora_lab.common.threads import background_loop
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.downloads import BAR_FILE, POLL_SECONDS
 from aurora_lab.emulator.runtime.package_cache import packages_folder
@@ -69,21 +70,15 @@ class ProgressLine:
 @contextmanager
 def watch_progress(packages: Path, prefix: str, on_change: Callable[[str], None]) -> Iterator[None]:
     """Pass each new result of `read_progress` to `on_change` during the block, from another thread."""
-    finished = threading.Event()
 
-    def poll() -> None:
+    def poll(finished: threading.Event) -> None:
         previous = ""
         while not finished.wait(POLL_SECONDS):
             if (bar := read_progress(packages, prefix)) not in ("", previous):
                 on_change(previous := bar)
 
-    thread = threading.Thread(target=poll, name="download progress", daemon=True)
-    thread.start()
-    try:
+    with background_loop(poll, "download progress"):
         yield
-    finally:
-        finished.set()
-        thread.join()
 
 
 @contextmanager
