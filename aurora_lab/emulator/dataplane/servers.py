@@ -32,6 +32,8 @@ from aurora_lab.emulator.dataplane.types import (
 from aurora_lab.emulator.runtime.base import Runtime, Server, ServerSpec, ServerStartError
 from aurora_lab.emulator.runtime.binaries import BIN_VARIABLE
 
+BASE_BACKUP_TIMEOUT_SECONDS = 900.0
+"""Generous, because a base backup of a few GB takes minutes on a busy disk."""
 REPLICATION_USER = "rdsrepladmin"
 NO_TIMEOUT_OPTIONS = "-c idle_session_timeout=0 -c statement_timeout=0 -c lock_timeout=0"
 """Keeps a parameter group's timeouts from interrupting replication.
@@ -189,16 +191,16 @@ class PostgreSqlServers(ClusterServers):
         limits = effective_limits(parameters)
         return max_limits(limits, self.layout.writer_limits().current) if reader else limits
 
-    def run_base_backup(self, client: str, source: str | Address, target: Path) -> None:
-        """Copy a running server to `target`, with the WAL that is written meanwhile. Raise ToolError.
+    def run_base_backup(
+        self, client: str, source: str | Address, target: Path, wal_method: str = "stream"
+    ) -> None:
+        """Copy a running server to `target`, by default with the WAL that is written meanwhile. Raise ToolError.
 
         `client` is the name under which the server lists the connection.
         """
-        options = ["--checkpoint=fast", "--wal-method=stream", "--no-sync", "--no-manifest"]
-        conninfo = self.primary_conninfo(client, source)
-        self.runtime.run_tool(
-            self.layout.folder, "pg_basebackup", "-D", str(target), "-d", conninfo, *options
-        )
+        options = ["--checkpoint=fast", f"--wal-method={wal_method}", "--no-sync", "--no-manifest"]
+        command = ["pg_basebackup", "-D", str(target), "-d", self.primary_conninfo(client, source), *options]
+        self.runtime.run_tool(self.layout.folder, *command, seconds=BASE_BACKUP_TIMEOUT_SECONDS)
 
     def primary_conninfo(self, reader: str, writer: str | Address) -> str:
         """Return a reader's connection string to its writer. It names a password file instead of the password, so that

@@ -33,8 +33,6 @@ from aurora_lab.emulator.runtime.server_log import read_log_from
 
 REPLAY_STALL_SECONDS = 120.0
 """The stall timeout for a replay. Replaying 128 MB of WAL takes about a second."""
-BASE_BACKUP_TIMEOUT_SECONDS = 900.0
-"""Generous, because a base backup of a few GB takes minutes on a busy disk."""
 RECOVERY_SIGNAL = "recovery.signal"
 _STANDBY_SETTINGS = {"hot_standby": "on", "synchronous_standby_names": ""}
 _TARGET_NOT_REACHED_ERROR = "recovery ended before configured recovery target was reached"
@@ -219,10 +217,7 @@ def take_base_backup(servers: PostgreSqlServers, instance: str, data: Path) -> s
 
     Raise ToolError, NotReachableError or ClusterError.
     """
-    source = servers.primary_conninfo("backup", instance)
-    options = ["--checkpoint=fast", "--wal-method=none", "--no-sync", "--no-manifest"]
-    command = ("pg_basebackup", "-D", str(data), "-d", source, *options)
-    servers.runtime.run_tool(servers.layout.folder, *command, seconds=BASE_BACKUP_TIMEOUT_SECONDS)
+    servers.run_base_backup("backup", instance, data, wal_method="none")
     return wal.backup_start_segment(data / "backup_label")
 
 
