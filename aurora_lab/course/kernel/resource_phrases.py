@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from aurora_lab.common.changes import Change, Holding
 from aurora_lab.common.home import DEFAULT_REGION
+from aurora_lab.common.wording import join_names
 
 _PLURALS = {
     "branch": "branches",
@@ -16,7 +17,7 @@ _PLURALS = {
 
 
 def list_resources(resources: Sequence[Change | Holding]) -> str:
-    return join_phrases(name_by_kind(resources))
+    return join_names(name_by_kind(resources))
 
 
 def name_by_kind(resources: Sequence[Change | Holding]) -> list[str]:
@@ -25,14 +26,10 @@ def name_by_kind(resources: Sequence[Change | Holding]) -> list[str]:
     for item in resources:
         groups.setdefault((item.noun, in_region(item.region)), {})[f"`{item.name}`"] = None
     return [
-        f"the {noun if len(names) == 1 else _PLURALS.get(noun, f'{noun}s')} {join_phrases(list(names))}{region}"
+        f"the {noun if len(names) == 1 else _PLURALS.get(noun, f'{noun}s')} {join_names(list(names))}{region}"
         for (noun, region), names in groups.items()
     ]
 
 
 def in_region(region: str) -> str:
     return f" in {region}" if region not in ("", DEFAULT_REGION) else ""
-
-
-def join_phrases(phrases: Sequence[str], last: str = " and ") -> str:
-    return phrases[0] if len(phrases) == 1 else f"{', '.join(phrases[:-1])}{last}{phrases[-1]}"

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from aurora_lab.common.changes import UNREADABLE, Change, Preview, Verb
+from aurora_lab.common.wording import join_names
 from aurora_lab.course.display.cards import Card, Status, notice
 from aurora_lab.course.kernel.rerun.decision import can_roll_back
 from aurora_lab.course.kernel.rerun.lesson_cells import LessonCell
-from aurora_lab.course.kernel.resource_phrases import in_region, join_phrases, name_by_kind
+from aurora_lab.course.kernel.resource_phrases import in_region, name_by_kind
 
 MAX_LISTED = 5
 MAX_LISTED_LOSSES = 20
@@ -96,7 +97,7 @@ def question_card(cell: LessonCell, later: Sequence[str], preview: Preview, *, i
             Status.INFO, f"The lab can't go back to {_place(cell)}.", rows, rerun_button="Run it anyway"
         )
     effects = _list_undoing(preview.changes, past=False) or "restore the lesson's connections and files"
-    again = f" You would have to run {join_phrases(later)} again." if later else ""
+    again = f" You would have to run {join_names(later)} again." if later else ""
     rows_list = [("That would", f"{effects}.{again} Your answers and your progress are kept.")]
     if preview.losses:
         rows_list.append(
@@ -130,7 +131,7 @@ def explain_refusal(preview: Preview) -> str:
 
 
 def process_ids_card(replacements: Mapping[int, int]) -> Card:
-    pairs = join_phrases([f"{new} instead of {old}" for old, new in replacements.items()])
+    pairs = join_names([f"{new} instead of {old}" for old, new in replacements.items()])
     return notice(
         f"The sessions have reconnected since you copied their process IDs, so the lab uses {pairs}."
     )
@@ -154,8 +155,8 @@ def _list_undoing(changes: Sequence[Change], *, past: bool) -> str:
             elif item.verb is Verb.RENAMED:
                 objects.append(f"`{item.other_name}` back to `{item.name}`")
         if objects:
-            clauses.append(f"{forms[past]} {join_phrases(objects)}")
-    return join_phrases(clauses, ", and ") if clauses else ""
+            clauses.append(f"{forms[past]} {join_names(objects)}")
+    return join_names(clauses, ", and ") if clauses else ""
 
 
 def list_losses(losses: Sequence[Change]) -> str:
@@ -165,7 +166,7 @@ def list_losses(losses: Sequence[Change]) -> str:
         phrases.append(_format(template or _LOSSES[item.verb], item))
     if len(losses) > MAX_LISTED_LOSSES:
         phrases.append(f"{len(losses) - MAX_LISTED_LOSSES} more")
-    return join_phrases(phrases)
+    return join_names(phrases)
 
 
 def _format(template: str, change: Change) -> str:
