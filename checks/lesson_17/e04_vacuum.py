@@ -14,7 +14,6 @@ def _terminate_sessions_code(where: str) -> str:
     return f"""
 host = hammer.instances()["hammer-3"]["Endpoint"]["Address"]
 lab.query(host, "select pg_terminate_backend(pid) from pg_stat_activity where {where}")
-auction.update_and_vacuum()
 """
 
 
@@ -43,9 +42,7 @@ auction.update_and_vacuum()
             ),
         ),
         "not-yet": Wrong(
-            _terminate_sessions_code("application_name = 'screen'").replace(
-                "auction.update_and_vacuum()\n", ""
-            ),
+            _terminate_sessions_code("application_name = 'screen'"),
             "After you end that session, run `auction.update_and_vacuum()`. If the rows still aren't removable, look "
             "for another session with a `backend_xmin`, maybe one of your own.",
         ),

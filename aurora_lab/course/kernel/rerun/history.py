@@ -189,8 +189,12 @@ class History:
         files = lesson_files.read_files(self._cells.folder, self._cells.written_folders())
         run.files = lesson_files.compare_files(active.files, files)
         if not run.only_reads:
-            run.opens_sessions = not state.clients and len(self._open_sessions()) > len(active.sessions)
-            run.closes_sessions = not all(map(kernel_state.is_open, active.connections))
+            # Background clients open and close sessions by themselves.
+            sessions = active.sessions if state.clients else self._open_sessions()
+            run.opens_sessions = len(sessions) > len(active.sessions)
+            # A driver doesn't know that the server has ended a session until it uses the connection.
+            has_lost_session = not active.sessions <= sessions
+            run.closes_sessions = has_lost_session or not all(map(kernel_state.is_open, active.connections))
         run.clock_scale = client.fetch_clock_scale(self._home)
         scenarios = kernel_state.find_scenarios(namespace)
         run.workload_tables = sorted({table for scenario in scenarios for table in scenario._workload_tables})

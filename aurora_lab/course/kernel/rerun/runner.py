@@ -18,7 +18,7 @@ from typing import Any
 import psutil
 from IPython.core.error import InputRejected
 
-from aurora_lab.common.changes import Holding, Preview
+from aurora_lab.common.changes import Holding, Preview, Verb
 from aurora_lab.common.home import Home
 from aurora_lab.course.display.cards import Card, Status, notice
 from aurora_lab.course.exercises import Lesson
@@ -270,6 +270,11 @@ class CellRunner:
             forget_calls_since(self._home, int(runs[target].start) / 1e9)
         self._begin(cell, source, kept, start=start)
         if preview.changes or preview.kept or preview.losses:
+            if runs[
+                first
+            ].workload_tables:  # Background clients write to databases that the cell hasn't touched.
+                changes = tuple(item for item in preview.changes if item.verb is not Verb.WRITTEN)
+                preview = preview._replace(changes=changes)
             self._show_status(messages.undone_card(preview, has_later_runs=len(runs) > first + 1))
 
     def _begin(self, cell: LessonCell, source: str, runs: list[CellRun], **options: Any) -> None:

@@ -74,6 +74,16 @@ def test_master_user_of_an_instance_that_starts_after_its_cell_is_no_loss(kernel
     assert "The lab undid" in kernel.answer("00.3").text
 
 
+def test_undo_reopens_a_session_that_the_cell_terminated(kernel):
+    kernel.solve_up_to("00.5")
+    kernel.run("import psycopg; session = psycopg.connect(host=cluster_endpoint, autocommit=True)")
+    terminate = (
+        'lab.query(cluster_endpoint, "select pg_terminate_backend(%s, 9000)", session.info.backend_pid)'
+    )
+    assert not kernel.answer("00.5", terminate).error
+    assert not kernel.answer("00.5", 'session.execute("select 1")').error
+
+
 def test_missing_cluster_is_out_of_order_only_where_creating_it_is_not_the_task(kernel):
     kernel.solve_up_to("00.2")
     assert ": passed" in kernel.check("00.1")
