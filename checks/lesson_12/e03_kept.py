@@ -26,6 +26,16 @@ FINAL_SNAPSHOT = "friday-evidence"
             "The snapshot exists, but so does the cluster, with an instance that you pay for by the hour. Delete "
             "the cluster, and let that call take the snapshot.",
         ),
+        "renamed": Wrong(
+            create_snapshot_code("friday-evidence", "library-friday")
+            + """
+rds.modify_db_cluster(
+    DBClusterIdentifier="library-friday", NewDBClusterIdentifier="library-gone", ApplyImmediately=True
+)
+lab.cluster("library-gone").wait_until_available()
+""",
+            "A renamed cluster keeps running, and you keep paying for it. Delete it with a final snapshot.",
+        ),
         "nothing-left": Wrong(
             delete_cluster_code("friday"),
             ("That snapshot doesn't exist. Delete the cluster with a final snapshot."),
@@ -76,6 +86,15 @@ def check_final_snapshot(region: RegionView, _evidence: Evidence) -> Passed:
                 "Call `friday.delete` with the name of the final snapshot. That also works if the cluster's instance "
                 "has already been deleted."
             ),
+        )
+    new_name = region.find_renamed_cluster(RESTORED_CLUSTER)
+    renamed = region.cluster(new_name) if new_name else None
+    # The user may have kept a renamed cluster from an earlier try.
+    if renamed and (not snapshot or snapshot["DbClusterResourceId"] == renamed["DbClusterResourceId"]):
+        raise Mistake(
+            "renamed",
+            f"The cluster `{RESTORED_CLUSTER}` is called `{new_name}` now.",
+            "The cluster is gone, and its final snapshot exists.",
         )
     if snapshot is None:
         snapshot_names = ", ".join(region.snapshots()) or "none"
