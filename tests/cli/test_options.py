@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from collections import Counter
 from contextlib import nullcontext
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
@@ -14,14 +13,11 @@ import pytest
 
 from aurora_lab.cli import context, drill
 from aurora_lab.cli.authoring import build as authoring_build
-from aurora_lab.cli.bench import command as bench
-from aurora_lab.cli.bench import grade as bench_grade
 from aurora_lab.cli.learning import checkpoint, jupyter, points_cards, single_exercise
 from aurora_lab.cli.learning import open as open_module
 from aurora_lab.cli.main import main
 from aurora_lab.cli.region import aws, console
 from aurora_lab.cli.teaching import classroom, serve
-from aurora_lab.cli.torture import command as torture
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
@@ -182,11 +178,6 @@ def test_teardown_waits_for_the_given_minutes(run_cli, monkeypatch):
     assert account.remove_resources.call_args.args[-1] == 7 * 60
 
 
-def test_drill_creates_a_cluster_of_the_given_engine(call_of):
-    call = call_of(drill, "temporary_cluster", "drill", "--engine", "aurora-mysql", "--", "true")
-    assert call.kwargs["engine"] == "aurora-mysql"
-
-
 def test_drill_passes_on_its_limits_and_the_log(call_of, monkeypatch, tmp_path):
     for name in (
         "temporary_cluster",
@@ -215,39 +206,3 @@ def test_class_prints_once_in_a_terminal_only_with_once(run_cli, call_of, monkey
 def test_build_keeps_outputs_only_if_asked(options, call_of):
     call = call_of(authoring_build, "build_lesson_files", "build", "05", *options)
     assert call.kwargs["keep_outputs"] is bool(options)
-
-
-def test_bench_runs_only_the_given_benchmark_and_prints_json(run_cli, monkeypatch):
-    monkeypatch.setattr(bench, "create_cluster_template", lambda *_: None)
-    monkeypatch.setattr(bench, "_run_benchmark", lambda title, *_: [bench.ResultRow(title, 1.0, "s")])
-    (row,) = json.loads(run_cli("bench", "--only", "router", "--json").stdout)
-    assert "router" in row.values()
-
-
-def test_bench_grade_gets_the_count_and_the_sandbox(call_of):
-    call = call_of(
-        bench_grade, "run_grading_benchmark", "bench", "grade", "--count", "3", "--sandbox", "user"
-    )
-    assert call.args == (3, False, "user")
-
-
-@pytest.mark.parametrize("option", [["--count", "3"], ["--sandbox", "user"]])
-def test_bench_says_that_an_option_of_grade_has_no_effect_on_the_lab(option, run_cli, monkeypatch):
-    monkeypatch.setattr(bench, "run_benchmarks", lambda *_: 0)
-    assert f"{option[0]} only applies to" in run_cli("bench", *option).stderr
-    assert not run_cli("bench").stderr
-
-
-@pytest.mark.parametrize(("options", "is_kept"), [([], False), (["--keep"], True)])
-def test_torture_gets_its_engine_and_fault_count_and_keeps_files_only_if_asked(
-    options, is_kept, run_cli, monkeypatch
-):
-    target = MagicMock()
-    monkeypatch.setattr(torture, "running_target", Mock(return_value=nullcontext(target)))
-    monkeypatch.setattr(torture, "TortureRun", Mock())
-    torture.TortureRun().run().violations = ["a write was lost"]
-    assert run_cli("torture", "--engine", "dsql", "--faults", "3", *options).exit_code == 1
-    should_stop = torture.TortureRun.call_args.args[2]
-    assert [should_stop(SimpleNamespace(faults=Counter(kill=count))) for count in (2, 3)] == [False, True]
-    assert torture.running_target.call_args.args[0].engine == "dsql"
-    assert target.keep_files is is_kept

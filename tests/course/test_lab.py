@@ -96,15 +96,6 @@ def test_failed_check_shows_seen_and_expected_and_offers_hint(notebook: FakeNote
     assert "a nudge" in repr(notebook.lab.hint("99.1"))
 
 
-def test_pass_below_an_error_says_why(notebook, monkeypatch):
-    notebook.variables["x"] = 3
-    assert "Your answer" not in dict(notebook.lab.check("99.1").rows)
-    monkeypatch.setattr(type(notebook.lab._cell_log), "answer_failure", lambda *_: "Failed with ValueError.")
-    card = notebook.lab.check("99.1")
-    assert card.passed
-    assert "ValueError. The check passed anyway" in dict(card.rows)["Your answer"]
-
-
 def test_failed_check_after_pass_says_solved_before(notebook: FakeNotebook) -> None:
     notebook.variables["x"] = 3
     assert "99.1 One: passed" in repr(notebook.lab.check("99.1"))

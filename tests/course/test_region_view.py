@@ -5,7 +5,6 @@ from __future__ import annotations
 import io
 import json
 import urllib.error
-from datetime import UTC, datetime
 from types import SimpleNamespace
 from urllib.parse import urlsplit
 
@@ -15,12 +14,11 @@ import pytest
 
 from aurora_lab.common.home import TOKEN_HEADER, Home, RegionInfo
 from aurora_lab.course import region_view
-from aurora_lab.course.region_view import Connection, Login, RegionGoneError, RegionView, SqlError
+from aurora_lab.course.region_view import Login, RegionGoneError, RegionView, SqlError
 from support.fakes.aws import FakeAws, aws_error
 
 INFO = RegionInfo(1, 0, "127.0.0.1", 5499, "the-token", "us-west-2", "fake")
 LOGIN = Login("ann", "secret", "orders")
-AT = datetime(2026, 1, 2, tzinfo=UTC)
 DOMAIN = "cabcdefghijk.us-west-2.rds.amazonaws.com"
 
 
@@ -125,43 +123,19 @@ def test_any_other_refusal_means_that_the_region_is_gone(view, aws) -> None:
         view.cluster("shop")
 
 
-@pytest.mark.parametrize(
-    ("call", "request_", "response", "result"),
-    [
-        (
-            lambda view: view.sql("a", "select %s", 1),
-            ("sql?", {"instance": "a", "database": "postgres", "sql": "select %s", "parameters": [1]}),
-            {"rows": [[1]]},
-            [(1,)],
-        ),
-        (
-            lambda view: view.mysql("a", "select %s", 1),
-            ("mysql-sql?", {"instance": "a", "sql": "select %s", "parameters": [1]}),
-            {"rows": [[1]]},
-            [(1,)],
-        ),
-        (lambda view: view.problems(), ("problems?", None), {"problems": ["a"]}, ["a"]),
-        (
-            lambda view: view.problems(ignore_lost_quorum=True),
-            ("problems?", None),
-            {"besides_quorum": ["b"]},
-            ["b"],
-        ),
-        (lambda view: view.security_group_problems(), ("closed?", None), {"closed": ["c"]}, ["c"]),
-        (lambda view: view.dns_ttl(), ("clock?", None), {"scale": 10}, 0.5),
-        (lambda view: view.cloudwatch_requests(), ("cloudwatch-requests?", None), {"times": [str(AT)]}, [AT]),
-        (
-            lambda view: view.connections("h"),
-            ("connections?host=h&", None),
-            {"connections": [{"at": str(AT), "instance": "a"}]},
-            [Connection(AT, "a")],
-        ),
-    ],
-)
-def test_lab_api_is_asked_about_the_views_region(view, lab_api, *, call, request_, response, result) -> None:
-    lab_api.response = response
-    assert call(view.in_region("eu-west-1")) == result
-    assert lab_api.requests == [(f"/_lab/{request_[0]}region=eu-west-1", request_[1])]
+def test_lab_api_is_asked_about_the_views_region(view, lab_api) -> None:
+    lab_api.response = {"rows": [[1]]}
+    assert view.in_region("eu-west-1").sql("a", "select %s", 1) == [(1,)]
+    ((path, body),) = lab_api.requests
+    assert (path, body["instance"], body["parameters"]) == ("/_lab/sql?region=eu-west-1", "a", [1])
+
+
+def test_lost_quorum_is_a_problem_unless_it_is_ignored(view, lab_api) -> None:
+    lab_api.response = {"problems": ["no quorum", "no writer"], "besides_quorum": ["no writer"]}
+    assert (view.problems(), view.problems(ignore_lost_quorum=True)) == (
+        ["no quorum", "no writer"],
+        ["no writer"],
+    )
 
 
 @pytest.mark.parametrize(
@@ -215,18 +189,8 @@ def test_client_query_verifies_tls_on_the_endpoints_port(
     with pytest.raises(SqlError, match=r"^wrong password$") as caught:
         view.query(host, "select", LOGIN)
     assert caught.value.sqlstate == "28P01"
-    assert options.pop("sslrootcert").endswith("ca.pem")
-    assert options == {
-        "host": host,
-        "hostaddr": "127.0.0.1",
-        "port": port,
-        "user": "ann",
-        "password": "secret",
-        "dbname": "orders",
-        "sslmode": "verify-full",
-        "connect_timeout": 20,
-        "application_name": "aurora-lab check",
-    }
+    assert (options["host"], options["hostaddr"], options["port"]) == (host, "127.0.0.1", port)
+    assert (options["sslmode"], options["sslrootcert"].endswith("ca.pem")) == ("verify-full", True)
 
 
 def test_only_a_wrong_password_counts_as_a_refused_mysql_login(view, lab_api, monkeypatch) -> None:

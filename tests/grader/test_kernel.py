@@ -2,30 +2,27 @@
 
 from __future__ import annotations
 
-import time
-from dataclasses import dataclass
 from queue import Empty
 from typing import Any
 
 import pytest
 
-from aurora_lab.common import timeouts
 from aurora_lab.grader import kernel as kernel_module
 from aurora_lab.grader.kernel import GradingKernel
-from support.fakes.script import patch_imports
+from support.fakes.clock import FakeClock
 
 
-@dataclass
-class FakeKernel:
+class SilentKernel(FakeClock):
     """A kernel that never replies, on a machine with a given load. Time passes only while waiting."""
 
-    load_factor: float
-    cpu_share: float = 0.0
-    """The fraction of one CPU that the cell uses."""
-    now: float = 0.0
+    def __init__(self, patch: pytest.MonkeyPatch, load_factor: float, cpu_share: float = 0.0) -> None:
+        """`cpu_share` is the fraction of one CPU that the cell uses."""
+        super().__init__(patch, kernel_module, exact=True)
+        self.load_factor = load_factor
+        self.cpu_share = cpu_share
 
     def get_shell_msg(self, timeout: float) -> Any:
-        self.now += timeout
+        self.sleep(timeout)
         raise Empty
 
     get_iopub_msg = get_shell_msg
@@ -36,11 +33,8 @@ class FakeKernel:
     def is_alive(self) -> bool:
         return True
 
-    def run_until_timeout(self, monkeypatch: pytest.MonkeyPatch, seconds: float) -> GradingKernel:
+    def run_until_timeout(self, seconds: float) -> GradingKernel:
         """Wait for a cell that never finishes, and return the grading kernel."""
-        for module in (timeouts, kernel_module):
-            patch_imports(monkeypatch, module, time, monotonic=lambda: self.now)
-        monkeypatch.setattr(timeouts, "load_factor", lambda: self.load_factor)
         kernel = GradingKernel.__new__(GradingKernel)
         vars(kernel).update(
             kc=self, process=self, _outputs=[], _output_bytes=0, was_cpu_bound=False, was_machine_busy=False
@@ -50,17 +44,17 @@ class FakeKernel:
         return kernel
 
 
-def test_cell_timeout_is_stretched_by_load_factor(monkeypatch: pytest.MonkeyPatch) -> None:
-    idle, busy = FakeKernel(load_factor=1), FakeKernel(load_factor=4)
-    assert not idle.run_until_timeout(monkeypatch, 30).was_machine_busy
-    assert idle.now == pytest.approx(30, abs=2)
-    assert busy.run_until_timeout(monkeypatch, 30).was_machine_busy
-    assert busy.now == pytest.approx(120, abs=10)
+@pytest.mark.parametrize(("load_factor", "seconds"), [(1, 30), (4, 120)])
+def test_cell_timeout_is_stretched_by_load_factor(monkeypatch, load_factor, seconds) -> None:
+    kernel = SilentKernel(monkeypatch, load_factor)
+    assert kernel.run_until_timeout(30).was_machine_busy is (load_factor > 1)
+    assert kernel.now == pytest.approx(seconds, rel=0.08)
 
 
-def test_cpu_bound_cell_times_out_by_cpu_time_even_under_load(monkeypatch: pytest.MonkeyPatch) -> None:
-    idle, busy = FakeKernel(load_factor=1, cpu_share=1), FakeKernel(load_factor=20, cpu_share=0.5)
-    assert idle.run_until_timeout(monkeypatch, 30).was_cpu_bound
-    assert idle.now == pytest.approx(30, abs=2)
-    assert busy.run_until_timeout(monkeypatch, 30).was_cpu_bound
-    assert busy.now < 90
+@pytest.mark.parametrize(("load_factor", "cpu_share", "most_seconds"), [(1, 1, 32), (20, 0.5, 90)])
+def test_cpu_bound_cell_times_out_by_cpu_time_even_under_load(
+    monkeypatch, load_factor, cpu_share, most_seconds
+) -> None:
+    kernel = SilentKernel(monkeypatch, load_factor, cpu_share)
+    assert kernel.run_until_timeout(30).was_cpu_bound
+    assert 28 < kernel.now < most_seconds

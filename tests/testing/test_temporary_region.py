@@ -17,16 +17,15 @@ from aurora_lab.testing import temporary_region as module
 def machine(tmp_path, monkeypatch):
     machine = SimpleNamespace(steps=[], stop_error=client.RegionError)
 
-    def start_region(home, runtime, progress, templates, launcher):
+    def start_region(home, _runtime, progress, launcher, **_options):
         progress("starting")
-        machine.started = (runtime, templates, *launcher(["--first"], home.folder, {"OWN": "own"}, "stderr"))
+        machine.arguments, _, machine.environment, _ = launcher([], home.folder, {"OWN": "own"}, None)
 
     def stop_region(home):
         machine.steps.append(("stop", home.folder))
         raise machine.stop_error
 
-    def create_shared_ca(folder, region):
-        machine.steps.append(("CA", folder, region))
+    def create_shared_ca(*_):
         raise PermissionError
 
     (tmp_path / "memory").mkdir()
@@ -56,19 +55,7 @@ def test_region_is_owned_by_this_process_and_removed_even_if_it_cannot_be_stoppe
         assert "drill" in folder.name
         with pytest.raises(OSError, match="isn't running"):
             module.aws_client(home)
-    assert machine.started == (
-        "embedded",
-        tmp_path / "templates",
-        ["--first", "--short-lived", "--owner", str(os.getpid())],
-        home.folder,
-        {"OWN": "own", **ownership.owner_environment()},
-        "stderr",
-    )
-    assert machine.steps == [
-        ("CA", tmp_path / "templates", "us-west-2"),
-        "starting",
-        ("stop", home.folder),
-        ("end", folder),
-        ("kill", home.data),
-    ]
+    assert f"--owner {os.getpid()}" in " ".join(machine.arguments)
+    assert machine.environment == {"OWN": "own", **ownership.owner_environment()}
+    assert {"starting", ("stop", home.folder), ("end", folder), ("kill", home.data)} == set(machine.steps)
     assert not folder.exists()

@@ -295,3 +295,11 @@ def test_terminal_loads_user_rc_file_then_activates_region(
     assert f"{home.programs_folder}/aws" in result.stdout, "which runs the shell's own"
     assert "/psql" in result.stdout
     assert terminal.GRADING_NOTICE in result.stdout.splitlines()
+
+
+def test_token_is_not_sent_through_the_users_http_proxy(region, tmp_path, monkeypatch):
+    """The stub is its own proxy, and would refuse a whole URL in place of a path."""
+    monkeypatch.setenv("http_proxy", region.url)
+    for name in ("no_proxy", "NO_PROXY"):
+        monkeypatch.delenv(name, raising=False)
+    assert JupyterSession(tmp_path, tmp_path).call_api(region.url, "_lab/clock") == {"scale": 10}

@@ -9,6 +9,7 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
+import aws_advanced_python_wrapper  # noqa: F401 - lesson 08 imports it, which starts threads that never end
 import pytest
 from IPython.core.inputtransformer2 import TransformerManager
 from psycopg_pool import ConnectionPool

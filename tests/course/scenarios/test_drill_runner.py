@@ -31,7 +31,6 @@ def region(fakes):
 @pytest.fixture
 def cluster(fakes, region):  # noqa: ARG001 - it replaces the real one
     fake = FakeShiftCluster(fakes)
-    fakes.patch(NotebookCluster, "rds", fakes.rds)
     cluster = NotebookCluster(fake.home, fake.name, fake.login)
     cluster.connect, cluster.status = fake.connect, fake.status
     return cluster

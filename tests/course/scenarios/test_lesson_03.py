@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from unittest.mock import Mock
-
 import pytest
 
 from aurora_lab.course.scenarios import lesson_03
@@ -12,14 +10,15 @@ from aurora_lab.course.scenarios.lesson_03 import BoxOfficeScenario
 
 @pytest.mark.parametrize("is_renamed", [False, True])
 @pytest.mark.parametrize("has_reader", [False, True])
-def test_set_up_reverts_only_what_the_optional_exercises_have_changed(monkeypatch, is_renamed, has_reader):
-    monkeypatch.setattr(lesson_03, "LabCluster", Mock())
-    cluster = Mock(dns_ttl=lambda: 0)
-    cluster.rds.describe_db_clusters.return_value = {"DBClusters": [{}] if is_renamed else []}
-    cluster.readers.return_value = {"tickets-2": {}} if has_reader else {}
-    BoxOfficeScenario(cluster).set_up()
-    assert cluster.rds.modify_db_cluster.called is is_renamed
-    assert cluster.add_instance.called is not has_reader
+def test_set_up_reverts_only_what_the_optional_exercises_have_changed(fakes, is_renamed, has_reader):
+    fakes.db.expect("seats")
+    fakes.aws.expect("modify_db_cluster")
+    if is_renamed:
+        fakes.add_cluster(lesson_03.RENAMED_CLUSTER)
+    if not has_reader:
+        del fakes.instances["shop-2"]
+    BoxOfficeScenario(fakes.cluster).set_up()
+    assert (len(fakes.aws.requests("modify_db_cluster")), len(fakes.cluster.readers())) == (is_renamed, 1)
 
 
 def test_bars_show_each_names_share(fakes):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from datetime import UTC, datetime, timedelta
+from types import SimpleNamespace
 from typing import Any
 from unittest.mock import MagicMock
 
@@ -59,41 +59,31 @@ def test_random_quorums_accept_rules_and_reject_list_of_answers() -> None:
         (["destroyed", "rebuilt from a1", "destroyed"], None),
     ],
 )
-def test_repair_time_is_none_until_latest_loss_is_repaired(steps: list[str], seconds: int | None) -> None:
-    start, cluster = datetime(2026, 1, 1, tzinfo=UTC), MagicMock()
-    events = [
-        {"Date": start + timedelta(seconds=index), "Message": f"Storage node b1 has been {step}."}
+def test_repair_time_is_none_until_latest_loss_is_repaired(fakes, steps, seconds) -> None:
+    fakes.aws.answers["describe_events"]["Events"] = [
+        {"Date": after(index), "Message": f"Storage node b1 has been {step}."}
         for index, step in enumerate(steps)
     ]
-    cluster.rds.get_paginator().paginate.return_value = [{"Events": events}]
-    assert StorageScenario(cluster).repair_time("b1") == seconds
+    assert StorageScenario(fakes.cluster).repair_time("b1") == seconds
 
 
-def test_wait_for_repair_of_intact_node_says_why_at_once(capsys) -> None:
-    cluster = MagicMock()
-    event = {"Date": datetime(2026, 1, 1, tzinfo=UTC), "Message": "Storage node b1 has been killed."}
-    cluster.rds.get_paginator().paginate.return_value = [{"Events": [event]}]
-    assert StorageScenario(cluster).wait_for_repair("b1") is None
-    assert "b1 hasn't been destroyed" in capsys.readouterr().out
+def test_wait_for_repair_of_intact_node_says_why_at_once(fakes) -> None:
+    fakes.aws.answers["describe_events"]["Events"] = [
+        {"Date": after(0), "Message": "Storage node b1 has been killed."}
+    ]
+    assert (StorageScenario(fakes.cluster).wait_for_repair("b1"), fakes.clock.now) == (None, 0)
+    assert "b1 hasn't been destroyed" in fakes.printed()[0]
 
 
 @pytest.mark.parametrize(
-    ("states", "polls", "reason"),
-    [
-        (["in-sync"] * 3 + ["killed"] * 3, 1, "3 of 6 nodes up"),
-        (["in-sync"] * 3 + ["catching-up", "killed", "paused"], 3, ""),
-    ],
+    ("states", "reason"), [(["killed"] * 3, " (3 of 6 nodes up)"), (["catching-up", "killed", "paused"], "")]
 )
-def test_slow_commit_is_only_given_up_without_write_quorum(
-    states, polls, reason, monkeypatch, capsys
-) -> None:
-    cluster, commit = MagicMock(), MagicMock()
-    status = {"id": cluster.name, "volume": {"nodes": [{"state": state} for state in states]}}
-    monkeypatch.setattr(lesson_04, "region_status", lambda _home: {"clusters": [status]})
-    commit.is_alive.side_effect = [True, True, False]
-    StorageScenario(cluster).wait_for_commit(commit)
-    assert commit.is_alive.call_count == polls
-    assert capsys.readouterr().out == (f"{commit!r} ({reason})\n" if reason else f"{commit!r}\n")
+def test_slow_commit_is_only_given_up_without_write_quorum(fakes, states, reason) -> None:
+    nodes = [{"state": state} for state in ["in-sync"] * 3 + states]
+    fakes.lab.clusters = [{"id": "shop", "volume": {"nodes": nodes}}]
+    commit = SimpleNamespace(join=fakes.clock.sleep, is_alive=lambda: fakes.clock.now < 30)
+    StorageScenario(fakes.cluster).wait_for_commit(commit)
+    assert (fakes.printed()[-1], commit.is_alive()) == (f"{commit!r}{reason}", bool(reason))
 
 
 @pytest.mark.parametrize(

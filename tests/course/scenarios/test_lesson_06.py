@@ -2,137 +2,25 @@
 
 from __future__ import annotations
 
-from datetime import UTC, datetime
-from types import SimpleNamespace
-from unittest.mock import MagicMock
-
 import psycopg
 import pytest
 from matplotlib import pyplot
 
-from aurora_lab.course.scenarios import lesson_06, waiting
+from aurora_lab.course.scenarios import lesson_06
 from aurora_lab.course.scenarios.lesson_06 import LEAD_MINUTES, ServerlessScenario
 from aurora_lab.course.views import plot_style
-from aurora_lab.emulator.client import client
-from support.fakes.clock import START, FakeClock, after
+from support.fakes.clock import START, after
 from support.fakes.script import in_turn
 from support.fakes.threads import InlineExecutor
 
-BEGAN = datetime(2026, 1, 1, tzinfo=UTC)
+SCALING = "ServerlessV2ScalingConfiguration"
 FALL = [(5, 4.0), (6, 2.0), (7, 0.5)]
-
-
-@pytest.mark.parametrize(
-    ("recorded", "plotted"),
-    [
-        ([(-60, 0.5), (1, 8.0)], [(-LEAD_MINUTES, 0.5), (1, 8.0)]),
-        ([(1, 8.0)], [(1, 8.0)]),
-        ([(-60, 0.5), (-0.5, 4.0), (-0.25, 8.0)], [(-LEAD_MINUTES, 0.5), (0, 4.0), (0, 8.0)]),
-    ],
-    ids=["idle before", "new instance", "rise dated early"],
-)
-def test_capacity_plot_rises_with_the_load_and_has_every_step_down(monkeypatch, recorded, plotted):
-    points = [{"at": BEGAN.timestamp() + at, "acus": acus} for at, acus in recorded + FALL]
-    history = {"instances": [{"instance": "ferry-1", "until": 0, "points": points}]}
-    monkeypatch.setattr(client, "call_lab_api", lambda *_: history)
-    cluster = SimpleNamespace(
-        name="ferry", lab_minute_seconds=1.0, instances=lambda: {"ferry-1": {}}, writer=lambda: "ferry-1"
-    )
-    figures = []
-    monkeypatch.setattr(plot_style, "show", figures.append)
-    ServerlessScenario(cluster).plot_capacity(BEGAN)
-    pyplot.close(figures[0])
-    assert list(zip(*figures[0].axes[0].lines[0].get_data(), strict=True))[:-1] == plotted + FALL
-
-
-def fake_scenario(monkeypatch, *, pause=(None,), scaling=None, **changes):
-    """Return a scenario whose writer goes through the states in `pause`, one per poll, and then keeps the last."""
-    instance = {"DBInstanceClass": "db.serverless", "DBInstanceStatus": "available", "PromotionTier": 1}
-    scaling = {"MinCapacity": 0, "MaxCapacity": 16, "SecondsUntilAutoPause": 300} | (scaling or {})
-    states = list(pause)
-
-    def region_status(_home):
-        state = states.pop(0) if len(states) > 1 else states[0]
-        serverless = {"pause": state, "idle_lab_seconds": 0, "not_paused_because": []}
-        return {"clusters": [{"instances": [{"id": "ferry-1", "connections": 0, "serverless": serverless}]}]}
-
-    monkeypatch.setattr(client, "region_status", region_status)
-    return ServerlessScenario(
-        SimpleNamespace(
-            name="ferry",
-            lab_minute_seconds=1.2,
-            describe=lambda: {"Endpoint": "ferry.example", "ServerlessV2ScalingConfiguration": scaling},
-            instances=lambda: {"ferry-1": instance | changes},
-            writer=lambda: "ferry-1",
-            events=lambda _: [],
-        )
-    )
-
-
-@pytest.fixture
-def clock(monkeypatch):
-    monkeypatch.setattr(waiting, "download_heartbeat", lambda: 0.0)
-    return FakeClock(monkeypatch, waiting)
-
-
-@pytest.mark.parametrize("wait", ["wait_for_min_capacity", "wait_until_paused", "print_pause_events"])
-@pytest.mark.parametrize(
-    ("name", "changes", "cause"),
-    [
-        ("ferry1", {}, "has no instance ferry1"),
-        ("ferry-1", {"DBInstanceClass": "db.r6g.large"}, "is provisioned"),
-        ("ferry-1", {"DBInstanceStatus": "stopped"}, "is stopped"),
-    ],
-)
-def test_wait_for_unsuitable_instance_says_why_at_once(
-    monkeypatch, capsys, clock, *, wait, name, changes, cause
-):
-    getattr(fake_scenario(monkeypatch, **changes), wait)(name)
-    assert cause in capsys.readouterr().out
-    assert clock.now == 0
-
-
-@pytest.mark.parametrize(
-    ("scaling", "cause"),
-    [
-        ({"MinCapacity": 0.5}, "the minimum is 0.5"),
-        ({"SecondsUntilAutoPause": 86400}, "another 1728 real seconds"),
-    ],
-)
-def test_wait_for_pause_names_the_setting_that_prevents_it(monkeypatch, capsys, clock, scaling, cause):
-    fake_scenario(monkeypatch, scaling=scaling).wait_until_paused()
-    assert cause in capsys.readouterr().out
-    assert clock.now == 0
-
-
-def test_wait_for_min_capacity_uses_the_minimum_of_the_cluster(monkeypatch, capsys, clock):
-    scenario = fake_scenario(monkeypatch, scaling={"MinCapacity": 6})
-    scenario.metric_points = lambda *_: [(0, 6.0)]
-    scenario.wait_for_min_capacity()
-    assert "Not back" not in capsys.readouterr().out
-    assert clock.now == 0
-
-
-@pytest.mark.parametrize(
-    ("error", "minimum", "cause"),
-    [
-        (psycopg.OperationalError("no such host"), 0, "no such host"),
-        (None, 16, "the minimum equals the maximum"),
-    ],
-)
-def test_load_that_cannot_scale_an_instance_says_why_at_once(
-    monkeypatch, capsys, clock, *, error, minimum, cause
-):
-    monkeypatch.setattr(psycopg, "connect", MagicMock(side_effect=error))
-    fake_scenario(monkeypatch, scaling={"MinCapacity": minimum}).generate_load()
-    assert cause in capsys.readouterr().out
-    assert clock.now == 0
 
 
 @pytest.fixture
 def serverless(fakes):
     scaling = {"MinCapacity": 0, "MaxCapacity": 8, "SecondsUntilAutoPause": 300}
-    fakes.clusters["shop"]["ServerlessV2ScalingConfiguration"] = scaling
+    fakes.clusters["shop"][SCALING] = scaling
     for instance in fakes.instances.values():
         instance.update(DBInstanceClass="db.serverless", PromotionTier=2)
     set_pause_states(fakes)
@@ -151,6 +39,75 @@ def set_pause_states(fakes, *, connected="", **state):
 def curve(name, until, *steps):
     points = [{"at": START.timestamp() + at, "acus": acus} for at, acus in steps]
     return {"instance": name, "until": until, "points": points}
+
+
+@pytest.mark.parametrize(
+    ("recorded", "plotted"),
+    [
+        ([(-60, 0.5), (1, 8.0)], [(-LEAD_MINUTES, 0.5), (1, 8.0)]),
+        ([(1, 8.0)], [(1, 8.0)]),
+        ([(-60, 0.5), (-0.5, 4.0), (-0.25, 8.0)], [(-LEAD_MINUTES, 0.5), (0, 4.0), (0, 8.0)]),
+    ],
+    ids=["idle before", "new instance", "rise dated early"],
+)
+def test_capacity_plot_rises_with_the_load_and_has_every_step_down(fakes, recorded, plotted):
+    fakes.cluster.dns_ttl = lambda: 5 / 60  # A lab minute takes a second.
+    fakes.lab.answers["capacity?cluster=shop"] = {"instances": [curve("shop-1", 0, *recorded, *FALL)]}
+    figures = []
+    fakes.patch(plot_style, "show", figures.append)
+    ServerlessScenario(fakes.cluster).plot_capacity(START)
+    pyplot.close(figures[0])
+    assert list(zip(*figures[0].axes[0].lines[0].get_data(), strict=True))[:-1] == plotted + FALL
+
+
+@pytest.mark.parametrize("wait", ["wait_for_min_capacity", "wait_until_paused", "print_pause_events"])
+@pytest.mark.parametrize(
+    ("name", "changes", "cause"),
+    [
+        ("shop1", {}, "has no instance shop1"),
+        ("shop-1", {"DBInstanceClass": "db.r6g.large"}, "is provisioned"),
+        ("shop-1", {"DBInstanceStatus": "stopped"}, "is stopped"),
+    ],
+)
+def test_wait_for_unsuitable_instance_says_why_at_once(fakes, serverless, *, wait, name, changes, cause):
+    fakes.instances["shop-1"].update(changes)
+    getattr(serverless, wait)(name)
+    assert (cause in "".join(fakes.printed()), fakes.clock.now) == (True, 0)
+
+
+@pytest.mark.parametrize(
+    ("scaling", "cause"),
+    [
+        ({"MinCapacity": 0.5}, "the minimum is 0.5"),
+        ({"SecondsUntilAutoPause": 86400}, "another 8640 real seconds"),
+    ],
+)
+def test_wait_for_pause_names_the_setting_that_prevents_it(fakes, serverless, scaling, cause):
+    fakes.clusters["shop"][SCALING].update(scaling)
+    serverless.wait_until_paused()
+    assert (cause in "".join(fakes.printed()), fakes.clock.now) == (True, 0)
+
+
+def test_wait_for_min_capacity_uses_the_minimum_of_the_cluster(fakes, serverless):
+    fakes.clusters["shop"][SCALING]["MinCapacity"] = 6
+    fakes.aws.answers["get_metric_statistics"] = {"Datapoints": [{"Timestamp": START, "Maximum": 6.0}]}
+    serverless.wait_for_min_capacity()
+    assert ("Not back" in "".join(fakes.printed()), fakes.clock.now) == (False, 0)
+
+
+@pytest.mark.parametrize(
+    ("error", "minimum", "cause"),
+    [
+        (psycopg.OperationalError("no such host"), 0, "no such host"),
+        (None, 8, "the minimum equals the maximum"),
+    ],
+)
+def test_load_that_cannot_scale_an_instance_says_why_at_once(fakes, serverless, *, error, minimum, cause):
+    fakes.db.expect("sqrt", "rush")
+    fakes.db.connect_answer = error
+    fakes.clusters["shop"][SCALING]["MinCapacity"] = minimum
+    serverless.generate_load()
+    assert (cause in "".join(fakes.printed()), fakes.clock.now) == (True, 0)
 
 
 def test_load_is_repeated_until_an_instance_scales_and_is_marked_in_the_plot(fakes, serverless, assert_plot):
@@ -181,7 +138,7 @@ def test_load_on_a_provisioned_cluster_says_that_it_has_no_range(fakes):
 
 
 def test_range_plot_bills_at_least_the_minimum_and_at_most_the_maximum(fakes, serverless, assert_plot):
-    fakes.clusters["shop"]["ServerlessV2ScalingConfiguration"]["MinCapacity"] = 2
+    fakes.clusters["shop"][SCALING]["MinCapacity"] = 2
     serverless.plot_range([0, 3, 10, 1])
     assert_plot("capacity_range")
 

@@ -46,13 +46,12 @@ def test_measure_raises_invalid_setting_before_its_block_runs(
         pytest.fail("the incident must not start")
 
 
-def test_lose_commit_ack_stops_waiting_if_call_commits_nothing(capsys: pytest.CaptureFixture[str]) -> None:
-    cluster = MagicMock(**{"query.return_value": [(False,)]})
-    FailoverScenario(cluster).lose_commit_ack(lambda: None)
-    output = capsys.readouterr().out
-    assert "no reply to lose" in output
-    assert "Run this cell again" not in output
-    assert cluster.inject_fault.call_args.args[2] == "undo"
+def test_lose_commit_ack_stops_waiting_if_call_commits_nothing(fakes) -> None:
+    fakes.patch_threads(lesson_08, Thread=InlineThread)
+    FailoverScenario(fakes.cluster).lose_commit_ack(lambda: None)
+    (line,) = fakes.printed()
+    assert "no reply to lose" in line
+    assert fakes.changes[-1][3] == "undo"
 
 
 def test_vanish_writer_outside_a_measurement_says_where_it_belongs() -> None:

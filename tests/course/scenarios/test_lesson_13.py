@@ -32,20 +32,6 @@ def test_report_that_retries_forever_does_not_outlive_its_ride(monkeypatch: pyte
     assert ended.wait(60)
 
 
-def test_bikes_send_every_tenth_report_twice_and_drop_failed_ones() -> None:
-    sent, errors, stop = list[int](), list[tuple[int, str]](), Event()
-
-    def report(number: int) -> None:
-        sent.append(number)
-        if number == 2:
-            raise ConnectionError("no writer")
-        if number == 4:
-            stop.set()
-
-    lesson_13._send_reports(report, 1, stop, errors)
-    assert (sent, errors) == ([1, 2, 3, 3, 4], [(2, "no writer")])
-
-
 def test_plot_shows_each_writers_reports_and_the_missing_ones(fakes, assert_plot):
     fakes.db.expect("report")
     bikes = lesson_13.BikeRentalScenario(fakes.cluster)
@@ -80,7 +66,7 @@ def test_mistake_waits_for_sixteen_reports_and_is_followed_by_forty(fakes, bikes
     fakes.db.answers |= {"count(*)": in_turn([(15,)], [(16,)]), "into diary": [(100_005,)]}
     sent = []
     bikes.delete_by_mistake(sent.append)
-    assert sent[6:] == list(range(100_006, 100_046))
+    assert sent == [100_001, 100_002, 100_003, *range(100_003, 100_046)], "every tenth is sent twice"
     assert fakes.printed() == ["Someone ran: delete from report where boat < 5"]
 
 

@@ -2,65 +2,16 @@
 
 from __future__ import annotations
 
-from contextlib import nullcontext
-from unittest.mock import MagicMock
-
 import psycopg
 import pytest
 from matplotlib import pyplot
 
 from aurora_lab.course.scenarios import lesson_15
-from aurora_lab.course.scenarios.attempts import Attempts
 from aurora_lab.course.scenarios.lesson_15 import ParcelDepotScenario
 from aurora_lab.course.scenarios.waiting import StillWaitingError
 from support.fakes.scenarios import cluster_arn
 from support.fakes.script import in_turn
 from support.fakes.threads import DeferredExecutor
-
-
-def test_plot_keeps_outage_when_second_run_has_no_downtime(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(pyplot, "show", lambda: None)
-    outage, quiet = Attempts([(0.0, ""), (1.0, "gone"), (8.0, "")]), Attempts([(0.0, ""), (0.1, "")])
-    scenario = ParcelDepotScenario(MagicMock())
-    for label, attempts in (("first attempt", quiet), ("rehearsal", outage), ("rehearsal", quiet)):
-        monkeypatch.setattr(scenario, "_scan_parcels", MagicMock(return_value=nullcontext(attempts)))
-        with scenario.measure(label):
-            pass
-    scenario.plot_downtime()
-    figure = pyplot.gcf()
-    pyplot.close(figure)
-    (axes,) = figure.axes
-    assert [label.get_text() for label in axes.get_yticklabels()] == ["rehearsal"]
-    assert [text.get_text() for text in axes.texts] == ["downtime: 8.0 s, 1 failed attempt"]
-    assert axes.get_xlabel() == "time since the request (seconds)"
-
-
-def test_cleanup_keeps_what_only_starts_like_the_lessons_names(monkeypatch):
-    cluster = MagicMock()
-    cluster.name = "depot"
-    rds = cluster.rds
-    names = ["depot", "depot-old1", "depot-green-a1b2c3", "depot-old-orders", "depot-green", "depot-eu"]
-    rds.describe_db_clusters.return_value = {"DBClusters": [{"DBClusterIdentifier": name} for name in names]}
-    snapshots = {"preupgrade-depot-16": "depot", "preupgrade-depot-eu-16": "depot-eu", "mine": "depot"}
-    rds.describe_db_cluster_snapshots.return_value = {
-        "DBClusterSnapshots": [
-            {"DBClusterSnapshotIdentifier": name, "DBClusterIdentifier": source}
-            for name, source in snapshots.items()
-        ]
-    }
-    groups = ["depot-logical", "depot-logical-18", "depot-logical-mine"]
-    rds.describe_db_cluster_parameter_groups.return_value = {
-        "DBClusterParameterGroups": [{"DBClusterParameterGroupName": name} for name in groups]
-    }
-    other_cluster = MagicMock()
-    monkeypatch.setattr("aurora_lab.course.scenarios.lesson_15.LabCluster", other_cluster)
-    monkeypatch.setattr(ParcelDepotScenario, "_find_deployment", lambda _: None)
-    ParcelDepotScenario(cluster).tear_down()
-    cluster.delete.assert_called_once()
-    assert [call.args[0] for call in other_cluster.call_args_list] == ["depot-old1", "depot-green-a1b2c3"]
-    rds.delete_db_cluster_snapshot.assert_called_once_with(DBClusterSnapshotIdentifier="preupgrade-depot-16")
-    deleted_groups = rds.delete_db_cluster_parameter_group.call_args_list
-    assert [call.kwargs["DBClusterParameterGroupName"] for call in deleted_groups] == groups[:2]
 
 
 def set_deployments(fakes, *states):
@@ -77,12 +28,7 @@ def set_deployments(fakes, *states):
 def depot(fakes):
     fakes.db.expect("scans")
     set_deployments(fakes, None)
-    fakes.aws.answers |= {
-        "describe_db_cluster_parameter_groups": {"DBClusterParameterGroups": []},
-        "describe_db_cluster_snapshots": lambda SnapshotType: {"manual": {"DBClusterSnapshots": []}}[
-            SnapshotType
-        ],
-    }
+    fakes.aws.listings |= {"describe_db_cluster_parameter_groups": [], "describe_db_cluster_snapshots": []}
     fakes.patch_threads(lesson_15, ThreadPoolExecutor=DeferredExecutor)
     fakes.patch_threads(lesson_15, Event=fakes.clock.event)
     return ParcelDepotScenario(fakes.cluster)
@@ -216,8 +162,43 @@ def test_cleanup_deletes_the_green_cluster_only_before_a_switchover(fakes, depot
 
 
 def test_logical_replication_reuses_the_group_of_an_earlier_run(fakes, depot):
-    groups = fakes.aws.answers["describe_db_cluster_parameter_groups"]["DBClusterParameterGroups"]
-    groups.append({"DBClusterParameterGroupName": "shop-logical"})
+    fakes.aws.listings["describe_db_cluster_parameter_groups"] = [
+        {"DBClusterParameterGroupName": "shop-logical"}
+    ]
     fakes.aws.expect("modify_db_cluster_parameter_group", "modify_db_cluster", "reboot_db_instance")
     depot.enable_logical_replication()
     assert fakes.aws.requests("reboot_db_instance")
+
+
+def test_cleanup_keeps_what_only_starts_like_the_lessons_names(fakes, depot):
+    kept = {"shop-old-orders", "shop-green", "shop-eu"}
+    for name in (*kept, "shop-old1", "shop-green-a1b2c3"):
+        fakes.add_cluster(name)
+    snapshots = {"preupgrade-shop-16": "shop", "preupgrade-shop-eu-16": "shop-eu", "mine": "shop"}
+    fakes.aws.listings["describe_db_cluster_snapshots"] += [
+        {"DBClusterSnapshotIdentifier": name, "DBClusterIdentifier": source, "SnapshotType": "manual"}
+        for name, source in snapshots.items()
+    ]
+    groups = [{"DBClusterParameterGroupName": f"shop-logical{suffix}"} for suffix in ("", "-18", "-mine")]
+    fakes.aws.listings["describe_db_cluster_parameter_groups"] += groups
+    fakes.aws.expect("delete_db_cluster_snapshot", "delete_db_cluster_parameter_group")
+    depot.tear_down()
+    assert set(fakes.clusters) == kept
+    assert fakes.aws.requests("delete_db_cluster_snapshot") == [
+        {"DBClusterSnapshotIdentifier": "preupgrade-shop-16"}
+    ]
+    assert fakes.aws.requests("delete_db_cluster_parameter_group") == groups[:2]
+
+
+def test_plot_keeps_outage_when_second_run_has_no_downtime(fakes, depot):
+    for label, failures in (("first attempt", 0), ("rehearsal", 4), ("rehearsal", 0)):
+        fakes.db.answers["into scans"] = in_turn(None, *[psycopg.OperationalError("gone")] * failures, None)
+        with depot.measure(label):
+            pass
+    fakes.patch(pyplot, "show", lambda: None)
+    depot.plot_downtime()
+    figure = pyplot.gcf()
+    pyplot.close(figure)
+    (axes,) = figure.axes
+    assert [label.get_text() for label in axes.get_yticklabels()] == ["rehearsal"]
+    assert axes.texts[0].get_text().endswith(" s, 4 failed attempts")

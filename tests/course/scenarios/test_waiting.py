@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from unittest.mock import MagicMock
-
 import psycopg
 import pytest
 
@@ -67,37 +65,22 @@ def test_download_extends_wait_and_shows_its_bar(
     assert capsys.readouterr().err == f"\r1 of 9 MB\r{' ' * 9}\r"
 
 
-def test_query_with_retry_returns_rows_or_raises_last_error(
-    clock: FakeClock, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    def connect(**login: object) -> object:
-        assert login == {"autocommit": True, "host": "shop"}
-        if clock.now < 7:
-            raise psycopg.OperationalError(f"refused at {clock.now:g}")
-        session = MagicMock()
-        cursor = session.__enter__().execute()
-        cursor.nextset.return_value, cursor.fetchall.return_value = None, [(clock.now,)]
-        return session
-
-    monkeypatch.setattr(psycopg, "connect", connect)
-    assert query_with_retry(lambda: {"host": "shop"}, "select now()", (), 10) == [(7,)]
-    clock.now = 0
-    with pytest.raises(psycopg.OperationalError, match="refused at 3"):
-        query_with_retry(lambda: {"host": "shop"}, "select now()", (), 3)
-
-
-@pytest.mark.usefixtures("clock")
-@pytest.mark.parametrize("login_may_change", [False, True])
-def test_query_retries_wrong_password_only_if_login_may_change(
-    monkeypatch: pytest.MonkeyPatch, login_may_change: bool
-) -> None:
-    refusal = psycopg.OperationalError(
-        'connection failed: FATAL:  password authentication failed for user "me"'
+def test_query_with_retry_returns_rows_or_raises_last_error(fakes) -> None:
+    fakes.db.connect_answer = lambda **_: (
+        fakes.clock.now < 7 and psycopg.OperationalError(f"at {fakes.clock.now:.0f}")
     )
-    monkeypatch.setattr(psycopg, "connect", connect := MagicMock(side_effect=refusal))
+    fakes.db.answers["now()"] = [("noon",)]
+    with pytest.raises(psycopg.OperationalError, match="at 3"):
+        query_with_retry(lambda: {"host": "shop"}, "select now()", (), 3)
+    assert query_with_retry(lambda: {"host": "shop"}, "select now()", (), 10) == [("noon",)]
+
+
+@pytest.mark.parametrize("login_may_change", [False, True])
+def test_query_retries_wrong_password_only_if_login_may_change(fakes, login_may_change: bool) -> None:
+    fakes.db.connect_answer = psycopg.OperationalError('FATAL:  password authentication failed for user "me"')
     with pytest.raises(psycopg.OperationalError, match="password"):
         query_with_retry(lambda: {"host": "shop"}, "select 1", (), 30, login_may_change=login_may_change)
-    assert (connect.call_count > 1) == login_may_change
+    assert (fakes.clock.now > 0) == login_may_change
 
 
 def test_cluster_progress_changes_with_status_and_new_events_only(fakes) -> None:

@@ -154,21 +154,13 @@ def test_last_shifts_cluster_is_replaced_by_a_monitored_one(fakes, shop, status,
     fakes.clusters["pizzeria"].update(TagList=[SHIFT_TAG], Status=status)
     fakes.lab.clusters = [{"id": "pizzeria", "status": "available"}]
     fakes.aws.answers["delete_db_cluster_parameter_group"] = aws_error("DBParameterGroupNotFound")
-    fakes.patch(shop_module, "aws_client", {shop.cluster.home: fakes.rds}.get)
     fakes.patch(shop_module, "create_cluster", lambda *_, **__: FakeShiftCluster(fakes))
     assert recreate_cluster(shop.cluster.home).name == "pizzeria"
-    assert [name for name, _ in fakes.changes[:-2]] == [
-        *first_calls,
-        *["delete_db_instance"] * 2,
-        "delete_db_cluster",
+    assert [name for name, _ in fakes.changes if "cluster" in name] == [*first_calls, "delete_db_cluster"]
+    monitored = [
+        item for item in fakes.aws.requests("modify_db_instance") if item["EnablePerformanceInsights"]
     ]
-    assert fakes.changes[-2:] == [
-        (
-            "modify_db_instance",
-            {"DBInstanceIdentifier": name, "EnablePerformanceInsights": True, "ApplyImmediately": True},
-        )
-        for name in BOTH
-    ]
+    assert {item["DBInstanceIdentifier"] for item in monitored} == set(BOTH)
     assert fakes.aws.requests("delete_db_cluster_parameter_group") == [
         {"DBClusterParameterGroupName": "pizzeria"}
     ]

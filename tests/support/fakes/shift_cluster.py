@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Any
 
-from aurora_lab.common.home import Home, default_home
 from aurora_lab.course.scenarios.pizzeria_programs import Program
 from aurora_lab.testing.cluster import JsonRows, Login, ProgramCluster
 from support.fakes.scenarios import ScenarioFakes
@@ -17,7 +16,7 @@ class FakeShiftCluster(ProgramCluster):
     """Has the writer `pizzeria-1` and the reader `pizzeria-2`. An admin's session has the parameter `instance`."""
 
     def __init__(self, fakes: ScenarioFakes) -> None:
-        super().__init__(Home(default_home()), "pizzeria", Login("owner", "dough", "pizza"))
+        super().__init__(fakes.home, "pizzeria", Login("owner", "dough", "pizza"))
         self.started: list[Program] = []
         self.joined: list[Program] = []
         self._fakes = fakes
@@ -26,10 +25,6 @@ class FakeShiftCluster(ProgramCluster):
         fakes.add_instance("pizzeria-2", "pizzeria")
         fakes.patch(Program, "start", lambda program: self.started.append(program))  # noqa: PLW0108 - a method
         fakes.patch(Program, "join", lambda program, _seconds: self.joined.append(program))
-
-    @property
-    def rds(self) -> Any:
-        return self._fakes.rds
 
     def status(self) -> dict[str, Any]:
         instances = [

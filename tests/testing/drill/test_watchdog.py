@@ -7,33 +7,52 @@ import os
 import subprocess
 import sys
 from pathlib import Path
-from unittest.mock import MagicMock, Mock, call
+from unittest.mock import MagicMock, Mock
 
 import pytest
 
-from aurora_lab.common.home import Home
 from aurora_lab.common.timeouts import wait_or_raise
 from aurora_lab.emulator.client import client
 from aurora_lab.testing.cluster import CLUSTER_CLASSES, Login, temporary_cluster
 from aurora_lab.testing.connection_env import build_program_environment
 from aurora_lab.testing.drill import watchdog
 from aurora_lab.testing.drill.incidents import REPLICA_LAG_MS
+from support.fakes.lab_api import cluster_status, instance_status
+from support.fakes.script import patch_imports
 
 WALLET = Path(__file__).with_name("clients") / "wallet_variants.py"
 
 
-@pytest.mark.parametrize(("lag", "restored"), [(REPLICA_LAG_MS, [{"milliseconds": 70}]), (300, [])])
-def test_restore_undoes_faults_and_only_the_drills_own_lag(monkeypatch, lag, restored):
-    monkeypatch.setattr(client, "region_status", lambda _home: {"replica_lag_ms": lag})
-    monkeypatch.setattr(client, "call_lab_api", lab_api := Mock())
+@pytest.mark.parametrize("engine", list(CLUSTER_CLASSES))
+@pytest.mark.parametrize(("lag", "restored"), [(REPLICA_LAG_MS, [{"milliseconds": 20}]), (300, [])])
+def test_watchdog_undoes_every_fault_and_only_the_drills_own_lag_when_its_input_ends(
+    scripted, monkeypatch, engine, lag, restored
+):
+    scripted.lab.clusters = [cluster_status("shop", instance_status("shop-1", "writer", az="b"))]
+    scripted.lab.answers |= {"replica-lag": {}, "fault": client.RegionError("It is not injected.")}
     monkeypatch.setattr(watchdog, "create_recorder", create_recorder := Mock())
-    cluster = Mock(status=lambda: {"instances": [{"id": "shop-1", "az": "b"}]})
-    cluster.inject_fault.side_effect = client.RegionError
-    watchdog.restore(cluster, 70)
-    assert [each.args[2] for each in lab_api.mock_calls] == restored
-    for fault in [("az", "b"), ("instance", "shop-1"), ("storage-node", "a1"), ("dns", cluster.name)]:
-        assert call(*fault, "undo") in cluster.inject_fault.mock_calls
-    create_recorder.return_value.stop.assert_called_once_with()
+    patch_imports(monkeypatch, watchdog, subprocess, Popen=(popen := MagicMock()))
+    with watchdog.restore_if_killed(
+        CLUSTER_CLASSES[engine](scripted.home, "shop", Login("app", "x", "sales"))
+    ):
+        scripted.lab.status["replica_lag_ms"] = lag
+    assert popen.return_value.__enter__.return_value.kill.called, "a drill that ends normally stops it"
+    (command,), options = popen.call_args
+    assert (options["stdin"], options["start_new_session"]) == (subprocess.PIPE, True)
+
+    monkeypatch.setattr(sys, "argv", command[command.index(watchdog.__name__) :])
+    monkeypatch.setattr(sys, "stdin", io.StringIO())
+    watchdog.main()
+    assert [body for route, body in scripted.changes if route == "replica-lag"] == restored
+    assert {(body["kind"], body["name"]) for _, body in scripted.changes if body.get("action") == "undo"} == {
+        ("az", "b"),
+        ("instance", "shop-1"),
+        ("dns", "shop"),
+        ("downtime", "shop"),
+        *(("storage-node", node) for node in ("a1", "b1", "c1")),
+    }
+    (cluster,) = create_recorder.call_args.args
+    assert (cluster.engine, cluster.login.database, create_recorder().stop.called) == (engine, "sales", True)
 
 
 @pytest.mark.slow
@@ -58,45 +77,3 @@ def test_killed_drill_leaves_neither_lag_nor_recorder():
                 drill.kill()
         wait_or_raise(lambda: not has_recorder(), "the recorder is gone")
         assert lag() == original_lag
-
-
-@pytest.mark.parametrize("engine", list(CLUSTER_CLASSES))
-def test_watchdog_is_told_the_cluster_and_undoes_every_fault_when_its_input_ends(
-    monkeypatch, tmp_path, engine
-):
-    status = {"replica_lag_ms": 70, "clusters": [{"id": "shop", "instances": [{"id": "shop-1", "az": "b"}]}]}
-    requests = []
-    stopped = []
-
-    def create_recorder(cluster):
-        return Mock(stop=lambda: stopped.append((cluster.engine, cluster.login.database)))
-
-    monkeypatch.setattr(client, "region_status", lambda home: {tmp_path: status}[home.folder])
-    monkeypatch.setattr(
-        client, "call_lab_api", lambda _home, route, body: requests.append((route, *body.values()))
-    )
-    monkeypatch.setattr(watchdog, "create_recorder", create_recorder)
-    monkeypatch.setattr(subprocess, "Popen", popen := MagicMock())
-    process = popen.return_value.__enter__.return_value
-    with watchdog.restore_if_killed(
-        CLUSTER_CLASSES[engine](Home(tmp_path), "shop", Login("app", "x", "sales"))
-    ):
-        assert not process.kill.called
-    assert process.kill.called
-    (command,), options = popen.call_args
-    assert command[:4] == [sys.executable, "-P", "-m", watchdog.__name__]
-    assert (options["stdin"], options["start_new_session"]) == (subprocess.PIPE, True)
-
-    status["replica_lag_ms"] = REPLICA_LAG_MS
-    monkeypatch.setattr(sys, "argv", command[3:])
-    monkeypatch.setattr(sys, "stdin", io.StringIO())
-    watchdog.main()
-    assert requests == [
-        ("replica-lag", 70),
-        ("fault", "az", "b", "undo"),
-        *(("fault", "storage-node", node, "undo", "shop") for node in ("a1", "b1", "c1")),
-        ("fault", "instance", "shop-1", "undo"),
-        ("fault", "dns", "shop", "undo"),
-        ("fault", "downtime", "shop", "undo"),
-    ]
-    assert stopped == [(engine, "sales")]
