@@ -1,4 +1,5 @@
 import sys
+from types import SimpleNamespace
 
 import pytest
 
@@ -9,7 +10,8 @@ from support.fakes.lesson_region import start_lesson_region
 def in_process_kernels(monkeypatch):
     monkeypatch.setattr("aurora_lab.course.kernel.rerun.runner.connect_to_region", lambda *_: None)
     monkeypatch.setitem(sys.modules, "__main__", sys.modules["__main__"])  # An IPython shell replaces it.
-    monkeypatch.setattr("atexit.register", lambda *_: None)
+    for module in ("interactiveshell", "history", "magics.script"):
+        monkeypatch.setattr(f"IPython.core.{module}.atexit", SimpleNamespace(register=lambda *_: None))
     monkeypatch.setattr("aurora_lab.emulator.controlplane.savepoints.storage.MIN_FREE_BYTES", 0)
 
 
