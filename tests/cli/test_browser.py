@@ -10,6 +10,7 @@ import pytest
 
 from aurora_lab.cli import browser
 from aurora_lab.cli.browser import _is_wsl, can_open_browser
+from support.fakes.script import patch_imports
 
 
 @pytest.mark.parametrize(
@@ -45,6 +46,6 @@ def test_macos_wsl_and_a_chosen_browser_need_no_display(monkeypatch, platform, e
 @pytest.mark.parametrize(("has_snap", "is_wsl"), [(False, False), (True, False), (False, True)])
 def test_snap_and_windows_browsers_count_as_sandboxed(monkeypatch, tmp_path, has_snap, is_wsl) -> None:
     (tmp_path / ("snap/bin" if has_snap else "snap")).mkdir(parents=True)
-    monkeypatch.setattr(browser, "Path", lambda path: tmp_path / path.lstrip("/"))
+    patch_imports(monkeypatch, browser, Path=lambda path: tmp_path / path.lstrip("/"))
     monkeypatch.setattr(browser, "_is_wsl", lambda: is_wsl)
     assert browser.is_browser_sandboxed() is (has_snap or is_wsl)

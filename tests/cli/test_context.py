@@ -18,7 +18,7 @@ from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
-from support.fakes.script import patch_imports
+from support.fakes.script import patch_everywhere, patch_imports
 
 MB = 2**20
 
@@ -32,7 +32,7 @@ class Terminal(io.StringIO):
 def disk(monkeypatch):
     disk = SimpleNamespace(free=200 * MB)
     patch_imports(monkeypatch, context, shutil, disk_usage=lambda folder: folder.is_dir() and disk)
-    monkeypatch.setattr(context, "clean_up_orphans", lambda: None)
+    patch_imports(monkeypatch, context, clean_up_orphans=lambda: None)
     return disk
 
 
@@ -42,7 +42,7 @@ def starts(monkeypatch):
         progress("making a template")
         return home, runtime, scale, launcher
 
-    monkeypatch.setattr(client, "start_region", start_region)
+    patch_everywhere(monkeypatch, client, start_region=start_region)
 
 
 @pytest.mark.usefixtures("starts")
@@ -69,15 +69,19 @@ def test_terminal_shows_the_download_and_each_step(home, monkeypatch):
         return nullcontext(SimpleNamespace(update=shown.append))
 
     monkeypatch.setattr(context, "sys", SimpleNamespace(stderr=Terminal()))
-    monkeypatch.setattr(context, "make_console", lambda stderr: stderr and SimpleNamespace(status=status))
-    monkeypatch.setattr(context, "watch_progress", watch_progress)
+    patch_everywhere(
+        monkeypatch, context, make_console=lambda stderr: stderr and SimpleNamespace(status=status)
+    )
+    patch_imports(monkeypatch, context, watch_progress=watch_progress)
     assert context.start_region(home, "auto", None)[0] is home
     assert shown == ["Starting the region …", r"\[red] 50 %", "Starting the region: making a template …"]
 
 
 def test_region_of_an_earlier_release_is_replaced_with_a_notice(home, region, monkeypatch, capsys):
     region.status["releases"] = ["older"]
-    monkeypatch.setattr(client, "upgrade_region", lambda home, progress: progress("stopping") or home.info())
+    patch_everywhere(
+        monkeypatch, client, upgrade_region=lambda home, progress: progress("stopping") or home.info()
+    )
     assert context.start_region(home, "auto", None) == home.info()
     output = capsys.readouterr()
     assert (output.out, len(output.err.splitlines())) == ("", 1)
@@ -107,7 +111,7 @@ def test_home_that_cannot_be_written_names_the_cause(home, monkeypatch, number, 
 
 
 def test_user_without_a_home_folder_is_told_to_name_one(monkeypatch):
-    monkeypatch.setattr(context, "default_home", Mock(side_effect=RuntimeError))
+    patch_imports(monkeypatch, context, default_home=Mock(side_effect=RuntimeError))
     with pytest.raises(CommandError, match="with --home"):
         context.get_home()
 

@@ -15,6 +15,7 @@ from aurora_lab.testing.drill.outcome import Limits, Outcome
 from aurora_lab.testing.drill.run import DrillError
 from support import marks
 from support.fakes.lab_api import cluster_status
+from support.fakes.script import patch_imports
 
 pytestmark = marks.isolated_cli
 
@@ -60,16 +61,17 @@ def seen(monkeypatch, home):
         return SimpleNamespace(run=run)
 
     monkeypatch.setenv("PGUSER", "ann")
-    for name, fake in {
-        "temporary_cluster": temporary_cluster,
-        "open_existing_cluster": open_existing_cluster,
-        "restore_if_killed": restore_if_killed,
-        "build_program_environment": lambda cluster, environ: cluster is target and environ["PGUSER"],
-        "resolvable_endpoints": lambda *arguments: nullcontext(arguments),
-        "ProgramUnderTest": lambda *arguments: arguments,
-        "Drill": create_drill,
-    }.items():
-        monkeypatch.setattr(drill, name, fake)
+    patch_imports(
+        monkeypatch,
+        drill,
+        temporary_cluster=temporary_cluster,
+        open_existing_cluster=open_existing_cluster,
+        restore_if_killed=restore_if_killed,
+        build_program_environment=lambda cluster, environ: cluster is target and environ["PGUSER"],
+        resolvable_endpoints=lambda *arguments: nullcontext(arguments),
+        ProgramUnderTest=lambda *arguments: arguments,
+        Drill=create_drill,
+    )
     return seen
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import re
+import shutil
 import socket
 from collections import namedtuple
 from pathlib import Path
@@ -12,9 +13,12 @@ import pytest
 
 from aurora_lab.cli import context
 from aurora_lab.cli.errors import explain_os_error
+from aurora_lab.cli.learning import jupyter
 from aurora_lab.common.home import Home, RegionInfo
+from aurora_lab.emulator.client import client
 from support import marks
 from support.fakes.lab_api import RunCli
+from support.fakes.script import patch_everywhere
 from support.temp_folders import fill_disk, mount_small_disk
 
 pytestmark = [marks.isolated_cli, pytest.mark.user]
@@ -34,7 +38,7 @@ def test_home_that_cannot_be_created_suggests_home_option(
     run_cli: RunCli, tmp_path: Path, command: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # `open` would go on importing JupyterLab in the background.
-    monkeypatch.setattr("aurora_lab.cli.learning.jupyter.import_lab_app", lambda: None)
+    patch_everywhere(monkeypatch, jupyter, import_lab_app=lambda: None)
     (tmp_path / "file").touch()
     result = run_cli(*command, "--home", str(tmp_path / "file" / "home"))
     assert result.exit_code == 1
@@ -54,7 +58,7 @@ def test_unwritable_home_reports_permission_denied(
 
 
 def test_start_refuses_new_home_on_nearly_full_disk(run_cli: RunCli, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(context.shutil, "disk_usage", lambda _: Usage(10**9, 10**9, 3 * 2**20))
+    patch_everywhere(monkeypatch, shutil, disk_usage=lambda _: Usage(10**9, 10**9, 3 * 2**20))
     result = run_cli("start")
     assert result.exit_code == 1
     assert "is full: 3 MB are free, and a small cluster needs 200 MB" in error_line(result.stderr)
@@ -67,11 +71,11 @@ def test_start_accepts_existing_home_on_nearly_full_disk(
     home = Home(tmp_path / "home")
     home.folder.mkdir()
     home.state.touch()
-    monkeypatch.setattr(context.shutil, "disk_usage", lambda _: Usage(10**9, 10**9, 3 * 2**20))
+    patch_everywhere(monkeypatch, shutil, disk_usage=lambda _: Usage(10**9, 10**9, 3 * 2**20))
     started = []
     info = RegionInfo(1, 1, "127.0.0.1", 5432, "", "us-west-2", "embedded")
-    monkeypatch.setattr(
-        context.client, "start_region", lambda *args, **_: started.append(args[0].folder) or info
+    patch_everywhere(
+        monkeypatch, client, start_region=lambda *args, **_: started.append(args[0].folder) or info
     )
     run_cli("start", "--home", str(home.folder))
     assert started == [home.folder]

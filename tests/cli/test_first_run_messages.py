@@ -14,6 +14,7 @@ from aurora_lab.emulator.client import client
 from aurora_lab.grader.sandbox.process import ProcessSandbox
 from support import marks
 from support.fakes.lab_api import RunCli, StubLabApi
+from support.fakes.script import patch_everywhere
 
 pytestmark = marks.isolated_cli
 
@@ -27,8 +28,8 @@ def test_serve_prints_url_between_instruction_and_ctrl_c_hint(
         on_ready = args[-1]
         on_ready("http://127.0.0.1:8888/lab")
 
-    monkeypatch.setattr(jupyter, "serve_jupyterlab", serve)
-    monkeypatch.setattr(client, "stop_region", lambda home: None)  # noqa: ARG005 - the real signature
+    patch_everywhere(monkeypatch, jupyter, serve_jupyterlab=serve)
+    patch_everywhere(monkeypatch, client, stop_region=lambda home: None)  # noqa: ARG005 - the real signature
     lines = run_cli("serve", "--port", "8899").stdout.splitlines()
     assert lines[-3].endswith("Open this address in your browser:")
     assert lines[-2].startswith("http://")

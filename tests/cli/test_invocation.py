@@ -14,6 +14,7 @@ from aurora_lab.cli import invocation
 from aurora_lab.cli.main import main
 from support import marks
 from support.fakes.lab_api import RunCli
+from support.fakes.script import patch_everywhere
 
 pytestmark = [pytest.mark.extended, marks.isolated_cli]
 
@@ -32,7 +33,7 @@ def write_empty_program(folder: Path, name: str) -> Path:
 def installed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """The scripts folder of a fake environment in which aurora-lab is installed."""
     folder = write_empty_program(tmp_path / "environment" / "bin", "aurora-lab").parent
-    monkeypatch.setattr(sysconfig, "get_path", lambda _: str(folder))
+    patch_everywhere(monkeypatch, sysconfig, get_path=lambda _: str(folder))
     return folder
 
 
@@ -109,10 +110,10 @@ def test_commands_in_messages_use_detected_invocation(
 def test_shell_completion_uses_plain_program_name(
     monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(
+    patch_everywhere(
+        monkeypatch,
         invocation,
-        "detect_invocation",
-        lambda *_: pytest.fail(
+        detect_invocation=lambda *_: pytest.fail(
             "shell completion needs the plain program name, not a command such as `uv run aurora-lab`"
         ),
     )

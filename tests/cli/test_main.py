@@ -16,6 +16,7 @@ import pytest
 
 import aurora_lab
 from aurora_lab import cli
+from aurora_lab.cli import context as context_module
 from aurora_lab.cli.commands import COMMANDS
 from aurora_lab.cli.main import main
 from aurora_lab.common.home import Home
@@ -24,6 +25,7 @@ from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from support import marks
 from support.commands import run_command
 from support.fakes.lab_api import DOMAIN, RunCli, StubLabApi, cluster_status, instance_status
+from support.fakes.script import patch_everywhere
 
 pytestmark = marks.isolated_cli
 
@@ -231,7 +233,7 @@ def test_unexpected_exception_prints_one_line_and_logs_traceback(
     def fail() -> None:
         raise KeyError("a line\nand another")
 
-    monkeypatch.setattr("aurora_lab.cli.context.get_home", fail)
+    patch_everywhere(monkeypatch, context_module, get_home=fail)
     result = run_cli("status")
     assert result.exit_code == 1
     assert len(result.stderr.splitlines()) == 1

@@ -23,6 +23,7 @@ from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.testing import mysql_client
 from support.fakes.lab_api import cluster_status
+from support.fakes.script import patch_everywhere, patch_imports
 
 pytestmark = [pytest.mark.extended, pytest.mark.usefixtures("home", "workspace")]
 
@@ -49,9 +50,8 @@ def call_of(run_cli, monkeypatch):
 @pytest.fixture
 def no_region(monkeypatch, tmp_path):
     """Let a command get past the start of its region."""
-    monkeypatch.setattr(context, "start_region", Mock())
-    monkeypatch.setattr(context, "activate_region_environment", Mock())
-    monkeypatch.setattr(client, "stop_region", Mock())
+    patch_everywhere(monkeypatch, context, start_region=Mock(), activate_region_environment=Mock())
+    patch_everywhere(monkeypatch, client, stop_region=Mock())
     monkeypatch.chdir(tmp_path)
 
 
@@ -91,23 +91,25 @@ def test_runtime_and_scale_reach_the_regions_start(command, call_of):
 @pytest.mark.usefixtures("no_region")
 @pytest.mark.parametrize(("module", "command"), [(checkpoint, "checkpoint 05"), (serve, "serve")])
 def test_workspace_selects_the_folder_of_notebooks(module, command, call_of, monkeypatch, tmp_path):
-    monkeypatch.setattr(checkpoint, "remove_lessons_clusters", Mock())
+    patch_imports(monkeypatch, checkpoint, remove_lessons_clusters=Mock())
     call = call_of(module, "prepare_workspace", *command.split(), "--workspace", str(tmp_path / "mine"))
     assert call.args[0] == tmp_path / "mine"
 
 
 @pytest.mark.usefixtures("no_region")
 def test_serve_listens_on_the_given_address(call_of, monkeypatch):
-    monkeypatch.setattr(jupyter, "reserve_port", nullcontext)
+    patch_everywhere(monkeypatch, jupyter, reserve_port=nullcontext)
     assert call_of(jupyter, "serve_jupyterlab", "serve", "--ip", "127.0.0.2").kwargs["ip"] == "127.0.0.2"
 
 
 @pytest.mark.usefixtures("no_region")
 @pytest.mark.parametrize("options", [[], ["--yes"]])
 def test_open_removes_clusters_unasked_only_with_yes(options, call_of, monkeypatch):
-    monkeypatch.setattr(jupyter, "import_lab_app", Mock())
+    patch_everywhere(monkeypatch, jupyter, import_lab_app=Mock())
     monkeypatch.setattr(open_module, "update_home_page", Mock())
-    monkeypatch.setattr(single_exercise, "write_exercise_notebook", Mock(return_value=("alone.ipynb", None)))
+    patch_everywhere(
+        monkeypatch, single_exercise, write_exercise_notebook=Mock(return_value=("alone.ipynb", None))
+    )
     call = call_of(single_exercise, "reset_to_lesson_start", "open", "05.2", *options)
     assert call.args[-1] is bool(options)
 
@@ -126,7 +128,7 @@ def test_points_grades_the_workspaces_notebook_and_prints_html_with_the_total_fi
 
 @pytest.mark.usefixtures("no_region")
 def test_console_opens_on_the_given_region(call_of, monkeypatch):
-    monkeypatch.setattr(console, "can_open_browser", lambda _environ: True)
+    patch_imports(monkeypatch, console, can_open_browser=lambda _environ: True)
     address = call_of(console, "_open_browser", "console", "--region", "eu-west-1").args[0]
     assert "/eu-west-1/?token=" in address
 
@@ -135,7 +137,7 @@ def test_console_opens_on_the_given_region(call_of, monkeypatch):
 @pytest.mark.parametrize("command", ["status", "events", "map", "fault az a", "psql shop", "mysql shop"])
 def test_region_reaches_every_request_to_the_lab(command, run_cli, monkeypatch):
     call_lab_api = Mock(wraps=client.call_lab_api)
-    monkeypatch.setattr(client, "call_lab_api", call_lab_api)
+    patch_everywhere(monkeypatch, client, call_lab_api=call_lab_api)
     run_cli(*command.split(), "--region", "eu-west-1")
     assert {call.args[0].region for call in call_lab_api.call_args_list} == {"eu-west-1"}
 
@@ -193,8 +195,7 @@ def test_drill_passes_on_its_limits_and_the_log(call_of, monkeypatch, tmp_path):
 
 
 def test_class_prints_once_in_a_terminal_only_with_once(run_cli, call_of, monkeypatch, tmp_path):
-    monkeypatch.setattr(classroom, "learner_homes", lambda _folder: {})
-    monkeypatch.setattr(classroom, "read_class_status", lambda *_: [])
+    patch_imports(monkeypatch, classroom, learner_homes=lambda _folder: {}, read_class_status=lambda *_: [])
     monkeypatch.setattr(classroom, "sys", SimpleNamespace(stdout=SimpleNamespace(isatty=lambda: True)))
     monkeypatch.setattr(classroom, "time", Mock())
     arguments = ["class", str(tmp_path / "class"), "--lesson", "05"]

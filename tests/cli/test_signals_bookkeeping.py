@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import os
 import signal
 import stat
 import threading
@@ -32,7 +33,7 @@ def process(monkeypatch):
     monkeypatch.setattr(signals, "_received", SimpleNamespace(signal=0, at=-math.inf))
     monkeypatch.setattr(signals, "_redirect_to_devnull", process.discarded.append)
     patch_imports(monkeypatch, signals, time, monotonic=lambda: process.now)
-    monkeypatch.setattr(signals, "os", SimpleNamespace(fstat=fstat, kill="kill", getpid=lambda: 7))
+    patch_imports(monkeypatch, signals, os, fstat=fstat, kill="kill", getpid=lambda: 7)
     patch_imports(
         monkeypatch,
         signals,

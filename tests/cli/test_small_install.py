@@ -11,6 +11,7 @@ import pytest
 from aurora_lab.cli import context, small_install
 from aurora_lab.course.places import CourseError
 from support import marks
+from support.fakes.script import patch_everywhere
 
 pytestmark = marks.isolated_cli
 
@@ -60,5 +61,5 @@ def test_feature_that_lacks_the_course_gets_the_same_advice(run_cli, monkeypatch
     def fail():
         raise error
 
-    monkeypatch.setattr(context, "get_home", fail)
+    patch_everywhere(monkeypatch, context, get_home=fail)
     assert "This needs the course" in run_cli("stop").stderr

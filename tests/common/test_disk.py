@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import errno
+import shutil
 from types import SimpleNamespace
 
 import pytest
 
 from aurora_lab.common import disk
+from support.fakes.script import patch_imports
 
 
 @pytest.mark.parametrize(
@@ -32,9 +34,7 @@ def test_full_disk_is_found_in_a_chain_of_errors_even_with_a_cycle(cause, is_ful
 @pytest.mark.parametrize(("free", "is_full"), [(2 * 2**20, False), (2 * 2**20 - 1, True)])
 def test_disk_is_full_without_room_for_two_wal_segments(tmp_path, monkeypatch, free, is_full):
     assert disk.disk_full_message(tmp_path / "missing") == ""
-    monkeypatch.setattr(
-        disk, "shutil", SimpleNamespace(disk_usage={tmp_path: SimpleNamespace(free=free)}.get)
-    )
+    patch_imports(monkeypatch, disk, shutil, disk_usage={tmp_path: SimpleNamespace(free=free)}.get)
     assert (
         disk.disk_full_message(tmp_path).partition(". ")[0]
         == f"The disk that holds {tmp_path} is full" * is_full

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Hashable, Iterable
 from pathlib import Path
-from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
@@ -12,6 +12,7 @@ import pytest
 from aurora_lab.common import timeouts
 from aurora_lab.common.timeouts import StallTimeout, load_factor, wait_or_raise, wait_until
 from support.fakes.clock import FakeClock
+from support.fakes.script import patch_imports
 
 
 @pytest.fixture
@@ -82,5 +83,5 @@ def test_without_a_count_of_runnable_processes_the_load_average_is_used(
         (tmp_path / "loadavg").write_text(text)
     getloadavg = Mock(side_effect=average if isinstance(average, OSError) else lambda: (average, 0, 0))
     monkeypatch.setattr(timeouts, "_LOADAVG", tmp_path / "loadavg")
-    monkeypatch.setattr(timeouts, "os", SimpleNamespace(getloadavg=getloadavg, cpu_count=lambda: 2))
+    patch_imports(monkeypatch, timeouts, os, getloadavg=getloadavg, cpu_count=lambda: 2)
     assert timeouts.load_factor() == factor

@@ -18,6 +18,7 @@ from botocore.exceptions import ClientError
 
 from aurora_lab.common.changes import Change, Verb
 from aurora_lab.common.home import Home, RegionInfo
+from aurora_lab.course import lab as lab_module
 from aurora_lab.course.checking.checker import CheckerUnavailableError, grading_info_path
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.course.formats import notebooks
@@ -28,6 +29,7 @@ from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.course.records.replay_record import ReplayRecord
 from aurora_lab.emulator.client import client
+from support.fakes.script import patch_everywhere, patch_imports
 
 EXERCISE_INFO = {
     "id": "99.1",
@@ -123,7 +125,7 @@ def test_editor_without_undo_is_told_to_start_over_after_three_failures(
     notebook, monkeypatch, transformers, advice
 ):
     shell = None if transformers is None else SimpleNamespace(ast_transformers=transformers)
-    monkeypatch.setattr("aurora_lab.course.lab.ipython_shell", lambda: shell)
+    patch_imports(monkeypatch, lab_module, ipython_shell=lambda: shell)
     rows = [dict(notebook.lab.check("99.1").rows).get("To retry", "") for _ in range(3)]
     assert rows[:2] == ["", ""]
     assert advice in rows[2]
@@ -134,7 +136,7 @@ def test_with_undo_a_card_says_how_to_retry_only_if_other_cells_have_to_run(
     notebook, monkeypatch, exercise, has_cells_between
 ):
     shell = SimpleNamespace(ast_transformers=[SimpleNamespace(before_cell=None)])
-    monkeypatch.setattr("aurora_lab.course.lab.ipython_shell", lambda: shell)
+    patch_imports(monkeypatch, lab_module, ipython_shell=lambda: shell)
     monkeypatch.setitem(EXERCISE_INFO, "id", exercise)
     for _ in range(3):
         assert ("To retry" in dict(notebook.lab.check(exercise).rows)) is has_cells_between
@@ -149,7 +151,7 @@ def test_card_of_an_answer_that_stopped_does_not_add_that_its_result_is_missing(
 
 
 def test_failed_check_names_an_az_outage_of_an_earlier_releases_region(notebook, monkeypatch):
-    monkeypatch.setattr(client, "call_lab_api", lambda *_, **__: {"zones": ["us-west-2a"]})
+    patch_everywhere(monkeypatch, client, call_lab_api=lambda *_, **__: {"zones": ["us-west-2a"]})
     assert '`lab.fault("az", "us-west-2a", "undo")`' in dict(notebook.lab.check("99.1").rows)["Outage"]
 
 
@@ -345,7 +347,7 @@ def test_pass_by_outside_work_counts_unless_the_answer_alone_has_failed(
     notebook, monkeypatch, tmp_path, has_failed
 ):
     work = [Change(Verb.CREATED, "instance", "library-3")]
-    monkeypatch.setattr("aurora_lab.course.lab.find_outside_work", lambda *_: work)
+    patch_imports(monkeypatch, lab_module, find_outside_work=lambda *_: work)
     notebook.lab._cell_log.record_run(ANSWER_CELL, "")
     if has_failed:
         notebook.lab.check("99.1")
@@ -436,8 +438,10 @@ def test_clock_sets_scale_except_during_grading(
     requests: list[dict[str, Any]] = []
     info = RegionInfo(1, 2, "127.0.0.1", 5432, "token", "us-west-2", "embedded")
     monkeypatch.setattr(Home, "info", lambda _home: info)
-    monkeypatch.setattr(client, "call_lab_api", lambda _home, _name, body: requests.append(body) or body)
-    monkeypatch.setattr(client, "fetch_clock_scale", lambda _home: 100.0)
+    patch_everywhere(
+        monkeypatch, client, call_lab_api=lambda _home, _name, body: requests.append(body) or body
+    )
+    patch_everywhere(monkeypatch, client, fetch_clock_scale=lambda _home: 100.0)
     assert repr(notebook.lab.clock(60)) == "• The lab clock runs 60 times as fast as real time."
     assert requests == [{"scale": 60}]
     info = replace(info, token="")
@@ -449,7 +453,7 @@ def test_fault_calls_lab_api_and_describes_result(
     notebook: FakeNotebook, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     calls = []
-    monkeypatch.setattr(client, "call_lab_api", lambda *call: calls.append(call[1:]) or call[2])
+    patch_everywhere(monkeypatch, client, call_lab_api=lambda *call: calls.append(call[1:]) or call[2])
     assert repr(notebook.lab.fault("instance", "library-1")) == "• Instance library-1 has been killed."
     assert repr(notebook.lab.fault("az", "us-west-2a", "undo", "library")) == "• AZ us-west-2a is back."
     expected = {"kind": "az", "name": "us-west-2a", "action": "undo", "cluster": "library"}
@@ -485,7 +489,7 @@ def test_minute_and_dns_ttl_scale_with_lab_clock(
     notebook: FakeNotebook, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert notebook.lab.minute() == 60.0, "without a region, a lab minute is a real minute"
-    monkeypatch.setattr(client, "region_status", lambda _home: {"scale": 50.0})
+    patch_everywhere(monkeypatch, client, region_status=lambda _home: {"scale": 50.0})
     assert (notebook.lab.minute(), notebook.lab.dns_ttl()) == (1.2, 0.1)
 
 
@@ -536,13 +540,13 @@ def test_console_is_a_plain_card_and_only_transient_data_asks_to_open_it(
     notebook: FakeNotebook, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     shell = Mock()
-    monkeypatch.setattr("aurora_lab.course.lab.ipython_shell", lambda: shell)
+    patch_imports(monkeypatch, lab_module, ipython_shell=lambda: shell)
     assert "no page 'maps'. Choose one of databases, map" in repr(notebook.lab.console("maps"))
     card = notebook.lab.console("map")
     shell.display_pub.publish.assert_called_once_with(
         card.mime_bundle(), transient={"aurora_lab_console": {"page": "map"}}
     )
-    monkeypatch.setattr("aurora_lab.course.lab.ipython_shell", lambda: None)
+    patch_imports(monkeypatch, lab_module, ipython_shell=lambda: None)
     assert repr(notebook.lab.console()) == repr(card)
     assert "run `aurora-lab console` in a terminal" in repr(card)
     assert list(tmp_path.iterdir()) == [], "nothing was started"
@@ -573,7 +577,7 @@ def test_exercise_without_a_prediction_says_so(
 def test_set_up_outside_a_notebook_names_the_command(
     notebook: FakeNotebook, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("aurora_lab.course.lab.ipython_shell", lambda: None)
+    patch_imports(monkeypatch, lab_module, ipython_shell=lambda: None)
     card = notebook.lab.set_up("99.1")
     assert (card.status, card.title.endswith("run `aurora-lab 99.1`.")) == (Status.FAIL, True)
 
@@ -599,7 +603,7 @@ def test_error_that_an_outage_or_an_earlier_run_may_have_caused_gets_a_card(
     cell: str,
     advice: str | None,
 ) -> None:
-    monkeypatch.setattr(client, "call_lab_api", lambda *_, **__: {"zones": ["us-west-2c"]})
+    patch_everywhere(monkeypatch, client, call_lab_api=lambda *_, **__: {"zones": ["us-west-2c"]})
     cards: list[dict[str, str]] = []
     shell = SimpleNamespace(display_pub=SimpleNamespace(publish=cards.append), ast_transformers=[])
     notebook.lab._explain_error(

@@ -16,6 +16,7 @@ from aurora_lab.common.home import TOKEN_HEADER, Home, RegionInfo
 from aurora_lab.course import region_view
 from aurora_lab.course.region_view import Login, RegionGoneError, RegionView, SqlError
 from support.fakes.aws import FakeAws, aws_error
+from support.fakes.script import patch_everywhere, patch_imports
 
 INFO = RegionInfo(1, 0, "127.0.0.1", 5499, "the-token", "us-west-2", "fake")
 LOGIN = Login("ann", "secret", "orders")
@@ -25,10 +26,10 @@ DOMAIN = "cabcdefghijk.us-west-2.rds.amazonaws.com"
 @pytest.fixture
 def aws(monkeypatch: pytest.MonkeyPatch) -> FakeAws:
     canned = FakeAws()
-    monkeypatch.setattr(
+    patch_imports(
+        monkeypatch,
         region_view,
-        "create_region_client",
-        lambda info, service, *_, **__: canned.client(service, info.region),
+        create_region_client=lambda info, service, *_, **__: canned.client(service, info.region),
     )
     return canned
 
@@ -185,7 +186,7 @@ def test_client_query_verifies_tls_on_the_endpoints_port(
         options.update(given)
         raise psycopg.errors.InvalidPassword("\nwrong password\nsecond line")
 
-    monkeypatch.setattr(psycopg, "connect", connect)
+    patch_everywhere(monkeypatch, psycopg, connect=connect)
     with pytest.raises(SqlError, match=r"^wrong password$") as caught:
         view.query(host, "select", LOGIN)
     assert caught.value.sqlstate == "28P01"
@@ -200,7 +201,7 @@ def test_only_a_wrong_password_counts_as_a_refused_mysql_login(view, lab_api, mo
     def connect(**_):
         raise errors.pop(0)
 
-    monkeypatch.setattr(pymysql, "connect", connect)
+    patch_everywhere(monkeypatch, pymysql, connect=connect)
     assert view.can_log_in_to_mysql("school", LOGIN) is False
     with pytest.raises(SqlError, match=r"^no answer$") as caught:
         view.can_log_in_to_mysql("school", LOGIN)

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from types import SimpleNamespace
 
+import psutil
 import pytest
 from click.testing import CliRunner
 
@@ -22,6 +23,7 @@ from aurora_lab.grader import grade
 from aurora_lab.grader.batch import default_job_count, grade_notebooks
 from aurora_lab.grader.grade import GradeOptions
 from support.commands import run_command
+from support.fakes.script import patch_everywhere
 from support.waiting import eventually
 
 
@@ -133,5 +135,5 @@ def test_default_job_count_is_limited_by_cpus_and_free_memory(
 ) -> None:
     monkeypatch.setattr("os.sched_getaffinity", lambda _pid: {0, 1}, raising=False)
     monkeypatch.setattr("os.cpu_count", lambda: 2)
-    monkeypatch.setattr("psutil.virtual_memory", lambda: SimpleNamespace(available=free))
+    patch_everywhere(monkeypatch, psutil, virtual_memory=lambda: SimpleNamespace(available=free))
     assert default_job_count() == expected

@@ -23,6 +23,7 @@ from aurora_lab.grader.grade import BatchResult, GradeOptions, Result
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.submissions.grade_store import GradeStore, content_hash, grading_digest
 from support.commands import run_command
+from support.fakes.script import patch_imports
 from support.grader.graded_class import GradedClass, make_results, write_answered_notebook
 
 pytestmark = pytest.mark.extended
@@ -37,8 +38,8 @@ def stub_grade_batch(monkeypatch: pytest.MonkeyPatch, results: list[Result]) -> 
     def grade_batch(paths: Sequence[Path], _options: GradeOptions) -> BatchResult:
         return BatchResult(tuple(results for _ in paths), "", "")
 
-    monkeypatch.setattr(batch, "grade_batch", grade_batch)
-    monkeypatch.setattr(batch, "sharing", lambda *_: batch.nullcontext(batch.NOTHING_SHARED))
+    patch_imports(monkeypatch, batch, grade_batch=grade_batch)
+    patch_imports(monkeypatch, batch, sharing=lambda *_: batch.nullcontext(batch.NOTHING_SHARED))
 
 
 @pytest.fixture

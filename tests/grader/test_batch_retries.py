@@ -19,6 +19,7 @@ from aurora_lab.grader.grade import BatchResult, GradeOptions, GradeTimeoutError
 from aurora_lab.grader.report import Submission, submission_from_dict
 from aurora_lab.grader.submissions.grade_store import GradeStore, grading_digest
 from aurora_lab.grader.submissions.roster import Submitter
+from support.fakes.script import patch_imports
 from support.grader.graded_class import make_results
 
 SOLVED = make_results("00", 6)
@@ -46,7 +47,7 @@ class StubGrader:
 
     def grade(self, monkeypatch: pytest.MonkeyPatch) -> tuple[Submission, list[Submission], list[Path]]:
         """Grade one notebook. Return its result, and what was reported as finished and as retried."""
-        monkeypatch.setattr(batch, "grade_batch", self)
+        patch_imports(monkeypatch, batch, grade_batch=self)
         finished: list[Submission] = []
         retried: list[Path] = []
         shared = SharedResources(fork_server_socket=Path("unused"))

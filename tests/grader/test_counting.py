@@ -3,14 +3,17 @@
 import pytest
 
 from aurora_lab.grader import counting
+from support.fakes.script import patch_imports
 
 POINTS = {"07.1": 1, "07.2": 2, "07.3": 4}
 
 
 @pytest.fixture(autouse=True)
 def lesson(monkeypatch):
-    monkeypatch.setattr(counting, "max_points_by_exercise", lambda number: POINTS if number == "07" else {})
-    monkeypatch.setattr(counting, "extra_exercise_ids", {"07": {"07.3"}}.get)
+    patch_imports(
+        monkeypatch, counting, max_points_by_exercise=lambda number: POINTS if number == "07" else {}
+    )
+    patch_imports(monkeypatch, counting, extra_exercise_ids={"07": {"07.3"}}.get)
 
 
 @pytest.mark.parametrize(

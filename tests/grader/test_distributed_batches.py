@@ -15,6 +15,7 @@ from aurora_lab.grader.distributed import DistributedGradingError, grade_on_dask
 from aurora_lab.grader.forked import GRADER_MODULES, SharedResources
 from aurora_lab.grader.grade import GradeOptions
 from aurora_lab.grader.report import Submission
+from support.fakes.script import patch_imports
 
 ADDRESS = "tcp://scheduler.test:8786"
 WORKER_COMMAND = f"uv run --group machines dask worker {ADDRESS} --nthreads 1"
@@ -77,8 +78,7 @@ class FakeDask(nullcontext):
 def dask(monkeypatch):
     fake = FakeDask()
     monkeypatch.setitem(sys.modules, "distributed", fake)
-    monkeypatch.setattr(distributed, "grade_notebooks", fake.grade_notebooks)
-    monkeypatch.setattr(distributed, "sharing", fake.sharing)
+    patch_imports(monkeypatch, distributed, grade_notebooks=fake.grade_notebooks, sharing=fake.sharing)
     distributed._worker_resources.cache_clear()
     yield fake
     distributed._worker_resources.cache_clear()

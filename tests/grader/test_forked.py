@@ -33,6 +33,7 @@ from aurora_lab.grader.sandbox.base import SandboxError, SandboxJob, visible_pat
 from aurora_lab.grader.sandbox.factory import create_sandbox
 from aurora_lab.grader.submission_environment import SubmissionEnvironment
 from support.commands import run_command
+from support.fakes.script import patch_everywhere
 from support.live.region import eventually
 
 CI_ONLY = pytest.mark.slow
@@ -86,7 +87,7 @@ def environment(shared_fork_server: SharedResources) -> Iterator[SubmissionEnvir
 def run_cell(environment: SubmissionEnvironment) -> Iterator[CellRunner]:
     with pytest.MonkeyPatch.context() as patch:
         # If this machine has version 2 of the AWS CLI, the kernel would use that instead.
-        patch.setattr(launchers, "find_aws_cli", lambda _: None)
+        patch_everywhere(patch, launchers, find_aws_cli=lambda _: None)
         kernel = environment.start_kernel()
     yield CellRunner(kernel)
     kernel.close()

@@ -10,8 +10,10 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from types import SimpleNamespace
 
+import psutil
 import pytest
 
+from aurora_lab.emulator.client import client
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.grader import forked
 from aurora_lab.grader.forked import (
@@ -20,6 +22,7 @@ from aurora_lab.grader.forked import (
     fork_program,
     persistent_region_launcher,
 )
+from support.fakes.script import patch_everywhere, patch_imports
 from support.temp_folders import temporary_server_folder
 
 GIBIBYTE = 1 << 30
@@ -96,9 +99,7 @@ def test_reply_without_a_pid_is_an_error(server, log, reply, message):
 def test_graded_region_is_in_memory_only_if_it_is_embedded_and_there_is_room(
     server, log, monkeypatch, *, runtime, free, memory
 ):
-    monkeypatch.setattr(
-        forked, "psutil", SimpleNamespace(virtual_memory=lambda: SimpleNamespace(available=free))
-    )
+    patch_imports(monkeypatch, forked, psutil, virtual_memory=lambda: SimpleNamespace(available=free))
     request = server.expect(b"4711\n0\n")
     region = SharedResources(None, server.path).region_launcher()([runtime], Path("/home"), {"A": "b"}, log)
     with region.stdout:
@@ -126,7 +127,7 @@ def test_learners_region_is_an_ordinary_program_that_copies_the_hubs_template(se
 
 
 def test_region_starts_as_a_subprocess_if_the_server_is_gone(server, log, monkeypatch):
-    monkeypatch.setattr(forked.client, "launch_subprocess", lambda *arguments: arguments)
+    patch_everywhere(monkeypatch, client, launch_subprocess=lambda *arguments: arguments)
     server.path.unlink()
     arguments = (["--scale=5"], Path("/home"), {"A": "b"}, log)
     assert persistent_region_launcher(server.path)(*arguments) == arguments
@@ -140,5 +141,5 @@ def test_grading_goes_on_without_a_template_that_cannot_be_created(tmp_path, mon
     def fail(*_):
         raise error.__new__(error)
 
-    monkeypatch.setattr(forked, "select_runtime", fail)
+    patch_imports(monkeypatch, forked, select_runtime=fail)
     assert (forked.create_shared_templates(tmp_path, "embedded"), list(tmp_path.iterdir())) == (None, [])

@@ -9,7 +9,6 @@ import subprocess
 import sys
 from dataclasses import asdict, replace
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
@@ -17,6 +16,7 @@ from aurora_lab.grader import batch, grade
 from aurora_lab.grader.forked import SharedResources
 from aurora_lab.grader.grade import GradeError, GradeOptions, GradeTimeoutError, grade_batch
 from support.fakes.clock import FakeClock
+from support.fakes.script import patch_imports
 from support.grader.graded_class import make_results
 
 RESULT = replace(make_results("00", 1)[0], cells=("the answer cell: it failed",), core=("00.1",))
@@ -32,9 +32,9 @@ class FakePytest:
         self.runs: list[list[str]] = []
         self.destroyed: list[str] = []
         self.on_wait = lambda: None
-        patch.setattr(grade, "subprocess", SimpleNamespace(**vars(subprocess) | {"Popen": self._start}))
-        patch.setattr(
-            grade, "destroy_temporary_region", lambda home: self.destroyed.append(home.folder.parent.name)
+        patch_imports(patch, grade, subprocess, Popen=self._start)
+        patch_imports(
+            patch, grade, destroy_temporary_region=lambda home: self.destroyed.append(home.folder.parent.name)
         )
 
     def _start(self, command: list[str], **options) -> FakePytest:
@@ -170,7 +170,7 @@ def test_interrupted_pytest_gets_sigint_and_is_killed_if_it_stays(process, tmp_p
         signals.append((pid, number))
         raise ProcessLookupError
 
-    monkeypatch.setattr(grade, "os", SimpleNamespace(**vars(os) | {"kill": send_signal}))
+    patch_imports(monkeypatch, grade, os, kill=send_signal)
     monkeypatch.setattr(grade, "STOP_TIMEOUT_SECONDS", 0)
     monkeypatch.setattr(grade, "_running_processes", set())
     process.on_wait = grade.interrupt_all_grading

@@ -6,6 +6,7 @@ import pytest
 
 from aurora_lab.course.checking.verdicts import CHECK_CRASHED, REGION_GONE, Verdict
 from aurora_lab.grader import items
+from support.fakes.script import patch_imports
 
 PASSED = ""
 BLOCK = SimpleNamespace(answer=["answer"], after_answer=["after"], below_check=["below"], retry_cells=[])
@@ -77,7 +78,7 @@ def grade(notebook, exercise=CORE, kind=items.ExerciseItem, **attributes):
 
 @pytest.fixture(autouse=True)
 def extras(monkeypatch):
-    monkeypatch.setattr(items, "extra_exercise_ids", {"91": {EXTRA, "91.8"}}.get)
+    patch_imports(monkeypatch, items, extra_exercise_ids={"91": {EXTRA, "91.8"}}.get)
 
 
 @pytest.mark.parametrize(

@@ -9,6 +9,7 @@ import pytest
 from aurora_lab.grader import kernel as kernel_module
 from aurora_lab.grader.kernel import GradingKernel, KernelDiedError, OutputLimitError, sanitize_line
 from support.fakes.clock import FakeClock
+from support.fakes.script import patch_imports
 
 
 def message(request: str, kind: str = "execute_reply", **content: object) -> dict:
@@ -69,7 +70,7 @@ class Channels:
 @pytest.fixture
 def channels(monkeypatch) -> Channels:
     channels = Channels(FakeClock(monkeypatch, kernel_module))
-    monkeypatch.setattr(kernel_module, "BlockingKernelClient", lambda: channels)
+    patch_imports(monkeypatch, kernel_module, BlockingKernelClient=lambda: channels)
     return channels
 
 

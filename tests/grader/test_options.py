@@ -12,6 +12,7 @@ from aurora_lab.course.places import find_places
 from aurora_lab.grader import batch
 from aurora_lab.grader import notebook as notebook_module
 from aurora_lab.grader.forked import SharedResources
+from support.fakes.script import patch_imports
 from support.grader.graded_class import GradedClass, scored_notebook, stub_grading
 
 pytestmark = pytest.mark.extended
@@ -55,7 +56,7 @@ def test_lesson_overrides_the_notebooks(collect):
 
 def test_limits_and_shared_resources_reach_the_region_and_the_sandbox(collect, monkeypatch):
     fresh_region = Mock(return_value=nullcontext(Mock()))
-    monkeypatch.setattr(notebook_module, "fresh_region", fresh_region)
+    patch_imports(monkeypatch, notebook_module, fresh_region=fresh_region)
     for name in ("create_sandbox", "SubmissionEnvironment", "RegionView"):
         monkeypatch.setattr(notebook_module, name, MagicMock())
     options = "--grade-scale 7 --grade-memory 300 --grade-templates t --grade-forkserver s"
@@ -84,7 +85,7 @@ def test_report_is_written_to_the_given_file(pytester):
 
 def test_memory_limit_of_the_command_reaches_pytest(tmp_path, monkeypatch):
     stub_grading(monkeypatch)
-    monkeypatch.setattr(batch, "grade_batch", Mock(wraps=batch.grade_batch))
+    patch_imports(monkeypatch, batch, grade_batch=Mock(wraps=batch.grade_batch))
     (tmp_path / "class").mkdir()
     (tmp_path / "class" / "00_start_here.ipynb").write_text(scored_notebook(1))
     GradedClass(tmp_path).grade("--memory", "300")

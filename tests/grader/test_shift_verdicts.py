@@ -10,10 +10,11 @@ from types import SimpleNamespace
 import pytest
 
 from aurora_lab.course.formats import notebooks
-from aurora_lab.course.shift import submission
+from aurora_lab.course.shift import collateral_damage, submission
 from aurora_lab.course.shift.planning import plan_shift
 from aurora_lab.grader import shift
 from aurora_lab.testing.cluster import Login
+from support.fakes.script import patch_everywhere, patch_imports
 from support.grader.scripted_grading import ScriptedGrading
 
 SEED = 7
@@ -95,11 +96,10 @@ def grading(request, monkeypatch, tmp_path, events) -> ScriptedGrading:
         ]
 
     grading.clock.install(monkeypatch, shift)
-    monkeypatch.setattr(shift, "recreate_cluster", lambda home: home.view and cluster)
-    monkeypatch.setattr(shift, "Shop", create_shop)
-    monkeypatch.setattr(shift, "plan_shift", plan)
-    monkeypatch.setattr(shift.collateral_damage, "capture_baseline", FakeShop.instance_classes)
-    monkeypatch.setattr(shift.collateral_damage, "find_collateral_damage", find_damage)
+    patch_imports(monkeypatch, shift, recreate_cluster=lambda home: home.view and cluster, Shop=create_shop)
+    patch_imports(monkeypatch, shift, plan_shift=plan)
+    patch_everywhere(monkeypatch, collateral_damage, capture_baseline=FakeShop.instance_classes)
+    patch_everywhere(monkeypatch, collateral_damage, find_collateral_damage=find_damage)
     monkeypatch.setattr(submission, "SETUP_TEMPLATE", "login = dict({login})")
     return grading
 

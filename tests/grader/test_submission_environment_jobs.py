@@ -20,6 +20,8 @@ from aurora_lab.grader import submission_environment as module
 from aurora_lab.grader.fresh_region import FreshRegion
 from aurora_lab.grader.sandbox.base import ResourceLimits
 from aurora_lab.grader.submission_environment import SubmissionEnvironment
+from aurora_lab.testing import mysql_by_address
+from support.fakes.script import patch_everywhere, patch_imports
 from support.temp_folders import temporary_server_folder
 
 INFO = RegionInfo(4711, 4000, "127.0.0.2", 5432, "secret-token", "us-west-2", "embedded", "fault-key")
@@ -57,8 +59,8 @@ class FakeSandbox:
 @pytest.fixture
 def sandbox(monkeypatch) -> FakeSandbox:
     sandbox = FakeSandbox()
-    monkeypatch.setattr(module, "NetworkBridge", sandbox.open_bridge)
-    monkeypatch.setattr(module, "GradingKernel", lambda *arguments: arguments)
+    patch_imports(monkeypatch, module, NetworkBridge=sandbox.open_bridge)
+    patch_imports(monkeypatch, module, GradingKernel=lambda *arguments: arguments)
     monkeypatch.setattr(module.launchers, "find_aws_cli", lambda _environment: None)
     return sandbox
 
@@ -90,9 +92,7 @@ def test_submissions_home_has_no_token_no_hint_and_no_right_prediction(region, s
 def test_kernel_gets_the_region_and_the_time_zone_but_nothing_else_of_the_grader(
     region, sandbox, monkeypatch
 ):
-    monkeypatch.setattr(
-        module, "os", SimpleNamespace(**vars(os) | {"environ": {"TZ": "LAB-3", "TOKEN": "secret"}})
-    )
+    patch_imports(monkeypatch, module, os, environ={"TZ": "LAB-3", "TOKEN": "secret"})
     with closing(SubmissionEnvironment(region, sandbox, LESSON, LIMITS)) as environment:
         process, connection = environment.start_kernel()
         job, folder, shared = sandbox.job, Path(connection["ip"]).parent, environment.shared_folder
@@ -178,9 +178,11 @@ def test_private_network_reaches_only_the_regions_current_addresses(region, sand
     def stopped(_home):
         raise RegionError("It has stopped.")
 
-    monkeypatch.setattr(module, "endpoint_socket_addresses", {region.home: {"shop": ("127.0.0.9", 3306)}}.get)
+    patch_imports(
+        monkeypatch, module, endpoint_socket_addresses={region.home: {"shop": ("127.0.0.9", 3306)}}.get
+    )
     assert bridge.endpoints() == [("127.0.0.2", 5432), ("127.0.0.9", 3306)]
-    monkeypatch.setattr(module, "endpoint_socket_addresses", stopped)
+    patch_imports(monkeypatch, module, endpoint_socket_addresses=stopped)
     assert bridge.endpoints() == []
 
 
@@ -189,8 +191,8 @@ def mysql(monkeypatch) -> list[tuple[Path, Path]]:
     """The launchers that were installed for MySQL's programs."""
     launchers = []
     binaries = {module.default_version(): SimpleNamespace(path=Path("/cache/mysql/bin").joinpath)}
-    monkeypatch.setattr(module, "ensure_mysql_binaries", binaries.get)
-    monkeypatch.setattr(module.mysql_by_address, "install_launcher", lambda *paths: launchers.append(paths))
+    patch_imports(monkeypatch, module, ensure_mysql_binaries=binaries.get)
+    patch_everywhere(monkeypatch, mysql_by_address, install_launcher=lambda *paths: launchers.append(paths))
     return launchers
 
 
@@ -200,7 +202,7 @@ def test_lesson_gets_mysql_and_the_pinned_terraform_with_their_folders(region, s
         mirror=Path("/usr/share/providers"),
         environment=lambda folder, variables: variables | {"TERRAFORM_IN": str(folder)},
     )
-    monkeypatch.setattr(module, "ensure_terraform", lambda use_own: use_own is False and terraform)
+    patch_imports(monkeypatch, module, ensure_terraform=lambda use_own: use_own is False and terraform)
     lesson = replace(LESSON, needs_mysql=True, needs_terraform=True)
     SubmissionEnvironment(region, sandbox, lesson).start_kernel()[0].terminate()
     job, programs = sandbox.job, sandbox.job.writable[1] / "bin"
@@ -212,7 +214,7 @@ def test_lesson_gets_mysql_and_the_pinned_terraform_with_their_folders(region, s
 
 @pytest.mark.usefixtures("mysql")
 def test_taken_mysql_port_is_an_error_only_for_a_private_network(region, sandbox, monkeypatch):
-    monkeypatch.setattr(module, "is_port_free", lambda *address: address != ("127.0.0.2", 3306))
+    patch_imports(monkeypatch, module, is_port_free=lambda *address: address != ("127.0.0.2", 3306))
     lesson = replace(LESSON, needs_mysql=True)
     sandbox.has_private_network = True
     with pytest.raises(RuntimeUnavailableError, match=r"Lesson 93 needs port 3306 of 127\.0\.0\.2"):

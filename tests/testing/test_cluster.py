@@ -23,7 +23,7 @@ from aurora_lab.testing.cluster import (
 from support.fakes.aws import aws_error
 from support.fakes.clock import FakeClock
 from support.fakes.lab_api import cluster_status, instance_status
-from support.fakes.script import patch_everywhere
+from support.fakes.script import patch_everywhere, patch_imports
 from support.fakes.scripted_region import REGION_DOWN
 from support.fakes.sql import FakePostgres
 
@@ -51,7 +51,7 @@ def lab(scripted, monkeypatch):
     db = FakePostgres()
     db.connect_answer = lambda password, **_: password == "wrong" and psycopg.OperationalError("Denied.")
     FakeClock(monkeypatch)
-    monkeypatch.setattr(cluster_module, "download_heartbeat", lambda: None)
+    patch_imports(monkeypatch, cluster_module, download_heartbeat=lambda: None)
     for driver in (psycopg, pymysql):
         patch_everywhere(monkeypatch, driver, connect=db.connect)
     return SimpleNamespace(

@@ -10,6 +10,7 @@ from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.testing import connection_env
 from aurora_lab.testing.cluster import MYSQL, POSTGRESQL, Login
 from aurora_lab.testing.connection_env import build_connection_variables
+from support.fakes.script import patch_imports
 
 LOGIN = Login("ann@shop", "p:a/s&s #1", "my/orders")
 WRITER = ("writer.invalid", 1111)
@@ -53,7 +54,7 @@ def test_each_variable_has_its_endpoint_and_login(engine, scheme, client_variabl
 def cluster(tmp_path, monkeypatch):
     home = Home(tmp_path)
     home.write_info(RegionInfo(1, 1, "127.0.0.1", 5499, "token", "us-west-2", "embedded"))
-    monkeypatch.setattr(connection_env, "client_bin_folder", lambda: tmp_path / "tools")
+    patch_imports(monkeypatch, connection_env, client_bin_folder=lambda: tmp_path / "tools")
     return SimpleNamespace(
         home=home,
         name="shop",

@@ -13,6 +13,7 @@ from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.testing import mysql_client
 from aurora_lab.testing.name_resolution import ResolutionStrategy
 from support.fakes.lab_api import serve_stub_lab_api
+from support.fakes.script import patch_imports
 
 
 def install(folder):
@@ -25,8 +26,8 @@ def install(folder):
 @pytest.fixture
 def home(tmp_path, monkeypatch):
     bundled = SimpleNamespace(path=install(tmp_path / "bundled").joinpath)
-    monkeypatch.setattr(mysql_client, "default_version", lambda: "8.0")
-    monkeypatch.setattr(mysql_client, "ensure_mysql_binaries", {"8.0": bundled}.get)
+    patch_imports(monkeypatch, mysql_client, default_version=lambda: "8.0")
+    patch_imports(monkeypatch, mysql_client, ensure_mysql_binaries={"8.0": bundled}.get)
     return Home(tmp_path)
 
 
@@ -54,7 +55,7 @@ def test_endpoint_is_resolved_through_the_strategy_at_its_own_port(home, capfd, 
         assert (addresses, environment) == ({"shop": "127.0.0.2"}, {"OWN": "own"})
         return nullcontext(ResolutionStrategy("any", ("env", "PREFIX=prefix"), {"STRATEGY": "strategy"}))
 
-    monkeypatch.setattr(mysql_client, "resolvable_endpoints", resolvable_endpoints)
+    patch_imports(monkeypatch, mysql_client, resolvable_endpoints=resolvable_endpoints)
     with serve_stub_lab_api(home) as region:
         region.answers["names"] = {"names": {"shop": "127.0.0.2"}, "redirects": {"shop": [3306, 7001]}}
         for host in ("shop", "other"):
@@ -68,7 +69,7 @@ def test_missing_program_is_one_line(home, capsys, monkeypatch):
 
     monkeypatch.setenv("PATH", str(home.folder))
     monkeypatch.setenv("AURORA_LAB_HOME", str(home.folder))
-    monkeypatch.setattr(mysql_client, "ensure_mysql_binaries", fail)
+    patch_imports(monkeypatch, mysql_client, ensure_mysql_binaries=fail)
     monkeypatch.setattr(sys, "argv", ["launcher", "mysql"])
     assert mysql_client.main() == 1
     assert capsys.readouterr().err == "MySQL is missing.\n"

@@ -25,6 +25,7 @@ from aurora_lab.testing.name_resolution import (
     private_hosts_strategy,
     resolvable_endpoints,
 )
+from support.fakes.script import patch_imports
 
 pytestmark = pytest.mark.extended
 
@@ -146,11 +147,11 @@ def test_orphan_cleanup_restores_shared_hosts_file_after_kill(
 def test_mysql_client_falls_back_to_ip_address_and_verify_ca(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(mysql_client, "endpoint_ip_addresses", lambda _home: {NAME: ADDRESS})
-    monkeypatch.setattr(
+    patch_imports(monkeypatch, mysql_client, endpoint_ip_addresses=lambda _home: {NAME: ADDRESS})
+    patch_imports(
+        monkeypatch,
         mysql_client,
-        "resolvable_endpoints",
-        lambda *_: nullcontext(per_driver_strategy(tmp_path, ADDRESS, {})),
+        resolvable_endpoints=lambda *_: nullcontext(per_driver_strategy(tmp_path, ADDRESS, {})),
     )
     assert (
         mysql_client.run_mysql_client(

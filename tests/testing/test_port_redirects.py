@@ -15,6 +15,7 @@ from aurora_lab.emulator.endpoints.dns import Record, Resolver, Zone
 from aurora_lab.emulator.endpoints.router import Router
 from aurora_lab.testing import resolver
 from aurora_lab.testing.port_redirects import apply_port_redirect
+from support.fakes.script import patch_imports
 
 DNS_ID, REGION = "c7tj4example", "us-west-2"
 WRITER = names.cluster_endpoint("school", DNS_ID, REGION)
@@ -46,8 +47,8 @@ def test_resolver_maps_public_port_to_current_redirected_port(
 ) -> None:
     home, redirects = Home(tmp_path), {READER: (3306, 50000)}
     home.write_info(RegionInfo(1, 4566, "127.0.0.1", 5432, "token", REGION, "embedded"))
-    monkeypatch.setattr(resolver, "endpoint_ip_addresses", lambda *_: {READER: "127.0.0.1"})
-    monkeypatch.setattr(resolver, "fetch_port_redirects", lambda *_: redirects)
+    patch_imports(monkeypatch, resolver, endpoint_ip_addresses=lambda *_: {READER: "127.0.0.1"})
+    patch_imports(monkeypatch, resolver, fetch_port_redirects=lambda *_: redirects)
     resolve = resolver.EndpointResolver(home, lambda host, port: (host, port))
     assert resolve(READER, 3306) == ("127.0.0.1", 50000)
     assert resolve(READER, 3307) == ("127.0.0.1", 3307)

@@ -11,6 +11,7 @@ import pytest
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.runtime import ownership
 from aurora_lab.testing import temporary_region as module
+from support.fakes.script import patch_everywhere, patch_imports
 
 
 @pytest.fixture
@@ -30,17 +31,14 @@ def machine(tmp_path, monkeypatch):
 
     (tmp_path / "memory").mkdir()
     monkeypatch.delenv("AURORA_LAB_MEMORY", raising=False)
-    monkeypatch.setattr(module, "SHARED_MEMORY_DIR", tmp_path / "memory")
-    monkeypatch.setattr(module, "cache_folder", lambda: tmp_path)
-    monkeypatch.setattr(module, "clean_up_orphans", lambda: None)
-    monkeypatch.setattr(module, "create_shared_ca", create_shared_ca)
-    monkeypatch.setattr(module, "kill_orphans", lambda folder: machine.steps.append(("kill", folder)))
-    monkeypatch.setattr(
-        ownership, "terminate_owned_processes", lambda folder: machine.steps.append(("end", folder))
+    patch_imports(monkeypatch, module, SHARED_MEMORY_DIR=tmp_path / "memory", cache_folder=lambda: tmp_path)
+    patch_imports(monkeypatch, module, clean_up_orphans=lambda: None, create_shared_ca=create_shared_ca)
+    patch_imports(monkeypatch, module, kill_orphans=lambda folder: machine.steps.append(("kill", folder)))
+    patch_everywhere(
+        monkeypatch, ownership, terminate_owned_processes=lambda folder: machine.steps.append(("end", folder))
     )
-    monkeypatch.setattr(client, "start_region", start_region)
-    monkeypatch.setattr(client, "stop_region", stop_region)
-    monkeypatch.setattr(client, "launch_subprocess", lambda *arguments: arguments)
+    patch_everywhere(monkeypatch, client, start_region=start_region, stop_region=stop_region)
+    patch_everywhere(monkeypatch, client, launch_subprocess=lambda *arguments: arguments)
     return machine
 
 

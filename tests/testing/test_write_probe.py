@@ -70,12 +70,7 @@ def test_heartbeat_keeps_the_latest_write_and_reconnects_after_each_failure(monk
             finish=lambda: finished.append(conninfo),
         )
 
-    libpq = SimpleNamespace(
-        PGconn=SimpleNamespace(connect_start=connect_start),
-        PollingStatus=pq.PollingStatus,
-        ExecStatus=pq.ExecStatus,
-    )
-    monkeypatch.setattr(write_probe, "pq", libpq)
+    patch_imports(monkeypatch, write_probe, pq, PGconn=SimpleNamespace(connect_start=connect_start))
     with closing(write_probe.PostgreSqlProbe(lambda: f"token {next(numbers)}")) as probe:
         eventually(lambda: len(finished) >= 3, "three sessions have ended")
     assert finished[:3] == [b"token 0", b"token 1", b"token 2"]

@@ -31,6 +31,7 @@ from aurora_lab.course.formats.lesson_source import LessonSource, SourceCell, So
 from aurora_lab.course.places import COURSE_ENV_VAR, CourseError, CoursePaths, find_places
 from support.course.lesson_sources import copy_course, load_source
 from support.course.tea_lesson import create_tea_lesson
+from support.fakes.script import patch_imports
 
 pytestmark = pytest.mark.extended
 
@@ -211,12 +212,14 @@ def runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> SimpleNamespace:
                 cell.outputs = [notebooks.new_output({"text/plain": text, "image/png": "", "text/html": ""})]
                 cell.execution_count = number
 
-    monkeypatch.setattr(build, "fresh_region", lambda: nullcontext(region))
-    monkeypatch.setattr(
-        build, "KernelRunner", lambda folder, environment, lesson, _print: (environment, folder, lesson)
+    patch_imports(monkeypatch, build, fresh_region=lambda: nullcontext(region))
+    patch_imports(
+        monkeypatch,
+        build,
+        KernelRunner=lambda folder, environment, lesson, _print: (environment, folder, lesson),
     )
-    monkeypatch.setattr(
-        build, "run_lesson_setup", lambda lesson, runner: runs.steps.append((lesson.id, *runner))
+    patch_imports(
+        monkeypatch, build, run_lesson_setup=lambda lesson, runner: runs.steps.append((lesson.id, *runner))
     )
     monkeypatch.setattr(build, "execute_notebook", execute)
     return runs

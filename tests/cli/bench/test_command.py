@@ -15,6 +15,7 @@ from aurora_lab.cli.bench.measuring import alternate
 from aurora_lab.cli.bench.report import ResultRow, compare_rates
 from aurora_lab.cli.bench.volume import compare_commits
 from support import marks
+from support.fakes.script import patch_imports
 
 pytestmark = marks.isolated_cli
 
@@ -34,9 +35,9 @@ def failing_benchmark(_bench: object) -> Iterator[ResultRow]:
 
 @pytest.fixture(autouse=True)
 def _three_benchmarks(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(command, "temporary_home", lambda _name, **_options: nullcontext())
-    monkeypatch.setattr(command, "create_cluster_template", lambda *_: None)
-    monkeypatch.setattr(command, "BenchRegion", StubBenchRegion)
+    patch_imports(monkeypatch, command, temporary_home=lambda _name, **_options: nullcontext())
+    patch_imports(monkeypatch, command, create_cluster_template=lambda *_: None)
+    patch_imports(monkeypatch, command, BenchRegion=StubBenchRegion)
     benchmarks = {
         "first": lambda _bench: [ResultRow("a start", 1.5, "s", 0.5, "by hand", at_most=4)],
         "second": failing_benchmark,
@@ -164,12 +165,16 @@ def test_commit_target_is_lowered_only_to_what_stock_postgresql_reaches(lab, sto
 
 def test_each_benchmark_gets_a_started_region_on_disk_only_if_it_needs_one(monkeypatch, capsys):
     started = []
-    monkeypatch.setattr(command, "temporary_home", lambda name, in_memory: nullcontext((name, in_memory)))
-    monkeypatch.setattr(command, "create_cluster_template", lambda folder, runtime: (folder.name, runtime))
-    monkeypatch.setattr(
+    patch_imports(monkeypatch, command, temporary_home=lambda name, in_memory: nullcontext((name, in_memory)))
+    patch_imports(
+        monkeypatch, command, create_cluster_template=lambda folder, runtime: (folder.name, runtime)
+    )
+    patch_imports(
+        monkeypatch,
         command,
-        "BenchRegion",
-        lambda home, large: SimpleNamespace(start=lambda templates: started.append((home, large, templates))),
+        BenchRegion=lambda home, large: SimpleNamespace(
+            start=lambda templates: started.append((home, large, templates))
+        ),
     )
     names = ("volume", "router", "backups", "savepoints")
     monkeypatch.setattr(command, "BENCHMARKS", dict.fromkeys(names, lambda _bench: []))

@@ -6,6 +6,7 @@ from psycopg.conninfo import conninfo_to_dict
 from aurora_lab.cli.bench import pgbench
 from aurora_lab.cli.bench.region import BenchRegion
 from support.fakes.lab_api import cluster_status, instance_status
+from support.fakes.script import patch_imports
 
 
 @pytest.fixture
@@ -14,7 +15,7 @@ def install_pgbench(tmp_path, monkeypatch):
         (tmp_path / "pgbench").write_text(f"#!/bin/sh\n{script}\n")
         (tmp_path / "pgbench").chmod(0o755)
 
-    monkeypatch.setattr(pgbench, "client_bin_folder", lambda: tmp_path)
+    patch_imports(monkeypatch, pgbench, client_bin_folder=lambda: tmp_path)
     return install
 
 

@@ -20,7 +20,7 @@ from urllib.parse import urlsplit
 import pytest
 
 from aurora_lab.cli.errors import CommandError
-from aurora_lab.cli.learning import terminal
+from aurora_lab.cli.learning import jupyter, terminal
 from aurora_lab.cli.learning.jupyter import (
     JupyterSession,
     reserve_port,
@@ -39,6 +39,7 @@ from support.course.jupyterlab import (
     start_jupyterlab,
 )
 from support.fakes.lab_api import StubLabApi, serve_stub_lab_api
+from support.fakes.script import patch_imports
 from support.other_user import skip_unless_world_accessible
 
 pytestmark = [pytest.mark.extended, marks.isolated_cli, pytest.mark.user]
@@ -162,7 +163,7 @@ def test_server_that_started_before_an_update_is_recognized(
     (tmp_path / "token").write_text(lab.token)
     assert session.runs_this_release(lab.root)
     assert not session.runs_this_release(f"{lab.root}/no-such-route")  # as in 06f3f631
-    monkeypatch.setattr("aurora_lab.cli.learning.jupyter.release_version", lambda: "0.1.0+newer")
+    patch_imports(monkeypatch, jupyter, release_version=lambda: "0.1.0+newer")
     assert not session.runs_this_release(lab.root)
 
 

@@ -8,8 +8,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from aurora_lab.cli import signals
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.cli.learning import jupyter
+from support.fakes.script import patch_everywhere, patch_imports
 
 
 class FakeJupyterApp:
@@ -47,7 +49,7 @@ def server(monkeypatch) -> FakeJupyterApp:
 
     server = FakeJupyterApp()
     functions = {"signal": server.handlers.__setitem__, "getsignal": server.handlers.get}
-    monkeypatch.setattr(jupyter, "signal", SimpleNamespace(**vars(signal) | functions))
+    patch_imports(monkeypatch, jupyter, signal, **functions)
     monkeypatch.setattr(ServerApp, "init_signal", ServerApp.init_signal)  # restored after the test
     return server
 
@@ -64,8 +66,8 @@ def test_first_ctrl_c_stops_the_server_and_the_second_does_not_wait(server):
 
 def test_repeated_sigterm_stops_the_server_once(server, monkeypatch):
     recorded = []
-    monkeypatch.setattr(
-        jupyter.signals, "record_signal", lambda number: recorded.append(number) or len(recorded) == 1
+    patch_everywhere(
+        monkeypatch, signals, record_signal=lambda number: recorded.append(number) or len(recorded) == 1
     )
     server.run()
     server.send(signal.SIGTERM)

@@ -10,6 +10,7 @@ import threading
 from pathlib import Path
 from types import SimpleNamespace
 
+import click
 import pytest
 
 from aurora_lab.cli.learning import open as open_module
@@ -17,10 +18,11 @@ from aurora_lab.cli.learning.jupyter import JupyterSession
 from aurora_lab.cli.learning.workspace import Workspace
 from aurora_lab.common.home import APP_ID_VARIABLE
 from aurora_lab.course.formats import notebooks
+from aurora_lab.course.overview import home_page
 from aurora_lab.emulator.controlplane.release import release_version
 from support import marks
 from support.fakes.learner_processes import LearnerProcesses
-from support.fakes.script import patch_imports
+from support.fakes.script import patch_everywhere, patch_imports
 from support.grader.counting_lesson import FILE_NAME, write_course
 
 pytestmark = [marks.isolated_cli, pytest.mark.usefixtures("region")]
@@ -41,8 +43,8 @@ class FakeJupyter:
         self.opened: list[str] = []
         patch.setattr(JupyterSession, "call_api", self._call_api)
         patch.setattr("jupyter_client.blocking.client.BlockingKernelClient", self._connect)
-        patch.setattr(open_module, "can_open_browser", lambda environment: "PATH" in environment)
-        patch.setattr("click.launch", self.opened.append)
+        patch_imports(patch, open_module, can_open_browser=lambda environment: "PATH" in environment)
+        patch_everywhere(patch, click, launch=self.opened.append)
         # Run the command's threads at once, so that their output has an order.
         patch_imports(patch, open_module, threading, Thread=self._create_thread)
 
@@ -231,14 +233,12 @@ def test_new_jupyterlab_stays_open_if_it_starts_no_kernel(run_cli, lab, *, home,
 
 
 def test_due_review_is_announced(run_cli, monkeypatch, port):
-    monkeypatch.setattr(
-        "aurora_lab.course.overview.home_page.write_home_page", lambda *_: ("", "2 questions are due")
-    )
+    patch_everywhere(monkeypatch, home_page, write_home_page=lambda *_: ("", "2 questions are due"))
     assert "2 questions are due: `aurora-lab review`" in run_cli("open", "--port", port).stderr.splitlines()
 
 
 def test_renamed_home_page_is_announced_without_a_hint_at_the_review(run_cli, monkeypatch, port):
-    monkeypatch.setattr("aurora_lab.course.overview.home_page.write_home_page", lambda *_: ("Renamed.", ""))
+    patch_everywhere(monkeypatch, home_page, write_home_page=lambda *_: ("Renamed.", ""))
     stderr = run_cli("open", "--port", port).stderr
     assert "Renamed." in stderr.splitlines()
     assert "aurora-lab review" not in stderr
@@ -248,7 +248,7 @@ def test_lesson_opens_even_if_the_home_page_cannot_be_written(run_cli, monkeypat
     def fail(*_):
         raise PermissionError
 
-    monkeypatch.setattr("aurora_lab.course.overview.home_page.write_home_page", fail)
+    patch_everywhere(monkeypatch, home_page, write_home_page=fail)
     result = run_cli("93", "--port", port)
     assert (result.exit_code, "aurora-lab review" in result.stderr) == (0, False)
 

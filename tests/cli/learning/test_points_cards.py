@@ -31,6 +31,7 @@ from aurora_lab.course.shift.submission import build_submission_notebook
 from aurora_lab.grader.forked import SharedResources
 from aurora_lab.grader.grade import GradeOptions, Result
 from aurora_lab.grader.report import Submission
+from support.fakes.script import patch_imports
 from support.grader.counting_lesson import FILE_NAME, SOLUTIONS, build_lesson, write_course
 
 FIRST_ANSWER = {"answer-93-1": "answer_1 = 7"}
@@ -66,10 +67,10 @@ def grader(monkeypatch, home):
             on_retry(paths)
         return [fake.submission]
 
-    monkeypatch.setattr(points_cards, "clean_up_orphans", lambda: None)
-    monkeypatch.setattr(points_cards, "resolve_auto_runtime", {"auto": "embedded"}.get)
-    monkeypatch.setattr(points_cards, "create_shared_templates", create_templates)
-    monkeypatch.setattr(points_cards, "grade_notebooks", grade_notebooks)
+    patch_imports(monkeypatch, points_cards, clean_up_orphans=lambda: None)
+    patch_imports(monkeypatch, points_cards, resolve_auto_runtime={"auto": "embedded"}.get)
+    patch_imports(monkeypatch, points_cards, create_shared_templates=create_templates)
+    patch_imports(monkeypatch, points_cards, grade_notebooks=grade_notebooks)
     return fake
 
 
@@ -249,7 +250,9 @@ def test_shift_gets_a_card_for_every_incident(save, grader):
 def test_personalized_notebook_is_compared_with_its_own_variant(save, grader, monkeypatch):
     key = derive_numbered_key(derive_learner_key("autumn", "ann"), 3)
     substitutions = {(find_places().checks, "93", key): lambda text: text.replace("answer_", "count_")}
-    monkeypatch.setattr(points_cards, "build_word_substitution", lambda *arguments: substitutions[arguments])
+    patch_imports(
+        monkeypatch, points_cards, build_word_substitution=lambda *arguments: substitutions[arguments]
+    )
     path = save(
         {"answer-93-1": "count_1 = 1", "answer-93-2": "count_2 = ...", "answer-93-3": "count_3 = ..."},
         passed(1),

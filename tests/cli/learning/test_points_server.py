@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import json
 import subprocess
 import sys
@@ -33,8 +34,8 @@ def points(monkeypatch):
         return fake.polls.pop(0)
 
     patch_imports(monkeypatch, points_server, subprocess, Popen=start)
-    monkeypatch.setattr(
-        points_server, "atexit", SimpleNamespace(register=fake.at_exit.append, unregister=fake.at_exit.remove)
+    patch_imports(
+        monkeypatch, points_server, atexit, register=fake.at_exit.append, unregister=fake.at_exit.remove
     )
     monkeypatch.setattr(points_server, "POLL_SECONDS", 0)
     return fake

@@ -21,6 +21,7 @@ from aurora_lab.course.shift.shop import PROGRAMS
 from aurora_lab.course.shift.submission import build_submission_notebook, format_login_kwargs
 from aurora_lab.testing.cluster import Login
 from support import marks
+from support.fakes.script import patch_imports
 
 pytestmark = [marks.isolated_cli, pytest.mark.usefixtures("region")]
 
@@ -65,10 +66,9 @@ def night(monkeypatch, home, tmp_path) -> Night:
     night = Night(home)
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("COLUMNS", "200")
-    monkeypatch.setattr(context, "clean_up_orphans", lambda: None)
-    monkeypatch.setattr(shift, "recreate_cluster", lambda home: home.info() and CLUSTER)
-    monkeypatch.setattr(shift, "Shop", night.create_shop)
-    monkeypatch.setattr(shift, "ShiftRunner", night.create_runner)
+    patch_imports(monkeypatch, context, clean_up_orphans=lambda: None)
+    patch_imports(monkeypatch, shift, recreate_cluster=lambda home: home.info() and CLUSTER)
+    patch_imports(monkeypatch, shift, Shop=night.create_shop, ShiftRunner=night.create_runner)
     return night
 
 

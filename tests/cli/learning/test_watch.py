@@ -14,6 +14,7 @@ from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import ProgressLog
 from support import marks
 from support.fakes.learner_processes import LearnerProcesses
+from support.fakes.script import patch_imports
 from support.grader.counting_lesson import FILE_NAME, build_lesson, write_course
 
 pytestmark = [marks.isolated_cli, pytest.mark.usefixtures("region")]
@@ -42,7 +43,7 @@ def run_watch(run_cli, monkeypatch):
             return event if isinstance(event, str) else (event(), "")[1]
 
         monkeypatch.setattr(watch, "sys", SimpleNamespace(stdin=SimpleNamespace(isatty=lambda: True)))
-        monkeypatch.setattr(watch, "key_reader", lambda: nullcontext(read_key))
+        patch_imports(monkeypatch, watch, key_reader=lambda: nullcontext(read_key))
         return run_cli("watch", *arguments)
 
     return run

@@ -7,6 +7,7 @@ import pytest
 from aurora_lab.cli.region import api
 from aurora_lab.emulator.controlplane.api_coverage import ParameterSupport
 from support import marks
+from support.fakes.script import patch_imports
 
 pytestmark = marks.isolated_cli
 
@@ -31,9 +32,8 @@ SUPPORT = {
 
 @pytest.fixture(autouse=True)
 def _small_api(monkeypatch):
-    monkeypatch.setattr(api, "PROVIDERS", ACTIONS)
-    monkeypatch.setattr(api, "action_support", ACTIONS.get)
-    monkeypatch.setattr(api, "parameter_support", lambda *action: SUPPORT[action])
+    patch_imports(monkeypatch, api, PROVIDERS=ACTIONS, action_support=ACTIONS.get)
+    patch_imports(monkeypatch, api, parameter_support=lambda *action: SUPPORT[action])
 
 
 def test_unsupported_actions_are_counted_and_sorted_for_each_service(run_cli):
@@ -60,7 +60,7 @@ def test_members_are_grouped_by_product_handling_and_reason(run_cli, name):
 
 
 def test_parameter_group_lists_stored_parameters_without_breaking_a_name(run_cli, monkeypatch):
-    monkeypatch.setattr(api, "STORED_ONLY_PARAMETERS", {"bb-bbbb", "a" * 90})
+    patch_imports(monkeypatch, api, STORED_ONLY_PARAMETERS={"bb-bbbb", "a" * 90})
     assert run_cli("api", "ModifyDBParameterGroup").stdout.splitlines() == [
         *("ModifyDBParameterGroup", ""),
         *("  parameters that are stored but have no effect here:", f"    {'a' * 90},", "      bb-bbbb", ""),

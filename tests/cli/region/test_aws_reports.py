@@ -12,6 +12,7 @@ from aurora_lab.course.real_aws.preflight import PreflightFindings
 from support import marks
 from support.course.aws_environment import patch_plain_shell
 from support.fakes.aws_account import ACCOUNT, ADA, FakeAccount
+from support.fakes.script import patch_imports
 from support.network_guard import block_network
 
 pytestmark = marks.isolated_cli
@@ -34,9 +35,8 @@ def account(monkeypatch, tmp_path, course):
     notebook["cells"].append({"cell_type": "code", "id": "aws", "metadata": {}, "source": source})
     path.write_text(json.dumps(notebook))
     patch_plain_shell(monkeypatch, tmp_path)
-    monkeypatch.setattr(commands, "open_aws_session", lambda profile, region: (profile, region))
-    monkeypatch.setattr(commands, "RealAws", open_account)
-    monkeypatch.setattr(commands, "emulated_account", open_account)
+    patch_imports(monkeypatch, commands, open_aws_session=lambda profile, region: (profile, region))
+    patch_imports(monkeypatch, commands, RealAws=open_account, emulated_account=open_account)
     monkeypatch.setattr(
         RealAws, "engine_version", lambda _, engine: {"aurora-postgresql": "17.9", "postgres": "18.1"}[engine]
     )

@@ -13,6 +13,7 @@ import pytest
 from aurora_lab.course.views import cluster_bill
 from support import marks
 from support.fakes.lab_api import RunCli, StubLabApi
+from support.fakes.script import patch_imports
 
 pytestmark = marks.isolated_cli
 
@@ -191,7 +192,7 @@ def metered_shop(region: StubLabApi, monkeypatch: pytest.MonkeyPatch) -> None:
         "snapshots": [],
     }
     cloudwatch = SimpleNamespace(get_metric_statistics=lambda **_: {"Datapoints": []})
-    monkeypatch.setattr(cluster_bill, "create_region_client", lambda *_: cloudwatch)
+    patch_imports(monkeypatch, cluster_bill, create_region_client=lambda *_: cloudwatch)
 
 
 @pytest.mark.parametrize(

@@ -12,6 +12,7 @@ from aurora_lab.cli.region import connect
 from aurora_lab.testing import mysql_client
 from support import marks
 from support.fakes.lab_api import DOMAIN, cluster_status, instance_status
+from support.fakes.script import patch_everywhere, patch_imports
 
 pytestmark = marks.isolated_cli
 
@@ -45,8 +46,8 @@ def started(region, monkeypatch, tmp_path):
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.delenv("MYSQL_PWD", raising=False)
     monkeypatch.setattr(os, "execve", execve)
-    monkeypatch.setattr(connect, "find_psql_folder", lambda: tmp_path)
-    monkeypatch.setattr(mysql_client, "run_mysql_client", run_mysql_client)
+    patch_imports(monkeypatch, connect, find_psql_folder=lambda: tmp_path)
+    patch_everywhere(monkeypatch, mysql_client, run_mysql_client=run_mysql_client)
     return started
 
 
@@ -92,7 +93,7 @@ def test_target_that_cannot_be_used_starts_no_client(run_cli, started, arguments
 
 
 def test_missing_psql_points_to_doctor(run_cli, monkeypatch):
-    monkeypatch.setattr(connect, "find_psql_folder", lambda: None)
+    patch_imports(monkeypatch, connect, find_psql_folder=lambda: None)
     assert "psql was not found" in run_cli("psql", "shop").stderr
 
 

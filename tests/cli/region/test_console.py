@@ -15,6 +15,7 @@ from aurora_lab.cli import context
 from aurora_lab.cli.region import console
 from aurora_lab.console import standalone
 from support import marks
+from support.fakes.script import patch_everywhere, patch_imports
 
 pytestmark = marks.isolated_cli
 
@@ -36,12 +37,12 @@ def machine(monkeypatch, home):
 
     home.folder.mkdir()
     monkeypatch.setattr(standalone, "serve", serve)
-    monkeypatch.setattr(context, "start_region", start_region)
-    monkeypatch.setattr(click, "launch", machine.opened.append)
-    monkeypatch.setattr(
-        console, "can_open_browser", lambda environ: "PATH" in environ and machine.has_browser
+    patch_everywhere(monkeypatch, context, start_region=start_region)
+    patch_everywhere(monkeypatch, click, launch=machine.opened.append)
+    patch_imports(
+        monkeypatch, console, can_open_browser=lambda environ: "PATH" in environ and machine.has_browser
     )
-    monkeypatch.setattr(console, "is_browser_sandboxed", lambda: machine.is_sandboxed)
+    patch_imports(monkeypatch, console, is_browser_sandboxed=lambda: machine.is_sandboxed)
     monkeypatch.setattr(
         console, "threading", Mock(**{"Event.return_value.wait.side_effect": KeyboardInterrupt})
     )

@@ -9,11 +9,13 @@ from unittest.mock import Mock
 import psutil
 import pytest
 
+from aurora_lab.cli import context
 from aurora_lab.cli.region import control, env
 from aurora_lab.common.home import RegionInfo
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from support import marks
+from support.fakes.script import patch_everywhere, patch_imports
 
 pytestmark = marks.isolated_cli
 
@@ -32,7 +34,7 @@ def set_parents(monkeypatch, *names):
     ],
 )
 def test_start_says_how_to_use_the_region_in_the_nearest_shell(run_cli, region, monkeypatch, parent, command):
-    monkeypatch.setattr(control.context, "clean_up_orphans", lambda: None)
+    patch_imports(monkeypatch, context, clean_up_orphans=lambda: None)
     set_parents(monkeypatch, parent, "pwsh" if parent == "-fish" else "fish")
     assert run_cli("start").stdout.splitlines() == [
         f"The region us-west-2 is ready (embedded runtime): {region.url}",
@@ -68,9 +70,9 @@ def test_stop_ends_the_servers_of_a_killed_region(
     home.folder.mkdir()
     home.write_info(RegionInfo(1, 1, "127.0.0.1", 1, "token", "us-west-2", "containers"))
     stopped = []
-    monkeypatch.setattr(client, "stop_region", lambda home: home.folder and was_running)
-    monkeypatch.setattr(
-        control, "stop_orphans", lambda home, runtimes: stopped.append(home.folder and runtimes)
+    patch_everywhere(monkeypatch, client, stop_region=lambda home: home.folder and was_running)
+    patch_imports(
+        monkeypatch, control, stop_orphans=lambda home, runtimes: stopped.append(home.folder and runtimes)
     )
     assert run_cli("stop").stdout.startswith(message)
     assert stopped == orphans
@@ -87,5 +89,5 @@ def test_event_has_the_local_time_and_its_source(run_cli, region):
 
 @pytest.mark.usefixtures("region")
 def test_download_is_shown_beside_the_status(run_cli, monkeypatch):
-    monkeypatch.setattr(control, "download_progress", lambda: "MySQL 50 %")
+    patch_imports(monkeypatch, control, download_progress=lambda: "MySQL 50 %")
     assert run_cli("status").stderr == "MySQL 50 %\n"

@@ -17,6 +17,7 @@ from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.emulator.client import client
 from support import marks
 from support.fakes.lab_api import RunCli
+from support.fakes.script import patch_imports
 
 pytestmark = [pytest.mark.extended, marks.isolated_cli]
 
@@ -158,7 +159,7 @@ def test_start_does_not_time_out_while_download_progresses(
     byte_counts = iter(range(50))
     monkeypatch.setattr(client, "WATCHDOG_POLL_SECONDS", 0.001)
     monkeypatch.setattr(client, "START_STALL_SECONDS", 0.02)
-    monkeypatch.setattr(client, "download_heartbeat", lambda: next(byte_counts, 50))
+    patch_imports(monkeypatch, client, download_heartbeat=lambda: next(byte_counts, 50))
     with pytest.raises(client.RegionError, match="exited before it was ready"):
         client.start_region(home, launcher=lambda *_: NeverReadyProcess())
     assert next(byte_counts, None) is None

@@ -7,6 +7,7 @@ import re
 from pathlib import Path
 from types import SimpleNamespace
 
+import psutil
 import pytest
 
 from aurora_lab.cli.region import doctor
@@ -14,6 +15,7 @@ from aurora_lab.cli.region.doctor import Level
 from aurora_lab.common.home import Home
 from support import marks
 from support.fakes.lab_api import RunCli
+from support.fakes.script import patch_everywhere, patch_imports
 
 pytestmark = [pytest.mark.extended, marks.isolated_cli, pytest.mark.user]
 
@@ -66,7 +68,7 @@ def test_endpoint_url_support_depends_on_aws_cli_version(version: tuple[int, ...
 
 
 def test_doctor_flags_low_memory_and_aws_profile(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("psutil.virtual_memory", lambda: SimpleNamespace(available=100 * 2**20))
+    patch_everywhere(monkeypatch, psutil, virtual_memory=lambda: SimpleNamespace(available=100 * 2**20))
     assert doctor.check_memory().level is Level.NOTE
     assert doctor.check_environment({"AWS_PROFILE": "work"}).found.endswith("AWS_PROFILE may point elsewhere")
 
@@ -75,8 +77,8 @@ def test_aws_or_psql_that_does_not_run_is_missing(tmp_path: Path, monkeypatch: p
     for name in ("aws", "psql"):
         (tmp_path / name).write_text("#!/bin/sh\necho cannot load the library of PostgreSQL >&2; exit 127\n")
         (tmp_path / name).chmod(0o755)
-    monkeypatch.setattr(doctor, "program_folders", lambda _: [str(tmp_path)])
-    monkeypatch.setattr(doctor, "find_psql_folder", lambda: tmp_path)
+    patch_imports(monkeypatch, doctor, program_folders=lambda _: [str(tmp_path)])
+    patch_imports(monkeypatch, doctor, find_psql_folder=lambda: tmp_path)
     assert doctor.check_aws_cli({"PATH": ""}).level is Level.MISSING
     assert doctor.check_psql().level is Level.MISSING
     assert "cannot load the library" in doctor.check_psql().found

@@ -23,7 +23,7 @@ from aurora_lab.emulator.runtime import select
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.errors import IpcLimitError
 from support import marks
-from support.fakes.script import patch_imports
+from support.fakes.script import patch_everywhere, patch_imports
 
 pytestmark = marks.isolated_cli
 
@@ -66,7 +66,7 @@ def passing_checks(monkeypatch, home):
 @pytest.mark.parametrize(("is_small", "skipped"), [(False, ()), (True, ("JupyterLab", "Browser"))])
 @pytest.mark.usefixtures("passing_checks")
 def test_check_that_raises_is_a_note_and_the_others_still_run(run_cli, monkeypatch, is_small, skipped):
-    monkeypatch.setattr(small_install, "is_small_install", lambda: is_small)
+    patch_everywhere(monkeypatch, small_install, is_small_install=lambda: is_small)
     monkeypatch.setattr(doctor, "check_python", Mock(side_effect=ValueError("odd")))
     result = run_cli("doctor", "--json")
     assert result.exit_code == 0
@@ -114,7 +114,7 @@ def test_containers_are_optional_but_can_replace_postgresql(
         return SimpleNamespace(name=runtime, close=lambda: None), f"{runtime}: Docker: 27"
 
     monkeypatch.setattr(select, "select_runtime", select_runtime)
-    monkeypatch.setattr(doctor, "find_binaries", Mock(side_effect=RuntimeUnavailableError("No server.")))
+    patch_imports(monkeypatch, doctor, find_binaries=Mock(side_effect=RuntimeUnavailableError("No server.")))
     assert summary(doctor.check_containers(home)) == expected
     assert summary(doctor.check_postgresql(home)) == ("missing", "No server.", can_replace)
     assert summary(doctor.check_sysv_limits()) == (
@@ -126,9 +126,11 @@ def test_containers_are_optional_but_can_replace_postgresql(
 
 def test_server_is_found_and_needs_room_in_the_kernel(home, monkeypatch):
     binaries = SimpleNamespace(version="17.10", source="a package", path={"postgres": "bin/postgres"}.get)
-    monkeypatch.setattr(doctor, "find_binaries", lambda: binaries)
-    monkeypatch.setattr(
-        doctor, "require_room_for_server", room := Mock(side_effect=[None, IpcLimitError("Full.")])
+    patch_imports(monkeypatch, doctor, find_binaries=lambda: binaries)
+    patch_imports(
+        monkeypatch,
+        doctor,
+        require_room_for_server=(room := Mock(side_effect=[None, IpcLimitError("Full.")])),
     )
     assert summary(doctor.check_postgresql(home)) == ("ok", "17.10 from a package", False)
     assert summary(doctor.check_sysv_limits()) == ("ok", "there is room for another server", False)
@@ -137,17 +139,17 @@ def test_server_is_found_and_needs_room_in_the_kernel(home, monkeypatch):
 
 
 def test_jupyterlab_is_required_and_psql_is_not(monkeypatch):
-    monkeypatch.setattr(doctor, "version", {"jupyterlab": "4.4"}.get)
+    patch_imports(monkeypatch, doctor, version={"jupyterlab": "4.4"}.get)
     assert summary(doctor.check_jupyterlab()) == ("ok", "4.4", False)
-    monkeypatch.setattr(doctor, "version", Mock(side_effect=PackageNotFoundError))
+    patch_imports(monkeypatch, doctor, version=Mock(side_effect=PackageNotFoundError))
     assert summary(doctor.check_jupyterlab()) == ("missing", "not installed", True)
-    monkeypatch.setattr(doctor, "find_psql_folder", lambda: None)
+    patch_imports(monkeypatch, doctor, find_psql_folder=lambda: None)
     assert summary(doctor.check_psql()) == ("note", "not found", True)
 
 
 def test_psql_is_asked_for_its_version(monkeypatch, tmp_path):
     psql = tmp_path / "psql"
-    monkeypatch.setattr(doctor, "find_psql_folder", lambda: tmp_path)
+    patch_imports(monkeypatch, doctor, find_psql_folder=lambda: tmp_path)
     assert summary(doctor.check_psql()) == ("missing", f"{psql} does not run (no output)", True)
     psql.write_text('#!/bin/sh\n[ "$1" = --version ] && echo "psql (PostgreSQL) 17.10"\n')
     psql.chmod(0o755)
@@ -156,13 +158,13 @@ def test_psql_is_asked_for_its_version(monkeypatch, tmp_path):
 
 @pytest.mark.parametrize(("is_small", "level"), [(False, "missing"), (True, "note")])
 def test_absent_or_old_aws_cli_is_missing_only_for_the_course(monkeypatch, tmp_path, is_small, level):
-    monkeypatch.setattr(small_install, "is_small_install", lambda: is_small)
-    monkeypatch.setattr(doctor, "program_folders", lambda _psql_folder: [])
+    patch_everywhere(monkeypatch, small_install, is_small_install=lambda: is_small)
+    patch_imports(monkeypatch, doctor, program_folders=lambda _psql_folder: [])
     environ = {"PATH": str(tmp_path)}
     assert summary(doctor.check_aws_cli(environ)) == (level, "not found", True)
     (aws := tmp_path / "aws").write_text("#!/bin/sh\n")
     aws.chmod(0o755)
-    monkeypatch.setattr(launchers, "aws_cli_version", {str(aws): (1, 45, 9)}.get)
+    patch_everywhere(monkeypatch, launchers, aws_cli_version={str(aws): (1, 45, 9)}.get)
     assert summary(doctor.check_aws_cli(environ)) == (
         level,
         f"1.45.9 ({aws}) does not support AWS_ENDPOINT_URL",
@@ -224,7 +226,7 @@ def test_ports_say_who_has_5432(*, home, monkeypatch, errors, listener, level, f
 
     info = listener and RegionInfo(1, 1, *listener, "token", "us-west-2", "embedded")
     monkeypatch.setattr(doctor, "_try_bind", bind)
-    monkeypatch.setattr(client, "find_running_region", {home: info}.__getitem__)
+    patch_everywhere(monkeypatch, client, find_running_region={home: info}.__getitem__)
     finding = doctor.check_ports(home)
     assert (finding.level, finding.found[: len(found)], bool(finding.advice)) == (level, found, level != "ok")
 
@@ -258,8 +260,8 @@ def test_clock_before_the_certificates_is_noted(home, seconds_ahead, level):
     ],
 )
 def test_browser_needs_a_desktop(monkeypatch, has_desktop, browser, expected):
-    monkeypatch.setattr(doctor, "can_open_browser", lambda environ: environ["desktop"])
-    monkeypatch.setattr(webbrowser, "get", Mock(side_effect=[browser]))
+    patch_imports(monkeypatch, doctor, can_open_browser=lambda environ: environ["desktop"])
+    patch_everywhere(monkeypatch, webbrowser, get=Mock(side_effect=[browser]))
     assert summary(doctor.check_browser({"desktop": has_desktop})) == expected
 
 

@@ -16,6 +16,7 @@ from aurora_lab.emulator.client.launchers import configure_shell_clients
 from support import marks
 from support.aws_cli import write_fake_aws_cli
 from support.commands import run_command
+from support.fakes.script import patch_imports
 
 pytestmark = [pytest.mark.extended, marks.isolated_cli]
 
@@ -88,7 +89,7 @@ def test_doctor_reports_version_timeout_without_real_aws_warning(
     slow.write_text("#!/bin/sh\nexec sleep 600\n")
     slow.chmod(0o755)
     monkeypatch.setattr(launchers, "VERSION_TIMEOUT_SECONDS", 0.1)
-    monkeypatch.setattr(doctor, "program_folders", lambda _: [])
+    patch_imports(monkeypatch, doctor, program_folders=lambda _: [])
     finding = doctor.check_aws_cli({"PATH": f"{tmp_path}:/bin"})
     assert finding.found == f"{slow} did not report its version"
     assert "real AWS" not in finding.advice

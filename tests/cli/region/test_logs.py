@@ -72,7 +72,7 @@ def test_instance_log_is_found_in_the_state_file(
             / f"{instance['DBInstanceIdentifier']} of {cluster and cluster['DBClusterIdentifier']}"
         )
 
-    monkeypatch.setattr(logs, "server_log_path", server_log_path)
+    patch_imports(monkeypatch, logs, server_log_path=server_log_path)
     home.folder.mkdir()
     with closing(Store(home.state)) as store:
         assert "The instances are: none." in run_cli("logs", "other").stderr

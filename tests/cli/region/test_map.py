@@ -10,6 +10,7 @@ import pytest
 from aurora_lab.cli.region import map as map_module
 from aurora_lab.emulator.client import client
 from support import marks
+from support.fakes.script import patch_everywhere, patch_imports
 
 pytestmark = [marks.isolated_cli, pytest.mark.usefixtures("region")]
 
@@ -42,12 +43,12 @@ def terminal(monkeypatch):
     )
     monkeypatch.delenv("FORCE_COLOR", raising=False)
     monkeypatch.setattr(map_module, "sys", streams)
-    monkeypatch.setattr(map_module, "Live", live)
-    monkeypatch.setattr(
-        map_module, "key_reader", lambda: nullcontext(lambda _: next_of(terminal.keys, KeyError()))
+    patch_imports(monkeypatch, map_module, Live=live)
+    patch_imports(
+        monkeypatch, map_module, key_reader=lambda: nullcontext(lambda _: next_of(terminal.keys, KeyError()))
     )
-    monkeypatch.setattr(
-        client, "fetch_live_state", lambda home: home.folder and next_of(terminal.states, EMPTY)
+    patch_everywhere(
+        monkeypatch, client, fetch_live_state=lambda home: home.folder and next_of(terminal.states, EMPTY)
     )
     return terminal
 

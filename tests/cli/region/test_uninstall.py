@@ -14,8 +14,10 @@ from aurora_lab.cli.region import uninstall as command
 from aurora_lab.common.home import Home
 from aurora_lab.course.real_aws.ledger import Deployment, ledger_dir
 from aurora_lab.course.records.progress import FILE_HEADER
+from aurora_lab.emulator.client import client
 from aurora_lab.emulator.endpoints import hosts_file
 from aurora_lab.emulator.runtime import package_cache
+from support.fakes.script import patch_everywhere, patch_imports
 
 CLUSTER = "cluster-" + "a" * 26
 LAB_FILES = {
@@ -64,7 +66,7 @@ def machine(tmp_path, monkeypatch):
         (tmp_path / name).write_text(text)
     (tmp_path / "home" / "programs").symlink_to(tmp_path / "cache" / "uv")
     # Root's cache folder is fixed, and other tests need it.
-    monkeypatch.setattr(package_cache, "cache_folder", lambda: tmp_path / "cache" / "aurora-lab")
+    patch_everywhere(monkeypatch, package_cache, cache_folder=lambda: tmp_path / "cache" / "aurora-lab")
     folders = {"AURORA_LAB_HOME": "home", "AURORA_LAB_WORKSPACE": "work", "XDG_CACHE_HOME": "cache"}
     for variable, name in (folders | {"XDG_STATE_HOME": "state", "HOME": "user"}).items():
         monkeypatch.setenv(variable, str(tmp_path / name))
@@ -134,14 +136,14 @@ def test_data_outside_the_home_and_finished_aws_records_are_removed_with_their_f
     for name in ("data", "data.2026-03-04-050607-2"):
         write(machine / "far" / name / "clusters" / CLUSTER / "base/1")
     record = write(ledger_dir() / "lesson-05-abc.json")
-    monkeypatch.setattr(command, "load_deployments", list)
+    patch_imports(monkeypatch, command, load_deployments=list)
     assert uninstall("--yes").exit_code == 0
     assert (list((machine / "far").iterdir()), record.exists()) == ([], False)
 
 
 def test_files_that_the_region_writes_as_it_stops_are_removed_too(machine, monkeypatch):
-    monkeypatch.setattr(command.client, "stop_region", lambda home: write(home.folder / "region.stderr"))
-    monkeypatch.setattr(command, "stop_orphans", lambda home: write(home.folder / "region.notices"))
+    patch_everywhere(monkeypatch, client, stop_region=lambda home: write(home.folder / "region.stderr"))
+    patch_imports(monkeypatch, command, stop_orphans=lambda home: write(home.folder / "region.notices"))
     result = uninstall("--yes")
     assert (result.exit_code, files(machine)) == (0, set(OWN_FILES))
 
@@ -189,7 +191,7 @@ def test_home_inside_the_cache_folder_is_not_listed_as_the_users(machine):
 )
 def test_entries_in_the_hosts_file_are_mentioned(machine, monkeypatch, cleaned, is_mentioned):
     monkeypatch.setattr(hosts_file, "HOSTS_PATH", write(machine / "hosts", b"hosts"))
-    monkeypatch.setattr(hosts_file, "remove_lab_block", Mock(side_effect=cleaned))
+    patch_everywhere(monkeypatch, hosts_file, remove_lab_block=Mock(side_effect=cleaned))
     output = uninstall().output
     assert ("hosts --remove" in output, "--yes" in output) == (is_mentioned, True)
 

@@ -14,7 +14,7 @@ from aurora_lab.cli.teaching import classroom
 from aurora_lab.course.overview.classroom import Attempts, LearnerStatus
 from aurora_lab.course.shift.record import ShiftRecord
 from support import marks
-from support.fakes.script import patch_imports
+from support.fakes.script import patch_everywhere, patch_imports
 from support.grader.counting_lesson import write_course
 
 pytestmark = marks.isolated_cli
@@ -50,8 +50,8 @@ def show(run_cli, folder, monkeypatch):
 
     def run(learners, *options):
         tables = []
-        monkeypatch.setattr(classroom, "read_class_status", lambda *key: {(folder, "93"): learners}[key])
-        monkeypatch.setattr(context, "make_console", lambda: SimpleNamespace(print=tables.append))
+        patch_imports(monkeypatch, classroom, read_class_status=lambda *key: {(folder, "93"): learners}[key])
+        patch_everywhere(monkeypatch, context, make_console=lambda: SimpleNamespace(print=tables.append))
         run_cli("class", str(folder), *options)
         (table,) = tables
         rows = zip(*(column.cells for column in table.columns), strict=True)
@@ -80,7 +80,7 @@ def test_table_marks_each_exercise_and_highlights_who_is_stuck(show):
 
 
 def test_chart_has_a_bar_for_each_option_and_each_other_letter(show, monkeypatch):
-    monkeypatch.setattr(classroom, "read_prediction", lambda *_: ("How many?", {"a": "One", "b": "Two"}))
+    patch_imports(monkeypatch, classroom, read_prediction=lambda *_: ("How many?", {"a": "One", "b": "Two"}))
     table, rows = show([ANN, ANN, BO], "--predictions", "93.1")
     assert (str(table.title), table.show_header) == ("Predictions for 93.1: How many?", False)
     assert [[text for text, _ in row] for row in rows] == [

@@ -7,11 +7,13 @@ from types import SimpleNamespace
 
 import pytest
 
+from aurora_lab.cli.teaching import grade
 from aurora_lab.grader.distributed import DistributedGradingError
 from aurora_lab.grader.grade import GradeOptions
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.sandbox.base import SandboxError
 from aurora_lab.grader.submissions import run
+from support.fakes.script import patch_imports
 from support.grader.graded_class import make_results, scored_notebook
 
 FILE = "class/ann/work.ipynb"
@@ -43,11 +45,9 @@ def grader(monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
     (tmp_path / FILE).parent.mkdir(parents=True)
     (tmp_path / FILE).write_text(scored_notebook(0, "01"), encoding="utf-8")
-    monkeypatch.setattr("aurora_lab.cli.teaching.grade.default_job_count", lambda: 3)
-    monkeypatch.setattr(run, "clean_up_orphans", lambda: None)
-    monkeypatch.setattr(run, "create_sandbox", create_sandbox)
-    monkeypatch.setattr(run, "grade_notebooks", grade_notebooks)
-    monkeypatch.setattr(run, "grade_on_dask", grade_on_dask)
+    patch_imports(monkeypatch, grade, default_job_count=lambda: 3)
+    patch_imports(monkeypatch, run, clean_up_orphans=lambda: None, create_sandbox=create_sandbox)
+    patch_imports(monkeypatch, run, grade_notebooks=grade_notebooks, grade_on_dask=grade_on_dask)
     return fake
 
 

@@ -13,6 +13,7 @@ from aurora_lab.cli.learning import jupyter
 from aurora_lab.emulator.client import client
 from support import marks
 from support.fakes.learner_processes import LearnerProcesses
+from support.fakes.script import patch_everywhere
 
 pytestmark = [marks.isolated_cli, pytest.mark.usefixtures("region")]
 
@@ -20,10 +21,10 @@ pytestmark = [marks.isolated_cli, pytest.mark.usefixtures("region")]
 @pytest.fixture(autouse=True)
 def processes(monkeypatch, home) -> LearnerProcesses:
     processes = LearnerProcesses(monkeypatch, home)
-    monkeypatch.setattr(
-        client, "stop_region", lambda home: processes.steps.append(f"stop {home.folder.name}")
+    patch_everywhere(
+        monkeypatch, client, stop_region=lambda home: processes.steps.append(f"stop {home.folder.name}")
     )
-    monkeypatch.setattr(jupyter, "reserve_port", nullcontext)
+    patch_everywhere(monkeypatch, jupyter, reserve_port=nullcontext)
     return processes
 
 

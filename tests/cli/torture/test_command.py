@@ -16,7 +16,7 @@ from aurora_lab.cli.torture.target import CLUSTER_NAME, TortureTarget
 from aurora_lab.common.home import default_home
 from aurora_lab.common.timeouts import wait_or_raise
 from aurora_lab.emulator.client import client
-from support.fakes.script import patch_everywhere
+from support.fakes.script import patch_everywhere, patch_imports
 from support.fakes.scripted_region import REGION_DOWN
 
 INSTANCES = ("one", "two")
@@ -203,8 +203,7 @@ class Upgrades:
 def target(simulated_clock, monkeypatch):
     for engine in command.TARGET_CLASSES:
         monkeypatch.setitem(command.WORKLOAD_CLASSES, engine, MemoryWorkload)
-    monkeypatch.setattr(command, "RestoreCheck", MemoryCheck)
-    monkeypatch.setattr(command, "READY_TIMEOUT_SECONDS", 1)
+    patch_imports(monkeypatch, command, RestoreCheck=MemoryCheck, READY_TIMEOUT_SECONDS=1)
     return MemoryTarget(simulated_clock)
 
 
@@ -376,8 +375,7 @@ def torture(target, monkeypatch):
         target.events.append(f"{target_class.engine} in {'memory' if memory else 'files'}")
         return nullcontext(target)
 
-    monkeypatch.setattr(command, "running_target", running_target)
-    monkeypatch.setattr(command, "UpgradeInjector", Upgrades)
+    patch_imports(monkeypatch, command, running_target=running_target, UpgradeInjector=Upgrades)
     patch_everywhere(monkeypatch, client, find_running_region=lambda _home: None)
     monkeypatch.setenv("COLUMNS", "200")
     for name in ("FORCE_COLOR", "TTY_COMPATIBLE"):

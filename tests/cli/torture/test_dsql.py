@@ -4,6 +4,7 @@ import pytest
 
 from aurora_lab.cli.torture.dsql import DsqlTarget
 from aurora_lab.emulator.runtime import processes
+from support.fakes.script import patch_everywhere
 from support.fakes.scripted_region import REGION_DOWN
 
 IDENTIFIER = "a" * 26
@@ -48,6 +49,6 @@ def test_cluster_is_healthy_only_if_it_is_active_and_its_own_server_runs(target,
 
 def test_every_fault_kills_the_server(target, start_server, monkeypatch):
     server = start_server(IDENTIFIER, 6001)
-    monkeypatch.setattr(processes, "kill_server", lambda process, _folder: processes.freeze(process))
+    patch_everywhere(monkeypatch, processes, kill_server=lambda process, _folder: processes.freeze(process))
     assert target.apply_fault("instance", target.writer_and_readers()[0], "pause")
     assert processes.is_frozen(server)

@@ -3,11 +3,12 @@
 import pymysql
 
 from aurora_lab.cli.torture.mysql import MySqlTarget
+from support.fakes.script import patch_everywhere
 
 
 def test_sessions_time_out(scripted, create_target, monkeypatch):
     scripted.lab.answers["names"] = {"doors": {"one.test": ["127.0.0.1", 3307]}}
-    monkeypatch.setattr(pymysql, "connect", dict)
+    patch_everywhere(monkeypatch, pymysql, connect=dict)
     assert {"connect_timeout", "read_timeout", "write_timeout"} < set(
         create_target(MySqlTarget).connect("one.test")
     )

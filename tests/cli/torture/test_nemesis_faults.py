@@ -13,6 +13,7 @@ from aurora_lab.cli.torture.nemesis import DEFAULT_FAULT_KINDS, Nemesis
 from aurora_lab.cli.torture.target import CLUSTER_NAME, TortureTarget
 from aurora_lab.common.home import Home
 from aurora_lab.common.timeouts import wait_or_raise
+from support.fakes.script import patch_imports
 from support.fakes.scripted_region import REGION_DOWN
 
 
@@ -116,8 +117,8 @@ def recording_target(simulated_clock, monkeypatch):
         process.events.append(f"freeze {process.name}")
         return [process, Process("backend", process.events)]
 
-    monkeypatch.setattr(module, "is_dead_or_frozen", lambda process: not process.is_running)
-    monkeypatch.setattr(module, "freeze", freeze)
+    patch_imports(monkeypatch, module, is_dead_or_frozen=lambda process: not process.is_running)
+    patch_imports(monkeypatch, module, freeze=freeze)
     return lambda *kinds: RecordingTarget(simulated_clock, *kinds)
 
 

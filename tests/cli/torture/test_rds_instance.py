@@ -6,6 +6,7 @@ import pytest
 
 from aurora_lab.cli.torture.rds_instance import RdsInstanceTarget
 from aurora_lab.emulator.runtime import processes
+from support.fakes.script import patch_everywhere
 from support.fakes.scripted_region import REGION_DOWN
 
 EARLIEST = {"RestoreWindow": {"EarliestTime": datetime(2026, 3, 1, 12, 30, 5, 250, tzinfo=UTC)}}
@@ -55,7 +56,7 @@ def test_fault_that_stops_only_the_standby_counts_for_it_and_its_az(
         start_process("postgres", "-D", target.home.data / "db", "-p", port) for port in (6001, 6002)
     )
     scripted.lab.answers["fault"] = lambda **_: processes.freeze(standby)
-    monkeypatch.setattr(processes, "kill_server", lambda process, _folder: processes.freeze(process))
+    patch_everywhere(monkeypatch, processes, kill_server=lambda process, _folder: processes.freeze(process))
     assert target.apply_fault(kind, name, "kill") is is_hit
 
 

@@ -10,7 +10,7 @@ from aurora_lab.cli.torture import single_primary
 from aurora_lab.cli.torture.single_primary import SinglePrimaryTarget
 from aurora_lab.emulator.dataplane.wal_archive import MAX_ARCHIVE_BYTES
 from aurora_lab.emulator.runtime import processes
-from support.fakes.script import in_turn, patch_imports
+from support.fakes.script import in_turn, patch_everywhere, patch_imports
 from support.fakes.scripted_region import REGION_DOWN
 from support.fakes.sql import FakePostgres
 
@@ -114,7 +114,7 @@ def test_server_is_found_by_its_port_and_killed_once(target, start_process, monk
     primary, standby = (
         start_process("postgres", "-D", data / "db", "-p", port, cwd=data) for port in (6001, 6002)
     )
-    monkeypatch.setattr(processes, "kill_server", kill_server)
+    patch_everywhere(monkeypatch, processes, kill_server=kill_server)
     assert [target.kill_server("standby"), target.kill_server("standby")] == [True, False]
     assert (killed, target.server_processes("primary", "standby")) == ([(standby, data)], [primary])
 

@@ -13,7 +13,7 @@ from aurora_lab.cli.torture.target import TortureTarget, is_dead_or_frozen, runn
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.runtime.processes import freeze, scan_command_lines
 from aurora_lab.testing import temporary_region
-from support.fakes.script import in_turn, patch_everywhere, resolve_answer
+from support.fakes.script import in_turn, patch_everywhere, patch_imports, resolve_answer
 from support.fakes.scripted_region import REGION_DOWN, REGION_INFO
 
 
@@ -91,7 +91,7 @@ def test_nothing_is_available_or_hit_while_the_region_is_down(target, scripted):
 
 
 def test_sessions_time_out_unless_the_caller_says_otherwise(target, monkeypatch):
-    monkeypatch.setattr(psycopg, "connect", SimpleNamespace)
+    patch_everywhere(monkeypatch, psycopg, connect=SimpleNamespace)
     session = target.connect("one.test")
     assert min(session.connect_timeout, session.tcp_user_timeout) > 0
     assert target.connect("one.test", connect_timeout=9).connect_timeout == 9
@@ -111,8 +111,10 @@ def test_killing_the_region_spares_its_servers_and_killing_all_spares_other_prog
     ]
     other = start_process("postgres", "/elsewhere")
     ours = {process.pid for process in (*servers, other)}
-    monkeypatch.setattr(
-        module, "scan_command_lines", lambda: (each for each in scan_command_lines() if each[0] in ours)
+    patch_imports(
+        monkeypatch,
+        module,
+        scan_command_lines=lambda: (each for each in scan_command_lines() if each[0] in ours),
     )
     assert not target.kill_region()
     region = start_region()
@@ -135,7 +137,7 @@ def test_only_wal_receivers_are_stopped_with_a_pending_sigterm(target, monkeypat
     checkpointer = SimpleNamespace(cmdline=lambda: ["postgres:", "checkpointer"])
     families = [has_exited, lambda: [checkpointer, exited], lambda: [receiver]]
     postmasters = [(SimpleNamespace(children=children), None) for children in families]
-    monkeypatch.setattr(module, "find_postmasters", {target.home.data: postmasters}.get)
+    patch_imports(monkeypatch, module, find_postmasters={target.home.data: postmasters}.get)
     assert target.stall_wal_receivers() == [exited, receiver]
     assert signals == [signal.SIGSTOP, signal.SIGTERM]
 

@@ -9,6 +9,7 @@ from aurora_lab.emulator.client import client
 from support.console.account import CAPACITY, EARLIEST, GATEWAY, LATEST, MANAGED_PASSWORD, arn
 from support.console_client import ConsoleClient
 from support.fakes.region import FakeRegion as FakeRdsRegion
+from support.fakes.script import patch_everywhere
 
 pytestmark = pytest.mark.extended
 
@@ -124,7 +125,7 @@ def console(canned_console, monkeypatch):
     reasons = {
         "us-west-2": {"shop-1": "No rule for shop.", "shop-2": "No rule for shop.", "pg": "No rule for pg."}
     }
-    monkeypatch.setattr(client, "read_blocked_instances", lambda _info, region: reasons[region])
+    patch_everywhere(monkeypatch, client, read_blocked_instances=lambda _info, region: reasons[region])
     return canned_console
 
 

@@ -11,6 +11,7 @@ from aurora_lab.course.checking.verdicts import run_check
 from aurora_lab.course.display.outage_advice import outage_rows
 from aurora_lab.course.exercises import Exercise, Mistake
 from aurora_lab.emulator.client import client
+from support.fakes.script import patch_everywhere
 
 STATUS = {
     "clusters": [
@@ -45,5 +46,5 @@ def test_other_clusters_storage_nodes_are_left_out(monkeypatch, tmp_path):
         {"kind": "az", "name": "us-west-2a"},
         {"kind": "storage-node", "name": "b1", "cluster": "other"},
     ]
-    monkeypatch.setattr(client, "call_lab_api", lambda *_, **__: {"zones": [], "faults": faults})
+    patch_everywhere(monkeypatch, client, call_lab_api=lambda *_, **__: {"zones": [], "faults": faults})
     assert [len(outage_rows(Home(tmp_path), read)) for read in (["shop"], ["other"], None)] == [1, 2, 2]

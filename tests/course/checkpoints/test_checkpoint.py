@@ -10,12 +10,13 @@ from aurora_lab.course.checkpoints.replay import Replay, ReplayCell
 from aurora_lab.course.exercises import Lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.places import CourseError, find_places
+from support.fakes.script import patch_imports
 
 
 def test_ctrl_c_ends_the_replay_and_its_kernel(monkeypatch, tmp_path):
     runner = Mock(was_interrupted=True)
     runner.run.return_value = False
-    monkeypatch.setattr(checkpoint, "KernelRunner", lambda *_: runner)
+    patch_imports(monkeypatch, checkpoint, KernelRunner=lambda *_: runner)
     replay = Replay("05.2", [ReplayCell("first()\nsecond()", "answer", "05.1", "05.1")], {}, [])
     with pytest.raises(KeyboardInterrupt):
         checkpoint.replay_in_new_kernel(replay, Home(tmp_path), tmp_path, {}, print)
@@ -34,7 +35,7 @@ def test_errors_and_renamed_files_of_hidden_cells_are_reported(monkeypatch, tmp_
 
         return Mock(was_interrupted=False, run=run)
 
-    monkeypatch.setattr(checkpoint, "KernelRunner", create_runner)
+    patch_imports(monkeypatch, checkpoint, KernelRunner=create_runner)
     messages = []
     replay = Replay("12.4", [ReplayCell("snapshot()", "answer", "12.3", "12.3")], {}, [])
     checkpoint.replay_in_new_kernel(replay, Home(tmp_path), tmp_path, {}, messages.append)

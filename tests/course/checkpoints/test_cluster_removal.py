@@ -13,6 +13,7 @@ from aurora_lab.course.records.replay_record import ReplayRecord
 from aurora_lab.course.records.run_journal import read_journal, start_journal_after_replay
 from aurora_lab.emulator.client import client
 from support.fakes.lesson_region import start_lesson_region
+from support.fakes.script import patch_everywhere
 
 LESSON = Lesson("91", given_names=["cluster shop"], asked_names=["cluster copy"])
 
@@ -106,7 +107,7 @@ def test_outages_are_ended_in_their_regions_except_those_of_other_clusters(monke
         requests.append((home.folder, home.region, route, body))
         return body
 
-    monkeypatch.setattr(client, "call_lab_api", call_lab_api)
+    patch_everywhere(monkeypatch, client, call_lab_api=call_lab_api)
     remove_clusters(Home(tmp_path), NOTHING, messages.append)
     assert requests == [
         (tmp_path, "", "fault", {"kind": "az", "name": "us-west-2c", "action": "undo"}),
@@ -124,6 +125,6 @@ def test_outage_that_cannot_be_ended_stops_the_setup(monkeypatch, tmp_path):
             raise client.RegionError("refused")
         return {"faults": FAULTS, "zones": []}
 
-    monkeypatch.setattr(client, "call_lab_api", call_lab_api)
+    patch_everywhere(monkeypatch, client, call_lab_api=call_lab_api)
     with pytest.raises(CourseError, match=r"outage of us-west-2c could not be ended \(refused\)"):
         remove_clusters(Home(tmp_path), NOTHING, print)

@@ -10,6 +10,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import aws_advanced_python_wrapper  # noqa: F401 - lesson 08 imports it, which starts threads that never end
+import boto3
 import pytest
 from IPython.core.inputtransformer2 import TransformerManager
 from psycopg_pool import ConnectionPool
@@ -21,7 +22,9 @@ from aurora_lab.course.checkpoints import resume
 from aurora_lab.course.kernel import definitions
 from aurora_lab.course.places import CourseError, find_places
 from aurora_lab.course.records.lesson_record import LessonRecord
+from aurora_lab.emulator.client import client as client_module
 from aurora_lab.emulator.client.client import RegionError
+from support.fakes.script import patch_everywhere
 
 pytestmark = pytest.mark.extended
 
@@ -44,9 +47,9 @@ def shell(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Any:
     def start(*_: object, **__: object) -> None:
         raise RegionError("There is no region in this test.")
 
-    monkeypatch.setattr("boto3.client", lambda *_, **__: ReadOnlyClient())
+    patch_everywhere(monkeypatch, boto3, client=lambda *_, **__: ReadOnlyClient())
     # Some cells call the lab, which would start the developer's own region.
-    monkeypatch.setattr("aurora_lab.emulator.client.client.start_region", start)
+    patch_everywhere(monkeypatch, client_module, start_region=start)
     monkeypatch.setattr(CheckerClient, "warm_up", lambda _checker: None)
     # The lab that `connect` caches would keep this test's home.
     monkeypatch.setattr(lab_module, "connect", lab_module.connect.__wrapped__)
@@ -112,7 +115,7 @@ def test_resume_recomputes_value_from_read_only_function(shell: Any, tmp_path: P
     home = Home(tmp_path)
     LessonRecord(home, "11").record_pass("11.5")
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("boto3.client", lambda *_, **__: client)
+        patch_everywhere(patch, boto3, client=lambda *_, **__: client)
         resume.resume_lesson(home, "11", shell)
     assert shell.user_ns["HOST"] == "x.example"
 

@@ -11,6 +11,7 @@ from aurora_lab.course.display.outage_advice import (
     outage_rows,
 )
 from aurora_lab.emulator.client import client
+from support.fakes.script import patch_everywhere
 
 
 def node(name: str, cluster: str = "shop") -> dict[str, str]:
@@ -21,7 +22,7 @@ def node(name: str, cluster: str = "shop") -> dict[str, str]:
 def faults(monkeypatch: pytest.MonkeyPatch) -> list[dict[str, str]]:
     listed: list[dict[str, str]] = []
     responses = {"outages": {"faults": listed, "zones": []}}
-    monkeypatch.setattr(client, "call_lab_api", lambda _home, route, **_: responses[route])
+    patch_everywhere(monkeypatch, client, call_lab_api=lambda _home, route, **_: responses[route])
     return listed
 
 

@@ -13,13 +13,14 @@ from aurora_lab.emulator.client.launchers import update_terraform_launchers
 from aurora_lab.emulator.runtime import package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from support.commands import run_command
+from support.fakes.script import patch_everywhere
 
 
 @pytest.fixture
 def packages(tmp_path, monkeypatch):
     monkeypatch.setattr(package_cache, "SHARED_CACHE", tmp_path)
-    monkeypatch.setattr(package_cache, "cache_folder", lambda: tmp_path)
-    monkeypatch.setattr(terraform_download, "has_build", lambda: True)
+    patch_everywhere(monkeypatch, package_cache, cache_folder=lambda: tmp_path)
+    patch_everywhere(monkeypatch, terraform_download, has_build=lambda: True)
     return tmp_path / "packages"
 
 

@@ -16,6 +16,7 @@ from aurora_lab.course.iac.terraform_download import AWS_PROVIDER, OPENTOFU, Pac
 from aurora_lab.emulator.runtime import package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.emulator.runtime.downloads import NoBuildError
+from support.fakes.script import patch_everywhere
 
 CONNECTED = {
     "AWS_ACCESS_KEY_ID": DUMMY_KEY,
@@ -43,8 +44,8 @@ def requested(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> list[Package]:
         return [tmp_path / package.name for package in wanted]
 
     monkeypatch.setenv("PATH", str(tmp_path))
-    monkeypatch.setattr(terraform_download, "has_build", lambda: True)
-    monkeypatch.setattr(terraform_download, "ensure_packages", ensure_packages)
+    patch_everywhere(monkeypatch, terraform_download, has_build=lambda: True)
+    patch_everywhere(monkeypatch, terraform_download, ensure_packages=ensure_packages)
     return packages
 
 
@@ -78,17 +79,19 @@ def test_old_or_broken_program_is_replaced_by_opentofu(
 def test_without_pinned_builds_the_provider_comes_from_its_registry(
     requested: list[Package], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    monkeypatch.setattr(terraform_download, "has_build", lambda: False)
-    monkeypatch.setattr(package_cache, "cache_folder", lambda: tmp_path / "cache")
+    patch_everywhere(monkeypatch, terraform_download, has_build=lambda: False)
+    patch_everywhere(monkeypatch, package_cache, cache_folder=lambda: tmp_path / "cache")
     monkeypatch.setattr(package_cache, "SHARED_CACHE", tmp_path / "cache")
-    monkeypatch.setattr(
-        package_cache, "install_conda_packages", Mock(side_effect=NoBuildError("no candidates"))
+    patch_everywhere(
+        monkeypatch, package_cache, install_conda_packages=Mock(side_effect=NoBuildError("no candidates"))
     )
     with pytest.raises(RuntimeUnavailableError, match="Install OpenTofu"):
         ensure_terraform(allow_registry=True)
     assert main() == 0, "an image builds without it"
-    monkeypatch.setattr(
-        package_cache, "install_conda_packages", Mock(side_effect=RuntimeUnavailableError("offline"))
+    patch_everywhere(
+        monkeypatch,
+        package_cache,
+        install_conda_packages=Mock(side_effect=RuntimeUnavailableError("offline")),
     )
     assert main() == 1
 
@@ -96,7 +99,7 @@ def test_without_pinned_builds_the_provider_comes_from_its_registry(
         (staging / "tree").mkdir()
         write_program(staging / "tree/bin/tofu", "echo OpenTofu v1.11.0")
 
-    monkeypatch.setattr(package_cache, "install_conda_packages", install)
+    patch_everywhere(monkeypatch, package_cache, install_conda_packages=install)
     downloaded = ensure_terraform(allow_registry=True)
     assert (downloaded.version, downloaded.mirror) == ("OpenTofu v1.11.0", None)
     own = write_program(tmp_path / "tofu", "echo OpenTofu v1.10.0")

@@ -11,6 +11,7 @@ import pytest
 from aurora_lab.course.iac.terraform_download import Package, ensure_packages
 from aurora_lab.emulator.runtime import installer, package_cache
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from support.fakes.script import patch_everywhere
 
 PROVIDER = Package(
     "a provider", "provider-1", hashlib.sha256(b"x" * 2_000_000).hexdigest(), 2_000_000, 5_000_000
@@ -40,8 +41,8 @@ def store(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Path:
         (folder / "rattler/__init__.py").write_text(FAKE_RATTLER)
         (folder / "rattler/package_streaming.py").write_text(FAKE_STREAMING)
 
-    monkeypatch.setattr(installer, "download_package", download_package)
-    monkeypatch.setattr(package_cache, "cache_folder", lambda: tmp_path / "cache")
+    patch_everywhere(monkeypatch, installer, download_package=download_package)
+    patch_everywhere(monkeypatch, package_cache, cache_folder=lambda: tmp_path / "cache")
     return tmp_path / "cache/packages"
 
 

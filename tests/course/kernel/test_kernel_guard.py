@@ -18,7 +18,9 @@ from aurora_lab.common.home import DUMMY_KEY, Home
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.kernel import kernel_connection, kernel_guard
 from aurora_lab.course.places import find_places
+from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import RegionError
+from support.fakes.script import patch_everywhere
 
 LESSON = find_places().notebook_path("00")
 USER_AWS_VARIABLES = {
@@ -85,7 +87,7 @@ def test_kernel_stays_offline_if_region_fails_to_start(tmp_path: Path, monkeypat
     def fail(*_, **__):
         raise RegionError("No.")
 
-    monkeypatch.setattr(kernel_connection.client, "start_region", fail)
+    patch_everywhere(monkeypatch, client, start_region=fail)
     boto3.client("s3")
     with pytest.raises(RegionError):
         kernel_connection.connect_to_region(Home(tmp_path), os.environ)

@@ -12,6 +12,7 @@ import pytest
 from aurora_lab.course.kernel import kernel_runner
 from aurora_lab.course.kernel.kernel_runner import INTERRUPT_TIMEOUT_SECONDS, KernelRunner
 from support.fakes.clock import FakeClock
+from support.fakes.script import patch_imports
 
 
 class UninterruptibleKernel:
@@ -109,7 +110,7 @@ def kernels(monkeypatch: pytest.MonkeyPatch) -> list[tuple[ScriptedKernel, dict[
         started.append((kernel := ScriptedKernel(outputs), options))
         return kernel, kernel
 
-    monkeypatch.setattr(kernel_runner, "start_new_kernel", start_new_kernel)
+    patch_imports(monkeypatch, kernel_runner, start_new_kernel=start_new_kernel)
     return started
 
 

@@ -16,6 +16,7 @@ from click.testing import CliRunner
 
 from aurora_lab.cli.main import main
 from aurora_lab.common.home import Home
+from aurora_lab.course.overview import classroom
 from aurora_lab.course.overview.classroom import (
     MAX_SHIFT_AGE_SECONDS,
     STUCK_SECONDS,
@@ -35,6 +36,7 @@ from aurora_lab.course.places import find_places, read_catalog
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.course.shift.record import Outcome, ShiftRecord, save_shift
+from support.fakes.script import patch_imports
 
 
 def record_attempts(folder, name, minutes_ago, lesson="03"):
@@ -227,7 +229,7 @@ def test_teacher_is_not_listed_but_stop_regions_includes_teacher(
         steps.append(home.folder.parent.name)
         return lambda: steps.append("wait")
 
-    monkeypatch.setattr("aurora_lab.course.overview.classroom.begin_stopping_region", begin_stopping)
+    patch_imports(monkeypatch, classroom, begin_stopping_region=begin_stopping)
     stop_regions(learners)
     assert steps == ["ann", "bo", "cy", TEACHER_USER, *["wait"] * 4]
 

@@ -19,7 +19,7 @@ from aurora_lab.common.home import Home
 from aurora_lab.course.display.cards import Card
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats import notebooks
-from aurora_lab.course.overview import home_page
+from aurora_lab.course.overview import home_page, review_prompt
 from aurora_lab.course.overview.review import (
     MAX_QUESTIONS_PER_REVIEW,
     Question,
@@ -31,6 +31,7 @@ from aurora_lab.course.overview.review_prompt import ask_due_questions, review_i
 from aurora_lab.course.places import HOME_PAGE, WORKSPACE_ENV_VAR, find_places, read_catalog
 from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.course.shift.record import Outcome, ShiftRecord, save_shift
+from support.fakes.script import patch_imports
 
 pytestmark = pytest.mark.extended
 
@@ -126,9 +127,7 @@ def test_options_are_shuffled_and_answer_is_judged_by_displayed_letter(
     home: Home, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     question, letters = replace(TEA_QUESTION, exercise="08.1"), set()
-    monkeypatch.setattr(
-        "aurora_lab.course.overview.review_prompt.load_question", lambda _places, _exercise: question
-    )
+    patch_imports(monkeypatch, review_prompt, load_question=lambda _places, _exercise: question)
     for seed in range(12):
         record_solved(home, "08.1")
         displayed: list[Card | str] = []

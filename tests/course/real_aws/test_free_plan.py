@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
 from typing import Any
 
@@ -19,6 +20,7 @@ from aurora_lab.course.real_aws.plan import magic_arguments, parse_plan, read_no
 from support.course.lesson_sources import load_source, real_aws_lessons
 from support.fakes.aws import aws_error
 from support.fakes.aws_account import ADA, BOB, FakeAccount
+from support.fakes.script import patch_everywhere
 
 pytestmark = pytest.mark.usefixtures("no_network")
 
@@ -115,7 +117,7 @@ def test_aws_check_reports_free_plan_or_missing_permission(command: Callable[...
 def test_aws_teardown_asks_and_removes_only_own_resources(
     command: Callable[..., Result], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("time.sleep", lambda _seconds: None)
+    patch_everywhere(monkeypatch, time, sleep=lambda _seconds: None)
     account = FakeAccount()
     account.home.add_cluster("aurora-lab-05", ADA)
     account.home.add_cluster("bobs", BOB)

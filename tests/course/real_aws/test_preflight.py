@@ -36,7 +36,7 @@ from support.fakes.aws_account import (
     OTHER_REGION,
     FakeAccount,
 )
-from support.fakes.script import in_turn
+from support.fakes.script import in_turn, patch_everywhere, patch_imports
 
 pytestmark = pytest.mark.usefixtures("no_network")
 
@@ -53,7 +53,7 @@ Command = Callable[..., Result]
 @pytest.fixture(autouse=True)
 def profiles(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     patch_plain_shell(monkeypatch, tmp_path)
-    monkeypatch.setattr(time, "sleep", lambda _seconds: None)
+    patch_everywhere(monkeypatch, time, sleep=lambda _seconds: None)
     (tmp_path / ".aws").mkdir()
     keys = "aws_access_key_id = KEY\naws_secret_access_key = secret\n"
     (tmp_path / ".aws" / "credentials").write_text(f"[default]\n{keys}[{PROFILE}]\n{keys}")
@@ -79,7 +79,7 @@ def command(account: FakeAccount, default_account: FakeAccount, monkeypatch: pyt
         aws._print = print_line
         return aws
 
-    monkeypatch.setattr(commands, "RealAws", open_account)
+    patch_imports(monkeypatch, commands, RealAws=open_account)
     monkeypatch.setattr(RealAws, "engine_version", lambda *_: "17.9")
     return lambda *arguments: CliRunner().invoke(main, ["aws", *arguments], prog_name="aurora-lab")
 

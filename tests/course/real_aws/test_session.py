@@ -27,6 +27,7 @@ from support.course.aws_environment import (
     write_profiles,
 )
 from support.fakes.aws import aws_error
+from support.fakes.script import patch_imports
 from support.network_guard import block_network
 
 AWS_DOMAIN = "amazonaws.com"
@@ -168,7 +169,7 @@ def test_region_option_limits_aws_check_to_that_region(
         requested_regions.append(settings["regions"])
         raise RealAwsError("That is enough.")
 
-    monkeypatch.setattr(commands, "RealAws", stub_real_aws)
+    patch_imports(monkeypatch, commands, RealAws=stub_real_aws)
     assert CliRunner().invoke(main, ["aws", "check", "--profile", "mine", *options]).exit_code == 1
     assert requested_regions == [regions]
 

@@ -14,8 +14,8 @@ from support.fakes.threads import InlineThread
 
 @pytest.mark.parametrize(("is_measuring", "pause"), [(False, 0.2), (True, 0.04)])
 def test_order_is_sent_until_it_is_confirmed(fakes, is_measuring, pause):
-    fakes.patch_threads(checkout, Thread=InlineThread)
-    fakes.patch_threads(checkout, Event=lambda: fakes.clock.event(set_at=3.5 * pause))
+    fakes.patch_imports(checkout, Thread=InlineThread)
+    fakes.patch_imports(checkout, Event=lambda: fakes.clock.event(set_at=3.5 * pause))
     gone = psycopg.OperationalError("gone")
     fakes.db.answers["insert"] = in_turn(None, gone, None, gone)
     shop = Checkout()

@@ -71,8 +71,8 @@ def test_wait_until_available_retries_only_errors_of_a_failover(fakes, error, se
 
 
 def test_wait_until_available_says_at_once_that_the_read_quorum_is_lost(fakes):
-    fakes.patch(
-        cluster_module, "describe_lost_read_quorum", lambda _home, name: f"{name} has no read quorum."
+    fakes.patch_imports(
+        cluster_module, describe_lost_read_quorum=lambda _home, name: f"{name} has no read quorum."
     )
     with pytest.raises(StillWaitingError, match=r"^shop has no read quorum\.$"):
         fakes.cluster.wait_until_available()

@@ -12,6 +12,7 @@ import pytest
 from aurora_lab.course.scenarios import drill_runner
 from aurora_lab.course.scenarios.drill_runner import NotebookCluster, run_cell_drill
 from aurora_lab.emulator.client.client import RegionError
+from aurora_lab.testing import cluster as cluster_module
 from aurora_lab.testing.cluster import ProgramCluster
 from aurora_lab.testing.drill.outcome import Limits, Outcome
 from aurora_lab.testing.drill.run import DrillError
@@ -22,8 +23,8 @@ from support.fakes.shift_cluster import FakeShiftCluster
 @pytest.fixture
 def region(fakes):
     info = SimpleNamespace(token="token", address="127.0.0.1", port=5432)
-    fakes.patch(drill_runner, "require_region_info", lambda home: home.folder and info)
-    fakes.patch("aurora_lab.testing.cluster.require_region_info", lambda _home: info)
+    fakes.patch_imports(drill_runner, require_region_info=lambda home: home.folder and info)
+    fakes.patch_imports(cluster_module, require_region_info=lambda _home: info)
     fakes.patch(ProgramCluster, "endpoint_addresses", lambda _self: {"writer": "127.0.0.2"})
     return info
 
@@ -53,13 +54,12 @@ def drill(fakes):
         seen.limits, seen.options = limits, options
         return SimpleNamespace(run=run)
 
-    fakes.patch(drill_runner, "Drill", build_drill)
-    fakes.patch(drill_runner, "ProgramUnderTest", lambda command, *_: command)
-    fakes.patch(drill_runner, "build_program_environment", lambda *_: {})
-    fakes.patch(drill_runner, "resolvable_endpoints", lambda *_: nullcontext())
-    fakes.patch(drill_runner, "execute_on_writer", lambda _cluster, sql: seen.statements.append(sql))
-    fakes.patch(drill_runner, "query_recorder", lambda *_: [[0, "pizzeria-1", "7"]])
-    fakes.patch(drill_runner, "plot_timeline", lambda writes, *_: seen.plotted.extend(writes))
+    fakes.patch_imports(drill_runner, Drill=build_drill, ProgramUnderTest=lambda command, *_: command)
+    fakes.patch_imports(drill_runner, build_program_environment=lambda *_: {})
+    fakes.patch_imports(drill_runner, resolvable_endpoints=lambda *_: nullcontext())
+    fakes.patch_imports(drill_runner, execute_on_writer=lambda _cluster, sql: seen.statements.append(sql))
+    fakes.patch_imports(drill_runner, query_recorder=lambda *_: [[0, "pizzeria-1", "7"]])
+    fakes.patch_imports(drill_runner, plot_timeline=lambda writes, *_: seen.plotted.extend(writes))
     return seen
 
 

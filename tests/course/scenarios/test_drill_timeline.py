@@ -4,6 +4,7 @@ from matplotlib import pyplot
 from aurora_lab.course.scenarios.drill_timeline import Write, plot_timeline
 from aurora_lab.course.views import plot_style
 from aurora_lab.testing.drill.incidents import INCIDENTS
+from support.fakes.script import patch_everywhere
 
 WRITES = [Write(1.0, "a", "1"), Write(1.1, "a", "2"), Write(3.6, "b", "2"), Write(3.7, "b", "3")]
 
@@ -17,7 +18,7 @@ WRITES = [Write(1.0, "a", "1"), Write(1.1, "a", "2"), Write(3.6, "b", "2"), Writ
     ],
 )
 def test_plot_names_the_fault_the_gap_and_the_instances(writes, labels, instances, monkeypatch):
-    monkeypatch.setattr(plot_style, "show", lambda _figure: None)
+    patch_everywhere(monkeypatch, plot_style, show=lambda _figure: None)
     plot_timeline(writes, {1.05: INCIDENTS[0]}, 3.8)
     axes = pyplot.gca()
     pyplot.close()

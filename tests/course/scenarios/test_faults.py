@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from aurora_lab.course.places import CourseError
-from aurora_lab.course.scenarios import faults
+from aurora_lab.course.scenarios import faults, global_database
 
 
 @pytest.mark.parametrize(
@@ -14,7 +14,7 @@ from aurora_lab.course.scenarios import faults
 def test_only_a_region_outage_waits_for_switchovers(fakes, *, kind, action, waits):
     request = fakes.lab.answers["fault"] = {"kind": kind, "name": "west", "action": action, "cluster": "shop"}
     fakes.patch(faults, "injected_faults", [])
-    fakes.patch(faults.global_database, "wait_for_global_switchovers", fakes.changes.append)
+    fakes.patch_everywhere(global_database, wait_for_global_switchovers=fakes.changes.append)
     assert "west" in str(faults.inject_fault(fakes.home, kind, "west", action, "shop"))
     assert fakes.changes == [*["west"] * waits, ("fault", request)]
     assert faults.injected_faults == [f"{kind} west"]

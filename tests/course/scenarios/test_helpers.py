@@ -20,8 +20,8 @@ def lab(fakes):
         fakes.changes.append(("fault", *args))
         return Card(Status.INFO, "The fault is injected.")
 
-    fakes.patch(helpers, "find_lasting_cause", lambda _host: "")
-    fakes.patch(helpers, "outage_rows", lambda _home: [("AZ", "us-west-2a is down.")])
+    fakes.patch_imports(helpers, find_lasting_cause=lambda _host: "")
+    fakes.patch_imports(helpers, outage_rows=lambda _home: [("AZ", "us-west-2a is down.")])
     lab = helpers.LabHelpers()
     lab._inject_fault, lab.dns_ttl = inject_fault, lambda: DNS_TTL
     return lab
@@ -59,7 +59,7 @@ def test_failed_order_is_sent_again_and_its_wait_is_reported(fakes, lab):
 def test_order_that_cannot_succeed_ends_with_its_cause_and_the_outages(
     fakes, lab, *, error, cause, options, message
 ):
-    fakes.patch(helpers, "find_lasting_cause", lambda host: cause and f"{host} {cause}")
+    fakes.patch_imports(helpers, find_lasting_cause=lambda host: cause and f"{host} {cause}")
     fakes.db.answers["insert"] = error
     assert lab.take_orders(WRITER_HOST, 1, 9, **options) is None
     assert fakes.printed() == [message, "us-west-2a is down."]
@@ -113,7 +113,7 @@ def test_restore_storage_ends_all_az_outages_and_waits_while_nodes_make_progress
 )
 def test_stalled_instance_names_only_an_az_that_it_depends_on(fakes, lab, fields, down, suspect):
     fakes.add_instance("db", None, DBInstanceStatus="modifying", **fields)
-    fakes.patch(helpers, "failed_zones", lambda *args: down if args == ("us-west-2", "db") else [])
+    fakes.patch_imports(helpers, failed_zones=lambda *args: down if args == ("us-west-2", "db") else [])
     with pytest.raises(StillWaitingError) as raised:
         lab.wait_until_available("db")
     hint = f' Is it waiting for {suspect}, which is down? `lab.fault("az", "{suspect}", "undo")` brings that AZ back.'
@@ -125,7 +125,7 @@ def test_stalled_instance_names_only_an_az_that_it_depends_on(fakes, lab, fields
 
 def test_new_instance_gets_more_time_and_a_late_hint(fakes, lab):
     instance = fakes.add_instance("db", None, DBInstanceStatus="creating")
-    fakes.patch(helpers, "failed_zones", lambda *_: ["us-west-2c"])
+    fakes.patch_imports(helpers, failed_zones=lambda *_: ["us-west-2c"])
     early = []
     fakes.clock.at(20, lambda: early.extend(fakes.printed()))
     fakes.clock.at(75, lambda: instance.update(DBInstanceStatus="available"))

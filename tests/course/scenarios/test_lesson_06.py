@@ -24,7 +24,7 @@ def serverless(fakes):
     for instance in fakes.instances.values():
         instance.update(DBInstanceClass="db.serverless", PromotionTier=2)
     set_pause_states(fakes)
-    fakes.patch_threads(lesson_06, ThreadPoolExecutor=InlineExecutor)
+    fakes.patch_imports(lesson_06, ThreadPoolExecutor=InlineExecutor)
     return ServerlessScenario(fakes.cluster)
 
 
@@ -54,7 +54,7 @@ def test_capacity_plot_rises_with_the_load_and_has_every_step_down(fakes, record
     fakes.cluster.dns_ttl = lambda: 5 / 60  # A lab minute takes a second.
     fakes.lab.answers["capacity?cluster=shop"] = {"instances": [curve("shop-1", 0, *recorded, *FALL)]}
     figures = []
-    fakes.patch(plot_style, "show", figures.append)
+    fakes.patch_everywhere(plot_style, show=figures.append)
     ServerlessScenario(fakes.cluster).plot_capacity(START)
     pyplot.close(figures[0])
     assert list(zip(*figures[0].axes[0].lines[0].get_data(), strict=True))[:-1] == plotted + FALL

@@ -48,7 +48,7 @@ def scaling(fakes):
 @pytest.fixture
 def plots(fakes):
     plots = []
-    fakes.patch(lesson_07, "plot_readers", lambda *args: plots.append(args))
+    fakes.patch_imports(lesson_07, plot_readers=lambda *args: plots.append(args))
     return plots
 
 

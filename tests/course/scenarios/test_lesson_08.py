@@ -9,10 +9,10 @@ import psycopg
 import pytest
 
 from aurora_lab.course.places import CourseError
-from aurora_lab.course.scenarios import lesson_08
+from aurora_lab.course.scenarios import attempts_plot, lesson_08
 from aurora_lab.course.scenarios.lesson_08 import FailoverScenario
 from support.fakes.scenarios import WRITER_HOST
-from support.fakes.script import in_turn
+from support.fakes.script import in_turn, patch_imports
 from support.fakes.threads import DeferredExecutor, InlineThread
 
 
@@ -20,7 +20,7 @@ from support.fakes.threads import DeferredExecutor, InlineThread
 def test_watch_raises_invalid_setting_and_cancels_incident(
     setting: dict[str, object], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(lesson_08, "Timer", timer := MagicMock())
+    patch_imports(monkeypatch, lesson_08, Timer=(timer := MagicMock()))
     connect = MagicMock(side_effect=lambda: psycopg.connect(host="127.0.0.1", port=1, **setting))
     with pytest.raises(psycopg.Error, match=next(iter(setting))):
         FailoverScenario(MagicMock()).watch(connect, MagicMock(), "select 1")
@@ -47,7 +47,7 @@ def test_measure_raises_invalid_setting_before_its_block_runs(
 
 
 def test_lose_commit_ack_stops_waiting_if_call_commits_nothing(fakes) -> None:
-    fakes.patch_threads(lesson_08, Thread=InlineThread)
+    fakes.patch_imports(lesson_08, Thread=InlineThread)
     FailoverScenario(fakes.cluster).lose_commit_ack(lambda: None)
     (line,) = fakes.printed()
     assert "no reply to lose" in line
@@ -72,10 +72,10 @@ def bridge(fakes):
             start=lambda: fakes.clock.at(ends_at, incident), is_alive=lambda: fakes.clock.now < ends_at
         )
 
-    fakes.patch_threads(lesson_08, Timer=start_timer)
-    fakes.patch_threads(lesson_08, Thread=InlineThread)
-    fakes.patch_threads(lesson_08, ThreadPoolExecutor=DeferredExecutor)
-    fakes.patch(lesson_08, "injected_faults", ["az earlier"])
+    fakes.patch_imports(lesson_08, Timer=start_timer)
+    fakes.patch_imports(lesson_08, Thread=InlineThread)
+    fakes.patch_imports(lesson_08, ThreadPoolExecutor=DeferredExecutor)
+    fakes.patch_imports(lesson_08, injected_faults=["az earlier"])
     return FailoverScenario(fakes.cluster)
 
 
@@ -118,7 +118,7 @@ def test_measurement_is_printed_stored_and_plotted(fakes, bridge):
     ]
     assert fakes.db.values("insert into measurement") == [("north", "fault: instance shop-1\n   9 × gone")]
     plots = []
-    fakes.patch(lesson_08.attempts_plot, "plot_attempts", plots.append)
+    fakes.patch_everywhere(attempts_plot, plot_attempts=plots.append)
     bridge.plot("north", "south")
     assert plots == [{"north": attempts, "south": []}]
 
@@ -132,7 +132,7 @@ def test_client_that_never_recovers_gives_up_and_stores_no_measurement(fakes, br
 
 
 def test_client_gives_up_after_three_seconds_if_waiting_cannot_help(fakes, bridge):
-    fakes.patch(lesson_08, "find_lasting_cause", lambda _host: "Its AZ is down.")
+    fakes.patch_imports(lesson_08, find_lasting_cause=lambda _host: "Its AZ is down.")
     with bridge.measure("north"):
         pass
     assert fakes.printed()[1:3] == ["Its AZ is down.", "north: the client gave up after 0.0 s."]

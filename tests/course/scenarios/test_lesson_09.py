@@ -92,9 +92,9 @@ def set_bills(fakes, *bills):
     next_bill = in_turn(
         *([SimpleNamespace(what=what, quantity=amount) for what, amount in bill] for bill in bills)
     )
-    fakes.patch(lesson_09, "price_book", dict)
-    fakes.patch(
-        lesson_09, "compute_cluster_bill", lambda *_: SimpleNamespace(bill=SimpleNamespace(lines=next_bill()))
+    fakes.patch_imports(lesson_09, price_book=dict)
+    fakes.patch_imports(
+        lesson_09, compute_cluster_bill=lambda *_: SimpleNamespace(bill=SimpleNamespace(lines=next_bill()))
     )
 
 
@@ -127,10 +127,8 @@ def test_priced_plan_prints_its_notes_lines_and_total(fakes):
 @pytest.mark.parametrize(("answer", "plot"), [(2e8, "break_even"), (..., "break_even_unanswered")])
 def test_break_even_plot_shows_where_the_storage_types_cost_the_same(fakes, assert_plot, answer, plot):
     prices = {"storage.standard": 0.1, "storage.io-optimized": 0.225, "io.standard": 0.2}
-    fakes.patch(
-        lesson_09,
-        "price_book",
-        lambda: {name: SimpleNamespace(price=price) for name, price in prices.items()},
+    fakes.patch_imports(
+        lesson_09, price_book=lambda: {name: SimpleNamespace(price=price) for name, price in prices.items()}
     )
     plot_break_even(0.5, 0.65, 100, answer)
     assert_plot(plot)

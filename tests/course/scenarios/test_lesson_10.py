@@ -42,8 +42,8 @@ def clusters(fakes):
     set_primary(fakes, "oregon")
     fakes.lab.status["global_lag_ms"] = 70
     fakes.add_instance("oregon-1", "oregon")
-    fakes.patch_threads(lesson_10, ThreadPoolExecutor=InlineExecutor)
-    fakes.patch(lesson_10, "inject_fault", lambda _home, *args: fakes.changes.append(args))
+    fakes.patch_imports(lesson_10, ThreadPoolExecutor=InlineExecutor)
+    fakes.patch_imports(lesson_10, inject_fault=lambda _home, *args: fakes.changes.append(args))
     return [fakes.add_cluster("oregon"), fakes.add_cluster("ireland")]
 
 
@@ -155,7 +155,7 @@ def test_outage_needs_oregon_as_the_primary(fakes, clusters):
 def test_rehearsal_loses_sales_unless_the_secondary_can_catch_up(fakes, clusters, take_offline, line):
     fakes.lab.answers["global-lag"] = {}
     hosts = []
-    fakes.patch_threads(lesson_10, Event=lambda: fakes.clock.event(set_at=fakes.clock.now + 2.45))
+    fakes.patch_imports(lesson_10, Event=lambda: fakes.clock.event(set_at=fakes.clock.now + 2.45))
     fakes.clock.at(3.5, lambda: hosts.append("caught up"))
     replicated = []
     fakes.aws.answers["failover_global_cluster"] = lambda **_: replicated.append(hosts[-1] == "caught up")

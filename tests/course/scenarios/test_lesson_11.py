@@ -41,7 +41,7 @@ def shop(fakes):
         "from seet": psycopg.errors.UndefinedTable("seet"),
         "COMMIT": commit,
     }
-    fakes.patch_threads(lesson_11, ThreadPoolExecutor=InlineExecutor)
+    fakes.patch_imports(lesson_11, ThreadPoolExecutor=InlineExecutor)
     fakes.patch(lesson_11, "_cached_result", [])
     fakes.patch(replays, "_latest_replay", [])
     return TicketSalesScenario(psycopg.connect)

@@ -56,7 +56,7 @@ def bikes(fakes):
         stop = SimpleNamespace(wait=in_turn(*[False] * 5, True))
         return SimpleNamespace(start=lambda: target(report, first, stop, errors), is_alive=bool)
 
-    fakes.patch_threads(lesson_13, Thread=start_thread)
+    fakes.patch_imports(lesson_13, Thread=start_thread)
     fakes.db.answers["into ride"] = [(100_001,)]
     return lesson_13.BikeRentalScenario(fakes.add_cluster("boats"))
 

@@ -24,8 +24,8 @@ def shop(fakes):
     fakes.db.expect("visits", "connection_counts", "logins")
     fakes.patch(POOL_LOG, "propagate", True)
     fakes.patch(POOL_LOG, "handlers", [])
-    fakes.patch_threads(lesson_14, ThreadPoolExecutor=InlineExecutor)
-    fakes.patch_threads(lesson_14, Barrier=lambda _parties: Barrier(1))
+    fakes.patch_imports(lesson_14, ThreadPoolExecutor=InlineExecutor)
+    fakes.patch_imports(lesson_14, Barrier=lambda _parties: Barrier(1))
     fakes.db.answers["into rushes"] = in_turn([(101,)], [(105,)])
     return FlowerShopScenario(fakes.cluster)
 

@@ -29,8 +29,8 @@ def depot(fakes):
     fakes.db.expect("scans")
     set_deployments(fakes, None)
     fakes.aws.listings |= {"describe_db_cluster_parameter_groups": [], "describe_db_cluster_snapshots": []}
-    fakes.patch_threads(lesson_15, ThreadPoolExecutor=DeferredExecutor)
-    fakes.patch_threads(lesson_15, Event=fakes.clock.event)
+    fakes.patch_imports(lesson_15, ThreadPoolExecutor=DeferredExecutor)
+    fakes.patch_imports(lesson_15, Event=fakes.clock.event)
     return ParcelDepotScenario(fakes.cluster)
 
 

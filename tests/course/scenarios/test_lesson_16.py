@@ -28,10 +28,9 @@ def programs(fakes):
 
     fakes.patch(Program, "start", start)
     fakes.patch(Program, "is_alive", lambda program: program in started and not program.stop_event.is_set())
-    fakes.patch(
+    fakes.patch_imports(
         lesson_16,
-        "running_programs",
-        lambda name: [item for item in started if item.is_alive() and name == "shop"],
+        running_programs=lambda name: [item for item in started if item.is_alive() and name == "shop"],
     )
     return started
 

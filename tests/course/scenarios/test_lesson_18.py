@@ -39,11 +39,11 @@ def school(fakes, monkeypatch):
     fakes.clusters["shop"].update(
         Engine="aurora-mysql", EngineVersion="8.0.mysql_aurora.3.10.0", DatabaseName="school"
     )
-    fakes.patch(pymysql, "connect", fakes.db.connect)
-    fakes.patch_threads(lesson_18, Thread=InlineThread)
-    fakes.patch(lesson_18, "wait_until", lambda *_: True)
-    fakes.patch(
-        lesson_18, "call_with_timeout", lambda call, number: ((error := call(number)) or "", error == "hangs")
+    fakes.patch_everywhere(pymysql, connect=fakes.db.connect)
+    fakes.patch_imports(lesson_18, Thread=InlineThread)
+    fakes.patch_imports(lesson_18, wait_until=lambda *_: True)
+    fakes.patch_imports(
+        lesson_18, call_with_timeout=lambda call, number: ((error := call(number)) or "", error == "hangs")
     )
     fakes.db.answers["max(number)"] = [(None,)]
     return SchoolScenario(fakes.cluster)
@@ -98,7 +98,7 @@ def test_exam_ends_early_after_an_error_before_the_failover_or_a_hang(
 
 
 def test_dns_is_corrected_for_a_student_who_waits_for_it(fakes, school):
-    fakes.patch(lesson_18, "wait_until", lambda *_: False)
+    fakes.patch_imports(lesson_18, wait_until=lambda *_: False)
     school.run_exam_with_failover(fakes.changes.append)
     assert fakes.changes[5:9] == [STALE_DNS, FAILOVER, CORRECT_DNS, 106]
 

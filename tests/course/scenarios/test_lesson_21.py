@@ -9,6 +9,7 @@ from types import SimpleNamespace
 import psycopg
 import pytest
 
+from aurora_lab.course.iac import terraform_plans
 from aurora_lab.course.scenarios import lesson_21
 from aurora_lab.course.scenarios.lesson_21 import OrderClient, TerraformUnavailableError, ToyShopScenario
 from aurora_lab.course.scenarios.reader_limits import AUTO_SCALED_PREFIX
@@ -87,9 +88,9 @@ def test_first_plan_sets_terraform_up_and_counts_the_orders(fakes, shop, tmp_pat
         mirror=mirror,
         environment=lambda folder, environ: folders.append(folder) or dict(environ),
     )
-    fakes.patch(lesson_21, "is_being_graded", lambda _home: False)
-    fakes.patch(lesson_21, "ensure_terraform", lambda allow_registry: allow_registry and terraform)
-    fakes.patch(lesson_21.terraform_plans, "create_plan", lambda folder: {"is_folder": folder.is_dir()})
+    fakes.patch_imports(lesson_21, is_being_graded=lambda _home: False)
+    fakes.patch_imports(lesson_21, ensure_terraform=lambda allow_registry: allow_registry and terraform)
+    fakes.patch_everywhere(terraform_plans, create_plan=lambda folder: {"is_folder": folder.is_dir()})
     assert shop.create_plan() == {"is_folder": True, "orders": 0}
     printed = fakes.printed()
     assert (printed[0], len(printed)) == (
@@ -106,8 +107,7 @@ def test_missing_terraform_is_reported_with_its_cause(fakes, shop):
     def fail(**_):
         raise RuntimeUnavailableError("No network.")
 
-    fakes.patch(lesson_21, "is_being_graded", lambda _home: False)
-    fakes.patch(lesson_21, "ensure_terraform", fail)
+    fakes.patch_imports(lesson_21, is_being_graded=lambda _home: False, ensure_terraform=fail)
     with pytest.raises(TerraformUnavailableError, match=r"^No network\.$"):
         shop.set_up()
 

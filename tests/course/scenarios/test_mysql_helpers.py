@@ -16,8 +16,8 @@ def test_request_that_times_out_is_repeated_only_during_a_download(fakes, heartb
     timeout = client.RegionUnresponsiveError(1, connection_refused=False)
     timeout.__cause__ = TimeoutError()
     fakes.lab.answers["mysql"] = in_turn(timeout, timeout, {"version": "8.4.2"})
-    fakes.patch(mysql_helpers, "download_heartbeat", lambda: heartbeat)
-    fakes.patch(mysql_helpers, "write_mysql_launchers", lambda *_: None)
+    fakes.patch_imports(mysql_helpers, download_heartbeat=lambda: heartbeat)
+    fakes.patch_imports(mysql_helpers, write_mysql_launchers=lambda *_: None)
     lab = mysql_helpers.MySqlHelpers()
     lab._home = fakes.home
     assert lab.ensure_mysql() is bool(heartbeat)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from types import SimpleNamespace
+import threading
 
 import psycopg
 
@@ -46,7 +46,7 @@ def test_program_gives_up_two_minutes_after_its_last_connection(fakes):
 def test_only_this_clusters_programs_are_stopped_and_awaited(fakes):
     ours, other = Program("pizza.host", "till", print), Program("pizza-2.host", "till", print)
     ours.is_alive = lambda: fakes.clock.now < 0.3
-    fakes.patch(pizzeria_programs, "threading", SimpleNamespace(enumerate=lambda: [object(), ours, other]))
+    fakes.patch_imports(pizzeria_programs, threading, enumerate=lambda: [object(), ours, other])
     terminations = []
     for cluster in ("pizza", "empty"):
         stop_programs(running_programs(cluster), lambda: terminations.append(ours.stop_event.is_set()))

@@ -8,6 +8,7 @@ import pytest
 from botocore.stub import Stubber
 
 from aurora_lab.course.scenarios import shown_calls
+from support.fakes.script import patch_imports
 
 
 def call_api() -> None:
@@ -22,7 +23,7 @@ def call_api() -> None:
 def test_notebook_shows_changes_without_passwords(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(shown_calls, "ipython_shell", object)
+    patch_imports(monkeypatch, shown_calls, ipython_shell=object)
     call_api()
     assert (
         capsys.readouterr().out

@@ -38,7 +38,7 @@ class FakeRelay:
 def relay(fakes, monkeypatch):
     fakes.db.expect("trials", "pg_terminate_backend")
     monkeypatch.setenv("PGPORT", "5433")
-    fakes.patch(trials, "CutRelay", (relay := FakeRelay()).open)
+    fakes.patch_imports(trials, CutRelay=(relay := FakeRelay()).open)
     fakes.patch(replays, "_latest_replay", [])
     return relay
 

@@ -9,8 +9,9 @@ import pytest
 from botocore.exceptions import ClientError
 
 from aurora_lab.common.home import DUMMY_KEY
-from aurora_lab.course.scenarios import unreachable_hosts
+from aurora_lab.course.scenarios import unreachable_hosts, waiting
 from aurora_lab.course.scenarios.helpers import LabHelpers
+from support.fakes.script import patch_everywhere, patch_imports
 
 SUFFIX = "c7tj4example.us-west-2.rds.amazonaws.com"
 WRITER, READER, CUSTOM = (f"shop.cluster-{kind}{SUFFIX}" for kind in ("", "ro-", "custom-"))
@@ -36,12 +37,12 @@ def paginate(monkeypatch):
     client = Mock()
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", DUMMY_KEY)
     monkeypatch.setenv("AWS_ENDPOINT_URL", "http://127.0.0.1:9")
-    monkeypatch.setattr(unreachable_hosts, "create_client", lambda *_: client)
+    patch_imports(monkeypatch, unreachable_hosts, create_client=lambda *_: client)
     monkeypatch.setattr(unreachable_hosts, "failed_zones", lambda *_: ["us-west-2a"])
-    monkeypatch.setattr(
-        psycopg, "connect", Mock(side_effect=[psycopg.OperationalError("refused"), MagicMock()])
+    patch_everywhere(
+        monkeypatch, psycopg, connect=Mock(side_effect=[psycopg.OperationalError("refused"), MagicMock()])
     )
-    monkeypatch.setattr("aurora_lab.course.scenarios.waiting.fetch_last_result", lambda _cursor: [(1,)])
+    patch_imports(monkeypatch, waiting, fetch_last_result=lambda _cursor: [(1,)])
     return client.get_paginator().paginate
 
 

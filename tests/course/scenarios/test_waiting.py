@@ -15,11 +15,12 @@ from aurora_lab.course.scenarios.waiting import (
     wait_while,
 )
 from support.fakes.clock import FakeClock
+from support.fakes.script import patch_imports
 
 
 @pytest.fixture
 def clock(monkeypatch: pytest.MonkeyPatch) -> FakeClock:
-    monkeypatch.setattr(waiting, "download_heartbeat", lambda: 0.0)  # another test may be downloading
+    patch_imports(monkeypatch, waiting, download_heartbeat=lambda: 0.0)  # another test may be downloading
     return FakeClock(monkeypatch, waiting)
 
 
@@ -59,8 +60,8 @@ def test_progress_probe_extends_wait_with_unchanged_status(clock: FakeClock) -> 
 def test_download_extends_wait_and_shows_its_bar(
     clock: FakeClock, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(waiting, "download_heartbeat", lambda: clock.now if clock.now < 900 else 0.0)
-    monkeypatch.setattr(waiting, "download_progress", lambda: "1 of 9 MB")
+    patch_imports(monkeypatch, waiting, download_heartbeat=lambda: clock.now if clock.now < 900 else 0.0)
+    patch_imports(monkeypatch, waiting, download_progress=lambda: "1 of 9 MB")
     assert poll_while_pending(lambda: "It is creating." if clock.now < 905 else "", 10) == ""
     assert capsys.readouterr().err == f"\r1 of 9 MB\r{' ' * 9}\r"
 

@@ -154,7 +154,7 @@ def test_last_shifts_cluster_is_replaced_by_a_monitored_one(fakes, shop, status,
     fakes.clusters["pizzeria"].update(TagList=[SHIFT_TAG], Status=status)
     fakes.lab.clusters = [{"id": "pizzeria", "status": "available"}]
     fakes.aws.answers["delete_db_cluster_parameter_group"] = aws_error("DBParameterGroupNotFound")
-    fakes.patch(shop_module, "create_cluster", lambda *_, **__: FakeShiftCluster(fakes))
+    fakes.patch_imports(shop_module, create_cluster=lambda *_, **__: FakeShiftCluster(fakes))
     assert recreate_cluster(shop.cluster.home).name == "pizzeria"
     assert [name for name, _ in fakes.changes if "cluster" in name] == [*first_calls, "delete_db_cluster"]
     monitored = [

@@ -12,9 +12,11 @@ from flask.testing import FlaskClient
 from aurora_lab.common.home import Home
 from aurora_lab.console.app import create_app
 from aurora_lab.console.host import Host
-from aurora_lab.course.views import console_map, map_feed, map_state
+from aurora_lab.course.views import console_map, map_feed
 from aurora_lab.course.views.svg_map import MIN_WIDTH, WIDTH
+from aurora_lab.emulator.client import client
 from aurora_lab.emulator.client.client import NOT_RUNNING_MESSAGE, RegionError
+from support.fakes.script import patch_everywhere
 
 FRAME = "/us-west-2/map/frame"
 
@@ -35,7 +37,7 @@ def states(monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
             raise RegionError(NOT_RUNNING_MESSAGE)
         return by_region[home.region]
 
-    monkeypatch.setattr(map_state.client, "fetch_live_state", fetch_live_state)
+    patch_everywhere(monkeypatch, client, fetch_live_state=fetch_live_state)
     monkeypatch.setattr(map_feed, "MAX_POLL_GAP_SECONDS", 3600)
     return by_region
 

@@ -15,15 +15,17 @@ from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.course.views import map_state
 from aurora_lab.course.views.cluster_map import ClusterMap, render_map
 from aurora_lab.course.views.map_feed import MapFeed
+from aurora_lab.emulator.client import client
 from support.course.live_states import arrow_targets, cluster, instance, region_state
+from support.fakes.script import patch_everywhere
 
 
 @pytest.fixture
 def states(monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
     """The state of each AWS Region. The first one's name is ""."""
     by_region = {"": region_state(cluster())}
-    monkeypatch.setattr(
-        map_state.client, "fetch_live_state", lambda home, _: copy.deepcopy(by_region[home.region])
+    patch_everywhere(
+        monkeypatch, client, fetch_live_state=lambda home, _: copy.deepcopy(by_region[home.region])
     )
     return by_region
 

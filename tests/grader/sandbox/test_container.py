@@ -17,6 +17,7 @@ from aurora_lab.emulator.runtime.processes import current_owner_id
 from aurora_lab.grader.sandbox import container, supervisor
 from aurora_lab.grader.sandbox.base import MEBIBYTE, ResourceLimits, SandboxError, SandboxJob
 from aurora_lab.grader.sandbox.factory import create_sandbox
+from support.fakes.script import patch_everywhere, patch_imports
 
 LIMITS = ResourceLimits(memory_bytes=300 * MEBIBYTE, processes=10, tmpfs_bytes=1234)
 
@@ -70,9 +71,9 @@ class FakeEngine:
 def engine(monkeypatch) -> FakeEngine:
     fake = FakeEngine()
     images = {fake: SimpleNamespace(identifier="sha256:1")}
-    monkeypatch.setattr(container_engine, "connect", lambda: fake)
-    monkeypatch.setattr(container, "ensure_image", images.get)
-    monkeypatch.setattr(container, "os", SimpleNamespace(**vars(os) | {"geteuid": lambda: 1000}))
+    patch_everywhere(monkeypatch, container_engine, connect=lambda: fake)
+    patch_imports(monkeypatch, container, ensure_image=images.get)
+    patch_imports(monkeypatch, container, os, geteuid=lambda: 1000)
     container.os.getegid = lambda: 2000
     return fake
 
@@ -96,8 +97,8 @@ def job(tmp_path) -> SandboxJob:
 def test_container_has_no_network_no_privileges_and_only_the_jobs_files(engine, job, tmp_path, monkeypatch):
     (tmp_path / "checks").mkdir()
     (tmp_path / "link").symlink_to("checks")
-    monkeypatch.setattr(container, "visible_paths", lambda: [Path("/python"), tmp_path / "link"])
-    monkeypatch.setattr(container, "hidden_folders", lambda: [tmp_path / "checks", tmp_path / "missing"])
+    patch_imports(monkeypatch, container, visible_paths=lambda: [Path("/python"), tmp_path / "link"])
+    patch_imports(monkeypatch, container, hidden_folders=lambda: [tmp_path / "checks", tmp_path / "missing"])
     with closing(create_sandbox("auto")) as sandbox:
         sandbox.start(job)
     assert (sandbox.level, sandbox.has_private_network, sandbox.guest_uid) == ("container", True, None)
@@ -141,8 +142,8 @@ def test_container_has_no_network_no_privileges_and_only_the_jobs_files(engine, 
 def test_container_of_root_runs_as_a_leased_user_until_the_sandbox_closes(engine, job, monkeypatch):
     leased = [61200]
     container.os.geteuid = lambda: 0
-    monkeypatch.setattr(
-        container, "lease_unused_uid", lambda: SimpleNamespace(uid=61200, release=leased.clear)
+    patch_imports(
+        monkeypatch, container, lease_unused_uid=lambda: SimpleNamespace(uid=61200, release=leased.clear)
     )
     with closing(create_sandbox("container")) as sandbox:
         sandbox.start(job)
@@ -180,7 +181,7 @@ def test_container_that_someone_removed_counts_as_killed(engine, job):
 
 
 def test_only_the_containers_of_dead_graders_are_removed(engine, monkeypatch):
-    monkeypatch.setattr(container, "is_owner_alive", {"alive": True, "dead": False}.__getitem__)
+    patch_imports(monkeypatch, container, is_owner_alive={"alive": True, "dead": False}.__getitem__)
     kept = [FakeContainer(engine, "dead", Status="removing"), FakeContainer(engine, "alive")]
     FakeContainer(engine, "dead")
     FakeContainer(engine, "dead", Status="exited")

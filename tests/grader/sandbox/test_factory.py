@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 from types import SimpleNamespace
 
@@ -11,6 +12,7 @@ from aurora_lab.emulator.runtime import container_engine
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
 from aurora_lab.grader.sandbox import factory, process
 from aurora_lab.grader.sandbox.base import SandboxError
+from support.fakes.script import patch_everywhere, patch_imports
 
 UID = 61200
 
@@ -21,12 +23,12 @@ class Machine:
     def __init__(self, patch, euid=0, unshare=0, python=0, platform="linux"):
         self.leases = []
         self._outcomes = {("unshare", None): unshare, ("python", UID): python}
-        patch.setattr(container_engine, "connect", self._connect)
-        patch.setattr(factory, "lease_unused_uid", self._lease)
+        patch_everywhere(patch, container_engine, connect=self._connect)
+        patch_imports(patch, factory, lease_unused_uid=self._lease)
         patch.setattr(factory, "sys", SimpleNamespace(platform=platform, executable="/private/python"))
-        patch.setattr(factory, "subprocess", SimpleNamespace(**vars(subprocess) | {"run": self._run}))
+        patch_imports(patch, factory, subprocess, run=self._run)
         for module in (factory, process):
-            patch.setattr(module, "os", SimpleNamespace(geteuid=lambda: euid))
+            patch_imports(patch, module, os, geteuid=lambda: euid)
 
     def _connect(self):
         raise RuntimeUnavailableError("No engine answers.")

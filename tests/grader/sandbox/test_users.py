@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import os
+import pwd
+import random
 import sys
-from types import SimpleNamespace
 
 import pytest
 
 from aurora_lab.grader.sandbox import users
+from support.fakes.script import patch_imports
 
 FREE, WITH_ACCOUNT = 4_000_000, 4_000_001
 
@@ -16,8 +18,8 @@ FREE, WITH_ACCOUNT = 4_000_000, 4_000_001
 @pytest.fixture(autouse=True)
 def lock_folder(tmp_path, monkeypatch):
     monkeypatch.setattr(users, "LOCK_FOLDER", tmp_path / "run" / "lock")
-    monkeypatch.setattr(users, "pwd", SimpleNamespace(getpwuid={WITH_ACCOUNT: "ann"}.__getitem__))
-    monkeypatch.setattr(users, "random", SimpleNamespace(sample=lambda uids, count: uids[:count]))
+    patch_imports(monkeypatch, users, pwd, getpwuid={WITH_ACCOUNT: "ann"}.__getitem__)
+    patch_imports(monkeypatch, users, random, sample=lambda uids, count: uids[:count])
 
 
 def test_leased_uid_is_skipped_until_it_is_released(monkeypatch):

@@ -14,6 +14,7 @@ from aurora_lab.grader.submissions.assignments import Assignments
 from aurora_lab.grader.submissions.csv_tables import TableError
 from aurora_lab.grader.submissions.learners import LearnerIndex
 from aurora_lab.grader.submissions.roster import Roster
+from support.fakes.script import patch_imports
 from support.grader.graded_class import GradedClass
 
 HEADER = "learner,exercise,points,reason\n"
@@ -195,7 +196,9 @@ def parse(tmp_path: Path, text: str) -> Adjustments:
     learners = LearnerIndex([Submission("a", student="Ann Smith"), Submission("b", student="Anne Smyth")])
     exercises = {"05": dict.fromkeys(["05.1", "05.3", "05.10", "05.12"], 2)}
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(adjustments_module, "max_points_by_exercise", lambda lesson: exercises.get(lesson, {}))
+        patch_imports(
+            patch, adjustments_module, max_points_by_exercise=lambda lesson: exercises.get(lesson, {})
+        )
         return read_adjustments(tmp_path / "adjustments.csv", learners, Assignments())
 
 

@@ -14,6 +14,7 @@ from aurora_lab.grader.submissions.assignments import (
     Assignments,
     Mark,
 )
+from support.fakes.script import patch_imports
 
 DUE = datetime(2026, 12, 1, 18, tzinfo=UTC)
 
@@ -21,10 +22,10 @@ DUE = datetime(2026, 12, 1, 18, tzinfo=UTC)
 @pytest.fixture(autouse=True)
 def lessons(monkeypatch):
     """Each lesson has two core exercises and an optional one, except for 93, which has no optional one."""
-    monkeypatch.setattr(
-        counting, "max_points_by_exercise", lambda lesson: {f"{lesson}.{n}": 1 for n in "123"}
+    patch_imports(
+        monkeypatch, counting, max_points_by_exercise=lambda lesson: {f"{lesson}.{n}": 1 for n in "123"}
     )
-    monkeypatch.setattr(counting, "extra_exercise_ids", lambda _lesson: {"91.3", "92.3"})
+    patch_imports(monkeypatch, counting, extra_exercise_ids=lambda _lesson: {"91.3", "92.3"})
 
 
 def apply(folder, lessons, /, **options):

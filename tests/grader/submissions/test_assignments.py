@@ -17,6 +17,7 @@ from aurora_lab.grader.submissions.adjustments import Adjustments
 from aurora_lab.grader.submissions.assignments import Assignments
 from aurora_lab.grader.submissions.learners import LearnerIndex
 from aurora_lab.grader.submissions.scoring import compute_final_grades
+from support.fakes.script import patch_imports
 from support.grader.graded_class import GradedClass, make_results, scored_notebook, stub_grading
 
 ROSTER = "Name,Lesson 01 /20\nann,\n"
@@ -100,7 +101,7 @@ def test_update_of_the_course_does_not_change_what_counts(
     graded: GradedClass, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     graded.grade_download(DOWNLOAD, ROSTER)
-    monkeypatch.setattr(counting, "extra_exercise_ids", lambda _lesson: frozenset({"01.5"}))
+    patch_imports(monkeypatch, counting, extra_exercise_ids=lambda _lesson: frozenset({"01.5"}))
     assert "These exercises count: 01.1, 01.4, 01.5." in graded.grade_download(DOWNLOAD, ROSTER).output
     assert graded.read_marks("Lesson 01 /20") == ["13.33"]
 

@@ -21,6 +21,7 @@ from aurora_lab.grader.submissions.assignments import Assignments
 from aurora_lab.grader.submissions.grade_store import GradeStore
 from aurora_lab.grader.submissions.learners import LearnerIndex
 from aurora_lab.grader.submissions.scoring import compute_final_grades
+from support.fakes.script import patch_imports
 from support.grader.graded_class import GradedClass, make_results
 
 ROSTER = "Name\nAnn Smith\nBo Lee\n"
@@ -101,7 +102,7 @@ def test_removed_exercise_earns_no_points_in_earlier_attempts(monkeypatch: pytes
     )
     second = replace(first, name="b", content="2", handed_in="2026-01-08", results=make_results("00", 4))
     max_points = {f"00.{number}": int(number < 6) for number in range(1, 7)}
-    monkeypatch.setattr(scoring, "max_points_by_exercise", lambda _lesson: max_points)
+    patch_imports(monkeypatch, scoring, max_points_by_exercise=lambda _lesson: max_points)
     (grade,) = compute_final_grades(LearnerIndex([first, second]), Assignments(), Adjustments())
     assert (grade.points, grade.attempt.of, grade.attempt_count) == (5, 5, 2)
 

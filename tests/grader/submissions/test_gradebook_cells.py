@@ -10,13 +10,14 @@ from aurora_lab.grader.submissions.assignments import INHERITED, Assignments, Ma
 from aurora_lab.grader.submissions.learners import Learner
 from aurora_lab.grader.submissions.roster import read_roster
 from aurora_lab.grader.submissions.scoring import FinalGrade, PointsChange
+from support.fakes.script import patch_imports
 
 HEADER = "Name,ID,HW\n"
 
 
 @pytest.fixture(autouse=True)
 def lessons(monkeypatch):
-    monkeypatch.setattr(counting, "max_points_by_exercise", lambda lesson: {f"{lesson}.1": 8})
+    patch_imports(monkeypatch, counting, max_points_by_exercise=lambda lesson: {f"{lesson}.1": 8})
     for module in (counting, gradebook):
         monkeypatch.setattr(module, "extra_exercise_ids", {"91": {"91.2"}, "92": set()}.get)
 

@@ -11,6 +11,7 @@ from aurora_lab.grader.submissions.adjustments import Adjustment, Adjustments
 from aurora_lab.grader.submissions.assignments import AssignmentOptions, Assignments
 from aurora_lab.grader.submissions.learners import Learner, LearnerIndex
 from aurora_lab.grader.submissions.scoring import PointsChange
+from support.fakes.script import patch_imports
 
 POINTS = {"91.1": 4, "91.2": 6, "91.3": 5}
 EARLY, LATE = "2026-11-01T10:00:00+00:00", "2026-11-02T10:00:00+00:00"
@@ -20,7 +21,7 @@ EARLY, LATE = "2026-11-01T10:00:00+00:00", "2026-11-02T10:00:00+00:00"
 def lesson(monkeypatch):
     for module in (counting, scoring):
         monkeypatch.setattr(module, "max_points_by_exercise", lambda number: POINTS if number == "91" else {})
-    monkeypatch.setattr(counting, "extra_exercise_ids", lambda _number: {"91.3"})
+    patch_imports(monkeypatch, counting, extra_exercise_ids=lambda _number: {"91.3"})
 
 
 def attempt(points, optional=0, **fields):

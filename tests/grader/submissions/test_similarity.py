@@ -20,6 +20,7 @@ from aurora_lab.course.places import find_places
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.submissions import similarity
 from aurora_lab.grader.submissions.similarity import find_similar_submissions
+from support.fakes.script import patch_imports
 from support.grader.graded_class import GradedClass, make_results
 
 pytestmark = pytest.mark.extended
@@ -111,7 +112,7 @@ def test_large_class_finds_only_copied_pair_without_comparing_all_pairs(
         variants = {name: int(rng.paretovariate(0.5)) for name in SOLVED}
         return {name: personal_answers((name, variant), [name])[name] for name, variant in variants.items()}
 
-    monkeypatch.setattr(similarity, "combinations", recording_combinations)
+    patch_imports(monkeypatch, similarity, combinations=recording_combinations)
     answers = {f"learner {number}": honest_answers() for number in range(598)}
     (warning,) = similarity_warnings(
         {**answers, "Ann": personal_answers("ann"), "Bo": personal_answers("ann")}

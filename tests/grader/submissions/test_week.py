@@ -23,6 +23,7 @@ from aurora_lab.grader.grade import BatchResult
 from aurora_lab.grader.lesson_info import EARLIER_CORES
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.submissions.feedback_files import Feedback, choose_file
+from support.fakes.script import patch_imports
 from support.grader.graded_class import GradedClass, make_results, scored_notebook, stub_grading
 from support.grader.platforms import (
     ANN,
@@ -353,7 +354,7 @@ def test_first_run_counts_the_core_of_the_notebooks_edition(
     week: Week, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     results = [replace(item, core=EARLIER_CORES["03", "2"]) for item in make_results("03", 2)]
-    monkeypatch.setattr(batch, "grade_batch", lambda *_: BatchResult((results,), "", ""))
+    patch_imports(monkeypatch, batch, grade_batch=lambda *_: BatchResult((results,), "", ""))
     week.submit(ANN, {"03": 2})
     output = week.grade(
         "--column", "Homework A", "--need", "100%", "--results-for", "classroom50", exit_code=1

@@ -16,6 +16,7 @@ from aurora_lab.testing.drill.program import ConfirmedWrite
 from aurora_lab.testing.drill.recorder import RowChange
 from aurora_lab.testing.write_probe import DrillProbe
 from support.fakes.clock import FakeClock
+from support.fakes.script import patch_everywhere, patch_imports
 
 TICK = 1 / 16
 """Exact in binary, so that times can be compared."""
@@ -68,9 +69,9 @@ class World(FakeClock):
         self.injections = []
         self.ids = itertools.count(1)
         super().__init__(patch, run, reads, lost_writes, incidents, write_analysis)
-        patch.setattr(run, "create_recorder", lambda cluster: cluster.recorder)
-        patch.setattr(run, "can_drop_packets", lambda: True)
-        patch.setattr(sockets, "clients_with_pending_requests", self.pending_requests.intersection)
+        patch_imports(patch, run, create_recorder=lambda cluster: cluster.recorder)
+        patch_imports(patch, run, can_drop_packets=lambda: True)
+        patch_everywhere(patch, sockets, clients_with_pending_requests=self.pending_requests.intersection)
         self._deadline = self.now + 600
 
     def sleep(self, seconds):

@@ -19,6 +19,7 @@ from aurora_lab.course.checkpoints import (
     exercise_setup,  # noqa: F401 - if a command imported it later, it would keep the fakes
 )
 from aurora_lab.course.kernel import kernel_runner
+from support.fakes.script import patch_everywhere, patch_imports
 
 
 class LearnerProcesses:
@@ -35,13 +36,12 @@ class LearnerProcesses:
         self.while_serving: Callable[[], object] = lambda: None
         self._home = home
         patch.chdir(Path.cwd())  # commands change the folder
-        patch.setattr(context, "clean_up_orphans", lambda: None)
+        patch_imports(patch, context, clean_up_orphans=lambda: None)
         for module in (kernel_runner, checkpoint, single_exercise):
             patch.setattr(module, "KernelRunner", self._start_kernel)
-        patch.setattr(cluster_removal, "plan_lesson_removal", self._plan_removal)
-        patch.setattr(cluster_removal, "remove_clusters", self._remove_clusters)
-        patch.setattr(jupyter, "import_lab_app", lambda: "JupyterLab")
-        patch.setattr(jupyter, "run_server", self._run_server)
+        patch_everywhere(patch, cluster_removal, plan_lesson_removal=self._plan_removal)
+        patch_everywhere(patch, cluster_removal, remove_clusters=self._remove_clusters)
+        patch_everywhere(patch, jupyter, import_lab_app=lambda: "JupyterLab", run_server=self._run_server)
 
     def _start_kernel(
         self, folder: Path, environment: Mapping[str, str], lesson: str, write: Callable[[str], None]

@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import sys
-import threading
 import time
-from concurrent import futures
+from functools import partial
 from pathlib import Path
-from types import ModuleType
 from typing import Any
 
 import botocore.waiter
@@ -40,7 +38,8 @@ class ScenarioFakes(ScriptedRegion):
     def __init__(self, patch: pytest.MonkeyPatch, folder: Path, capsys: pytest.CaptureFixture[str]) -> None:
         super().__init__(patch, folder)
         self.patch = patch.setattr
-        self._monkeypatch = patch
+        self.patch_imports = partial(patch_imports, patch)
+        self.patch_everywhere = partial(patch_everywhere, patch)
         modules = [module for name, module in sys.modules.copy().items() if name.startswith(PACKAGES)]
         self.clock = FakeClock(patch, *modules, exact=True)
         # The region holds a waiter's request until something changes.
@@ -78,15 +77,9 @@ class ScenarioFakes(ScriptedRegion):
         for name, value in {**ENVIRONMENT, "AURORA_LAB_HOME": str(self.home.folder)}.items():
             patch.setenv(name, value)
         patch_everywhere(patch, psycopg, connect=self.db.connect)
-        patch.setattr(cluster, "describe_lost_read_quorum", lambda _home, _name: "")
-        patch.setattr(waiting, "find_lasting_cause", lambda _host: "")
-        patch.setattr(waiting, "download_heartbeat", lambda: 0.0)
-        patch.setattr(waiting, "download_progress", lambda: "")
-
-    def patch_threads(self, module: ModuleType, **fakes: Any) -> None:
-        """Replace classes of `threading` and `concurrent.futures` for `module`."""
-        for source in (threading, futures):
-            patch_imports(self._monkeypatch, module, source, **fakes)
+        patch_imports(patch, cluster, describe_lost_read_quorum=lambda _home, _name: "")
+        patch_imports(patch, waiting, find_lasting_cause=lambda _host: "", download_heartbeat=lambda: 0.0)
+        patch_imports(patch, waiting, download_progress=lambda: "")
 
     def printed(self) -> list[str]:
         """Return the lines printed since the last call. Of an overwritten line, only its last text is left."""

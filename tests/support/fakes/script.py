@@ -29,19 +29,33 @@ def refuse(request: str) -> NoReturn:
     pytest.fail(f"The fake wasn't told to expect: {request}")
 
 
-def patch_imports(patch: pytest.MonkeyPatch, module: ModuleType, source: ModuleType, **fakes: Any) -> None:
-    """Replace names of `source` only for `module`, whether it uses `import source` or `from source import name`."""
-    for name, value in vars(module).copy().items():
-        if not isinstance(value, ModuleType):
-            if name in fakes:
-                patch.setattr(module, name, fakes[name])
-        elif value.__name__ == source.__name__:
-            overlay = ModuleType(source.__name__)
-            vars(overlay).update(fakes, __getattr__=value.__getattribute__)
-            patch.setattr(module, name, overlay)
+def patch_imports(
+    patch: pytest.MonkeyPatch, module: ModuleType, source: ModuleType | None = None, /, **fakes: Any
+) -> None:
+    """Replace imported names only for `module`, whether it uses `import source` or `from source import name`.
+
+    Without `source`, it must import each of them, or a module that has it.
+    """
+    namespace = vars(module).copy()
+    modules = {name: value for name, value in namespace.items() if isinstance(value, ModuleType)}
+    direct = fakes.keys() & namespace.keys() - modules.keys()
+    for name in direct:
+        patch.setattr(module, name, fakes[name])
+    unused = fakes.keys() - direct
+    for alias, imported in modules.items():
+        if source is None:
+            names = {name for name in fakes.keys() - direct if hasattr(imported, name)}
+        else:
+            names = set(fakes) if imported.__name__ == source.__name__ else set()
+        if names:
+            overlay = ModuleType(imported.__name__)
+            vars(overlay).update({name: fakes[name] for name in names}, __getattr__=imported.__getattribute__)
+            patch.setattr(module, alias, overlay)
+            unused -= names
+    assert source or not unused, f"{module.__name__} doesn't import {unused}"
 
 
-def patch_everywhere(patch: pytest.MonkeyPatch, source: ModuleType, **fakes: Any) -> None:
+def patch_everywhere(patch: pytest.MonkeyPatch, source: ModuleType, /, **fakes: Any) -> None:
     """Replace names of `source`, also in the lab's modules that have imported them with `from source import name`."""
     modules = [module for name, module in sys.modules.copy().items() if name.startswith("aurora_lab.")]
     for name, fake in fakes.items():

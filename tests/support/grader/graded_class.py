@@ -27,6 +27,7 @@ from aurora_lab.grader.submissions import run
 from aurora_lab.grader.submissions.attribution import identify_submitters, read_canvas_upload
 from aurora_lab.grader.submissions.discovery import collect_submissions
 from aurora_lab.grader.submissions.grade_store import GradeStore, content_hash, grading_digest
+from support.fakes.script import patch_imports
 
 
 def make_results(lesson: str, solved: int, *, seen: str = "seen", answer: str = "") -> list[Result]:
@@ -79,10 +80,10 @@ def stub_grading(monkeypatch: pytest.MonkeyPatch, sandbox: str = "") -> None:
         results = tuple(make_results(lesson, int(solved)) for solved, lesson in scores)
         return BatchResult(results=results, sandbox=sandbox, output="")
 
-    monkeypatch.setattr(run, "clean_up_orphans", lambda: None)
-    monkeypatch.setattr(run, "create_sandbox", lambda _level: create_sandbox("limits"))
-    monkeypatch.setattr(batch, "grade_batch", grade_batch)
-    monkeypatch.setattr(batch, "sharing", lambda *_: batch.nullcontext(batch.NOTHING_SHARED))
+    patch_imports(monkeypatch, run, clean_up_orphans=lambda: None)
+    patch_imports(monkeypatch, run, create_sandbox=lambda _level: create_sandbox("limits"))
+    patch_imports(monkeypatch, batch, grade_batch=grade_batch)
+    patch_imports(monkeypatch, batch, sharing=lambda *_: batch.nullcontext(batch.NOTHING_SHARED))
 
 
 @dataclass

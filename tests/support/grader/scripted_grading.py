@@ -18,6 +18,7 @@ from aurora_lab.grader.items import ExerciseFailedError, GraderFailedError
 from aurora_lab.grader.kernel import KernelDiedError, OutputLimitError
 from aurora_lab.grader.stash_keys import REPORT_KEY
 from support.fakes.clock import FakeClock
+from support.fakes.script import patch_imports
 from support.grader.counting_lesson import FILE_NAME, SOLUTIONS, build_lesson, write_course
 
 RESTORE_CELL = "<restore the learner's definitions>"
@@ -124,10 +125,10 @@ class ScriptedGrading:
         self._patch = patch
         patch.setenv(COURSE_ENV_VAR, str(self.course))
         patch.setitem(request.config.stash, REPORT_KEY, self.report)
-        patch.setattr(notebook_module, "create_sandbox", self._create_sandbox)
-        patch.setattr(notebook_module, "fresh_region", self._start_region)
-        patch.setattr(notebook_module, "SubmissionEnvironment", self._create_environment)
-        patch.setattr(notebook_module, "RegionView", SimpleNamespace(from_home=lambda home: home.view))
+        patch_imports(patch, notebook_module, create_sandbox=self._create_sandbox)
+        patch_imports(patch, notebook_module, fresh_region=self._start_region)
+        patch_imports(patch, notebook_module, SubmissionEnvironment=self._create_environment)
+        patch_imports(patch, notebook_module, RegionView=SimpleNamespace(from_home=lambda home: home.view))
         write_course(self.course)
 
     def grade(self, *answers: str, prediction: str = "", **options: Any) -> list[dict[str, Any]]:

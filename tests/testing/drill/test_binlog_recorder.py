@@ -121,7 +121,9 @@ def cluster(tmp_path, monkeypatch):
     program = tmp_path / "mysqlbinlog"
     program.write_text(MYSQLBINLOG)
     program.chmod(0o755)
-    monkeypatch.setattr(binlog, "ensure_mysql_binaries", {"8.0": SimpleNamespace(path=tmp_path.joinpath)}.get)
+    patch_imports(
+        monkeypatch, binlog, ensure_mysql_binaries={"8.0": SimpleNamespace(path=tmp_path.joinpath)}.get
+    )
     patch_imports(monkeypatch, binlog, time, time=lambda: 100.0)
     return ClusterWithBinlog(tmp_path)
 
@@ -203,10 +205,10 @@ def test_each_row_after_the_start_is_read_once_across_files(cluster, recorder, m
     cluster.file.write_bytes(MAGIC)
     cluster.commit(3, order(3))
     assert keys() == keys() == [1, 2, 3]
-    monkeypatch.setattr(binlog, "MAX_COMPARED_ROWS", 2)
+    patch_imports(monkeypatch, binlog, MAX_COMPARED_ROWS=2)
     assert (keys(), keys(last=True)) == ([1, 2], [2, 3])
 
-    monkeypatch.setattr(binlog, "MAX_RECORDS", 3)
+    patch_imports(monkeypatch, binlog, MAX_RECORDS=3)
     assert not recorder.prune_records()
     cluster.commit(4, order(4))
     assert keys(last=True) == [3, 4]

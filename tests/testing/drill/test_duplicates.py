@@ -11,6 +11,7 @@ from aurora_lab.testing.drill import duplicates
 from aurora_lab.testing.drill.duplicates import RepeatedWork
 from aurora_lab.testing.drill.recorder import RowChange
 from support.fakes.recorded_rows import START, FakeRecorder
+from support.fakes.script import patch_imports
 
 KEYS = itertools.count(10**6)
 
@@ -296,14 +297,14 @@ def test_transaction_is_learned_once_although_baselines_overlap():
 
 
 def test_commit_beyond_the_row_limit_is_undecided(monkeypatch):
-    monkeypatch.setattr(duplicates, "MAX_COMPARED_ROWS", 30)
+    patch_imports(monkeypatch, duplicates, MAX_COMPARED_ROWS=30)
     recorder = FakeRecorder()
     recorder.commit(payments(*range(30)))
     assert "only 30 rows" in recorder.detector.examine(START, START, {"later"}, []).undecided[0]
 
 
 def test_transaction_that_the_row_limit_has_cut_is_not_learned(monkeypatch):
-    monkeypatch.setattr(duplicates, "MAX_COMPARED_ROWS", 41)
+    patch_imports(monkeypatch, duplicates, MAX_COMPARED_ROWS=41)
     before = [[credit(250)], *map(credited, range(20))]
     assert FakeRecorder().inject(before, [], [[credit(250)]], confirms=False).partial == ["payments"]
 

@@ -26,6 +26,7 @@ from aurora_lab.testing.drill.incidents import (
 )
 from aurora_lab.testing.drill.outcome import Limits, Outcome
 from aurora_lab.testing.drill.repeats import MAX_EXTRA_INJECTIONS, needs_another_injection
+from support.fakes.script import patch_imports
 
 DRILL = (sys.executable, "-m", "aurora_lab.cli", "drill")
 RECONNECTS = """
@@ -432,7 +433,7 @@ def test_report_ends_with_the_verdict_and_a_command_that_repeats_the_drill(
     ):
         monkeypatch.setattr(command, name, MagicMock())
     drill = Mock(run=lambda _incidents, on_outcome: on_outcome(Outcome("cut", "…", confirmed=1)))
-    monkeypatch.setattr(command, "Drill", Mock(return_value=drill))
+    patch_imports(monkeypatch, command, Drill=Mock(return_value=drill))
     options = ["--only=cut", "--gap=2.5", "--restart", "--", "echo", "a b"]
     output = CliRunner().invoke(command.drill_command, options).stdout
     assert "\n\n✓ The program passed the drill." in output

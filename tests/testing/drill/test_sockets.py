@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from aurora_lab.testing.drill import sockets
+from support.fakes.script import patch_imports
 
 CLIENT = ("127.0.0.1", 40000)
 CLIENT_HEX = "0100007F:9C40"
@@ -28,6 +29,6 @@ def test_request_is_pending_in_either_queue_of_an_open_connection(
 ):
     (tmp_path / "proc/net").mkdir(parents=True)
     (tmp_path / "proc/net" / table).write_text(f"sl local_address\n 0: {entry} 00:00000000 0\n")
-    monkeypatch.setattr(sockets, "Path", lambda folder, name: tmp_path / folder.lstrip("/") / name)
+    patch_imports(monkeypatch, sockets, Path=lambda folder, name: tmp_path / folder.lstrip("/") / name)
     pending = sockets.clients_with_pending_requests([CLIENT, ("127.0.0.1", 40001)])
     assert pending == ({CLIENT} if is_pending else set())

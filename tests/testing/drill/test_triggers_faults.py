@@ -13,7 +13,7 @@ from aurora_lab.testing.drill import triggers
 from aurora_lab.testing.drill.recorder import RowChange
 from aurora_lab.testing.drill.recorder_factory import create_recorder
 from support.fakes.clock import FakeClock
-from support.fakes.script import in_turn
+from support.fakes.script import in_turn, patch_everywhere, patch_imports
 from support.fakes.sql import FakeSessions
 
 NODES = {"a1", "b1", "c1"}
@@ -92,14 +92,14 @@ def test_nodes_are_paused_while_the_table_is_locked(
 
     paused_at_lock = []
     cluster.db.answers = {"'it''s'": lock, triggers.LOCK_WAITERS_SQL: [()] * waiters, "SyncRep": []}
-    monkeypatch.setattr(psycopg, "connect", lambda *_, **__: cluster.db.open("writer"))
+    patch_everywhere(monkeypatch, psycopg, connect=lambda *_, **__: cluster.db.open("writer"))
     recorder.start()
     with recorder.withhold_commit_acks(set(), 2, "it's", 2):
         assert (paused_at_lock, cluster.paused) == ([False] * lock_count, NODES)
 
 
 def test_probe_gets_a_fresh_token_where_passwords_are_refused(cluster, recorder, monkeypatch):
-    monkeypatch.setattr(triggers, "PostgreSqlProbe", lambda conninfo: conninfo)
+    patch_imports(monkeypatch, triggers, PostgreSqlProbe=lambda conninfo: conninfo)
     cluster.accepts_passwords = False
     recorder.start()
     assert cluster.db.matching("rds_iam")

@@ -30,7 +30,7 @@ def test_watchdog_undoes_every_fault_and_only_the_drills_own_lag_when_its_input_
 ):
     scripted.lab.clusters = [cluster_status("shop", instance_status("shop-1", "writer", az="b"))]
     scripted.lab.answers |= {"replica-lag": {}, "fault": client.RegionError("It is not injected.")}
-    monkeypatch.setattr(watchdog, "create_recorder", create_recorder := Mock())
+    patch_imports(monkeypatch, watchdog, create_recorder=(create_recorder := Mock()))
     patch_imports(monkeypatch, watchdog, subprocess, Popen=(popen := MagicMock()))
     with watchdog.restore_if_killed(
         CLUSTER_CLASSES[engine](scripted.home, "shop", Login("app", "x", "sales"))

@@ -11,6 +11,7 @@ from aurora_lab.testing.cluster import Login
 from aurora_lab.testing.leasing import lease as lease_module
 from aurora_lab.testing.leasing import local
 from support.fakes.drill import TICK, Worker, World
+from support.fakes.script import patch_imports
 
 
 @pytest.fixture
@@ -22,7 +23,7 @@ def start(monkeypatch):
         world.login = Login("app", "secret")
         world.endpoint = world.reader_endpoint = "shop"
         world.install(monkeypatch, lease_module)
-        monkeypatch.setattr(local, "create_recorder", lambda cluster: cluster.recorder)
+        patch_imports(monkeypatch, local, create_recorder=lambda cluster: cluster.recorder)
         world.program.start()
         return world, local.LocalLease(world, {"shop": ("127.0.0.1", 1)}, ExitStack())
 

@@ -10,6 +10,7 @@ import pytest
 from aurora_lab.emulator.client import client
 from aurora_lab.testing.cluster import POSTGRESQL, Login
 from aurora_lab.testing.leasing.local import LocalLease
+from support.fakes.script import patch_everywhere
 
 
 @pytest.fixture
@@ -24,8 +25,10 @@ def lease(cluster: Mock) -> LocalLease:
 
 def test_lag_is_undone_after_an_exception(lease: LocalLease, monkeypatch: pytest.MonkeyPatch) -> None:
     lags: list[int] = []
-    monkeypatch.setattr(client, "region_status", lambda _home: {"replica_lag_ms": 20})
-    monkeypatch.setattr(client, "call_lab_api", lambda _home, _path, body: lags.append(body["milliseconds"]))
+    patch_everywhere(monkeypatch, client, region_status=lambda _home: {"replica_lag_ms": 20})
+    patch_everywhere(
+        monkeypatch, client, call_lab_api=lambda _home, _path, body: lags.append(body["milliseconds"])
+    )
     with pytest.raises(KeyError), lease.lag(500):
         raise KeyError
     assert lags == [500, 20]

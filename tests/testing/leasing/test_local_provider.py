@@ -18,7 +18,7 @@ from aurora_lab.testing.leasing import local
 from aurora_lab.testing.name_resolution import ResolutionStrategy
 from support.fakes.aws import FakeAws
 from support.fakes.clock import FakeClock
-from support.fakes.script import in_turn, patch_everywhere
+from support.fakes.script import in_turn, patch_everywhere, patch_imports
 from support.fakes.sql import FakePostgres
 
 ADDRESSES = {"writer": ("127.0.0.2", 7001), "reader": ("127.0.0.3", 7002)}
@@ -96,10 +96,9 @@ def lab(monkeypatch, tmp_path):
         raise client.RegionError
 
     FakeClock(monkeypatch)
-    monkeypatch.setattr(local, "create_cluster", create_cluster)
-    monkeypatch.setattr(local, "temporary_region", temporary_region)
-    monkeypatch.setattr(local, "endpoint_socket_addresses", lambda home: home.folder and ADDRESSES)
-    monkeypatch.setattr(client, "stop_region", stop_region)
+    patch_imports(monkeypatch, local, create_cluster=create_cluster, temporary_region=temporary_region)
+    patch_imports(monkeypatch, local, endpoint_socket_addresses=lambda home: home.folder and ADDRESSES)
+    patch_everywhere(monkeypatch, client, stop_region=stop_region)
     return lab
 
 
@@ -141,7 +140,7 @@ def test_command_prefix_applies_the_strategy_until_the_lease_ends(
         yield ResolutionStrategy("any", prefix, variables)
         ended.append(arguments)
 
-    monkeypatch.setattr(local, "resolvable_endpoints", resolvable_endpoints)
+    patch_imports(monkeypatch, local, resolvable_endpoints=resolvable_endpoints)
     with leased(lab) as (lease, _):
         assert lease.with_names({"PATH": "bin"}) == expected
         assert ended == []

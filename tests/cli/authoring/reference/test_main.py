@@ -4,12 +4,13 @@ from click.testing import CliRunner
 
 from aurora_lab.cli.authoring.reference import __main__ as program
 from aurora_lab.cli.authoring.reference import pages
+from support.fakes.script import patch_imports
 
 
 def test_only_missing_and_stale_pages_are_written_and_named(tmp_path, monkeypatch):
     names = ("current.md", "stale.md", "missing.md")
     monkeypatch.setattr(pages, "PAGES", dict.fromkeys(names, lambda: ["# Tea", "", "It is hot."]))
-    monkeypatch.setattr(program, "FOLDER", tmp_path)
+    patch_imports(monkeypatch, program, FOLDER=tmp_path)
     page = pages.render_page("current.md")
     (tmp_path / "current.md").write_text(page)
     (tmp_path / "stale.md").write_text("# Tea\n")
@@ -19,6 +20,6 @@ def test_only_missing_and_stale_pages_are_written_and_named(tmp_path, monkeypatc
 
 
 def test_command_outside_a_clone_says_where_to_run_it(tmp_path, monkeypatch):
-    monkeypatch.setattr(program, "FOLDER", tmp_path / "missing")
+    patch_imports(monkeypatch, program, FOLDER=tmp_path / "missing")
     result = CliRunner().invoke(program.main)
     assert (result.exit_code, "Run this in a clone" in result.stderr) == (1, True)

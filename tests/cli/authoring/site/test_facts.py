@@ -6,6 +6,7 @@ from aurora_lab.cli.authoring.site import facts as facts_page
 from aurora_lab.cli.authoring.site.facts import insert_fact_table
 from aurora_lab.course.facts import load_facts
 from support import ROOT
+from support.fakes.script import patch_imports
 
 
 def test_every_fact_has_one_anchor_with_its_text_and_source() -> None:
@@ -28,7 +29,7 @@ def test_tables_and_numbered_lists_become_lists_and_other_blocks_stay(tmp_path, 
         *("", "## 4. Open", "", "1. Milk?", "2. Sugar?"),
     ]
     (tmp_path / "facts.md").write_text("\n".join(source))
-    monkeypatch.setattr(facts_page, "FACTS_FILE", tmp_path / "facts.md")
+    patch_imports(monkeypatch, facts_page, FACTS_FILE=tmp_path / "facts.md")
     page = insert_fact_table(f"Above\n{facts_page.TABLE_MARKER}\nA link")
     assert [line for line in page.splitlines(keepends=True) if line.strip()] == [
         f"{line}\n"
