@@ -18,7 +18,7 @@ from aurora_lab.common.home import Home, RegionInfo
 from aurora_lab.emulator.client import client
 from support import marks
 from support.fakes.lab_api import RunCli
-from support.fakes.script import patch_everywhere
+from support.fakes.script import patch_everywhere, patch_imports
 from support.temp_folders import fill_disk, mount_small_disk
 
 pytestmark = [marks.isolated_cli, pytest.mark.user]
@@ -51,7 +51,7 @@ def test_unwritable_home_reports_permission_denied(
     def refuse(*_: object, **__: object) -> None:
         raise PermissionError(errno.EACCES, "Permission denied")
 
-    monkeypatch.setattr(context.tempfile, "TemporaryFile", refuse)
+    patch_imports(monkeypatch, context, TemporaryFile=refuse)
     result = run_cli("start", "--home", str(tmp_path / "home"))
     assert result.exit_code == 1
     assert "cannot be written (permission denied)" in error_line(result.stderr)

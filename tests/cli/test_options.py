@@ -17,11 +17,13 @@ from aurora_lab.cli.learning import checkpoint, jupyter, points_cards, single_ex
 from aurora_lab.cli.learning import open as open_module
 from aurora_lab.cli.main import main
 from aurora_lab.cli.region import aws, console
-from aurora_lab.cli.teaching import classroom, serve
+from aurora_lab.cli.teaching import classroom
 from aurora_lab.course.display.cards import Card, Status
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.state.clock import iso_timestamp
 from aurora_lab.testing import mysql_client
+from aurora_lab.testing.drill import run as drill_run
+from aurora_lab.testing.drill.outcome import Limits
 from support.fakes.lab_api import cluster_status
 from support.fakes.script import patch_everywhere, patch_imports
 
@@ -34,11 +36,11 @@ class Reached(BaseException):
 
 @pytest.fixture
 def call_of(run_cli, monkeypatch):
-    """Run a command until it calls a function, and return that call."""
+    """Run a command until it calls a function of the module `owner`, and return that call."""
 
     def run(owner, name, *arguments):
         function = Mock(side_effect=Reached)
-        monkeypatch.setattr(owner, name, function)
+        patch_everywhere(monkeypatch, owner, **{name: function})
         with pytest.raises(Reached):
             result = run_cli(*arguments)
             pytest.fail(f"{name} wasn't called: {result.output}")
@@ -89,10 +91,10 @@ def test_runtime_and_scale_reach_the_regions_start(command, call_of):
 
 
 @pytest.mark.usefixtures("no_region")
-@pytest.mark.parametrize(("module", "command"), [(checkpoint, "checkpoint 05"), (serve, "serve")])
-def test_workspace_selects_the_folder_of_notebooks(module, command, call_of, monkeypatch, tmp_path):
+@pytest.mark.parametrize("command", ["checkpoint 05", "serve"])
+def test_workspace_selects_the_folder_of_notebooks(command, call_of, monkeypatch, tmp_path):
     patch_imports(monkeypatch, checkpoint, remove_lessons_clusters=Mock())
-    call = call_of(module, "prepare_workspace", *command.split(), "--workspace", str(tmp_path / "mine"))
+    call = call_of(open_module, "prepare_workspace", *command.split(), "--workspace", str(tmp_path / "mine"))
     assert call.args[0] == tmp_path / "mine"
 
 
@@ -181,25 +183,25 @@ def test_teardown_waits_for_the_given_minutes(run_cli, monkeypatch):
 
 
 def test_drill_passes_on_its_limits_and_the_log(call_of, monkeypatch, tmp_path):
-    for name in (
-        "temporary_cluster",
-        "build_program_environment",
-        "resolvable_endpoints",
-        "ProgramUnderTest",
-    ):
-        monkeypatch.setattr(drill, name, MagicMock())
+    names = ("temporary_cluster", "build_program_environment", "resolvable_endpoints")
+    patch_imports(
+        monkeypatch, drill, ProgramUnderTest=(program := Mock()), **dict.fromkeys(names, MagicMock())
+    )
     log = tmp_path / "program.log"
-    call = call_of(drill, "Drill", "drill", "--lost", "2", "--twice", "3", "--log", str(log), "--", "true")
-    assert call.args[2] == drill.Limits(drill.Limits.gap, 2, 3, allows_backoff=True)
-    assert drill.ProgramUnderTest.call_args.args[-1].name == str(log)
+    call = call_of(
+        drill_run, "Drill", "drill", "--lost", "2", "--twice", "3", "--log", str(log), "--", "true"
+    )
+    assert call.args[2] == Limits(Limits.gap, 2, 3, allows_backoff=True)
+    assert program.call_args.args[-1].name == str(log)
 
 
-def test_class_prints_once_in_a_terminal_only_with_once(run_cli, call_of, monkeypatch, tmp_path):
+def test_class_prints_once_in_a_terminal_only_with_once(run_cli, monkeypatch, tmp_path):
     patch_imports(monkeypatch, classroom, learner_homes=lambda _folder: {}, read_class_status=lambda *_: [])
     monkeypatch.setattr(classroom, "sys", SimpleNamespace(stdout=SimpleNamespace(isatty=lambda: True)))
-    monkeypatch.setattr(classroom, "time", Mock())
+    patch_imports(monkeypatch, classroom, sleep=Mock(side_effect=Reached))
     arguments = ["class", str(tmp_path / "class"), "--lesson", "05"]
-    assert call_of(classroom.time, "sleep", *arguments).args == (classroom.POLL_SECONDS,)
+    with pytest.raises(Reached):
+        run_cli(*arguments)
     assert "05.1" in run_cli(*arguments, "--once").output
 
 

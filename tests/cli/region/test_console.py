@@ -36,16 +36,14 @@ def machine(monkeypatch, home):
         return SimpleNamespace(region="us-west-2")
 
     home.folder.mkdir()
-    monkeypatch.setattr(standalone, "serve", serve)
+    patch_everywhere(monkeypatch, standalone, serve=serve)
     patch_everywhere(monkeypatch, context, start_region=start_region)
     patch_everywhere(monkeypatch, click, launch=machine.opened.append)
     patch_imports(
         monkeypatch, console, can_open_browser=lambda environ: "PATH" in environ and machine.has_browser
     )
     patch_imports(monkeypatch, console, is_browser_sandboxed=lambda: machine.is_sandboxed)
-    monkeypatch.setattr(
-        console, "threading", Mock(**{"Event.return_value.wait.side_effect": KeyboardInterrupt})
-    )
+    patch_imports(monkeypatch, console, Event=lambda: Mock(wait=Mock(side_effect=KeyboardInterrupt)))
     return machine
 
 

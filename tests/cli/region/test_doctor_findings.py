@@ -195,10 +195,11 @@ def test_home_must_be_writable(home, monkeypatch, tmp_path):
 )
 def test_disk_needs_200_mb_for_the_region(*, home, workspace, monkeypatch, region, notebooks, level, sizes):
     workspace.mkdir()
-    disks = SimpleNamespace(
-        disk_usage=lambda path: SimpleNamespace(free=notebooks if path == workspace else region)
+    patch_imports(
+        monkeypatch,
+        doctor,
+        disk_usage=lambda path: SimpleNamespace(free=notebooks if path == workspace else region),
     )
-    monkeypatch.setattr(doctor, "shutil", disks)
     found = "{} GB for the region, {} GB for the notebooks".format(*sizes)
     assert summary(doctor.check_disk(home)) == (level, found, level != "ok")
 

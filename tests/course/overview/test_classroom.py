@@ -36,7 +36,7 @@ from aurora_lab.course.places import find_places, read_catalog
 from aurora_lab.course.records.lesson_record import LessonRecord
 from aurora_lab.course.records.progress import ProgressLog
 from aurora_lab.course.shift.record import Outcome, ShiftRecord, save_shift
-from support.fakes.script import patch_imports
+from support.fakes.script import patch_everywhere, patch_imports
 
 
 def record_attempts(folder, name, minutes_ago, lesson="03"):
@@ -211,7 +211,7 @@ def test_class_checkpoint_runs_in_each_learners_home(learners: Path, monkeypatch
         return subprocess.CompletedProcess(command, 0, "", "")
 
     monkeypatch.setenv("AURORA_LAB_WORKSPACE", str(learners / "teacher" / "notebooks"))
-    monkeypatch.setattr("aurora_lab.cli.teaching.classroom.subprocess.run", run)
+    patch_everywhere(monkeypatch, subprocess, run=run)
     result = CliRunner().invoke(main, ["class", str(learners), "--checkpoint", "05.4", "--yes"])
     assert result.exit_code == 0, result.output
     assert {env["HOME"] for env in environments} == {str(learners / name) for name in ("ann", "bo", "cy")}

@@ -242,7 +242,7 @@ def test_failed_restore_raises_what_pg_restore_printed(fakes, shop):
         commands.append(" ".join(command))
         return subprocess.CompletedProcess(command, len(commands) - 1, "", "no role agency\n")
 
-    fakes.patch(subprocess, "run", run)
+    fakes.patch_everywhere(subprocess, run=run)
     with pytest.raises(RuntimeError, match=r"^no role agency$"):
         shop.restore_dump(WRITER_HOST)
     assert fakes.printed()[0] == "→ pg_dump --host=shop-old... --format=custom --file=shop.dump"
