@@ -18,6 +18,7 @@ from aurora_lab.cli import context
 from aurora_lab.cli.errors import CommandError
 from aurora_lab.emulator.client import client
 from aurora_lab.emulator.controlplane.state.clock import DEFAULT_SCALE
+from aurora_lab.emulator.runtime.package_cache import packages_folder
 from support.fakes.script import patch_everywhere, patch_imports
 
 MB = 2**20
@@ -60,7 +61,7 @@ def test_terminal_shows_the_download_and_each_step(home, monkeypatch):
     shown = []
 
     def watch_progress(folder, prefix, show):
-        assert (folder, prefix) == (context.packages_folder(), "postgresql-")
+        assert (folder, prefix) == (packages_folder(), "postgresql-")
         show("[red] 50 %")
         return nullcontext()
 

@@ -11,8 +11,7 @@ from xml.etree import ElementTree
 import pytest
 
 from aurora_lab.cli import drill
-from aurora_lab.testing.drill.outcome import Limits, Outcome
-from aurora_lab.testing.drill.run import DrillError
+from aurora_lab.testing.drill.outcome import DrillError, Limits, Outcome
 from support import marks
 from support.fakes.lab_api import cluster_status
 from support.fakes.script import patch_imports

@@ -1,6 +1,7 @@
 """Tests that the shared fakes behave like the real things, and refuse what they weren't told to expect."""
 
 import json
+import sys
 import time
 from contextlib import suppress
 from datetime import UTC, datetime
@@ -15,6 +16,7 @@ from aurora_lab.emulator.client import client
 from support.fakes.aws_account import RdsResources
 from support.fakes.clock import FakeClock, after
 from support.fakes.lab_api import StubLabApi, cluster_status, instance_status
+from support.fakes.script import patch_everywhere, patch_imports, restore_late_imports
 from support.fakes.sql import FakePostgres, FakeSessions
 from support.live.servers import connect
 
@@ -138,3 +140,22 @@ def test_clock_serves_both_forms_of_import_and_sets_the_date(monkeypatch):
         qualified.time.sleep(2)
         direct.sleep(3)
         assert qualified.time.time() == direct.time() == datetime.now(UTC).timestamp() == after(5).timestamp()
+
+
+@pytest.mark.parametrize(
+    "code", ["import json; dump = lambda: json.dumps(1)", "from json import dumps; dump = lambda: dumps(1)"]
+)
+def test_patches_reach_both_forms_of_import_and_end_with_the_test(monkeypatch, code):
+    early, late = ModuleType("aurora_lab.early"), ModuleType("aurora_lab.late")
+    for module in (early, late):
+        monkeypatch.setitem(sys.modules, module.__name__, module)
+    exec(code, vars(early))
+    with monkeypatch.context() as patch:
+        patch_imports(patch, early, dumps=lambda _: "fake")
+        assert (early.dump(), json.dumps(1)) == ("fake", "1")
+    with monkeypatch.context() as patch:
+        patch_everywhere(patch, json, dumps=lambda _: "fake")
+        exec(code, vars(late))
+        assert early.dump() == late.dump() == "fake"
+    restore_late_imports()
+    assert early.dump() == late.dump() == "1"

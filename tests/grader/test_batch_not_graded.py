@@ -6,6 +6,7 @@ import json
 import shutil
 import sys
 from collections.abc import Sequence
+from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 from xml.etree import ElementTree
@@ -19,6 +20,7 @@ from aurora_lab.course.formats import notebooks
 from aurora_lab.course.places import COURSE_ENV_VAR, CoursePaths, find_places
 from aurora_lab.grader import batch
 from aurora_lab.grader.batch import grade_notebooks
+from aurora_lab.grader.forked import NOTHING_SHARED
 from aurora_lab.grader.grade import BatchResult, GradeOptions, Result
 from aurora_lab.grader.report import Submission
 from aurora_lab.grader.submissions.grade_store import GradeStore, content_hash, grading_digest
@@ -39,7 +41,7 @@ def stub_grade_batch(monkeypatch: pytest.MonkeyPatch, results: list[Result]) -> 
         return BatchResult(tuple(results for _ in paths), "", "")
 
     patch_imports(monkeypatch, batch, grade_batch=grade_batch)
-    patch_imports(monkeypatch, batch, sharing=lambda *_: batch.nullcontext(batch.NOTHING_SHARED))
+    patch_imports(monkeypatch, batch, sharing=lambda *_: nullcontext(NOTHING_SHARED))
 
 
 @pytest.fixture

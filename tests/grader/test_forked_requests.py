@@ -14,7 +14,8 @@ import psutil
 import pytest
 
 from aurora_lab.emulator.client import client
-from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.dataplane.types import ClusterError
+from aurora_lab.emulator.runtime.base import RuntimeUnavailableError, ServerStartError, ToolError
 from aurora_lab.grader import forked
 from aurora_lab.grader.forked import (
     ForkServerError,
@@ -135,7 +136,7 @@ def test_region_starts_as_a_subprocess_if_the_server_is_gone(server, log, monkey
 
 @pytest.mark.parametrize(
     "error",
-    [RuntimeUnavailableError, forked.ToolError, forked.ServerStartError, forked.ClusterError, OSError],
+    [RuntimeUnavailableError, ToolError, ServerStartError, ClusterError, OSError],
 )
 def test_grading_goes_on_without_a_template_that_cannot_be_created(tmp_path, monkeypatch, error):
     def fail(*_):

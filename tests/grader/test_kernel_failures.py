@@ -19,7 +19,8 @@ from aurora_lab.grader.kernel import (
     sanitize_line,
     write_connection_file,
 )
-from aurora_lab.grader.sandbox.process import ProcessSandbox, SandboxJob
+from aurora_lab.grader.sandbox.base import SandboxJob
+from aurora_lab.grader.sandbox.process import ProcessSandbox
 
 pytestmark = [pytest.mark.extended, pytest.mark.user]
 

@@ -9,7 +9,6 @@ from unittest.mock import MagicMock, Mock
 import pytest
 
 from aurora_lab.course.places import find_places
-from aurora_lab.grader import batch
 from aurora_lab.grader import notebook as notebook_module
 from aurora_lab.grader.forked import SharedResources
 from support.fakes.script import patch_imports
@@ -57,8 +56,8 @@ def test_lesson_overrides_the_notebooks(collect):
 def test_limits_and_shared_resources_reach_the_region_and_the_sandbox(collect, monkeypatch):
     fresh_region = Mock(return_value=nullcontext(Mock()))
     patch_imports(monkeypatch, notebook_module, fresh_region=fresh_region)
-    for name in ("create_sandbox", "SubmissionEnvironment", "RegionView"):
-        monkeypatch.setattr(notebook_module, name, MagicMock())
+    fakes = {name: MagicMock() for name in ("create_sandbox", "SubmissionEnvironment", "RegionView")}
+    patch_imports(monkeypatch, notebook_module, **fakes)
     options = "--grade-scale 7 --grade-memory 300 --grade-templates t --grade-forkserver s"
     item = collect(*options.split(), "--grade-patience", "3", "--nbval-cell-timeout", "500")[0]
     item.parent.setup()
@@ -67,7 +66,7 @@ def test_limits_and_shared_resources_reach_the_region_and_the_sandbox(collect, m
     finally:
         item.parent.teardown()
     fresh_region.assert_called_once_with(7, "auto", SharedResources(Path("t"), Path("s")))
-    assert notebook_module.SubmissionEnvironment.call_args.args[-1].memory_bytes == 300 * 2**20
+    assert fakes["SubmissionEnvironment"].call_args.args[-1].memory_bytes == 300 * 2**20
 
 
 def test_without_solutions_no_exercise_is_retried_from_the_solved_lesson(collect):
@@ -84,10 +83,9 @@ def test_report_is_written_to_the_given_file(pytester):
 
 
 def test_memory_limit_of_the_command_reaches_pytest(tmp_path, monkeypatch):
-    stub_grading(monkeypatch)
-    patch_imports(monkeypatch, batch, grade_batch=Mock(wraps=batch.grade_batch))
+    used_options = stub_grading(monkeypatch)
     (tmp_path / "class").mkdir()
     (tmp_path / "class" / "00_start_here.ipynb").write_text(scored_notebook(1))
     GradedClass(tmp_path).grade("--memory", "300")
-    options = batch.grade_batch.call_args.args[1]
+    (options,) = used_options
     assert "--grade-memory=300" in options.pytest_arguments()

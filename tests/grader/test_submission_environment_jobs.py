@@ -14,8 +14,11 @@ import pytest
 from aurora_lab.common.home import Home, RegionInfo, derive_undo_key
 from aurora_lab.course.checking.checker import grading_info_path
 from aurora_lab.course.exercises import Exercise, Lesson, Passed, Prediction
+from aurora_lab.course.views.live_map import MAP_MODE_ENV_VAR
+from aurora_lab.emulator.client import launchers
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.emulator.runtime.base import RuntimeUnavailableError
+from aurora_lab.emulator.runtime.mysql.binaries import default_version
 from aurora_lab.grader import submission_environment as module
 from aurora_lab.grader.fresh_region import FreshRegion
 from aurora_lab.grader.sandbox.base import ResourceLimits
@@ -61,7 +64,7 @@ def sandbox(monkeypatch) -> FakeSandbox:
     sandbox = FakeSandbox()
     patch_imports(monkeypatch, module, NetworkBridge=sandbox.open_bridge)
     patch_imports(monkeypatch, module, GradingKernel=lambda *arguments: arguments)
-    monkeypatch.setattr(module.launchers, "find_aws_cli", lambda _environment: None)
+    patch_everywhere(monkeypatch, launchers, find_aws_cli=lambda _environment: None)
     return sandbox
 
 
@@ -112,7 +115,7 @@ def test_kernel_gets_the_region_and_the_time_zone_but_nothing_else_of_the_grader
     expected |= {
         "AURORA_LAB_HOME": str(shared / "home"),
         "AWS_ENDPOINT_URL": INFO.url,
-        module.MAP_MODE_ENV_VAR: "still",
+        MAP_MODE_ENV_VAR: "still",
     }
     assert {name: job.environment.get(name) for name in expected} == expected
     path = job.environment["PATH"].split(os.pathsep)
@@ -190,7 +193,7 @@ def test_private_network_reaches_only_the_regions_current_addresses(region, sand
 def mysql(monkeypatch) -> list[tuple[Path, Path]]:
     """The launchers that were installed for MySQL's programs."""
     launchers = []
-    binaries = {module.default_version(): SimpleNamespace(path=Path("/cache/mysql/bin").joinpath)}
+    binaries = {default_version(): SimpleNamespace(path=Path("/cache/mysql/bin").joinpath)}
     patch_imports(monkeypatch, module, ensure_mysql_binaries=binaries.get)
     patch_everywhere(monkeypatch, mysql_by_address, install_launcher=lambda *paths: launchers.append(paths))
     return launchers

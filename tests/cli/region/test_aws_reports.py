@@ -8,6 +8,7 @@ import pytest
 
 from aurora_lab.cli.region import aws as commands
 from aurora_lab.course.real_aws.api import RealAws
+from aurora_lab.course.real_aws.free_plan import FREE_PLAN_EXPLANATION
 from aurora_lab.course.real_aws.preflight import PreflightFindings
 from support import marks
 from support.course.aws_environment import patch_plain_shell
@@ -79,7 +80,7 @@ def test_plan_on_the_free_plan_explains_it_and_lists_only_this_lessons_resources
         ("mine", "us-east-1"),
         {"regions": ("us-east-1",), "is_profile_explicit": True, "hours": 2, "budget": 3},
     )
-    explained, _, rest = output.partition(commands.FREE_PLAN_EXPLANATION)
+    explained, _, rest = output.partition(FREE_PLAN_EXPLANATION)
     assert "teardown 05 --profile mine" in explained
     assert "an hour" in rest.partition("Current engine versions")[0]
     assert ("left-over" in rest, "elsewhere" in rest) == (True, False)

@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from aurora_lab.course.iac.terraform_plans import PLAN_FILE, Document, create_plan, summarize_plan
+from aurora_lab.common.type_aliases import Document
+from aurora_lab.course.iac.terraform_plans import PLAN_FILE, create_plan, summarize_plan
 
 
 def plan_document(*actions: str) -> Document:

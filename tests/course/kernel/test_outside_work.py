@@ -6,7 +6,8 @@ import pytest
 
 from aurora_lab.common.changes import UNREADABLE, Change, Preview, Verb
 from aurora_lab.common.home import Home
-from aurora_lab.course.kernel.outside_work import SavepointClient, find_outside_work
+from aurora_lab.course.kernel.outside_work import find_outside_work
+from aurora_lab.course.kernel.rerun.savepoint_client import SavepointClient
 from aurora_lab.course.records.run_journal import CellRun, write_journal
 
 WRITER, READER = (Change(Verb.CREATED, "instance", name) for name in ("library-1", "library-3"))

@@ -14,8 +14,7 @@ from aurora_lab.course.scenarios.drill_runner import NotebookCluster, run_cell_d
 from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.testing import cluster as cluster_module
 from aurora_lab.testing.cluster import ProgramCluster
-from aurora_lab.testing.drill.outcome import Limits, Outcome
-from aurora_lab.testing.drill.run import DrillError
+from aurora_lab.testing.drill.outcome import DrillError, Limits, Outcome
 from support.fakes.script import resolve_answer
 from support.fakes.shift_cluster import FakeShiftCluster
 

@@ -9,6 +9,7 @@ from unittest.mock import MagicMock
 import pytest
 
 from aurora_lab.course.scenarios import lesson_13
+from aurora_lab.course.scenarios.trials import ConnectionCutScenario
 from support.fakes.clock import START
 from support.fakes.script import in_turn
 
@@ -91,7 +92,7 @@ def test_outage_test_fails_the_writers_az_and_lists_the_first_three_errors(fakes
     trial_numbers, before_first_report = [], []
     fakes.clock.at(3.9, lambda: before_first_report.extend(fakes.changes))
     fakes.patch(
-        lesson_13.ConnectionCutScenario,
+        ConnectionCutScenario,
         "run_trials",
         lambda _self, call, _count: trial_numbers.append(call(3)),
     )

@@ -20,6 +20,7 @@ from aurora_lab.grader.submissions.adjustments import Adjustments
 from aurora_lab.grader.submissions.assignments import Assignments
 from aurora_lab.grader.submissions.grade_store import GradeStore
 from aurora_lab.grader.submissions.learners import LearnerIndex
+from aurora_lab.grader.submissions.roster import Submitter
 from aurora_lab.grader.submissions.scoring import compute_final_grades
 from support.fakes.script import patch_imports
 from support.grader.graded_class import GradedClass, make_results
@@ -200,6 +201,6 @@ def test_cache_lookup_in_large_class_computes_one_digest_per_file(tmp_path: Path
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(grade_store, "grading_digest", lambda _content, _lesson: digest_calls.append("") or "")
         for number in range(3000):
-            grades.find_unchanged(f"new/{number}.ipynb", b"", grade_store.Submitter(f"S{number}"))
+            grades.find_unchanged(f"new/{number}.ipynb", b"", Submitter(f"S{number}"))
     assert len(digest_calls) == 3000
     assert os.path.relpath("0.ipynb", tmp_path) == grades.all_submissions()[0].place

@@ -9,6 +9,9 @@ from typing import Any, NoReturn
 
 import pytest
 
+_replaced: list[tuple[str, Any, Any]] = []
+"""The name, the real object and the fake of each replacement that `patch_everywhere` has made in this test."""
+
 
 def in_turn(*answers: Any) -> Callable[..., Any]:
     """Return a function that gives one answer per call, and then keeps giving the last."""
@@ -56,10 +59,22 @@ def patch_imports(
 
 
 def patch_everywhere(patch: pytest.MonkeyPatch, source: ModuleType, /, **fakes: Any) -> None:
-    """Replace names of `source`, also in the lab's modules that have imported them with `from source import name`."""
-    modules = [module for name, module in sys.modules.copy().items() if name.startswith("aurora_lab.")]
+    """Replace names of `source` for one test, also in the lab's modules that use `from source import name`."""
     for name, fake in fakes.items():
         real = getattr(source, name)
-        for module in (*modules, source):
-            if vars(module).get(name) is real:
-                patch.setattr(module, name, fake)
+        _replaced.append((name, real, fake))
+        for module in (*_lab_modules_with(name, real), source):
+            patch.setattr(module, name, fake)
+
+
+def restore_late_imports() -> None:
+    """Take the fakes of `patch_everywhere` out of modules that were first imported during the test."""
+    while _replaced:
+        name, real, fake = _replaced.pop()
+        for module in _lab_modules_with(name, fake):
+            setattr(module, name, real)
+
+
+def _lab_modules_with(name: str, value: object) -> list[ModuleType]:
+    modules = (module for key, module in sys.modules.copy().items() if key.startswith("aurora_lab."))
+    return [module for module in modules if name in vars(module) and vars(module)[name] is value]

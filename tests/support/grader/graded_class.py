@@ -6,6 +6,7 @@ import csv
 import os
 import re
 from collections.abc import Mapping, Sequence
+from contextlib import nullcontext
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
@@ -19,6 +20,7 @@ from aurora_lab.cli.main import main
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.places import find_places
 from aurora_lab.grader import batch
+from aurora_lab.grader.forked import NOTHING_SHARED
 from aurora_lab.grader.grade import BatchResult, GradeOptions, Result
 from aurora_lab.grader.lesson_info import max_points_by_exercise
 from aurora_lab.grader.report import Submission
@@ -71,10 +73,12 @@ def scored_notebook(solved: int, lesson: str = "00", note: str = "") -> str:
     return notebooks.dumps(notebook)
 
 
-def stub_grading(monkeypatch: pytest.MonkeyPatch, sandbox: str = "") -> None:
-    """Grade each `scored_notebook` without a kernel or a region."""
+def stub_grading(monkeypatch: pytest.MonkeyPatch, sandbox: str = "") -> list[GradeOptions]:
+    """Grade each `scored_notebook` without a kernel or a region. Return a growing list of each batch's options."""
+    used_options: list[GradeOptions] = []
 
-    def grade_batch(paths: Sequence[Path], _options: GradeOptions) -> BatchResult:
+    def grade_batch(paths: Sequence[Path], options: GradeOptions) -> BatchResult:
+        used_options.append(options)
         pattern = re.compile(r"# solved: (\d+) of lesson (\d\d)")
         scores = [pattern.findall(path.read_text(encoding="utf-8"))[0] for path in paths]
         results = tuple(make_results(lesson, int(solved)) for solved, lesson in scores)
@@ -83,7 +87,8 @@ def stub_grading(monkeypatch: pytest.MonkeyPatch, sandbox: str = "") -> None:
     patch_imports(monkeypatch, run, clean_up_orphans=lambda: None)
     patch_imports(monkeypatch, run, create_sandbox=lambda _level: create_sandbox("limits"))
     patch_imports(monkeypatch, batch, grade_batch=grade_batch)
-    patch_imports(monkeypatch, batch, sharing=lambda *_: batch.nullcontext(batch.NOTHING_SHARED))
+    patch_imports(monkeypatch, batch, sharing=lambda *_: nullcontext(NOTHING_SHARED))
+    return used_options
 
 
 @dataclass

@@ -15,7 +15,7 @@ from aurora_lab.emulator.client.client import RegionError
 from aurora_lab.testing.cluster import MYSQL, Login, temporary_cluster
 from aurora_lab.testing.drill import binlog
 from aurora_lab.testing.drill.binlog import BinlogRecorder, RowEvent, Transaction, parse_transactions
-from aurora_lab.testing.drill.recorder import RowChange, execute_on_writer
+from aurora_lab.testing.drill.recorder import RECORDER_USER, RowChange, execute_on_writer
 from aurora_lab.testing.write_probe import WriteProbe
 from support.fakes.clock import FakeClock
 from support.fakes.script import in_turn, patch_imports
@@ -77,7 +77,7 @@ class ClusterWithBinlog(FakeSessions):
 
     def __init__(self, folder):
         super().__init__()
-        self.expect(binlog.RECORDER_USER, "sync_delay", "lock_wait_timeout")
+        self.expect(RECORDER_USER, "sync_delay", "lock_wait_timeout")
         self.file = folder / "binlog.000002"
         self.file.write_bytes(MAGIC)
         self.down = set()
