@@ -11,7 +11,7 @@ from aurora_lab.grader.report import Attempt, Submission
 from aurora_lab.grader.submissions import lateness
 from aurora_lab.grader.submissions.attribution import ANONYMOUS
 from aurora_lab.grader.submissions.discovery import SubmittedFile
-from aurora_lab.grader.submissions.roster import BRIGHTSPACE, CANVAS, MOODLE, Roster
+from aurora_lab.grader.submissions.roster import CANVAS, MOODLE, Roster
 from aurora_lab.grader.submissions.timestamps import parse_timestamp
 from support.grader.graded_class import GradedClass, scored_notebook, stub_grading
 
@@ -250,8 +250,8 @@ def test_file_gets_the_rosters_time_unless_another_file_was_submitted_then(
         (CANVAS, ("hw.zip/1", "other.zip/2"), (1, 2), False),
         (CANVAS, ("hw.zip/a.zip/1", "hw.zip/2"), (1, 2), True),
         (CANVAS, ("hw/1", "hw/2"), (1, 2), False),
-        (BRIGHTSPACE, ("hw.zip/a/1", "hw.zip/b/2"), (0, 0), False),
-        (BRIGHTSPACE, ("hw.zip/a/1", "hw.zip/a/2"), (0, 0), True),
+        (lateness.BRIGHTSPACE, ("hw.zip/a/1", "hw.zip/b/2"), (0, 0), False),
+        (lateness.BRIGHTSPACE, ("hw.zip/a/1", "hw.zip/a/2"), (0, 0), True),
         (MOODLE, ("hw.zip/a/1", "hw.zip/b/2"), (0, 0), True),
         (MOODLE, ("hw/1", "hw/2"), (0, 0), True),
         ("", ("hw/1", "hw/2"), (0, 0), False),
