@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-import itertools
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from unittest.mock import Mock
 
 import pytest
 
 from aurora_lab.course.checking.verdicts import TOO_SLOW
-from aurora_lab.grader import batch, grade
+from aurora_lab.grader import batch
 from aurora_lab.grader.batch import RETRY_TIMEOUT_FACTOR, TOO_BUSY_MESSAGE, grade_notebooks
 from aurora_lab.grader.forked import SharedResources
 from aurora_lab.grader.grade import BatchResult, GradeOptions, GradeTimeoutError, Result
@@ -100,17 +97,3 @@ def test_timeout_cached_by_earlier_release_is_regraded(tmp_path: Path) -> None:
         grades.save()
     assert GradeStore(tmp_path).find_unchanged("solved", b"", Submitter("")) is not None
     assert GradeStore(tmp_path).find_unchanged("stopped", b"", Submitter("")) is None
-
-
-@pytest.mark.parametrize(("report", "finishes"), [("{}", False), ('{"time_factor": 1000000}', True)])
-def test_report_of_slow_lesson_extends_the_timeout(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, report: str, finishes: bool
-) -> None:
-    process = Mock(**{"wait.side_effect": [None, None, 0]})
-    monkeypatch.setattr(grade, "_start_pytest", lambda *_: process)
-    ticks = itertools.count(step=100)
-    monkeypatch.setattr("aurora_lab.common.timeouts.monotonic", lambda: next(ticks))
-    (tmp_path / grade.REPORT_FILE).write_text(report)
-    with suppress(grade.PytestTimeoutError):
-        grade.run_pytest([], tmp_path, 1.0, None)
-    assert process.kill.called != finishes

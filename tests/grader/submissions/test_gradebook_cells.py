@@ -19,7 +19,7 @@ HEADER = "Name,ID,HW\n"
 def lessons(monkeypatch):
     patch_imports(monkeypatch, counting, max_points_by_exercise=lambda lesson: {f"{lesson}.1": 8})
     for module in (counting, gradebook):
-        monkeypatch.setattr(module, "extra_exercise_ids", {"91": {"91.2"}, "92": set()}.get)
+        patch_imports(monkeypatch, module, extra_exercise_ids={"91": {"91.2"}, "92": set()}.get)
 
 
 class Book:

@@ -20,7 +20,9 @@ EARLY, LATE = "2026-11-01T10:00:00+00:00", "2026-11-02T10:00:00+00:00"
 @pytest.fixture(autouse=True)
 def lesson(monkeypatch):
     for module in (counting, scoring):
-        monkeypatch.setattr(module, "max_points_by_exercise", lambda number: POINTS if number == "91" else {})
+        patch_imports(
+            monkeypatch, module, max_points_by_exercise=lambda number: POINTS if number == "91" else {}
+        )
     patch_imports(monkeypatch, counting, extra_exercise_ids=lambda _number: {"91.3"})
 
 

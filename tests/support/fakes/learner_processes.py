@@ -11,12 +11,10 @@ from typing import Any
 import pytest
 
 from aurora_lab.cli import context
-from aurora_lab.cli.learning import jupyter, single_exercise
+from aurora_lab.cli.learning import jupyter
 from aurora_lab.common.home import APP_ID_VARIABLE, Home
 from aurora_lab.course.checkpoints import (
-    checkpoint,
     cluster_removal,
-    exercise_setup,  # noqa: F401 - if a command imported it later, it would keep the fakes
 )
 from aurora_lab.course.kernel import kernel_runner
 from support.fakes.script import patch_everywhere, patch_imports
@@ -37,8 +35,7 @@ class LearnerProcesses:
         self._home = home
         patch.chdir(Path.cwd())  # commands change the folder
         patch_imports(patch, context, clean_up_orphans=lambda: None)
-        for module in (kernel_runner, checkpoint, single_exercise):
-            patch.setattr(module, "KernelRunner", self._start_kernel)
+        patch_everywhere(patch, kernel_runner, KernelRunner=self._start_kernel)
         patch_everywhere(patch, cluster_removal, plan_lesson_removal=self._plan_removal)
         patch_everywhere(patch, cluster_removal, remove_clusters=self._remove_clusters)
         patch_everywhere(patch, jupyter, import_lab_app=lambda: "JupyterLab", run_server=self._run_server)
