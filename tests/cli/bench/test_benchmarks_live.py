@@ -66,8 +66,8 @@ def run_benchmark(monkeypatch, capsys):
 
 
 def covering(name, *values):
-    file = command.BENCHMARKS[name].__module__.replace(".", "/")
-    return pytest.param(name, *values, marks=pytest.mark.slow(covers=f"{file}.py"), id=name)
+    file = command.BENCHMARKS[name].__module__.replace(".", "/") + ".py"
+    return pytest.param(name, *values, marks=pytest.mark.slow(covers=file), id=name)
 
 
 @pytest.mark.parametrize(
