@@ -171,6 +171,16 @@ def find_database(aws: Aws, kind: Kind, identifier: str) -> Database:
     raise NotFoundError(f"There is no {KIND_NAMES[kind]} {identifier} in {aws.region}.")
 
 
+def read_earliest_restorable_time(aws: Aws, document: Document) -> object:
+    """Return None if there is none. For an RDS instance, only its automated backup has this time."""
+    if "DbiResourceId" not in document or not document.get("LatestRestorableTime"):
+        return document.get("EarliestRestorableTime")
+    backups = aws.read_all(
+        "rds", "describe_db_instance_automated_backups", DbiResourceId=document["DbiResourceId"]
+    )
+    return next((item.get("RestoreWindow", {}).get("EarliestTime") for item in backups), None)
+
+
 def arn_region(arn: str) -> str:
     return arn.split(":")[3]
 

@@ -14,7 +14,13 @@ from aurora_lab.console.actions import settings
 from aurora_lab.console.actions.base import Outcome, Submit, Target, identifier_param
 from aurora_lab.console.actions.network import add_network
 from aurora_lab.console.aws import Aws
-from aurora_lab.console.databases import AURORA_POSTGRESQL, Database, load_databases, walk
+from aurora_lab.console.databases import (
+    AURORA_POSTGRESQL,
+    Database,
+    load_databases,
+    read_earliest_restorable_time,
+    walk,
+)
 from aurora_lab.console.errors import ConsoleError, NotFoundError
 from aurora_lab.console.fields import Checkbox, Choice, LocalTime, Radio, Select, Text, choices
 from aurora_lab.console.forms import Form
@@ -135,7 +141,7 @@ def restore_to_point_in_time(form: Form, aws: Aws, target: Target) -> Submit:
         document = database.document
         instance_class = _writer_class(database)
         source = {"SourceDBClusterIdentifier": database.identifier}
-    source |= _add_restore_time(form, document, "RestoreToTime")
+    source |= _add_restore_time(form, aws, document, "RestoreToTime")
     form.section("Settings")
     name = form.add(Text("name", "DB cluster identifier", help="Its writer will be named NAME-instance-1."))
     restore = _add_cluster_settings(form, aws, document, instance_class)
@@ -215,13 +221,13 @@ def _add_writer_name(form: Form) -> str:
     return name
 
 
-def _add_restore_time(form: Form, source: Document, param: str) -> Document:
+def _add_restore_time(form: Form, aws: Aws, source: Document, param: str) -> Document:
     form.section("Restore time")
     if (latest := source.get("LatestRestorableTime")) is None:
         raise ConsoleError("This database has no automated backup yet, so there is no time to restore it to.")
     form.table(
         ("Earliest restorable time", "Latest restorable time"),
-        [(source.get("EarliestRestorableTime"), latest)],
+        [(read_earliest_restorable_time(aws, source), latest)],
     )
     options = (
         Choice("latest", "Latest restorable time", "With all changes that have been backed up."),
@@ -271,7 +277,7 @@ def _add_cluster_settings(form: Form, aws: Aws, source: Document, instance_class
 
 def _restore_instance_to_point_in_time(form: Form, aws: Aws, database: Database) -> Submit:
     source = {"SourceDBInstanceIdentifier": database.identifier}
-    source |= _add_restore_time(form, database.document, "RestoreTime")
+    source |= _add_restore_time(form, aws, database.document, "RestoreTime")
     form.section("Settings")
     name = form.add(Text("name", "DB instance identifier"))
     restore = _add_instance_settings(form, aws, database.engine, database.document["DBInstanceClass"])

@@ -13,7 +13,7 @@ from aurora_lab.console.actions.details import OPT_IN_LABELS, SCALING_METRICS, r
 from aurora_lab.console.actions.network import inbound_rules, read_subnet_group
 from aurora_lab.console.aws import Aws
 from aurora_lab.console.context import action_url
-from aurora_lab.console.databases import AURORA_MYSQL, ENGINE_NAMES, Database
+from aurora_lab.console.databases import AURORA_MYSQL, ENGINE_NAMES, Database, read_earliest_restorable_time
 from aurora_lab.console.pages.databases import maintenance_label, read_maintenance
 from aurora_lab.console.pages.lists import read_snapshots, snapshots_panel
 from aurora_lab.console.pages.panels import Buttons, Copyable, Link, Panel, Status, events_panel
@@ -303,7 +303,7 @@ def _maintenance(aws: Aws, database: Database) -> list[Panel]:
         "Retention period (days)": document["BackupRetentionPeriod"],
         "Backup window (UTC)": document["PreferredBackupWindow"],
         "Copy tags to snapshots": document["CopyTagsToSnapshot"],
-        "Earliest restorable time": document.get("EarliestRestorableTime"),
+        "Earliest restorable time": read_earliest_restorable_time(aws, document),
         "Latest restorable time": document.get("LatestRestorableTime"),
     }
     snapshots = [item for item in read_snapshots(aws, database.kind) if item.source == database.identifier]

@@ -189,6 +189,9 @@ class Account(FakeAws):
             **fields,
         }
         self.listings["describe_db_instances"].append(instance)
+        self.listings["describe_db_instance_automated_backups"].append(
+            {"DbiResourceId": instance["DbiResourceId"], "RestoreWindow": {"EarliestTime": EARLIEST}}
+        )
         return instance
 
     def add_global(self, name: str, *clusters: dict[str, Any]) -> None:
