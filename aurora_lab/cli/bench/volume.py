@@ -8,7 +8,7 @@ from __future__ import annotations
 import tempfile
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, nullcontext
 from functools import partial
 from pathlib import Path
 from statistics import median
@@ -51,14 +51,14 @@ def measure_volume(bench: BenchRegion) -> Iterator[ResultRow]:
     cluster = bench.create_cluster(1)
     with closing(Store(bench.home.state)) as store:
         password = load_identity(store).superuser_password
-    lab = _Writer(pgbench.server_port(cluster), password, pgbench.direct_conninfo(cluster))
-    with closing(ManualCluster(bench.home)) as manual:
+    with closing(ManualCluster(bench.home)) as manual, ExitStack() as sessions:
+        lab = _Writer(sessions, pgbench.server_port(cluster), password, pgbench.direct_conninfo(cluster))
         port = find_free_port()
         manual.start_server(port, port, QUORUM_SETTINGS)
         receivers = [manual.start_wal_receiver(name, port) for name in NODE_NAMES]
         # The template configures rdsadmin not to wait for the quorum, so turn synchronous commit back on.
         conninfo = f"{manual.conninfo(port)} dbname=postgres options=-csynchronous_commit=on"
-        stock = _Writer(port, manual.password, conninfo)
+        stock = _Writer(sessions, port, manual.password, conninfo)
 
         nodes = sum(node["memory_bytes"] for node in cluster.status()["volume"]["nodes"]) / MEBIBYTE
         by_hand = sum(receiver.memory_bytes() for receiver in receivers) / MEBIBYTE
@@ -93,9 +93,9 @@ def compare_commits(label: str, rates: list[list[float]], min_ratio: float) -> I
 class _Writer:
     """A server that commits to a quorum of six WAL copies. pgbench reaches it at `conninfo`, without the router."""
 
-    def __init__(self, port: int, admin_password: str, conninfo: str) -> None:
+    def __init__(self, sessions: ExitStack, port: int, admin_password: str, conninfo: str) -> None:
         self._conninfo = conninfo
-        self._admin = connect(("127.0.0.1", port), admin_password)
+        self._admin = sessions.enter_context(connect(("127.0.0.1", port), admin_password))
         ((file,),) = self._admin.execute("SHOW config_file").fetchall()
         self._config_file = Path(file)
         pgbench.run_pgbench(conninfo, pgbench.INIT_OPTIONS)

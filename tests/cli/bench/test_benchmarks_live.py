@@ -22,12 +22,7 @@ from aurora_lab.cli.bench import (
 from aurora_lab.course.kernel.rerun.savepoint_client import SavepointClient
 from support.fakes.script import patch_imports
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.timeout(600),
-    # The volume benchmark leaves two connections to the garbage collector.
-    pytest.mark.filterwarnings("ignore:.*AdminConnection.*still open:ResourceWarning"),
-]
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 
 SMALL_SIZES = {
     backups: {"ROWS": 1000, "LARGE_ROWS": 2000, "DISK_STABLE_SECONDS": 0.5},
