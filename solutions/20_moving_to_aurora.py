@@ -59,8 +59,9 @@ shop.set_up(all_tables=True)
 old = shop.describe_old_instance()
 old_host, port = old["Endpoint"]["Address"], old["Endpoint"]["Port"]
 vpc_id = old["DBSubnetGroup"]["VpcId"]
-subnet_ids = [subnet["SubnetIdentifier"] for subnet in old["DBSubnetGroup"]["Subnets"]]
-print(f"port {port}, {vpc_id} (10.20.0.0/16), subnets {subnet_ids}")
+subnets = shop.set_up_subnets()
+print(f"port {port}, {vpc_id} (10.20.0.0/16)")
+subnets
 
 # %% [markdown]
 # ## 1 · The network
@@ -69,20 +70,31 @@ print(f"port {port}, {vpc_id} (10.20.0.0/16), subnets {subnet_ids}")
 # every address that starts with `10.20`. A **subnet** is a part of that range, in one Availability Zone (AZ). A cluster
 # needs two things there:
 #
-# - A **DB subnet group** lists the subnets for its instances, in at least two AZs [19.6].
+# - A **DB subnet group** lists the subnets in which Aurora may place its instances, in at least two AZs [19.6].
 # - A **security group** is its firewall. It must belong to the same VPC [3.31]. You manage it with the `ec2` client.
 #
+# An instance with a public address can be reached from outside if its subnet has a route to the internet [19.15].
+
+# %% [markdown]
 # ### 20.1 Create the cluster's network
 #
-# Create both, and name each `shop-aurora`. Use `subnet_ids` and `vpc_id` from the first cell, and any description.
+# | subnet | `net-1` | `net-2` | `net-3` | `net-4` | `net-5` |
+# |---|---|---|---|---|---|
+# | AZ | a | a | b | b | c |
+# | route to the internet | yes | no | yes | no | yes |
 #
-# - `rds.create_db_subnet_group(DBSubnetGroupName=..., DBSubnetGroupDescription=..., SubnetIds=...)`
+# Create both groups, and name each `shop-aurora`. The cluster must stay unreachable from the internet, even if somebody
+# gives an instance a public address. `subnets["net-1"]` is a subnet's ID, and any description will do.
+#
+# - `rds.create_db_subnet_group(DBSubnetGroupName=..., DBSubnetGroupDescription=..., SubnetIds=[...])`
 # - `ec2.create_security_group(GroupName=..., Description=..., VpcId=...)`
 
 # %% exercise="20.1"
 ### BEGIN SOLUTION
 rds.create_db_subnet_group(
-    DBSubnetGroupName="shop-aurora", DBSubnetGroupDescription="DB", SubnetIds=subnet_ids
+    DBSubnetGroupName="shop-aurora",
+    DBSubnetGroupDescription="DB",
+    SubnetIds=[subnets["net-2"], subnets["net-4"]],
 )
 group = ec2.create_security_group(GroupName="shop-aurora", Description="DB", VpcId=vpc_id)
 ### END SOLUTION
@@ -91,6 +103,8 @@ group = ec2.create_security_group(GroupName="shop-aurora", Description="DB", Vpc
 lab.check("20.1")
 
 # %% [markdown]
+# A subnet without such a route is called **private**. To use a third AZ, you would add a private subnet there.
+#
 # **Predict.** The next cell creates the cluster `shop-trial` in your network, and connects with the right password.
 # What happens?
 #
@@ -189,9 +203,10 @@ os.environ.update(OLD=old_host, TRIAL=trial_host, PGCONNECT_TIMEOUT="10")
 lab.reveal("20.3")
 
 # %% [markdown]
-# On Aurora, as on RDS, the master user is **not a superuser** [19.5]. It can only transfer ownership to a role that it
-# is a member of. `--single-transaction` rolled everything back. (`--clean --if-exists` replaces existing tables, so you
-# can run the command again.)
+# On Aurora, as on RDS, the master user is **not a superuser** [19.5]. To give a table to `agency`, it would
+# have to be a member of that role, and `agency` would need the `create` privilege on the schema.
+# `--single-transaction` rolled everything back. (`--clean --if-exists` replaces existing tables, so you can run the
+# command again.)
 #
 # ### 20.3 Restore the dump
 #
@@ -213,9 +228,15 @@ lab.check("20.3")
 # The shop logs in as the master user, so one bug could drop a table. AWS recommends a role with only the privileges
 # that the application needs [19.5].
 #
-# The shop **reads** both `products` and `orders`, and **inserts** into `orders`. Write the `grant` statements for the
-# role `shop_app`, separated by semicolons. The cell creates the role and runs your statements on both databases. A
-# replica will copy the role from `shop-old`.
+# | program | the statements in its code |
+# |---|---|
+# | shop | `insert into orders (id, product_id, customer, price) select ..., id, ..., price from products` |
+# | shop | `select id, price from orders where customer = ...` |
+# | back office | `update products set price = ...` |
+# | back office | `select balance from gift_cards` |
+#
+# Only the shop will log in as `shop_app`. Write its `grant` statements, separated by semicolons. The cell creates the
+# role, and runs your statements on both databases.
 
 # %% exercise="20.4"
 grants = "grant ... on ... to shop_app"
@@ -226,7 +247,7 @@ grants = "grant select on products to shop_app; grant select, insert on orders t
 for host in (trial_host, old_host):
     if not lab.query(host, "select 1 from pg_roles where rolname = 'shop_app'"):
         lab.query(host, "create role shop_app login password 'only-selling-20'")
-    lab.query(host, "revoke all on products, orders from shop_app; " + grants)
+    lab.query(host, "revoke all on all tables in schema public from shop_app; " + grants)
 
 # %% check="20.4"
 lab.check("20.4")
@@ -248,10 +269,10 @@ with shop.measure("dump and restore"):
 # ## 3 · Replicate and promote
 #
 # That downtime grows with the data. An **Aurora read replica** copies the data while the shop stays online. It then
-# replays the write-ahead log (WAL), in which `shop-old` records every change [19.1].
+# replays the write-ahead log (WAL), in which `shop-old` records its changes [19.1].
 #
-# Start with a **preflight**. A replica in another Region, or a password that Secrets Manager manages, rules this method
-# out [19.11]. And a replica gets only what is in the WAL [19.9].
+# Start with a **preflight**. This method doesn't work if the source already has a replica in another Region, or a
+# password that Secrets Manager manages [19.11]. And only what is logged in the WAL reaches the replica [19.9].
 
 # %%
 print("Replicas:", old["ReadReplicaDBInstanceIdentifiers"])
@@ -389,17 +410,18 @@ shop.plot_downtime()
 # ## 4 · Verify
 #
 # The database can't tell you what it lost. So pause the shop, and get the numbers of all orders that it has confirmed
-# to its customers.
+# to its customers. The cell also deletes an early one from `shop-trial`, to give your test something to find.
 
 # %%
 shop.pause()
 confirmed = shop.confirmed_orders()
+lab.query(trial_host, "delete from orders where id = %s", min(confirmed))
 
 # %% [markdown]
 # ### 20.7 Count the lost orders
 #
-# Make `count_missing` return how many confirmed orders are **not** stored on `host`. `confirmed` and `stored` are sets.
-# The cell also runs it against `shop-trial`, where some orders are missing.
+# Make `count_missing` return how many of the `confirmed` orders are **not** stored on `host`. The cell runs it against
+# both clusters.
 
 
 # %% exercise="20.7"
@@ -483,7 +505,7 @@ shop.wait_for_alarm("shop-old-in-use")
 # ## Clean up
 #
 # This cell deletes everything without a final snapshot. In production, always take one, and keep the old instance
-# until its alarm has stayed `OK` for a while.
+# until nobody has connected to it for a while. It still accepts writes from any client that you have missed.
 
 # %%
 shop.delete_everything()
@@ -491,7 +513,7 @@ shop.delete_everything()
 # %% [markdown]
 # ## Summary
 #
-# - If a connection times out, check the security group's inbound rules first.
+# - Put a cluster in private subnets. If a connection times out, check the security group's inbound rules first.
 # - The master user isn't a superuser. Restore with `--no-owner`, and give each application its own role.
 # - With a dump, the downtime grows with the data. With a replica, it's roughly the time the promotion takes.
 # - Before you replicate, look for unlogged tables. During the copy, watch the source's disk.
@@ -522,7 +544,7 @@ shop.delete_everything()
 # old '[ReadReplicaDBInstanceIdentifiers, MasterUserSecret]'
 # ```
 #
-# The new cluster doesn't inherit the source's parameters. Set those that you changed in this group.
+# The new cluster doesn't inherit the source's parameters. Create a group for it, and repeat your changes there.
 #
 # ```sh
 # aws rds create-db-cluster-parameter-group --db-cluster-parameter-group-name shop-new \
@@ -586,7 +608,7 @@ shop.delete_everything()
 #
 # | real here | simulated here | only on AWS |
 # |---|---|---|
-# | the client's timeout | the VPC: the lab applies inbound rules, and treats your notebook as inside it | routes, gateways, and a private cluster that your laptop can't reach [1.38] |
+# | the client's timeout | the VPC: the lab applies inbound rules, and treats your notebook as inside it | the subnets' routes, gateways, and a private cluster that your laptop can't reach [1.38] |
 # <!-- held by test_proxy_with_empty_security_group_times_clients_out | test_rule_for_vpc_subnet_or_default_vpc_allows_programs -->
 # | `pg_dump`, `pg_restore`, roles and privileges | | a dump that takes hours |
 # <!-- held by test_dump_restores_only_without_owners_and_lacks_later_orders | -->

@@ -87,7 +87,7 @@ def require_gift_cards(region: RegionView, instance: str) -> None:
             "unlogged",
             f"`gift_cards` is unlogged on `{instance}`, so its rows aren't replicated.",
             expected,
-            "An unlogged table isn't in the WAL. Before you create the replica, use `alter table` to make it logged.",
+            "An unlogged table isn't in the WAL. Use `alter table` to make it logged.",
         )
     count = (
         query_instance(region, instance, DATABASE, "select count(*) from gift_cards")[0][0]

@@ -6,10 +6,17 @@ from ..common import format_names, query_instance
 from .common import DATABASE, require_old_instance, require_trial_writer
 
 NEEDED = {"select on products", "select on orders", "insert on orders"}
-_PRIVILEGES_QUERY = """select privilege || ' on ' || name
-  from unnest(array['products', 'orders']) as name,
+_LACKING_QUERY = """select distinct privilege || ' on ' || name
+  from (values ('select', 'products', 'id price'), ('select', 'orders', 'id price customer'),
+               ('insert', 'orders', 'id product_id customer price')) as need (privilege, name, columns),
+       string_to_table(columns, ' ') as needed_column
+  where not has_column_privilege('shop_app', name, needed_column, privilege)"""
+"""A grant on just the columns that the shop uses is enough."""
+_GRANTED_QUERY = """select privilege || ' on ' || relname
+  from pg_stat_user_tables,
        unnest(array['select', 'insert', 'update', 'delete', 'truncate', 'references', 'trigger']) as privilege
-  where has_table_privilege('shop_app', name, privilege)"""
+  where case when privilege in ('delete', 'truncate', 'trigger') then has_table_privilege('shop_app', relid, privilege)
+             else has_any_column_privilege('shop_app', relid, privilege) end"""
 _BUILT_IN_ROLES_QUERY = """select rolname from pg_roles
   where rolname ~ '^(pg|rds)_' and pg_has_role('shop_app', oid, 'member')"""
 """A group role of the learner's own is fine. Its privileges are judged as those of `shop_app`."""
@@ -29,23 +36,24 @@ for host in (trial_host, old_host):
     "20.4",
     "Give the shop its own role",
     hints=[
-        "A statement has the form `grant PRIVILEGES on TABLE to shop_app`. You need one for each table.",
-        "The privilege to read is `select`. Separate several privileges with commas.",
-        "The first statement is `grant select on products to shop_app`. `orders` needs one more privilege.",
+        "Which tables do the shop's two statements name, and what do they do with each?",
+        "A statement has the form `grant PRIVILEGES on TABLE to shop_app`. `insert ... select` also reads a table.",
+        "The first statement is `grant select on products to shop_app`. `orders` needs two privileges.",
     ],
     wrong={
         "too-few": _grant(
-            "grant insert on orders to shop_app",
-            "The shop would fail with `permission denied`. It reads both tables, and inserts into one of them.",
+            "grant select, insert on orders to shop_app",
+            "The shop would fail with `permission denied`. It needs `select` on each table that it reads, even in an "
+            "`insert`.",
         ),
         "too-many": _grant(
-            "grant all on products, orders to shop_app",
-            "With these privileges, a bug in the shop could damage its data. Grant only what it needs.",
+            "grant select on all tables in schema public to shop_app; grant insert on orders to shop_app",
+            "With that, a bug in the shop could leak or damage data. Grant only what its own statements need.",
         ),
         "member": _grant(
             "grant pg_read_all_data, pg_write_all_data to shop_app",
-            "A member inherits all of that role's privileges, including on future tables. Grant privileges on the "
-            "two tables instead.",
+            "A member inherits all of that role's privileges, including on future tables. Grant privileges on "
+            "single tables instead.",
         ),
     },
 )
@@ -65,9 +73,9 @@ def check_role(region: RegionView, _evidence: Evidence) -> Passed:
             raise Mistake(
                 "member", f"On `{instance}`, `shop_app` is a member of {format_names(roles)}.", expected
             )
-        granted = {name for (name,) in query_instance(region, instance, DATABASE, _PRIVILEGES_QUERY)}
-        if lacking := NEEDED - granted:
+        if lacking := {name for (name,) in query_instance(region, instance, DATABASE, _LACKING_QUERY)}:
             raise Mistake("too-few", f"On `{instance}`, `shop_app` lacks {_describe(lacking)}.", expected)
+        granted = {name for (name,) in query_instance(region, instance, DATABASE, _GRANTED_QUERY)}
         if extra := granted - NEEDED:
             raise Mistake("too-many", f"On `{instance}`, `shop_app` also has {_describe(extra)}.", expected)
     return Passed(f"On both databases, `shop_app` has only {_describe(NEEDED)}.")

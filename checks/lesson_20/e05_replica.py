@@ -44,7 +44,7 @@ _NETWORK = 'DBSubnetGroupName="shop-aurora", VpcSecurityGroupIds=[group_id]'
         ),
         "unlogged": Wrong(
             _CREATE.format(f"{_SOURCE}, {_NETWORK}") + "new.add_instance()\n",
-            "An unlogged table isn't in the WAL. Before you create the replica, use `alter table` to make it logged.",
+            "An unlogged table isn't in the WAL. Use `alter table` to make it logged.",
         ),
         "cards-lost": Wrong(
             'lab.query(old_host, "drop table gift_cards")\n'

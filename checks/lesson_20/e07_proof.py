@@ -42,8 +42,9 @@ missing = {{"trial": count_missing(trial_host), "new": count_missing(new_host)}}
             "Compare the order numbers themselves.",
         ),
         "other-count": _answer(
-            "len(stored - confirmed)",
-            "Count the numbers that are in `confirmed`, but not in `stored`.",
+            "max(confirmed) - max(stored)",
+            "Count the numbers that are in `confirmed`, but not in `stored`. An order can be lost anywhere, not only "
+            "at the end.",
         ),
     },
 )
@@ -83,6 +84,6 @@ def check_proof(region: RegionView, evidence: Evidence) -> Passed:
             "Your function is right, and has found lost orders. Correct the cutover.",
         )
     return Passed(
-        f"`{NEW_CLUSTER}` has all {len(confirmed):,} confirmed orders. `{TRIAL_CLUSTER}` is missing the "
-        f"{len(confirmed - trial):,} placed after the dump."
+        f"`{NEW_CLUSTER}` has all {len(confirmed):,} confirmed orders. `{TRIAL_CLUSTER}` is missing "
+        f"{len(confirmed - trial):,}."
     )

@@ -44,6 +44,14 @@ NEW_GROUPS = "shop-aurora"
 ALARM = "shop-old-in-use"
 VPC_NAME = "shop"
 VPC_RANGE = "10.20.0.0/16"
+SUBNETS = {
+    "net-1": ("10.20.101.0/24", ZONES[0]),
+    "net-2": ("10.20.1.0/24", ZONES[0]),
+    "net-3": ("10.20.102.0/24", ZONES[1]),
+    "net-4": ("10.20.2.0/24", ZONES[1]),
+    "net-5": ("10.20.103.0/24", ZONES[2]),
+}
+PRIVATE_SUBNETS = ("net-2", "net-4")
 PAST_ORDERS = 400_000
 """Enough for a dump and restore to take clearly longer than a promotion."""
 FIRST_PHONE_ORDER = 9_000_001
@@ -170,6 +178,17 @@ class ShopMoveScenario(Scenario):
         _checkout.login = {}
         _checkout.next_order = 0
         self.resume(self._current_host())
+
+    def set_up_subnets(self) -> dict[str, str]:
+        """Create the subnets that the shop's VPC lacks. Return the IDs of all, by the names that the lesson uses."""
+        vpc_id = self._vpc_ids()[0]
+        existing = self._ec2.describe_subnets(Filters=[{"Name": "vpc-id", "Values": [vpc_id]}])["Subnets"]
+        ids = {subnet["CidrBlock"]: subnet["SubnetId"] for subnet in existing}
+        for block, zone in SUBNETS.values():
+            if block not in ids:
+                created = self._ec2.create_subnet(VpcId=vpc_id, AvailabilityZone=zone, CidrBlock=block)
+                ids[block] = created["Subnet"]["SubnetId"]
+        return {name: ids[block] for name, (block, _) in SUBNETS.items()}
 
     def describe_old_instance(self) -> dict[str, Any]:
         """Return the entry of `shop-old` in DescribeDBInstances."""
@@ -479,21 +498,15 @@ class ShopMoveScenario(Scenario):
         ec2 = self._ec2
         if not self._vpc_ids():
             tags = [{"Key": "Name", "Value": VPC_NAME}, {"Key": "lesson", "Value": "20"}]
-            response = ec2.create_vpc(
-                CidrBlock=VPC_RANGE, TagSpecifications=[{"ResourceType": "vpc", "Tags": tags}]
-            )
-            for number, zone in enumerate(ZONES[:2], start=1):
-                ec2.create_subnet(
-                    VpcId=response["Vpc"]["VpcId"], AvailabilityZone=zone, CidrBlock=f"10.20.{number}.0/24"
-                )
+            ec2.create_vpc(CidrBlock=VPC_RANGE, TagSpecifications=[{"ResourceType": "vpc", "Tags": tags}])
         # A setup removes the two groups, but keeps a VPC that isn't the lesson's or is still in use.
         vpc_id = self._vpc_ids()[0]
-        subnets = ec2.describe_subnets(Filters=[{"Name": "vpc-id", "Values": [vpc_id]}])["Subnets"]
+        subnets = self.set_up_subnets()
         with suppress(rds.exceptions.DBSubnetGroupAlreadyExistsFault):
             rds.create_db_subnet_group(
                 DBSubnetGroupName=OLD_INSTANCE,
                 DBSubnetGroupDescription="The shop's RDS instance",
-                SubnetIds=[subnet["SubnetId"] for subnet in subnets],
+                SubnetIds=[subnets[name] for name in PRIVATE_SUBNETS],
             )
         if not self._security_group_ids(OLD_INSTANCE):
             ec2.create_security_group(

@@ -59,6 +59,8 @@ def network(fakes):
     """The lesson's VPC, and the IDs of its security groups by name."""
     network = SimpleNamespace(vpcs=["vpc-1"], groups={"default": "sg-0", "shop-aurora": "sg-1"}, rules=[])
 
+    subnets = [{"SubnetId": name, "CidrBlock": block} for name, (block, _) in lesson_20.SUBNETS.items()]
+
     def describe_vpcs(Filters):
         assert Filters == [{"Name": "tag:Name", "Values": ["shop"]}, {"Name": "tag:lesson", "Values": ["20"]}]
         return {"Vpcs": [{"VpcId": vpc} for vpc in network.vpcs]}
@@ -77,7 +79,7 @@ def network(fakes):
     fakes.aws.answers |= {
         "describe_vpcs": describe_vpcs,
         "describe_security_groups": describe_groups,
-        "describe_subnets": lambda Filters: {"Subnets": [{"SubnetId": "subnet-1"}] * (Filters == [IN_VPC])},
+        "describe_subnets": lambda Filters: {"Subnets": subnets * (Filters == [IN_VPC])},
     }
     return network
 
