@@ -10,7 +10,7 @@
 #       - find pooled connections that look healthy but can't write, and prevent them
 #       - put RDS Proxy in front of a cluster, and find the statement that stops it from sharing connections
 #       - log in with IAM tokens and rotating passwords, without failed connections
-#     when_late: Skip 14.5. Nothing else depends on it. 14.3, 14.8 and 14.9 are optional, beyond the 50 minutes.
+#     when_late: Skip 14.5, and the optional sections. Nothing else depends on them.
 #   kernelspec:
 #     display_name: Python 3 (ipykernel)
 #     language: python
@@ -111,7 +111,8 @@ lab.reveal("14.1")
 # %% [markdown]
 # ### 14.1 Find the connections that lose orders
 #
-# Store their number in `stuck`, and the name of their instance in `where`.
+# Count the pool's connections that can't store an order. Put the count in `stuck`, and the name of their instance in
+# `where`.
 #
 # `clients.query_each_connection(pool, query)` runs a query on every connection in the pool, and returns one row for
 # each. Which of these values do you need to select?
@@ -152,6 +153,7 @@ lab.check("14.1")
 # |---|---|
 # | `connect_timeout=2` | gives up on a server that doesn't respond |
 # | `keepalives_idle=5` | detects a server that has disappeared |
+# | `options="-c default_transaction_read_only=off"` | asks for read-write transactions |
 # | `target_session_attrs="..."` | says which sessions to accept: `any`, `read-only` or `read-write` |
 #
 # The cell then repeats the failover.
@@ -290,9 +292,15 @@ print(events[-1]["message"])
 #
 # Make the 20 clients share at most 10 connections. Each client still needs Dublin's time zone.
 #
-# You can change `START`, and the proxy. A proxy can run an **initialization query** on every database connection that it
-# opens [7.43]. `rds.modify_db_proxy_target_group` takes `DBProxyName="florist"`, `TargetGroupName="default"` and
-# `ConnectionPoolConfig={"InitQuery": "..."}`.
+# You can change `START`, and the proxy's settings [7.43]:
+#
+# `rds.modify_db_proxy_target_group(DBProxyName="florist", TargetGroupName="default", ConnectionPoolConfig={...})`
+#
+# | key | value |
+# |---|---|
+# | `ConnectionBorrowTimeout` | how many seconds a client waits for a free database connection |
+# | `InitQuery` | SQL that the proxy runs on each database connection that it opens |
+# | `MaxConnectionsPercent` | the share of the database's `max_connections` that the proxy may use |
 
 # %% exercise="14.4"
 START = "set timezone to 'Europe/Dublin'"
@@ -310,6 +318,8 @@ clients.run_clients(PROXY, START, "shared")
 lab.check("14.4")
 
 # %% [markdown]
+# A limit on the proxy's connections would only have made the pinned clients wait for each other.
+#
 # Other statements cause pinning, too: `create temp table`, `declare`, `listen`, `prepare`, `nextval`,
 # `pg_advisory_lock`, and any statement over 16 KB. `set local` doesn't, because it ends with its transaction [7.42].
 #
@@ -335,7 +345,7 @@ choice = "b"
 lab.predict("14.5", choice)
 
 # %% [markdown]
-# ### 14.5 Fail over behind a proxy
+# ### 14.5 Keep the branches connected
 #
 # Each branch connects in the morning, runs one query, and then sits idle. Its program can't reconnect. Change
 # `connect_branch()` so that the connection survives a failover.
@@ -366,6 +376,8 @@ alive = {
     "through": clients.count_live_connections(branches),
 }
 print("Branches that are still connected:", alive["through"])
+for session in direct + branches:
+    session.close()
 
 # %% check="14.5"
 lab.check("14.5")
@@ -384,8 +396,8 @@ lab.check("14.5")
 # Stored passwords can leak. With **IAM database authentication**, a client signs a **token** with its AWS credentials,
 # and uses that as its password. A token is valid for 15 minutes [7.44].
 #
-# The next cell sets this up for the user `reporter`, and connects. It also speeds up the lab's clock, so that 20
-# minutes take 12 seconds.
+# The next cell sets this up for the user `reporter`. It also speeds up the lab's clock, so that 20 minutes take 12
+# seconds.
 
 # %%
 lab.clock(100)
@@ -398,15 +410,11 @@ florist.wait_until_available()
 florist.query("create user reporter")
 florist.query("grant rds_iam to reporter")
 florist.query("grant insert on logins to reporter")
-
 PORT = florist.describe()["Port"]
-TOKEN = rds.generate_db_auth_token(WRITER, PORT, "reporter")
-morning = psycopg.connect(host=WRITER, user="reporter", password=TOKEN, autocommit=True)
-print(TOKEN[:100], "...")
 
 # %% [markdown]
-# **Predict.** 20 minutes later, the client runs a query on its open connection. It also opens a second connection, with
-# the same token. What happens?
+# **Predict.** A client connects with a token. 20 minutes later, it runs a query on that connection. It also opens a
+# second connection, with the same token. What happens?
 #
 # - **a** both work, because the client has already logged in
 # - **b** the open connection works, but the new one is refused
@@ -425,8 +433,11 @@ def twenty_minutes():
     time.sleep(20 * lab.minute())
 
 
-twenty_minutes()
-print("The open connection:", morning.execute("select session_user").fetchone())
+TOKEN = rds.generate_db_auth_token(WRITER, PORT, "reporter")
+print(TOKEN[:100], "...")
+with psycopg.connect(host=WRITER, user="reporter", password=TOKEN) as session:
+    twenty_minutes()
+    print("The open connection:", session.execute("select session_user").fetchone())
 try:
     psycopg.connect(host=WRITER, user="reporter", password=TOKEN)
 except psycopg.OperationalError as error:
@@ -468,7 +479,6 @@ lab.check("14.6")
 # replaces it every seven days [7.45].
 
 # %%
-morning.close()
 lab.clock(10)
 rds.modify_db_cluster(
     DBClusterIdentifier="florist",

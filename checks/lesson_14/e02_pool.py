@@ -22,9 +22,10 @@ clients.fail_over_with_stale_dns(sell, "fixed")
     ],
     wrong={
         "some-lost": Wrong(
-            _recreate_pool_code("connect_timeout=2"),
+            _recreate_pool_code('options="-c default_transaction_read_only=off"'),
             "The answer cell prints the errors. If they say `read-only`, the pool still keeps connections to the "
-            "old writer. That server is healthy, so no timeout or keepalive rejects it.",
+            "old writer. That server is healthy, so no timeout or keepalive rejects it. And it is a reader now, "
+            "which no setting makes writable.",
         ),
         "all-lost": Wrong(
             _recreate_pool_code('target_session_attrs="read-only"'),

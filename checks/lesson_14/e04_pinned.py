@@ -31,13 +31,22 @@ _SET_TIME_ZONE = "\"set timezone to 'Europe/Dublin'\""
     wrong={
         "not-shared": Wrong(
             f'START = {_SET_TIME_ZONE}\nclients.run_clients(PROXY, START, "shared")\n',
-            "A `set` in `START` pins its client, even if the proxy has an initialization query. Let the proxy set the "
+            "A `set` in `START` pins its client, whatever the proxy's settings are. Let the proxy set the "
             "time zone, and make `START` empty.",
+        ),
+        "no-visit": Wrong(
+            f"""
+limit = {{"MaxConnectionsPercent": 1, "ConnectionBorrowTimeout": 1}}
+rds.modify_db_proxy_target_group(DBProxyName="florist", TargetGroupName="default", ConnectionPoolConfig=limit)
+clients.run_clients(PROXY, {_SET_TIME_ZONE}, "shared")
+""",
+            "The answer cell prints the clients' errors. If they timed out, pinned clients held all of the proxy's "
+            "connections: a limit doesn't make them share. If it's an SQL error, look for a typo.",
         ),
         "no-zone": Wrong(
             'START = ""\nclients.run_clients(PROXY, START, "shared")\n',
             "The clients share connections, but they have the wrong time zone. Set it in the proxy's initialization "
-            "query.",
+            "query, `InitQuery`.",
         ),
         "not-through-the-proxy": Wrong(
             'START = ""\nclients.run_clients(WRITER, START, "shared")\n',
@@ -73,9 +82,7 @@ def check_proxy_shares_connections(region: RegionView, _evidence: Evidence) -> P
         raise Mistake(
             "no-visit",
             "No client has written a row under the name `shared`.",
-            '`clients.run_clients(PROXY, START, "shared")`.',
-            "Run your answer cell, and read what it prints. If every client gets the same error, look for a typo "
-            "in the proxy's initialization query.",
+            f"Rows from all {CLIENTS} clients, after the answer cell's last line.",
         )
     if ".proxy-" not in str(host):
         raise Mistake("not-through-the-proxy", f"The clients connected to {host}.", "Connections to `PROXY`.")

@@ -12,7 +12,7 @@ PROXY_CONNECTIONS = 5
 
 @exercise(
     "14.5",
-    "Fail over behind a proxy",
+    "Keep the branches connected",
     needs=("14.4",),
     hints=[
         "A failover drops every connection to the old writer. What else can a branch connect to?",

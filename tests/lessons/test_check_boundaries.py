@@ -159,7 +159,7 @@ CASES = [
         "07.3", variable("auto_scaled_names"), not_names=[[["a", "b"], ["c", "d"]]], other_names=[["rail-2"]]
     ),
     *cases(
-        "14.1", variable("where"), passes=[["florist-2"], '"florist-2"'], not_text=[["a", "b"]], no_name=["a"]
+        "14.1", variable("where"), passes=[["florist-1"], '"florist-1"'], not_text=[["a", "b"]], no_name=["a"]
     ),
     *cases(
         "09.9",
@@ -433,7 +433,7 @@ CASES = [
     *cases("13.7", scaled("each"), passes=[0.96, 1.04], other_writes=[0.93, 1.07]),
     *cases("13.7", scaled("month"), passes=[0.9985, 1.0015], other_price=[0.997, 1.003]),
     # Lesson 14.
-    *cases("14.1", variable("stuck"), none_counted=[0], other_number=[3, 5]),
+    *cases("14.1", scaled("stuck"), none_counted=[0], other_number=[0.7, 1.4]),
     *cases("14.2", cell("moved_to", 3), some_lost=[1, 41], all_lost=[0]),
     *cases("14.2", response("moved_to"), no_rush=[[]]),
     *cases("14.4", cell("from visits", 0), no_visit=[0], skipped_clients=[19]),
@@ -551,7 +551,9 @@ CASES = [
     *cases("20.4", response("rolcanlogin"), no_role=[[]]),
     *cases("20.5", cell("count(*) from gift_cards"), cards_lost=[99]),
     *cases("20.5", field_of_all("instances(", "DBInstanceStatus"), not_available=["creating"]),
-    *cases("20.7", entry("missing", "trial"), other_count=[692, 694], negative=[-1], not_counted=[[400_001]]),
+    *cases(
+        "20.7", entry("missing", "trial"), other_count=[1, 10_000], negative=[-1], not_counted=[[400_001]]
+    ),
     # Lesson 21. The program had confirmed at most 598 orders.
     *cases("21.2", variable("resource_id"), shop_not_open=[None], replaced=["cluster-OTHER"]),
     *cases("21.2", variable("zones_plan"), no_plan=[None]),

@@ -172,7 +172,9 @@ class FlowerShopScenario(Scenario):
             if (error := future.exception()) is not None and not isinstance(error, BrokenBarrierError)
         )
         if errors:
-            print_line(f"{name}: {_format_error_counts(errors)}")
+            print_line(
+                f"{name}: all clients stopped, because some got an error.{_format_error_counts(errors)}"
+            )
             return
         ((used,),) = self._rows("select count(distinct backend) from visits where name = %s", name)
         print_line(f"{name}: {CLIENTS} clients used {used} database connections.")
@@ -191,10 +193,10 @@ class FlowerShopScenario(Scenario):
                 session.execute("select 1")
             except psycopg.Error as error:
                 errors[summarize_error(error)] += 1
-        if errors:
-            print_line(_format_error_counts(errors).strip())
         alive = len(distinct) - errors.total()
         proxied = sum(".proxy-" in host for host in hosts)
+        if errors:
+            print_line(f"Lost {'proxy' if proxied else 'direct'} connections:{_format_error_counts(errors)}")
         self.cluster.query(CREATE_CONNECTION_COUNTS_SQL)
         self.cluster.query(
             "insert into connection_counts values (%s, %s, %s)", len(hosts) - proxied, proxied, alive

@@ -96,7 +96,7 @@ def test_tear_down_deletes_what_exists(fakes, shop, has_proxy):
 def test_only_the_failed_clients_error_is_printed(fakes, shop):
     fakes.db.answers["set typo"] = in_turn(psycopg.errors.UndefinedObject("no typo"), None)
     shop.run_clients("proxy", "set typo = 1", "shared")
-    assert fakes.printed() == ["shared: ", "  1 × no typo"]
+    assert fakes.printed()[1:] == ["  1 × no typo"]
 
 
 @pytest.mark.parametrize("is_closed_by_learner", [False, True])
@@ -105,8 +105,8 @@ def test_live_connections_are_counted_once_and_by_route(fakes, shop, is_closed_b
     last.closed, last.broken = True, not is_closed_by_learner
     fakes.db.answers["select 1"] = None
     assert shop.count_live_connections([proxied, proxied, direct, last]) == 2
-    *notice, errors = fakes.printed()
-    assert (len(notice), errors) == (is_closed_by_learner, "1 × the connection is closed")
+    *notice, _, errors = fakes.printed()
+    assert (len(notice), errors) == (is_closed_by_learner, "  1 × the connection is closed")
     assert fakes.db.values("into connection_counts") == [(1 if is_closed_by_learner else 2, 1, 2)]
 
 
