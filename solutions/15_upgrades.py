@@ -227,19 +227,23 @@ rehearsal.query("select * from nightly")
 #
 # Make the clone pass the precheck, with `rehearsal.query("...")`. The depot's nightly jobs look up which function to
 # call in that column, so they must still find the function's name there.
+#
+# The cell after your answer tries the upgrade again.
 
 # %% exercise="15.2"
 ### BEGIN SOLUTION
 rehearsal.query("alter table nightly alter call type text")
 ### END SOLUTION
 
-# %% check="15.2"
-lab.check("15.2")
-
 # %%
 with scanners.measure("rehearsal", rehearsal):
     upgrade()
 print("Version:", rehearsal.describe()["EngineVersion"])
+
+# %% check="15.2"
+lab.check("15.2")
+
+# %%
 scanners.plot_downtime()
 
 # %% [markdown]
