@@ -124,10 +124,9 @@ def test_without_solutions_failure_is_not_blamed_on_earlier_exercise(
 
 @pytest.mark.timeout(900)  # as long as a solved lesson may take
 @pytest.mark.slow
-@pytest.mark.parametrize("lesson", PLACES.lesson_numbers())
-def test_skipping_second_exercise_fails_only_that_exercise_in_each_lesson(
-    lesson: str, tmp_path: Path
-) -> None:
+@pytest.mark.parametrize("lesson", ["01", "14", "18", "21"])
+def test_skipping_second_exercise_fails_only_that_exercise(lesson: str, tmp_path: Path) -> None:
+    """These have crashes, background clients, MySQL and files. `test_slips.py` breaks the region in every lesson."""
     skip_without_programs(lesson)
     exercises = list(load_lesson(PLACES.checks_path(lesson)).exercises)
     answered = [name for name in exercises if name != exercises[1]]

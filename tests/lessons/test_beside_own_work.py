@@ -1,6 +1,7 @@
 """Takes the lessons one after another in one region, which also has the user's own resources.
 
-Each lesson is solved and cleaned up, its cleanup is undone, and it is set up anew. `-n 0` makes it one region for all.
+Each answer runs twice, so that the first run is undone. Then the lesson's cleanup is undone, and the lesson is set up
+anew. `-n 0` makes it one region for all.
 """
 
 from __future__ import annotations
@@ -11,10 +12,10 @@ from fnmatch import fnmatchcase
 
 import pytest
 
+from aurora_lab.common.home_layout import inspect_home
 from aurora_lab.course.exercises import load_lesson
 from aurora_lab.course.formats import notebooks
 from aurora_lab.course.kernel.lesson_names import LessonNames
-from aurora_lab.course.learning_paths import FIRST_PATH
 from aurora_lab.course.places import find_places
 from aurora_lab.testing.cluster import Login, ProgramCluster
 from support.course.learner_kernel import LearnerKernel
@@ -25,6 +26,8 @@ PLACES = find_places()
 GENERATED_NAME = re.compile(r"[0-9a-f]{8}|[0-9a-z]{26}|\d{13}|^branch-")
 EDITIONS = [("05", "2"), ("12", "5"), ("20", "3")]
 """Those of release ca812e08, whose cleanups find their resources by name."""
+GIVEN_CELLS_RUN_TWICE = ("00", "01", "03", "06")
+"""Their given cells create, change and delete resources in all the ways that other lessons' do."""
 ROWS_SQL = "CREATE TABLE item AS SELECT generate_series(1, 100) AS id"
 FAMILY = {"DBParameterGroupFamily": "aurora-postgresql17", "Description": "own"}
 
@@ -81,29 +84,38 @@ def own():
         yield OwnWork(region)
 
 
-def solve(kernel, lesson):
+def solve(kernel, lesson, runs):
     """Run all cells and checks. Return the problems, which include a name that the lesson doesn't declare."""
     names = LessonNames(kernel.region.home, lesson)
     declared = [name.removesuffix(" in eu-west-1") for name in (*lesson.given_names, *lesson.asked_names)]
     problems = set()
-    answered = ""
-    for cell in kernel.cells:
-        output = kernel.run(kernel.solutions[cell.id], cell.id)
-        print(f"--- {cell.id}\n{output.text[-1000:]}")
+
+    def run(cell_id):
+        output = kernel.run(kernel.solutions[cell_id], cell_id)
+        print(f"--- {cell_id}\n{output.text[-1000:]}")
         assert not output.error, output.text
-        assert f"isn't lesson {lesson.id}'s" not in output.text
+        assert not re.search(f"isn't lesson {lesson.id}'s|The lab can't undo|won't be able", output.text)
         assert names.claim() == []
         for item in names.own:
             is_declared = any(fnmatchcase(f"{item.noun} {item.name}", name) for name in declared)
             if not is_declared and not GENERATED_NAME.search(item.name):
                 problems.add(f"undeclared: {item.noun} {item.name}")
-        answered = notebooks.cell_mark(cell).get("exercise", answered)
-        if (
-            answered
-            and cell.id == [f"answer-{answered.replace('.', '-')}", *kernel.cells_before_check(answered)][-1]
-        ):
-            card = kernel.check(answered)
-            problems.update([] if ": passed" in card else [card])
+
+    following = []
+    for cell in kernel.cells:
+        if exercise := notebooks.cell_mark(cell).get("exercise"):
+            following = kernel.cells_before_check(exercise)
+            # `test_lessons.py` has wrong answers rolled back, too, unless the lesson has inverse code for them.
+            if wrong := next((answer for answer in lesson[exercise].wrong.values() if answer.undo), None):
+                kernel.run(wrong.source, cell.id)
+            for _ in range(runs):
+                for cell_id in (cell.id, *following):
+                    run(cell_id)
+                card = kernel.check(exercise)
+                problems.update([] if ": passed" in card else [card])
+        elif cell.id not in following:
+            for _ in range(runs if lesson.id in GIVEN_CELLS_RUN_TWICE else 1):
+                run(cell.id)
     return problems
 
 
@@ -115,10 +127,7 @@ def solve(kernel, lesson):
             pytest.param(number, "", id=number, marks=pytest.mark.slow(ci=number == "00"))
             for number in PLACES.lesson_numbers()
         ),
-        *(
-            pytest.param(number, "", id=f"{number}-again", marks=pytest.mark.slow)
-            for number in FIRST_PATH.lessons
-        ),
+        *(pytest.param(number, "", id=f"{number}-again", marks=pytest.mark.slow) for number in ("00", "05")),
         *(pytest.param(*edition, marks=pytest.mark.slow) for edition in EDITIONS),
     ],
 )
@@ -129,7 +138,7 @@ def test_lesson_passes_and_leaves_the_users_resources_alone(own, number, edition
     kernel = LearnerKernel(own.region, number, edition=edition)
     try:
         with own.region.connect(own.host, autocommit=True) as session:
-            problems = solve(kernel, lesson)
+            problems = solve(kernel, lesson, runs=1 if edition else 2)
             cleanup = kernel.cells[-1]
             undone = kernel.run("pass", cleanup.id) if cleanup.id.startswith("cell") else None
             assert undone is None or not undone.error, undone.text
@@ -143,6 +152,7 @@ def test_lesson_passes_and_leaves_the_users_resources_alone(own, number, edition
         names = LessonNames(own.region.home, lesson)
         names.request("remove", accepted=names.request("preview-removal")["changes"])
     assert own.read() == before
+    assert inspect_home(own.region.home.folder).others == []
     assert not problems
 
 

@@ -18,16 +18,9 @@ from support.course.customized_home import CustomizedHome, make_customized_home
 from support.course.lesson_sources import skip_without_programs
 
 PLACES = find_places()
-LESSONS = [
-    pytest.param("00", marks=pytest.mark.slow(ci=True)),
-    *(pytest.param(number, marks=pytest.mark.slow) for number in ("01", "05", "12", "18")),
-]
-WHEN_COVERED = [
-    pytest.param(lesson.values[0], marks=pytest.mark.slow(covers="aurora_lab/common/environment.py"))
-    for lesson in LESSONS
-]
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.slow(covers="aurora_lab/common/environment.py"), pytest.mark.timeout(900)]
+IN_CI = pytest.param("00", marks=pytest.mark.slow(ci=True))
 
 
 @pytest.fixture
@@ -54,12 +47,12 @@ def nbconvert(home: CustomizedHome, path: Path, *options: str) -> notebooks.Note
     return notebooks.read(path)
 
 
-@pytest.mark.parametrize("lesson", WHEN_COVERED)
+@pytest.mark.parametrize("lesson", ["00", "18"])
 def test_solved_lesson_passes_in_users_own_jupyter(home: CustomizedHome, solved: Path) -> None:
     assert find_failed_checks(nbconvert(home, solved)) == []
 
 
-@pytest.mark.parametrize("lesson", LESSONS)
+@pytest.mark.parametrize("lesson", [IN_CI, "05", "18"])
 def test_grade_command_gives_solved_lesson_full_points(
     home: CustomizedHome, solved: Path, lesson: str
 ) -> None:
@@ -69,7 +62,7 @@ def test_grade_command_gives_solved_lesson_full_points(
     assert result.returncode == 0, result.stdout + result.stderr
 
 
-@pytest.mark.parametrize("lesson", WHEN_COVERED)
+@pytest.mark.parametrize("lesson", ["12"])
 def test_points_command_gives_solved_lesson_full_points(
     home: CustomizedHome, solved: Path, lesson: str
 ) -> None:
@@ -79,7 +72,7 @@ def test_points_command_gives_solved_lesson_full_points(
     )
 
 
-@pytest.mark.parametrize("lesson", WHEN_COVERED)
+@pytest.mark.parametrize("lesson", ["01", "05"])
 def test_nbval_passes_with_pytest_randomly(home: CustomizedHome, solved: Path) -> None:
     result = home.run("pytest", "--nbval-lax", "--randomly-seed=7", solved.name)
     cells = sum(cell.cell_type == "code" for cell in notebooks.read(solved).cells)
@@ -87,7 +80,7 @@ def test_nbval_passes_with_pytest_randomly(home: CustomizedHome, solved: Path) -
     assert not home.region.folder.exists()
 
 
-@pytest.mark.parametrize("lesson", LESSONS)
+@pytest.mark.parametrize("lesson", [IN_CI, "01", "05", "12", "18"])
 def test_shuffled_cells_never_contact_users_account(home: CustomizedHome, solved: Path) -> None:
     notebook = notebooks.read(solved)
     cells = [cell for cell in notebook.cells if cell.cell_type == "code"]

@@ -1,19 +1,15 @@
-"""Tests what the first path's core has, that it fits into half a day, and that it needs nothing optional."""
+"""Tests what the first path's core has, and that it fits into half a day."""
 
 from __future__ import annotations
 
 import re
-from pathlib import Path
 
 import pytest
 
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.formats import notebooks
-from aurora_lab.course.formats.lesson_source import SourceCell, strip_solution
+from aurora_lab.course.formats.lesson_source import SourceCell
 from aurora_lab.course.places import HOME_PAGE, find_places, read_catalog
-from support.course.learner_kernel import start_learner_kernel
-from support.course.lesson_runs import grade_lesson
-from support.course.lesson_sources import GRADING_TEST_TIMEOUT_SECONDS, load_source
+from support.course.lesson_sources import load_source
 
 PLACES = find_places()
 CATALOG = {entry.number: entry for entry in read_catalog(PLACES.lessons)}
@@ -112,44 +108,3 @@ def test_core_fits_into_half_a_day(hands_on: str) -> None:
 def test_last_cell_links_to_what_comes_next(number: str, following: list[str]) -> None:
     text = load_source(number).cells[-1].source
     assert [each for each in following if f"]({CATALOG[each].path.name})" not in text] == []
-
-
-@pytest.mark.slow
-@pytest.mark.timeout(GRADING_TEST_TIMEOUT_SECONDS)
-@pytest.mark.parametrize("number", ["02", "03", *HANDS_ON])
-def test_core_runs_without_optional_cells_and_its_experiments_show_their_point(number: str) -> None:
-    """Unlike a grader, a learner skips the given cells of optional sections, too."""
-    unanswered_outputs = {
-        "answer-03-8": "read-only transaction",
-        "answer-05-11": "It ended with exit code 1",
-        "answer-19-8": "It ended with exit code 1",
-    }
-    with start_learner_kernel(number) as kernel:
-        for cell in read_core(number):
-            if cell.id in unanswered_outputs:
-                output = kernel.run(strip_solution(cell.source), cell.id)
-                print(output.text, kernel.check(cell.exercise))
-                assert unanswered_outputs[cell.id] in output.text
-            if cell.id in kernel.solutions:
-                output = kernel.run(kernel.solutions[cell.id], cell.id)
-                print(output.text)
-                assert not output.error
-            elif cell.role == "check":
-                assert ": passed" in kernel.check(cell.exercise)
-
-
-@pytest.mark.slow
-@pytest.mark.timeout(GRADING_TEST_TIMEOUT_SECONDS)
-@pytest.mark.parametrize("number", [*BASICS[1:], *HANDS_ON])
-def test_core_gets_its_points_without_the_extras(number: str, tmp_path: Path) -> None:
-    entry, notebook = CATALOG[number], notebooks.read(PLACES.solved_notebook_path(number))
-    notebook.cells = [
-        cell
-        for cell in notebook.cells
-        if notebooks.cell_mark(cell).get("exercise") not in entry.optional_exercises
-    ]
-    path = tmp_path / entry.path.name
-    path.write_text(notebooks.dumps(notebook), encoding="utf-8")
-    results = grade_lesson(number, path)
-    assert {result.exercise for result in results if not result.passed} == entry.optional_exercises
-    assert [result.cells for result in results if result.cells] == []

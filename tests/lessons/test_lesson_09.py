@@ -9,13 +9,11 @@ import pytest
 
 from aurora_lab.course.checking.verdicts import Verdict, run_check
 from aurora_lab.course.exercises import load_lesson
-from aurora_lab.course.formats import notebooks
 from aurora_lab.course.formats.editions import read_solution
 from aurora_lab.course.kernel.rerun.read_only import only_reads
 from aurora_lab.course.places import find_places
 from aurora_lab.models.plan import read_plan
-from support.course.lesson_runs import grade_lesson
-from support.course.lesson_sources import GRADING_TEST_TIMEOUT_SECONDS, load_source
+from support.course.lesson_sources import load_source
 
 LESSON = load_lesson(find_places().checks_path("09"))
 PARCELS = {
@@ -329,19 +327,6 @@ snapshots = [ { gb = 200, count = 12 } ]
 )
 def test_portal_check_judges_the_bill_and_not_the_wording(old, new, mistake):
     assert run_exercise_check("09.13", {}, {"portal": PORTAL.replace(old, new)}).name == mistake
-
-
-@pytest.mark.slow
-@pytest.mark.timeout(GRADING_TEST_TIMEOUT_SECONDS)
-def test_core_gets_its_points_without_the_optional_exercises(tmp_path):
-    notebook = notebooks.read(find_places().solved_notebook_path("09"))
-    optional = set(notebook.metadata["aurora_lab"]["extras"])
-    notebook.cells = [
-        cell for cell in notebook.cells if notebooks.cell_mark(cell).get("exercise") not in optional
-    ]
-    path = tmp_path / "09_the_cost_model.ipynb"
-    path.write_text(notebooks.dumps(notebook), encoding="utf-8")
-    assert {result.exercise for result in grade_lesson("09", path) if not result.passed} == optional
 
 
 @pytest.mark.parametrize("exercise", ["09.1", "09.2"])

@@ -121,8 +121,10 @@ def test_require_cluster_detects_rename_and_suggests_working_fix() -> None:
 def test_slips_pass_or_get_accurate_mistake(
     lesson: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    """An answer's second run may break the region, so this also shows that an earlier failure costs no points."""
     monkeypatch.setenv(slips.OUTPUT_VARIABLE, str(tmp_path / "verdicts"))
-    grade_lesson(lesson, plugin=slips.__name__)
+    results = grade_lesson(lesson, plugin=slips.__name__)
+    assert [(result.exercise, result.seen) for result in results if not result.passed] == []
     verdicts = [json.loads(line) for line in (tmp_path / "verdicts").read_text().splitlines()]
     for slip in (slips.CLUSTER_RENAMED, slips.RUN_TWICE):
         tried = [verdict["exercise"] for verdict in verdicts if verdict["slip"] == slip]
